@@ -5,12 +5,12 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"consort/agent/attempt/cause"
 	"consort/agent/batch"
 	"consort/shared/definition"
+	"consort/shared/usertext"
 )
 
 const (
@@ -51,7 +51,7 @@ func (a *Attempt) general(message string) string {
 
 	message = job.General(message)
 	if len(message) > maxMessage {
-		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
+		message = usertext.ShortenBytes(message, maxMessage-len("…"))
 	}
 	return message
 }

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // This file imports the accounts of another system. Package imports checks the requests as a whole.
@@ -149,7 +150,7 @@ func (m *UserImport) describeNew(body *command.ImportUser, u userapi.ImportedUse
 	}
 	body.Name = base
 	for n := 2; !isFree(body.Name); n++ {
-		body.Name = fmt.Sprintf("%s-%d", strings.TrimSpace(command.Clip(base, maxImportedBase)), n)
+		body.Name = fmt.Sprintf("%s-%d", strings.TrimSpace(usertext.Clip(base, maxImportedBase)), n)
 	}
 	if body.Name != u.Name {
 		notes = append(notes, fmt.Sprintf("the name %.150q %s here, so this user is called %s", u.Name, why, body.Name))

@@ -14,9 +14,9 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
-	"consort/coordinator/command"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // sendError answers with an error, in the format that the client can use: a page for browsers, JSON for agents, a problem
@@ -33,7 +33,7 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 	}
 	drainBeforeClose(c)
 	if len(f.Message) > httperror.MaxMessage {
-		f.Message = command.Clip(f.Message, httperror.MaxMessage) + "… (the rest of this message is left out)"
+		f.Message = usertext.Clip(f.Message, httperror.MaxMessage) + "… (the rest of this message is left out)"
 	}
 
 	c.Response().ResetBody()

@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 80 KiB: each
@@ -24,33 +25,33 @@ const (
 // facts converts the facts of an agent for the log. It shortens texts and lists that are too long.
 func facts(f siteapi.Facts) *command.Facts {
 	c := &command.Facts{
-		BatchSystem:  command.Clip(f.BatchSystem, maxText),
-		BatchId:      command.Clip(f.BatchID, maxText),
-		Node:         command.Clip(f.Node, maxText),
-		AgentVersion: command.Clip(f.AgentVersion, maxText),
+		BatchSystem:  usertext.Clip(f.BatchSystem, maxText),
+		BatchId:      usertext.Clip(f.BatchID, maxText),
+		Node:         usertext.Clip(f.Node, maxText),
+		AgentVersion: usertext.Clip(f.AgentVersion, maxText),
 		AcceptedUs:   micros(f.Accepted),
 		StagedUs:     micros(f.Staged),
 		SubmittedUs:  micros(f.Submitted),
 		StartedUs:    micros(f.Started),
 		EndedUs:      micros(f.Ended),
-		Signal:       command.Clip(f.Signal, maxText),
-		Reason:       command.Clip(f.Reason, maxReason),
-		Image:        command.Clip(f.Image, maxText),
+		Signal:       usertext.Clip(f.Signal, maxText),
+		Reason:       usertext.Clip(f.Reason, maxReason),
+		Image:        usertext.Clip(f.Image, maxText),
 	}
 	for _, s := range first(f.Software, maxSoftware) {
 		c.Software = append(
 			c.Software,
-			&command.Software{Name: command.Clip(s.Name, maxName), Version: command.Clip(s.Version, maxName)},
+			&command.Software{Name: usertext.Clip(s.Name, maxName), Version: usertext.Clip(s.Version, maxName)},
 		)
 	}
 	for _, r := range first(f.Configs, siteapi.MaxConfigs) {
 		c.Configs = append(
 			c.Configs,
-			&command.Config{Name: command.Clip(r.Name, maxText), Sha256: validSHA256(r.SHA256), Size: r.Size},
+			&command.Config{Name: usertext.Clip(r.Name, maxText), Sha256: validSHA256(r.SHA256), Size: r.Size},
 		)
 	}
 	for _, note := range first(f.Notes, siteapi.MaxNotes) {
-		c.Notes = append(c.Notes, command.Clip(note, siteapi.MaxNote))
+		c.Notes = append(c.Notes, usertext.Clip(note, siteapi.MaxNote))
 	}
 	if f.ExitCode != nil {
 		code := int32(*f.ExitCode)
@@ -70,7 +71,7 @@ func facts(f siteapi.Facts) *command.Facts {
 	}
 	for _, t := range first(f.Transfers, maxTransfers) {
 		c.Transfers = append(c.Transfers, &command.Transfer{
-			Out: t.Out, Name: command.Clip(t.Name, maxName), Protocol: command.Clip(t.Protocol, maxProtocol),
+			Out: t.Out, Name: usertext.Clip(t.Name, maxName), Protocol: usertext.Clip(t.Protocol, maxProtocol),
 			Bytes: t.Bytes, Files: t.Files, StartUs: micros(t.Start), EndUs: micros(t.End), Sha256: validSHA256(t.SHA256),
 		})
 	}
@@ -80,7 +81,7 @@ func facts(f siteapi.Facts) *command.Facts {
 // fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
 func fitToLevel(f *command.Facts, level uint32) {
 	if level < command.LevelSecondRelease && len(f.GetNotes()) > 0 {
-		f.Reason, f.Notes = command.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
+		f.Reason, f.Notes = usertext.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
 	}
 	if level < command.LevelThirdRelease && f.GetUsage() != nil {
 		f.Usage.NodeMemoryBytes = 0

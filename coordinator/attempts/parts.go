@@ -13,6 +13,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // stop ends an attempt that was a part of a job with checkpoints. The manifest of the request is its checkpoint.
@@ -24,7 +25,7 @@ func (s *Service) stop(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 	return s.end(ctx, a, ending{facts: r.Facts, fragment: r.Fragment},
 		func(f *command.Facts, signed *command.Fragment, _ *command.Manifest) proto.Message {
 			return &command.FailAttempt{
-				Job: a.Job, Epoch: a.Epoch, Site: a.Site, Message: command.Clip(r.Message, maxMessage),
+				Job: a.Job, Epoch: a.Epoch, Site: a.Site, Message: usertext.Clip(r.Message, maxMessage),
 				Facts: f, Fragment: signed, Stop: stop,
 			}
 		})

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // maxMessage is the greatest length in bytes of the reason for a failure.
@@ -48,7 +49,7 @@ func (s *Service) Return(ctx context.Context, a Attempt, r siteapi.ReturnRequest
 func returnLease(a Attempt, reason string, hold bool) *command.ReturnLease {
 	return &command.ReturnLease{
 		Job: a.Job, Epoch: a.Epoch, Site: a.Site, Hold: hold,
-		Reason: fmt.Sprintf("site %s: %s", a.Site, command.Clip(reason, maxReason)),
+		Reason: fmt.Sprintf("site %s: %s", a.Site, usertext.Clip(reason, maxReason)),
 	}
 }
 
@@ -73,7 +74,7 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
 			return &command.FailAttempt{
 				Job: a.Job, Epoch: a.Epoch, Site: a.Site,
-				Class: command.Clip(string(r.Class), maxText), Message: command.Clip(r.Message, maxMessage),
+				Class: usertext.Clip(string(r.Class), maxText), Message: usertext.Clip(r.Message, maxMessage),
 				Facts: f, Fragment: signed, Incomplete: incomplete, RaisedMemory: raised, TryElsewhere: elsewhere,
 				RetryAfterSeconds: delay, MayResume: r.Elsewhere && r.Class == definition.ClassLost,
 			}

@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // SiteCounts counts the sites that are enrolled and not revoked. Each is in one state.
@@ -163,10 +164,5 @@ func testLines(site *state.Site) (lines []userapi.Attention) {
 
 // oneLine returns the start of a text from a site, without line breaks.
 func oneLine(text string) string {
-	const most = 300 // characters
-	text = strings.Join(strings.Fields(text), " ")
-	if letters := []rune(text); len(letters) > most {
-		return string(letters[:most]) + "…"
-	}
-	return text
+	return usertext.Shorten(strings.Join(strings.Fields(text), " "), 300)
 }

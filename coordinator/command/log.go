@@ -104,14 +104,3 @@ func DoIfCurrent(ctx context.Context, log Log, body proto.Message) error {
 	}
 	return err
 }
-
-// Clip cuts s to at most n bytes, at the end of a character.
-func Clip(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && s[n]&0xC0 == 0x80 {
-		n--
-	}
-	return s[:n]
-}

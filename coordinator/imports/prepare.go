@@ -21,6 +21,7 @@ import (
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -96,7 +97,7 @@ func (j *preparedJob) clip(what, text string, limit int) string {
 	if len(text) > limit {
 		j.notef("only the first %d bytes of its %s are kept", limit, what)
 	}
-	return command.Clip(text, limit)
+	return usertext.Clip(text, limit)
 }
 
 // message returns the job's message. If that is cut, its end says so.
@@ -189,7 +190,7 @@ func (j *preparedJob) addInputs() error {
 
 // storedName returns the name of a file without folders, as a site can write it.
 func storedName(name string) string {
-	return command.Clip(filelist.StoredName(path.Base(name), func(string) bool { return false }), maxName)
+	return usertext.Clip(filelist.StoredName(path.Base(name), func(string) bool { return false }), maxName)
 }
 
 func (j *preparedJob) addLogs() error {

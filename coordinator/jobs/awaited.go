@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -118,7 +119,7 @@ func (s *Service) awaitSweep(
 		in.Gathering = &command.Gathering{
 			Sweep: sweep.Id, Name: sweep.Name, Result: parts.Result, Partial: parts.Partial,
 		}
-		in.FileName = command.Clip(ReferenceOf(in), 255)
+		in.FileName = usertext.Clip(ReferenceOf(in), 255)
 		if !late {
 			now, err = s.conditionOfSweep(v, p, in)
 		}

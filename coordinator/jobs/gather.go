@@ -18,6 +18,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -179,7 +180,7 @@ func (s *Service) readRow(
 
 	files, err = s.resultInput(ctx, j, declared, name, member, lists)
 	if problems := problemsOf(err); problems != nil {
-		return nil, command.Clip(problems[0].Why, 200), nil
+		return nil, usertext.Clip(problems[0].Why, 200), nil
 	}
 	return files, "", errors.Join(err, lists.check())
 }

@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // An input by identifier is stored as its URL. So agents of all versions can fetch it, and their policies apply.
@@ -26,7 +27,7 @@ func fetchedInput(declared *definition.Input, ref definition.Reference) ([]*comm
 	_, query, _ := strings.Cut(declared.URL, "?")
 	if name := path.Base(IdentifierOf(declared, files[0].Url)); strings.Contains(query, "{ID}") && name[0] != '.' &&
 		name != "/" {
-		files[0].FileName = command.Clip(name, 255)
+		files[0].FileName = usertext.Clip(name, 255)
 	}
 	return files, nil
 }

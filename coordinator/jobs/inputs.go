@@ -18,6 +18,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -86,8 +87,8 @@ func (s *Service) input(
 		}
 		u := uploads[i]
 		in := &command.Input{
-			Name: name, Source: command.Input_UPLOAD, FileName: command.Clip(path.Base(u.FileName), 255),
-			Sha256: u.Content.SHA256, Size: u.Content.Size, ContentType: command.Clip(u.ContentType, 255),
+			Name: name, Source: command.Input_UPLOAD, FileName: usertext.Clip(path.Base(u.FileName), 255),
+			Sha256: u.Content.SHA256, Size: u.Content.Size, ContentType: usertext.Clip(u.ContentType, 255),
 			Upload: ids.NewUpload(s.cfg.WallClock()),
 		}
 		if u.Folder != nil {
@@ -115,7 +116,7 @@ func urlInput(name, text string) ([]*command.Input, error) {
 	}
 	in := &command.Input{Name: name, Source: command.Input_URL, Url: u.String()}
 	if base := path.Base(u.Path); base != "/" {
-		in.FileName = command.Clip(base, 255)
+		in.FileName = usertext.Clip(base, 255)
 	}
 	return []*command.Input{in}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // This file recognises links to files of this cluster. A site could not fetch them, because it lacks the user's login.
@@ -58,7 +59,7 @@ func (s *Service) resolveLinks(
 			if errors.Is(err, command.ErrNotFound) || errors.Is(err, auth.ErrForbidden) ||
 				errors.Is(err, auth.ErrUnauthenticated) {
 				problems = append(problems, definition.Problem{
-					Name: in.Name, Value: command.Clip(text, 200),
+					Name: in.Name, Value: usertext.Clip(text, 200),
 					Why: "is a link to this server, which has no such file, or you have no right to read it",
 				})
 			} else if err != nil {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // hiddenNotes replaces the notes that a reader may not know.
@@ -63,7 +63,7 @@ func listIgnored(names []string) string {
 	if len(names) > maxIgnored {
 		shown = append(shown, fmt.Sprintf("and %d more", len(names)-maxIgnored))
 	}
-	return command.Clip(strings.Join(shown, ", "), 4<<10)
+	return usertext.Clip(strings.Join(shown, ", "), 4<<10)
 }
 
 func isAboutInput(note string) bool { return strings.HasPrefix(note, siteapi.InputNote) }

@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 )
 
 // This file has what package sweeps needs to make the jobs of rows.
@@ -34,7 +35,7 @@ func (s *Service) PrepareFailed(
 		Digest: published.Record.Digest, Label: orZero(r.Label), Resources: planned.Spec.Resources,
 		RunLimitSeconds: planned.RunLimitSeconds, MaxRunLimitSeconds: seconds(d.Duration.Max),
 		RetentionSeconds: seconds(d.Retention.Default), MaxRetentionSeconds: seconds(d.Retention.Max),
-		Retry: retryPolicy(d), CoordinatorVersion: s.cfg.Version, Run: true, Failure: command.Clip(message, 1000),
+		Retry: retryPolicy(d), CoordinatorVersion: s.cfg.Version, Run: true, Failure: usertext.Clip(message, 1000),
 	}
 	values, _ := d.Check(r.Parameters, false)
 	for v := range values.All() {

@@ -9,6 +9,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // These checks refuse files by their sizes, before they are sent. Files that pass are checked again when they arrive.
@@ -30,7 +31,7 @@ func (s *Service) UploadLimit(in *definition.Input) config.Size {
 // CheckFiles refuses files that exceed the limit of the server, of their input, or of the user.
 func (u *Uploads) CheckFiles(d *definition.Definition, files []userapi.PlannedFile) error {
 	for _, f := range files {
-		in := cmp.Or(d.Input(f.Input), &definition.Input{Name: command.Clip(f.Input, 100)}) // Create reports it
+		in := cmp.Or(d.Input(f.Input), &definition.Input{Name: usertext.Clip(f.Input, 100)}) // Create reports it
 		largest := f.Size
 		if f.Folder {
 			largest = f.LargestFile

@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // KindMail is the kind of the line about a mail server that takes no mails.
@@ -44,7 +44,7 @@ func (h *health) tried(notify string, err error) {
 			h.mailFailure.Store(nil)
 		}
 	case errors.Is(err, errServer), errors.Is(explainRefusal(err), errPolicy):
-		h.mailFailure.Store(new(command.Clip(strings.Join(strings.Fields(err.Error()), " "), maxError)))
+		h.mailFailure.Store(new(usertext.Clip(strings.Join(strings.Fields(err.Error()), " "), maxError)))
 	}
 	h.tries.WithLabelValues(notify, outcome).Inc()
 }

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -168,7 +169,7 @@ func firstLine(j *state.Job) string {
 		return ""
 	}
 	line, _, _ := strings.Cut(strings.TrimSpace(cmp.Or(j.Failure.GetMessage(), j.Reason)), "\n")
-	return command.Clip(plain(line), maxError)
+	return usertext.Clip(plain(line), maxError)
 }
 
 // plain replaces control characters, which could begin a new line or change what a terminal shows.

@@ -15,6 +15,7 @@ import (
 	"consort/shared/markdown"
 	"consort/shared/notebook"
 	"consort/shared/terminal"
+	"consort/shared/usertext"
 )
 
 //go:embed notebook.css
@@ -142,8 +143,9 @@ const maxPrinted = 256 << 10
 var redrawn = regexp.MustCompile(`(?m)^.*\r+(.)`)
 
 func (w *notebookWriter) writePlain(class, text string) {
-	if left := len(text) - 2*maxPrinted; left > 0 {
-		text = fmt.Sprintf("%s\n… %d bytes are left out here …\n%s", text[:maxPrinted], left, text[len(text)-maxPrinted:])
+	if len(text) > 2*maxPrinted {
+		start, end := usertext.Clip(text, maxPrinted), len(usertext.Clip(text, len(text)-maxPrinted))
+		text = fmt.Sprintf("%s\n… %d bytes are left out here …\n%s", start, end-len(start), text[end:])
 	}
 	text = strings.ReplaceAll(terminal.Escapes.ReplaceAllString(text, ""), "\r\n", "\n")
 	fmt.Fprintf(w, `<pre class="%s">%s</pre>`, class, html.EscapeString(redrawn.ReplaceAllString(text, "$1")))

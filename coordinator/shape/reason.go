@@ -8,11 +8,11 @@ import (
 	"time"
 	"unique"
 
-	"consort/coordinator/command"
 	"consort/shared/config"
 	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // Rule is a kind of rule by which a site refuses jobs.
@@ -98,7 +98,7 @@ func (r *Reason) Text() string {
 	need, limit := r.Values()
 	switch r.Rule {
 	case RuleProblem, RuleBudget:
-		return command.Clip(r.what, maxProblem)
+		return usertext.Clip(r.what, maxProblem)
 	case RuleDrain:
 		return "it takes no new jobs at the moment"
 	case RuleDowntime:

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
-	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // maxText is the greatest length in bytes of a text that comes from a site.
@@ -134,7 +134,7 @@ func (s *Service) status(
 	now, poll := s.cfg.Sites.Status(site.Name), cmp.Or(s.cfg.Sites.LastPoll(site.Name), new(siteapi.PollRequest))
 	status = userapi.SiteStatus{
 		Name: site.Name, Title: site.Title, State: userapi.SiteOnline, Drained: site.ClosedUs > 0,
-		Reason: site.ClosedText(), LastSeen: now.LastSeen.UTC(), Batch: command.Clip(now.Batch, maxText),
+		Reason: site.ClosedText(), LastSeen: now.LastSeen.UTC(), Batch: usertext.Clip(now.Batch, maxText),
 		Total: roomOf(now.Total), Downtimes: s.Downtimes(site), RunsTests: poll.Tests != "",
 	}
 	switch {
@@ -165,7 +165,7 @@ func (s *Service) problem(p auth.Principal, poll *siteapi.PollRequest) string {
 			return "all rules of its policy are stopped at the moment"
 		}
 	}
-	return command.Clip(poll.Problem, maxText)
+	return usertext.Clip(poll.Problem, maxText)
 }
 
 func (s *Service) activity(v *state.View, site string, poll *siteapi.PollRequest) (*userapi.SiteActivity, error) {
@@ -174,7 +174,7 @@ func (s *Service) activity(v *state.View, site string, poll *siteapi.PollRequest
 		return nil, err
 	}
 	a := &userapi.SiteActivity{
-		Ended: day.Ended, Failed: day.Failed, Version: command.Clip(poll.Version, maxText),
+		Ended: day.Ended, Failed: day.Failed, Version: usertext.Clip(poll.Version, maxText),
 		DiskBytes: poll.Capabilities.ScratchBytes,
 	}
 	if wait, known := day.UsualWait(); known {

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 )
 
 const (
@@ -189,7 +190,7 @@ func (t *tx) deleteGroup(c *command.DeleteGroup) *command.Result {
 	}
 	if rules := t.rulesWith(c.Name); len(rules) > 0 {
 		return refuse(command.Result_REFUSED, "access rules name the group %s: %s; change them first", c.Name,
-			command.Clip(strings.Join(rules, ", "), maxText))
+			usertext.Clip(strings.Join(rules, ", "), maxText))
 	}
 	if !t.removeMembers(c.Name) || !t.unshareSweeps(c.Name) || !t.unshareWith(Reader{Name: c.Name, IsGroup: true}) {
 		return new(command.Result)

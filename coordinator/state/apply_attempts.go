@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/definition"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -133,7 +134,7 @@ func (t *tx) reportAttempt(c *command.ReportAttempt) *command.Result {
 
 	before, after = t.followAttempt(before, after, a.State)
 	if c.Facts != nil && a.State == c.State { // an empty reason replaces the earlier one: what it waited for is over
-		after.Reason = command.Clip(c.Facts.Reason, maxReason)
+		after.Reason = usertext.Clip(c.Facts.Reason, maxReason)
 	}
 	if a.State != oldState || !proto.Equal(before, after) {
 		t.saveJob(before, after)
@@ -235,7 +236,7 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 
 	before, after := j, proto.CloneOf(j)
 	t.storeReport(after, a, c.Facts, c.Fragment)
-	a.Class, a.Message, a.MayResume = command.Clip(c.Class, maxReason), command.Clip(c.Message, maxReason), c.MayResume
+	a.Class, a.Message, a.MayResume = usertext.Clip(c.Class, maxReason), usertext.Clip(c.Message, maxReason), c.MayResume
 	if a.Cancelling || isFinal(j) {
 		ended = AttemptCancelled
 	} else if ended == AttemptStopped {
@@ -254,7 +255,7 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 // ends.
 func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	retry := t.spec(j.Id).Retry
-	class, message := definition.Class(command.Clip(c.Class, maxReason)), command.Clip(c.Message, maxReason)
+	class, message := definition.Class(usertext.Clip(c.Class, maxReason)), usertext.Clip(c.Message, maxReason)
 	failure := &Failure{Class: string(class), Message: message}
 	triesElsewhere := c.TryElsewhere && IsFaultOfSite(class) && j.MayTryElsewhere(c.Site)
 	if IsFaultOfSite(class) {
@@ -299,7 +300,7 @@ func AllowsRetry(r *command.Retry, class definition.Class, failed int32) bool {
 // holdJob makes a job wait until its user acts.
 func holdJob(j *Job, reason string) {
 	setPhase(j, uws.Held)
-	j.Reason = command.Clip(reason, maxReason)
+	j.Reason = usertext.Clip(reason, maxReason)
 }
 
 // returnLease ends an attempt whose code never started. The job keeps its place in the queue, and no retry is counted.
@@ -328,9 +329,9 @@ func (t *tx) returnLease(c *command.ReturnLease) *command.Result {
 	case c.Hold:
 		holdJob(after, c.Reason)
 	default:
-		after.Reason = command.Clip(c.Reason, maxReason)
+		after.Reason = usertext.Clip(c.Reason, maxReason)
 	}
-	a.Message = command.Clip(c.Reason, maxReason)
+	a.Message = usertext.Clip(c.Reason, maxReason)
 	t.endAttempt(after, a, ended)
 	t.queuePurge(after, a)
 	t.saveJob(before, after)

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/config"
+	"consort/shared/usertext"
 )
 
 // Actions in the audit log that programs look for.
@@ -40,9 +41,9 @@ func (t *tx) audit(e *AuditEntry) {
 	e.TimeUs, e.Number = t.now, t.audited
 	t.audited++
 	if e.By == "" && e.Action != AuditFailedLogin {
-		e.By = command.Clip(t.principal, maxText)
+		e.By = usertext.Clip(t.principal, maxText)
 	}
-	e.Client, e.Details = command.Clip(t.client, maxClient), command.Clip(e.Details, maxText)
+	e.Client, e.Details = usertext.Clip(t.client, maxClient), usertext.Clip(e.Details, maxText)
 	t.put(keyAudit(AuditQuery{}, e), e)
 	for _, k := range auditIndex(e) {
 		t.putIndex(k)

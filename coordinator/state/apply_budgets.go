@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 )
 
 // Limits of budgets.
@@ -17,7 +18,7 @@ const (
 
 // setBudget adds, replaces or removes a budget of a group.
 func (t *tx) setBudget(c *command.SetBudget) *command.Result {
-	g := t.groupOrNil(command.Clip(c.Group, maxText))
+	g := t.groupOrNil(usertext.Clip(c.Group, maxText))
 	if g == nil && (c.Group == GroupUsers || c.Group == GroupAnonymous) {
 		g = &Group{Name: c.Group, CreatedUs: t.now}
 	}

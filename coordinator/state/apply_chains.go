@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -36,7 +37,7 @@ func (t *tx) awaitInputs(j *Job, spec *Spec) {
 	pending := slices.DeleteFunc(slices.Clone(spec.Inputs), func(in *command.Input) bool {
 		return !t.isUnderWay(in.Awaits())
 	})
-	j.Waiting, j.Reason = true, command.Clip(WaitReason(pending), maxReason)
+	j.Waiting, j.Reason = true, usertext.Clip(WaitReason(pending), maxReason)
 }
 
 // isUnderWay reports whether a source exists and has not ended.
@@ -105,7 +106,7 @@ func (t *tx) resolveJob(c *command.ResolveJob) *command.Result {
 		}
 	case slices.ContainsFunc(c.Inputs, (*command.Input).IsAwaited):
 		_, refusal = t.replaceInputs(after, t.spec(j.Id), c.Inputs)
-		after.Awaits, after.Reason = awaitedSources(c.Inputs), command.Clip(c.Reason, maxReason)
+		after.Awaits, after.Reason = awaitedSources(c.Inputs), usertext.Clip(c.Reason, maxReason)
 	default:
 		refusal = t.endWaiting(before, after, c)
 	}

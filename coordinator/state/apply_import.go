@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -147,13 +148,15 @@ func importedRecord(id string, c *command.ImportedJob, spec *Spec) *Job {
 	r, p := c.Request, uws.Phase(c.Phase)
 	j := &Job{
 		Id: id, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.Version, Digest: r.Digest, Phase: c.Phase,
-		Label: r.Label, LabelWords: labelWords(r.Label), Reason: command.Clip(c.Message, maxReason), Seen: p.Final(),
+		Label: r.Label, LabelWords: labelWords(r.Label), Reason: usertext.Clip(c.Message, maxReason), Seen: p.Final(),
 		RunLimitSeconds: r.RunLimitSeconds, MaxRunLimitSeconds: r.MaxRunLimitSeconds,
 		InputWords: inputWords(spec.Inputs), InputBytes: inputBytes(spec.Inputs),
 		Former: &Former{Id: c.FormerId, BatchId: c.BatchId, Public: c.Public, Unended: c.Unended || p == uws.Pending},
 	}
 	if p == uws.Error {
-		j.Failure = &Failure{Class: string(definition.ClassDefinition), Message: command.Clip(c.Message, MaxImportedMessage(p))}
+		j.Failure = &Failure{
+			Class: string(definition.ClassDefinition), Message: usertext.Clip(c.Message, MaxImportedMessage(p)),
+		}
 		if c.Unended {
 			j.Failure.Class = string(definition.ClassLost)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -462,7 +463,7 @@ func (t *tx) abort(j *Job, reason string, overRunLimit bool) *Job {
 // endJob gives a job its final phase and removes the references to its secrets. The caller saves the job.
 func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 	setPhase(j, p)
-	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, command.Clip(reason, maxReason), 0
+	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, usertext.Clip(reason, maxReason), 0
 	j.Waiting, j.EndedFromLevel12 = false, levelOf(t.batch.meta) >= command.LevelThirdRelease
 	t.keepResults(j)
 	t.dropCheckpoint(j)

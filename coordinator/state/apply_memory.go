@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/config"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -46,7 +47,7 @@ func (t *tx) retryWithMoreMemory(j *Job, raised *command.RaisedMemory, message s
 		setPhase(j, uws.Queued)
 		j.QueuedUs = t.now
 	}
-	j.Reason = command.Clip(message+"; the next attempt gets "+config.Size(j.RaisedMemory.Bytes).Text(), maxReason)
+	j.Reason = usertext.Clip(message+"; the next attempt gets "+config.Size(j.RaisedMemory.Bytes).Text(), maxReason)
 }
 
 // takeMemoryOfSweep gives the job of a row the memory that was enough for another row, if that is more and the job

@@ -10,6 +10,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -64,7 +65,7 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	switch {
 	case saved == nil:
 	case saved.Sha256 == j.Checkpoint.GetSha256():
-		a.Message = command.Clip(a.Message+", with the same checkpoint as before", maxReason)
+		a.Message = usertext.Clip(a.Message+", with the same checkpoint as before", maxReason)
 	default:
 		t.dropCheckpoint(j)
 		j.Checkpoint, a.Checkpoint, j.FruitlessParts, j.FailedAttempts = saved, saved, 0, 0
@@ -87,7 +88,7 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 			setPhase(j, uws.Queued)
 			j.QueuedUs = t.now
 		}
-		j.Reason = command.Clip(fmt.Sprintf("part %d was %s", a.Part, a.Message), maxReason)
+		j.Reason = usertext.Clip(fmt.Sprintf("part %d was %s", a.Part, a.Message), maxReason)
 	}
 }
 

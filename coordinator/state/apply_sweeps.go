@@ -9,6 +9,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 )
 
 // Limits of a sweep.
@@ -279,7 +280,7 @@ func (t *tx) changeSweep(c *command.ChangeSweep) *command.Result {
 		s.setExpiry()
 	}
 	if c.Problem != nil && s.HasWork() {
-		s.Problem = command.Clip(*c.Problem, maxReason)
+		s.Problem = usertext.Clip(*c.Problem, maxReason)
 	}
 	if c.Abort && (s.HasWork() || s.Counts.GetHeld() > 0) {
 		s.Aborting = true

@@ -8,6 +8,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // Times from the end of a run of tests to the next one, if neither the code nor the policy changes.
@@ -96,8 +97,8 @@ func (t *tx) endTests(c *command.EndTests) *command.Result {
 	r.Running, r.DueUs = nil, t.now+pause.Microseconds()
 	r.Tried = &TestRun{Version: run.Version, Policy: run.Policy, StartedUs: run.StartedUs, EndedUs: t.now}
 	if c.Outcome != "" {
-		run.EndedUs, run.Outcome, run.Job = t.now, c.Outcome, command.Clip(c.Job, maxText)
-		run.Message = command.Clip(c.Message, maxReason)
+		run.EndedUs, run.Outcome, run.Job = t.now, c.Outcome, usertext.Clip(c.Job, maxText)
+		run.Message = usertext.Clip(c.Message, maxReason)
 		if r.Last.GetOutcome() == definition.Passed || r.Last.GetOutcome() == c.Outcome {
 			t.deleteTestJobs(r.Last) // the last jobs of a fault stay, to show what it was
 		}

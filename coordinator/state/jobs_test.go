@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/shared/usertext"
 )
 
 func TestLifeOfAJob(t *testing.T) {
@@ -265,8 +266,8 @@ func TestClip(t *testing.T) {
 		n    int
 		want string
 	}{{"short", 9, "short"}, {"abcdef", 3, "abc"}, {"aéé", 4, "aé"}, {"é", 1, ""}} {
-		if got := command.Clip(test.text, test.n); got != test.want {
-			t.Errorf("command.Clip(%q, %d) = %q, want %q", test.text, test.n, got, test.want)
+		if got := usertext.Clip(test.text, test.n); got != test.want {
+			t.Errorf("usertext.Clip(%q, %d) = %q, want %q", test.text, test.n, got, test.want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"consort/coordinator/command"
+	"consort/shared/usertext"
 )
 
 // Limits of the words by which the search finds a job.
@@ -27,7 +28,7 @@ func splitWords(text string) []string {
 	for _, run := range strings.FieldsFunc(cases.Fold().String(norm.NFKC.String(text)), isBetweenWords) {
 		for run != "" {
 			n := firstWord(run)
-			words = addWord(words, command.Clip(run[:n], maxWordBytes))
+			words = addWord(words, usertext.Clip(run[:n], maxWordBytes))
 			run = run[n:]
 		}
 	}
@@ -66,7 +67,7 @@ const hashDigits = 16
 
 // hashWord is the word by which a file's SHA-256 is found. It begins with a character that no other word has, so that a
 // short search such as "12" does not find hashes.
-func hashWord(sha string) string { return "#" + command.Clip(sha, hashDigits) }
+func hashWord(sha string) string { return "#" + usertext.Clip(sha, hashDigits) }
 
 // labelWords returns the words of a job's label.
 func labelWords(label string) []string {

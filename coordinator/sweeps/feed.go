@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/usertext"
 )
 
 const (
@@ -103,7 +104,7 @@ func problemOf(err error, lasted time.Duration) string {
 	const prefix = "further rows get no jobs at present: "
 	switch {
 	case errors.Is(err, command.ErrOverLimit), errors.Is(err, command.ErrClosed):
-		return command.Clip(fmt.Sprint(prefix, err), 1000)
+		return usertext.Clip(fmt.Sprint(prefix, err), 1000)
 	case errors.Is(err, auth.ErrForbidden), errors.Is(err, auth.ErrUnauthenticated),
 		errors.Is(err, definitions.ErrNotFound): // an access rule hides the code
 		return prefix + "its owner may not run this code any more"

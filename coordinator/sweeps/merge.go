@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -322,7 +322,7 @@ func (m *merger) differ(format string, args ...any) {
 func describe(items []item) string {
 	var texts []string
 	for _, it := range items {
-		text := command.Clip(it.Text, 80)
+		text := usertext.Clip(it.Text, 80)
 		if it.SHA256 != "" {
 			text += " (SHA-256 " + it.SHA256[:8] + "…)"
 		}
@@ -331,5 +331,5 @@ func describe(items []item) string {
 	if len(texts) == 0 {
 		return "not given"
 	}
-	return command.Clip(strings.Join(texts, ", "), 200)
+	return usertext.Clip(strings.Join(texts, ", "), 200)
 }

@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/prov"
+	"consort/shared/usertext"
 )
 
 // The name of a row identifies it when its sweep is submitted again, and is the folder of its results.
@@ -41,7 +41,7 @@ func rowNameProblem(name string) string {
 func rowName(tags []string) string {
 	name := norm.NFC.String(strings.Join(strings.Fields(strings.Join(tags, "_")), " "))
 	if len(name) > state.MaxRowName {
-		return withHash(command.Clip(name, state.MaxRowName-9), name)
+		return withHash(usertext.Clip(name, state.MaxRowName-9), name)
 	}
 	return name
 }

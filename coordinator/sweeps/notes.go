@@ -3,8 +3,8 @@ package sweeps
 import (
 	"fmt"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -31,7 +31,7 @@ func (s *Sheet) describeValueNotes() string {
 		return ""
 	}
 	return fmt.Sprintf("there are notes on the values of %s, such as %s: %s", count(rows, "completed row"), s.Name(first),
-		command.Clip(s.Row(first).Reason, 200))
+		usertext.Clip(s.Row(first).Reason, 200))
 }
 
 // describeGrowth returns a note for each source that has rows from which the sweep takes no input.

@@ -41,7 +41,7 @@ type reader struct {
 }
 
 func (r *reader) add(place, text, why string) {
-	r.addProblem(definition.Problem{Name: cmp.Or(place, "rows"), Value: command.Clip(text, 100), Why: why})
+	r.addProblem(definition.Problem{Name: cmp.Or(place, "rows"), Value: usertext.Clip(text, 100), Why: why})
 }
 
 func (r *reader) addProblem(p definition.Problem) {
@@ -96,7 +96,7 @@ func (r *reader) name(place, typed string) string {
 	if r.stopped != nil {
 		return ""
 	}
-	d, name := r.definition, usertext.Trim(command.Clip(typed, jobs.MaxParameterSize))
+	d, name := r.definition, usertext.Trim(usertext.Clip(typed, jobs.MaxParameterSize))
 	if p := d.Parameter(name); p != nil {
 		return p.Name
 	}
@@ -119,7 +119,7 @@ func (r *reader) name(place, typed string) string {
 	}
 	known = append(known, definition.ResourcePrefix+"memory and other resources")
 	if place == "" {
-		place, name = command.Clip(cmp.Or(name, `""`), 100), ""
+		place, name = usertext.Clip(cmp.Or(name, `""`), 100), ""
 	}
 	r.add(place, name, fmt.Sprintf("%s has no such parameter or input; available: %s", d.Name, strings.Join(known, ", ")))
 	return ""
@@ -205,7 +205,7 @@ func (r *reader) input(place, text string) item {
 		return item{}
 	}
 	f, isKnown := r.files[key]
-	it := item{Text: path.Base(key), SHA256: f.SHA256, Size: f.Size, ContentType: command.Clip(f.ContentType, 255)}
+	it := item{Text: path.Base(key), SHA256: f.SHA256, Size: f.Size, ContentType: usertext.Clip(f.ContentType, 255)}
 	var err error
 	switch {
 	case !isKnown:

@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -128,16 +129,13 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 }
 
 func label(sweep, row string) string {
-	text := []rune(strings.Map(func(r rune) rune {
+	text := strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, sweep+" "+row))
-	if len(text) > jobs.MaxLabel {
-		text = append(text[:jobs.MaxLabel-1], '…')
-	}
-	return string(text)
+	}, sweep+" "+row)
+	return usertext.Shorten(text, jobs.MaxLabel)
 }
 
 // addSources adds the results of other rows to a request. If one did not complete, it returns why the job fails.

@@ -23,6 +23,7 @@ import (
 	"consort/shared/setting"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // ErrDiffers is returned if a submit does not agree with the sweep that has its name.
@@ -292,7 +293,7 @@ func (n *saving) command(id, owner string) (*command.SaveSweep, error) {
 		Definition: d.Name, Version: d.Version, Digest: n.published.Record.Digest,
 		Sources:          slices.Sorted(maps.Keys(n.plan.countSourceRows())),
 		RetentionSeconds: int64(d.Retention.Default.Std().Seconds()),
-		Varies:           command.Clip(strings.Join(n.plan.Columns, ", "), 200),
+		Varies:           usertext.Clip(strings.Join(n.plan.Columns, ", "), 200),
 	}
 	if len(body.Sources) > state.MaxSources {
 		return nil, fmt.Errorf("%w: a sweep takes inputs from at most %d others", command.ErrTooLarge, state.MaxSources)

@@ -18,6 +18,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 const (
@@ -157,7 +158,7 @@ func (t *Tester) isDue(r *state.SiteTest, published *definitions.Published, site
 	return r.Running == nil && t.cfg.Now().UnixMicro() >= r.DueUs
 }
 
-func policyOf(site *shape.Site) string { return command.Clip(site.Poll.Tests, maxPolicy) }
+func policyOf(site *shape.Site) string { return usertext.Clip(site.Poll.Tests, maxPolicy) }
 
 // start creates a job for each test that the site accepts now. It reports whether there is one.
 func (t *Tester) start(ctx context.Context, site *shape.Site, published *definitions.Published) (bool, error) {

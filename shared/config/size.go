@@ -116,8 +116,5 @@ func (s *Size) UnmarshalText(text []byte) error {
 
 // quote quotes and shortens text from a file for an error message.
 func quote(s string) string {
-	if len(s) > 60 {
-		s = s[:60] + "…"
-	}
-	return strconv.Quote(s)
+	return strconv.Quote(usertext.Shorten(s, 60))
 }

@@ -228,9 +228,7 @@ func (p *Parameter) problem(given, why string) Problem {
 	if p.Secret {
 		given = ""
 	}
-	if len(why) > maxWhy { // it can quote the definition
-		why = strings.ToValidUTF8(why[:maxWhy], "") + "…"
-	}
+	why = usertext.ShortenBytes(why, maxWhy) // it can quote the definition
 	return Problem{Name: p.Name, Value: clip(given), Why: why}
 }
 

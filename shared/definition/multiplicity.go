@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+
+	"consort/shared/usertext"
 )
 
 // Unbounded is the Max of a multiplicity without a maximum.
@@ -78,9 +80,4 @@ func (m *Multiplicity) UnmarshalText(text []byte) error {
 }
 
 // clip shortens text from users for an error message.
-func clip(s string) string {
-	if len(s) > 80 {
-		return s[:80] + "…"
-	}
-	return s
-}
+func clip(s string) string { return usertext.Shorten(s, 80) }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/usertext"
 )
 
 // kind is the kind of a part: literal text or a placeholder.
@@ -99,5 +101,5 @@ func cutAfter(s string, c byte) string {
 	if i := strings.IndexByte(s, c); i >= 0 {
 		return s[:i+1]
 	}
-	return s[:min(len(s), 40)]
+	return usertext.Clip(s, 40)
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 	"golang.org/x/text/language"
 	"golang.org/x/text/message"
+
+	"consort/shared/usertext"
 )
 
 const (
@@ -80,7 +82,7 @@ func (c *check) closestAlternative(e *jsonschema.ValidationError) (best []findin
 	if bestDepth > len(e.InstanceLocation) {
 		return best
 	}
-	return []finding{c.document.locate(e.InstanceLocation, clip(strings.Join(wanted, "; or "), 300))}
+	return []finding{c.document.locate(e.InstanceLocation, usertext.ShortenBytes(strings.Join(wanted, "; or "), 300))}
 }
 
 var printer = message.NewPrinter(language.English)
@@ -95,7 +97,7 @@ func describe(k jsonschema.ErrorKind) string {
 	case *kind.Type:
 		return "must be of type " + strings.Join(k.Want, " or ") + ", not " + k.Got
 	case *kind.Required:
-		return clip("lacks the key "+strings.Join(k.Missing, ", "), 300)
+		return usertext.ShortenBytes("lacks the key "+strings.Join(k.Missing, ", "), 300)
 	case *kind.FalseSchema:
 		return "is not allowed here"
 	case *kind.Minimum:
@@ -107,7 +109,7 @@ func describe(k jsonschema.ErrorKind) string {
 	case *kind.ExclusiveMaximum:
 		return limit("below", k.Got, k.Want)
 	}
-	return clip(k.LocalizedString(printer), 300)
+	return usertext.ShortenBytes(k.LocalizedString(printer), 300)
 }
 
 // locate returns a finding with its line.
@@ -124,7 +126,7 @@ func (d *document) locate(path []string, why string) finding {
 		}
 		at = cmp.Or(at.children[step], at)
 	}
-	return finding{Mistake{at.line, clip(strings.TrimPrefix(key, "."), maxKey), why}, len(path)}
+	return finding{Mistake{at.line, usertext.ShortenBytes(strings.TrimPrefix(key, "."), maxKey), why}, len(path)}
 }
 
 // condense returns the first different findings, in the order of their lines.
@@ -150,12 +152,4 @@ func firstOf(all []finding) (first []Mistake) {
 		first = append(first, f.Mistake)
 	}
 	return first
-}
-
-// clip shortens a text to a number of bytes.
-func clip(text string, most int) string {
-	if len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "…"
-	}
-	return text
 }

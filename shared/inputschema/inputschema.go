@@ -18,6 +18,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/meter"
+	"consort/shared/usertext"
 )
 
 const (
@@ -105,7 +106,8 @@ func compile(
 		return nil, loader.err
 	case err != nil:
 		text := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), base, "")), " ")
-		return nil, &config.Error{File: in.Schema, Problem: "is not a valid JSON Schema: " + clip(text, 1000)}
+		text = usertext.ShortenBytes(text, 1000)
+		return nil, &config.Error{File: in.Schema, Problem: "is not a valid JSON Schema: " + text}
 	}
 	s.addGuards(reflect.ValueOf(append(parts, s.compiled)), map[*jsonschema.Schema]bool{})
 	s.check = check{}

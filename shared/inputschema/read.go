@@ -171,7 +171,8 @@ func (c *converter) object(n *yaml.Node, at *place, depth int) map[string]any {
 		case key.Tag == "!!merge":
 			merged = append(merged, value)
 		case first != nil:
-			c.mistake = &Mistake{key.Line, clip(key.Value, 100), fmt.Sprintf("this key is in line %d already", first.line)}
+			why := fmt.Sprintf("this key is in line %d already", first.line)
+			c.mistake = &Mistake{key.Line, usertext.ShortenBytes(key.Value, 100), why}
 		default:
 			child := &place{line: key.Line}
 			object[key.Value], at.children[key.Value] = c.convert(value, child, depth+1), child

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"consort/shared/meter"
+	"consort/shared/usertext"
 )
 
 // maxSearched is how many bytes are parsed again to find the line of an error.
@@ -69,7 +70,7 @@ func parseYAML(hold *meter.Hold, text []byte) (*yaml.Node, *Mistake) {
 	}
 
 	line, isExact := findError(r.lines[:min(r.line+1, len(r.lines))], err)
-	why := "not valid YAML: " + clip(yamlPlace.ReplaceAllString(err.Error(), ""), 200)
+	why := "not valid YAML: " + usertext.ShortenBytes(yamlPlace.ReplaceAllString(err.Error(), ""), 200)
 	if !isExact {
 		why += "; the cause can be in an earlier line"
 	} else if bytes.HasPrefix(bytes.TrimLeft(r.lines[line-1], " "), []byte("\t")) {

@@ -38,10 +38,7 @@ func (r Report) Clean() Report {
 	if r.Fraction != nil {
 		r.Fraction = new(min(max(*r.Fraction, 0), 1))
 	}
-	r.Text = terminal.Text([]byte(r.Text))
-	if text := []rune(r.Text); len(text) > MaxText {
-		r.Text = string(text[:MaxText-1]) + "…"
-	}
+	r.Text = usertext.Shorten(terminal.Text([]byte(r.Text)), MaxText)
 	return r
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"consort/shared/usertext"
 )
 
 // TreeOptions change how Tree draws.
@@ -358,7 +360,7 @@ func parameterText(p *Statement) string {
 	var values []string
 	for _, a := range p.Attrs {
 		if a.Name == voprovTerm("value") {
-			values = append(values, shorten(a.Value.text))
+			values = append(values, usertext.Shorten(a.Value.text, maxShownValue))
 		}
 	}
 	text := attrText(p, nameName) + " = " + strings.Join(values, ", ")
@@ -377,16 +379,8 @@ func parameterText(p *Statement) string {
 // attrText returns the first value of an attribute, short enough for a line.
 func attrText(st *Statement, name QName) string {
 	v, _ := st.Attr(name)
-	return shorten(v.text)
+	return usertext.Shorten(v.text, maxShownValue)
 }
 
-// shorten cuts a text to 100 characters.
-func shorten(s string) string {
-	count := 0
-	for i := range s {
-		if count++; count > 100 {
-			return s[:i] + "…"
-		}
-	}
-	return s
-}
+// maxShownValue is the greatest number of letters of a value in a tree.
+const maxShownValue = 100

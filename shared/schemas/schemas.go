@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"consort/shared/testenv"
+	"consort/shared/usertext"
 )
 
 // XML schemas for Validate.
@@ -47,15 +48,6 @@ func Validate(t testing.TB, schema string, documents ...[]byte) {
 	cmd := exec.Command(xmllint, args...)
 	cmd.Env = append(os.Environ(), "XML_CATALOG_FILES=file://"+filepath.Join(dir, "uws-xml-catalog.xml"))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("xmllint against %s: %v\n%s", schema, err, shorten(out))
+		t.Errorf("xmllint against %s: %v\n%s", schema, err, usertext.Shorten(string(out), 4000)) // it quotes the document
 	}
-}
-
-// shorten shortens the output of xmllint, which can quote large documents.
-func shorten(out []byte) []byte {
-	const maxLength = 4000
-	if len(out) > maxLength {
-		return append(out[:maxLength:maxLength], "…"...)
-	}
-	return out
 }

@@ -19,6 +19,7 @@ import (
 	"consort/shared/errno"
 	"consort/shared/failover"
 	"consort/shared/retry"
+	"consort/shared/usertext"
 )
 
 // errStalled ends a request during which no data moved for too long.
@@ -166,7 +167,7 @@ func newProblem(resp *http.Response) *Problem {
 			p = &Problem{}
 		}
 	case "text/plain":
-		p.Detail = strings.TrimSpace(string(body[:min(len(body), 8<<10)]))
+		p.Detail = strings.TrimSpace(usertext.Clip(string(body), 8<<10))
 	}
 
 	p.Status = resp.StatusCode

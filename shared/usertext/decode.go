@@ -1,5 +1,6 @@
 // Package usertext reads text as people save and type it: with a byte-order mark, in the encodings of Windows, and
-// with the typographic characters of papers. What the text means is up to the readers of TOML, tables and values.
+// with the typographic characters of papers. It also shortens text at whole letters. What the text means is up to
+// the readers of TOML, tables and values.
 package usertext
 
 import (

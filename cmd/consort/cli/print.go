@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/config"
+	"consort/shared/usertext"
 )
 
 // outputFormat is the value of --output.
@@ -159,10 +160,10 @@ func replaceControls(s string, lines bool) string {
 
 // truncate cuts a line to a width in characters. Width 0 is no limit.
 func truncate(s string, width int) string {
-	if width <= 0 || utf8.RuneCountInString(s) <= width {
+	if width <= 0 {
 		return s
 	}
-	return string([]rune(s)[:max(width-1, 0)]) + "…"
+	return usertext.Shorten(s, width)
 }
 
 func timeText(t time.Time) string {

@@ -2,7 +2,6 @@ package jsonapi
 
 import (
 	"net/http"
-	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -11,6 +10,7 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 func (h *Handlers) siteRoutes() []*route.Route {
@@ -37,7 +37,7 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 		}
 		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
 			now := h.Sites.Status(site.Name)
-			view.Unprotected, view.SuspectedNodes = clipMessage(now.Unprotected), now.SuspectedNodes()
+			view.Unprotected, view.SuspectedNodes = usertext.Clip(now.Unprotected, maxProblem), now.SuspectedNodes()
 		}
 		if h.Sites.Shows(request.Principal(c), site) {
 			view.Downtimes = h.SiteStatus.Downtimes(site)
@@ -50,10 +50,6 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 // maxProblem is the maximum length in bytes of a site's message.
 const maxProblem = 1000
 
-func clipMessage(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), maxProblem)], "")
-}
-
 func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	now := h.Sites.Status(r.Name)
 	site := userapi.Site{
@@ -61,9 +57,9 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
 	}
 	if site.State = sites.StateWord(r, now); site.State == "online" {
-		site.Problem = clipMessage(now.Problem)
+		site.Problem = usertext.Clip(now.Problem, maxProblem)
 		for _, text := range now.BlockedRules {
-			site.BlockedRules = append(site.BlockedRules, clipMessage(text))
+			site.BlockedRules = append(site.BlockedRules, usertext.Clip(text, maxProblem))
 		}
 	}
 	return site

@@ -22,6 +22,7 @@ import (
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -98,7 +99,7 @@ func (h *Handlers) Answer(c *fiber.Ctx, form *request.Form, address string) erro
 	base := request.Base(c)
 	options := q.Options()
 	options.Focus = answer.Focus
-	options.Title = "Provenance of " + provformat.Shorten(strings.Join(q.IDs, ", "))
+	options.Title = "Provenance of " + usertext.Shorten(strings.Join(q.IDs, ", "), 80)
 	options.Link = func(node prov.QName) string { return provformat.NodeURL(base, node, q.format.Name) }
 	return q.format.Send(ctx, c, graph, fileName(answer.Focus), options)
 }
@@ -108,7 +109,7 @@ func fileName(focus []prov.QName) string {
 	if len(focus) != 1 {
 		return "provenance"
 	}
-	return provformat.Shorten(focus[0].Local)
+	return usertext.Shorten(focus[0].Local, 80)
 }
 
 // sendCrate answers with the RO-Crate of the one job that the ID names.

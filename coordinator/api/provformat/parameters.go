@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/shared/prov"
+	"consort/shared/usertext"
 )
 
 // Parameters reads parameters of a form and keeps the first error, so that callers check for an error only once.
@@ -70,16 +71,8 @@ func TakeChoice[T any](p *Parameters, name string, missing T, options []Choice[T
 // InvalidValue returns the error for a parameter with a value that is not allowed.
 func InvalidValue(name, value, allowed string) error {
 	return httperror.BadRequest(
-		fmt.Sprintf("%s=%s is not allowed; allowed: %s", name, Shorten(strconv.Quote(value)), allowed),
+		fmt.Sprintf("%s=%s is not allowed; allowed: %s", name, usertext.Shorten(strconv.Quote(value), 80), allowed),
 	)
-}
-
-// Shorten limits the length of a client's text for a message or title.
-func Shorten(text string) string {
-	if r := []rune(text); len(r) > 80 {
-		return string(r[:79]) + "…"
-	}
-	return text
 }
 
 // Preferences are the parameters for the look of a document. They are the same at all addresses with provenance.

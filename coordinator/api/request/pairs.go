@@ -12,6 +12,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/shared/usertext"
 )
 
 // Pair is a parameter of a query or form.
@@ -119,9 +120,5 @@ func badValue(name, why string) error {
 
 // shorten returns text of a client in a form that is safe in a message.
 func shorten(name string) string {
-	r := []rune(strings.ToValidUTF8(name, "\uFFFD"))
-	if len(r) > 60 {
-		r = append(r[:60], '…')
-	}
-	return string(r)
+	return usertext.Shorten(strings.ToValidUTF8(name, "\uFFFD"), 60)
 }

@@ -14,13 +14,13 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
-	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // maxDefinition is the maximum size in bytes of the files of a definition in one answer. The agents that ask
@@ -50,7 +50,7 @@ func (h *Handlers) findDefinition(c *fiber.Ctx) (*state.Definition, error) {
 	switch {
 	case errors.Is(err, definitions.ErrNotFound):
 		return nil, fmt.Errorf("%w; if it is a draft or a restricted code, ask its author or an operator for: %s",
-			err, shape.GrantCommand(command.Clip(name, 64), site))
+			err, shape.GrantCommand(usertext.Clip(name, 64), site))
 	case err != nil:
 		return nil, err
 	case published.Record.IsDraft() && !hasVersion:

@@ -11,11 +11,11 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
-	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/setting"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -167,7 +167,7 @@ func (h *Handlers) applyOtherFields(c *fiber.Ctx, j *state.Job, t target, form *
 // warnAboutFields names the fields of a request that were not used.
 func warnAboutFields(c *fiber.Ctx, names []string) {
 	if len(names) > 0 {
-		warn(c, "these fields have no effect here: "+command.Clip(strings.Join(names, ", "), 200))
+		warn(c, "these fields have no effect here: "+usertext.Clip(strings.Join(names, ", "), 200))
 	}
 }
 

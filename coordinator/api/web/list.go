@@ -22,6 +22,7 @@ import (
 	"consort/coordinator/watch"
 	"consort/shared/meter"
 	"consort/shared/progress"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -290,11 +291,7 @@ func valuesText(parameters []*command.Parameter) string {
 	for _, p := range parameters {
 		texts = append(texts, p.Name+" "+strings.Join(strings.Fields(strings.Join(p.Values, " ")), " "))
 	}
-	text := []rune(strings.Join(texts, ", "))
-	if len(text) > maxValues {
-		return string(text[:maxValues-1]) + "…"
-	}
-	return string(text)
+	return usertext.Shorten(strings.Join(texts, ", "), maxValues)
 }
 
 // row returns what the list shows of a job.

@@ -12,9 +12,9 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
-	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -90,7 +90,7 @@ var digits = regexp.MustCompile(`[0-9]+`)
 
 // textKey ignores the case, and puts night-9 before night-10. It is short, because addresses contain it.
 func textKey(text string) string {
-	return command.Clip(digits.ReplaceAllStringFunc(strings.ToLower(text), func(number string) string {
+	return usertext.Clip(digits.ReplaceAllStringFunc(strings.ToLower(text), func(number string) string {
 		number = strings.TrimLeft(number, "0")
 		return fmt.Sprintf("%02d%s", len(number), number)
 	}), 300)

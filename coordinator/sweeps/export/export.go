@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/datalink"
 	"consort/shared/config"
 	"consort/shared/meter"
+	"consort/shared/usertext"
 	"consort/shared/votable"
 )
 
@@ -117,7 +118,7 @@ func (t *Table) In(format *Format) (*File, error) {
 		return nil, err
 	}
 	for i, note := range f.Notes {
-		f.Notes[i] = oneLine(command.Clip(note, maxNote))
+		f.Notes[i] = oneLine(usertext.Clip(note, maxNote))
 	}
 	return f, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/sweeps"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -36,7 +37,7 @@ func listed(noun string, names []string) string {
 	}
 	var first []string
 	for _, name := range names[:min(len(names), maxListed)] {
-		first = append(first, command.Clip(name, 80))
+		first = append(first, usertext.Clip(name, 80))
 	}
 	text := noun + " " + strings.Join(first, ", ")
 	if more := len(names) - maxListed; more > 0 {

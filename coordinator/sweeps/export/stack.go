@@ -20,6 +20,7 @@ import (
 	"consort/shared/meter"
 	"consort/shared/returned"
 	"consort/shared/table"
+	"consort/shared/usertext"
 	"consort/shared/value"
 )
 
@@ -339,7 +340,7 @@ func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
 		}
 	}
 	for _, text := range r.Notes() {
-		text = strings.Clone(command.Clip(text, maxNote))
+		text = strings.Clone(usertext.Clip(text, maxNote))
 		isKnown := slices.ContainsFunc(s.fileNotes, func(n fileNote) bool { return n.text == text })
 		if !isKnown && len(s.fileNotes) >= maxFileNotes {
 			text = "other lines or parts of the file are skipped or in doubt, as its preview shows"

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"consort/shared/prov"
+	"consort/shared/usertext"
 )
 
 // diagram has the nodes and edges of a picture.
@@ -235,7 +236,7 @@ func (d *diagram) markInvalid(st *prov.Statement) {
 	n.isInvalid = true
 	problem := "invalidated"
 	if v, ok := st.Attr(fed("reason")); ok {
-		problem += ": " + cleanText(truncate(v.Text(), 80))
+		problem += ": " + cleanText(usertext.ShortenBytes(v.Text(), 80))
 	}
 	if !slices.Contains(n.problems, problem) && len(n.problems) < 3 {
 		n.problems = append(n.problems, problem)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"consort/shared/prov"
+	"consort/shared/usertext"
 )
 
 // labels returns the name and the subtitle of a node in full length. They are computed once.
@@ -82,7 +83,7 @@ func (n *node) attribute(name prov.QName) string {
 		return ""
 	}
 	v, _ := n.statement.Attr(name)
-	return cleanText(truncate(v.Text(), 300))
+	return cleanText(usertext.ShortenBytes(v.Text(), 300))
 }
 
 func (n *node) parameterLabel(name string) string {
@@ -92,7 +93,7 @@ func (n *node) parameterLabel(name string) string {
 	var values []string
 	for _, a := range n.statement.Attrs {
 		if a.Name == voprov("value") && len(values) < 5 {
-			values = append(values, cleanText(truncate(a.Value.Text(), 100)))
+			values = append(values, cleanText(usertext.ShortenBytes(a.Value.Text(), 100)))
 		}
 	}
 	if values == nil {
@@ -144,7 +145,7 @@ func shortHash(hash, otherwise string) string {
 	if hash == "" {
 		return otherwise
 	}
-	return truncate(hash, 12)
+	return usertext.ShortenBytes(hash, 12)
 }
 
 func prefixed(prefix, s string) string {
@@ -196,7 +197,9 @@ func (n *node) attributeLines(maxLines, maxValue int) []string {
 		return nil
 	}
 	var lines []string
-	add := func(name, value string) { lines = append(lines, name+" = "+cleanText(truncate(value, maxValue))) }
+	add := func(name, value string) {
+		lines = append(lines, name+" = "+cleanText(usertext.ShortenBytes(value, maxValue)))
+	}
 	for _, t := range []struct {
 		name string
 		prov.Value

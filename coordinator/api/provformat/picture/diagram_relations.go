@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"consort/shared/prov"
+	"consort/shared/usertext"
 )
 
 // relation is a kind of edges.
@@ -108,7 +109,7 @@ func (d *diagram) classifyRelation(st *prov.Statement) (relation, string) {
 		if q, isName := v.QName(); isName {
 			return rel, strings.TrimSuffix(q.Local, "Relation")
 		}
-		return rel, cleanText(truncate(v.Text(), 80))
+		return rel, cleanText(usertext.ShortenBytes(v.Text(), 80))
 	}
 	return rel, ""
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"consort/shared/usertext"
 )
 
 const (
@@ -26,7 +28,7 @@ func (s *scene) addFrame(d *diagram, o *Options, figures []*figure, omitted omis
 		y += 6
 	}
 
-	s.title = cleanText(truncate(o.Title, 200))
+	s.title = cleanText(usertext.ShortenBytes(o.Title, 200))
 	if s.title != "" {
 		write(s.title, sizeTitle, true, black)
 	}

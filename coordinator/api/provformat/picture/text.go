@@ -180,17 +180,6 @@ func joinsHangul(a, b rune) bool {
 	return false
 }
 
-// truncate shortens a text to about max bytes. Attributes may have megabytes.
-func truncate(s string, max int) string {
-	if len(s) <= max {
-		return s
-	}
-	for max > 0 && !utf8.RuneStart(s[max]) {
-		max--
-	}
-	return s[:max] + ellipsis
-}
-
 // cleanText makes a text of the graph safe for one line. Control characters and line ends become spaces. Characters
 // that XML forbids, or that change the direction of the text around them, become U+FFFD.
 func cleanText(s string) string {

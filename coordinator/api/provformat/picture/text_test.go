@@ -67,12 +67,3 @@ func TestCleanText(t *testing.T) {
 		}
 	}
 }
-
-func TestTruncate(t *testing.T) {
-	if got := truncate("äöü", 3); got != "ä…" {
-		t.Errorf("got %q", got)
-	}
-	if got := truncate("abc", 3); got != "abc" {
-		t.Errorf("got %q", got)
-	}
-}

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf8"
+
+	"consort/shared/usertext"
 )
 
 // pathSet has the paths in the zip file. The value is true for folders. Paths differ in more than upper and lower
@@ -73,7 +74,7 @@ func safeParts(path string) []string {
 		if part = strings.TrimLeft(part, " "); part == "" {
 			continue
 		}
-		parts = append(parts, shorten(part))
+		parts = append(parts, usertext.Clip(part, longestPart))
 	}
 	if len(parts) == 0 {
 		return []string{"file"}
@@ -86,15 +87,4 @@ func safeRune(r rune) rune {
 		return '_'
 	}
 	return r
-}
-
-func shorten(part string) string {
-	if len(part) <= longestPart {
-		return part
-	}
-	end := longestPart
-	for !utf8.RuneStart(part[end]) {
-		end--
-	}
-	return part[:end]
 }

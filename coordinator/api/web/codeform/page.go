@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/setting"
+	"consort/shared/usertext"
 	"consort/shared/value"
 )
 
@@ -398,21 +399,10 @@ func (f *codeForm) changes(a *answers) map[string]string {
 		case !was:
 			changed[p.Name] = "was not set"
 		default:
-			changed[p.Name] = "was " + clip(strings.Join(before, ", "), 40)
+			changed[p.Name] = "was " + cmp.Or(usertext.Shorten(strings.Join(before, ", "), 40), "empty")
 		}
 	}
 	return changed
-}
-
-// clip shortens a text to a number of characters.
-func clip(text string, limit int) string {
-	if runes := []rune(text); len(runes) > limit {
-		return string(runes[:limit]) + "…"
-	}
-	if text == "" {
-		return "empty"
-	}
-	return text
 }
 
 func (f *codeForm) earlierJob(changes int) *earlierJob {

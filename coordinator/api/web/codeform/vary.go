@@ -12,6 +12,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // A parameter that can vary has these fields:
@@ -115,7 +116,8 @@ func (v *varying) summary(p *definition.Parameter) string {
 	if count > shown {
 		text = strings.Join(first[:shown/2], ", ") + " … " + at(count-1)
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s: %s %s", page.Count(count, "value"), clip(text, 200), p.Unit))
+	text = cmp.Or(usertext.Shorten(text, 200), "empty")
+	return strings.TrimSpace(fmt.Sprintf("%s: %s %s", page.Count(count, "value"), text, p.Unit))
 }
 
 // sweepsToChoose is of how many sweeps an input offers the results.

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -121,10 +122,7 @@ func priorityText(j *state.Job) string {
 func parameterFacts(d *jobData) []parameterFact {
 	var facts []parameterFact
 	for value := range d.Values.All() {
-		text := strings.Join(value.Values, ", ")
-		if runes := []rune(text); len(runes) > maxValue {
-			text = string(runes[:maxValue]) + "…"
-		}
+		text := usertext.Shorten(strings.Join(value.Values, ", "), maxValue)
 		facts = append(facts, parameterFact{
 			Name: value.Name, Value: text, Unit: d.Definition.ParameterOfValue(value.Name).Unit, Default: value.Default,
 			Secret: value.Secret,

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
+	"consort/shared/usertext"
 )
 
 // The picture of the lineage has five columns: jobs that made the inputs, inputs, the job, its results, and jobs that
@@ -145,9 +146,7 @@ func (v *jobView) lineageNode(n provenance.Node) lineageNode {
 			node.URL = v.path("jobs", n.File.Job) + "#result-" + result
 		}
 	}
-	if utf8.RuneCountInString(node.Label) > maxLabel {
-		node.Label = string([]rune(node.Label)[:maxLabel-1]) + "…"
-	}
+	node.Label = usertext.Shorten(node.Label, maxLabel)
 	return node
 }
 

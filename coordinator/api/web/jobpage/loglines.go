@@ -14,6 +14,7 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/shared/terminal"
+	"consort/shared/usertext"
 )
 
 const (
@@ -109,7 +110,7 @@ func isControl(r rune) bool {
 func (l rawLine) show() logLine {
 	text := l.clean()
 	if l.size > shownLine && len(text) > shownLine {
-		text = strings.ToValidUTF8(text[:shownLine], "") + fmt.Sprintf(" … (%s in this line)", page.Bytes(l.size))
+		text = usertext.Clip(text, shownLine) + fmt.Sprintf(" … (%s in this line)", page.Bytes(l.size))
 	}
 	return logLine{Number: l.number, Text: text}
 }

@@ -9,10 +9,10 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -132,10 +132,7 @@ func (v *sweepView) facts(view *userapi.Sweep) (*facts, error) {
 	}
 	for _, p := range view.Values {
 		const longest = 300 // bytes
-		text := strings.Join(p.Values, ", ")
-		if len(text) > longest {
-			text = command.Clip(text, longest) + "…"
-		}
+		text := usertext.ShortenBytes(strings.Join(p.Values, ", "), longest)
 		f.Values = append(f.Values, fixedValue{p.Name, cmp.Or(text, "“”") + " " + p.Unit, p.Default, p.Secret})
 	}
 	if v.may(auth.ChangeJob) && !f.Expired {

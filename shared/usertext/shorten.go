@@ -1,0 +1,35 @@
+package usertext
+
+import "unicode/utf8"
+
+// Clip returns the start of a text: at most so many bytes, and only whole letters. It is for limits of storage, and
+// does not mark the cut.
+func Clip(text string, bytes int) string {
+	if len(text) <= bytes {
+		return text
+	}
+	for bytes > 0 && !utf8.RuneStart(text[bytes]) {
+		bytes--
+	}
+	return text[:bytes]
+}
+
+// ShortenBytes is Clip with "…" after a cut.
+func ShortenBytes(text string, bytes int) string {
+	if len(text) <= bytes {
+		return text
+	}
+	return Clip(text, bytes) + "…"
+}
+
+// Shorten returns a text with at most so many letters. After a cut, the last one is "…".
+func Shorten(text string, letters int) string {
+	count, last := 0, 0
+	for at := range text { // it stops early, because a text can have megabytes
+		if count++; count > letters {
+			return text[:last] + "…"
+		}
+		last = at
+	}
+	return text
+}
