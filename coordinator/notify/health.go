@@ -76,7 +76,7 @@ func (s *Service) Metrics() []prometheus.Collector {
 		}, func() (oldest float64) {
 			waiting, _ := s.waiting(notify) // the sender logs the error
 			for _, w := range waiting {
-				oldest = max(oldest, s.cfg.Now().Sub(timeOf(w.FirstUs)).Seconds())
+				oldest = max(oldest, s.cfg.Now().Sub(state.Time(w.FirstUs)).Seconds())
 			}
 			return oldest
 		}))

@@ -71,10 +71,10 @@ func (d *digest) textWithSweeps(pages string) (subject, body string) {
 func sweepEvent(n *command.Notice, s *state.Sweep, pages string) *Event {
 	c, phase := s.Counts, string(s.Phase())
 	return &Event{
-		Type: "sweep." + strings.ToLower(phase), Timestamp: timeOf(n.SinceUs),
+		Type: "sweep." + strings.ToLower(phase), Timestamp: state.Time(n.SinceUs),
 		Data: EventJob{
 			ID: s.Id, URL: sweepURL(pages, s), Phase: phase, Definition: s.Definition, Version: s.DefinitionVersion,
-			Created: timeOf(s.CreatedUs), Ended: timeOf(s.EndedUs), Name: s.Name,
+			Created: state.Time(s.CreatedUs), Ended: state.Time(s.EndedUs), Name: s.Name,
 			Counts: &userapi.SweepCounts{
 				Rows: int(s.Rows), Held: int(c.GetHeld()), Completed: int(c.GetCompleted()), Failed: int(c.GetFailed()),
 				Aborted: int(c.GetAborted()),

@@ -225,17 +225,11 @@ func sign(key []byte, id, timestamp string, body []byte) string {
 
 func event(n *command.Notice, j *state.Job, pages string) *Event {
 	return &Event{
-		Type: "job." + strings.ToLower(j.Phase), Timestamp: timeOf(n.SinceUs),
+		Type: "job." + strings.ToLower(j.Phase), Timestamp: state.Time(n.SinceUs),
 		Data: EventJob{
 			ID: j.Id, URL: jobURL(pages, j), Phase: j.Phase, Definition: j.Definition, Version: j.DefinitionVersion,
-			Label: j.Label, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
+			Label: j.Label, Created: state.Time(j.CreatedUs), Started: state.Time(j.StartedUs),
+			Ended: state.Time(j.EndedUs),
 		},
 	}
-}
-
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us).UTC()
 }

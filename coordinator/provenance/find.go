@@ -298,12 +298,12 @@ func (f *JobFilter) noIndexError() error {
 // isBeforeSince reports whether all further jobs are older than Since.
 func (f *JobFilter) isBeforeSince(found []state.FoundJob) bool {
 	n := len(found)
-	return n > 0 && !f.Since.IsZero() && timeOf(found[n-1].CreatedUs).Before(f.Since)
+	return n > 0 && !f.Since.IsZero() && state.Time(found[n-1].CreatedUs).Before(f.Since)
 }
 
 // matchJob reads a found job, and returns nil if it does not match the filter. The index checked one criterion only.
 func (s *Service) matchJob(v *state.View, p auth.Principal, f JobFilter, found state.FoundJob) (*state.Job, error) {
-	created := timeOf(found.CreatedUs)
+	created := state.Time(found.CreatedUs)
 	if !f.Since.IsZero() && created.Before(f.Since) || !f.Until.IsZero() && created.After(f.Until) {
 		return nil, nil
 	}

@@ -3,7 +3,6 @@ package provenance
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"consort/coordinator/jobs"
 	"consort/coordinator/shape"
@@ -16,8 +15,8 @@ import (
 func addStatus(facts *prov.Job, j *jobs.Job) {
 	facts.ID, facts.Label, facts.Phase = j.Id, j.Label, j.Phase
 	facts.Owner.ID = j.Owner
-	facts.Created, facts.Queued = timeOf(j.CreatedUs), timeOf(j.QueuedUs)
-	facts.Started, facts.Ended = timeOf(j.StartedUs), timeOf(j.EndedUs)
+	facts.Created, facts.Queued = state.Time(j.CreatedUs), state.Time(j.QueuedUs)
+	facts.Started, facts.Ended = state.Time(j.StartedUs), state.Time(j.EndedUs)
 	facts.RunLimit = j.RunLimitSeconds
 	facts.Reason = j.Reason
 	facts.FormerID, facts.RanElsewhere = j.Former.GetId(), j.RanElsewhere()
@@ -29,7 +28,7 @@ func addStatus(facts *prov.Job, j *jobs.Job) {
 		facts.Error = &prov.Failure{Class: j.Failure.Class, Message: j.Failure.Message}
 	}
 	if uws.Phase(j.Phase) == uws.Archived {
-		facts.Destroyed = timeOf(j.DestructionUs)
+		facts.Destroyed = state.Time(j.DestructionUs)
 	}
 }
 
@@ -191,8 +190,8 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 			Epoch: a.Epoch, Site: a.Site,
 			Agent: prov.Program{Name: "consort-agent", Version: reported.GetAgentVersion()},
 			Batch: reported.GetBatchSystem(), BatchID: reported.GetBatchId(), Node: reported.GetNode(),
-			Leased: timeOf(a.LeasedUs), Submitted: timeOf(reported.GetSubmittedUs()),
-			Started: timeOf(reported.GetStartedUs()), Ended: timeOf(reported.GetEndedUs()),
+			Leased: state.Time(a.LeasedUs), Submitted: state.Time(reported.GetSubmittedUs()),
+			Started: state.Time(reported.GetStartedUs()), Ended: state.Time(reported.GetEndedUs()),
 			Outcome: outcomeOf(a.State), Signal: reported.GetSignal(), Image: reported.GetImage(),
 			MaxRSSBytes: reported.GetUsage().GetMaxRssBytes(), Cores: int32(shape.Resources(j.Spec.Resources).TotalCores()),
 		}
@@ -245,8 +244,8 @@ func addTransfers(facts *prov.Job, a *state.Attempt) {
 	for _, t := range a.GetFacts().GetTransfers() {
 		transfer := prov.Transfer{
 			N: len(facts.Transfers) + 1, Epoch: a.Epoch, Direction: prov.TransferIn, Role: t.Name,
-			Protocol: t.Protocol, Bytes: t.Bytes, Files: t.Files, SHA256: t.Sha256, Started: timeOf(t.StartUs),
-			Ended: timeOf(t.EndUs),
+			Protocol: t.Protocol, Bytes: t.Bytes, Files: t.Files, SHA256: t.Sha256, Started: state.Time(t.StartUs),
+			Ended: state.Time(t.EndUs),
 		}
 		if t.Out {
 			transfer.Direction = prov.TransferOut
@@ -256,11 +255,4 @@ func addTransfers(facts *prov.Job, a *state.Attempt) {
 		}
 		facts.Transfers = append(facts.Transfers, transfer)
 	}
-}
-
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us).UTC()
 }

@@ -63,7 +63,7 @@ func markDeletedInputs(facts *prov.Job, v *state.View) error {
 		if err != nil {
 			return err
 		}
-		in.Gone, in.Deleted = maker.Deleted, timeOf(maker.DeletedUs)
+		in.Gone, in.Deleted = maker.Deleted, state.Time(maker.DeletedUs)
 	}
 	return nil
 }

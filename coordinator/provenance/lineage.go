@@ -234,7 +234,8 @@ const maxSameAs = 10
 func (s *Service) newJobInfo(p auth.Principal, j *state.Job) *JobInfo {
 	info := &JobInfo{
 		ID: j.Id, Definition: j.Definition, Version: j.DefinitionVersion, Phase: j.Phase, Owner: j.Owner, Site: j.Site,
-		Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
+		Created: state.Time(j.CreatedUs), Started: state.Time(j.StartedUs),
+		Ended:   state.Time(j.EndedUs),
 		Deleted: j.Deleted,
 	}
 	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil {

@@ -73,7 +73,7 @@ func (b *graphBuilder) addMissingNode(ctx context.Context, answer *prov.Graph, n
 
 // jobSummary describes a deleted job, or one for whose document there was no room.
 func jobSummary(id prov.QName, job *state.Job) prov.Statement {
-	st := prov.Statement{Kind: prov.Activity, ID: id, Time: timeOf(job.StartedUs), End: timeOf(job.EndedUs), Attrs: []prov.Attr{
+	st := prov.Statement{Kind: prov.Activity, ID: id, Time: state.Time(job.StartedUs), End: state.Time(job.EndedUs), Attrs: []prov.Attr{
 		{Name: provType, Value: prov.Name(typeJob)},
 		{Name: provLabel, Value: prov.String(job.Definition + " " + job.Id)},
 		{Name: uwsPhase, Value: prov.String(job.Phase)},

@@ -156,7 +156,7 @@ func (s *Service) Retractions(
 
 func newRetraction(r *state.Retraction) Retraction {
 	return Retraction{
-		Entity: node{fileNode, r.Entity}.qname().String(), Time: timeOf(r.TimeUs), By: r.By, Reason: r.Reason,
+		Entity: node{fileNode, r.Entity}.qname().String(), Time: state.Time(r.TimeUs), By: r.By, Reason: r.Reason,
 	}
 }
 
@@ -213,11 +213,11 @@ func retractionsOf(
 		return nil, nil, err
 	}
 	for _, r := range append(newest.Former, newest) {
-		retraction := prov.Retraction{Time: timeOf(r.TimeUs), By: r.By, Reason: r.Reason}
+		retraction := prov.Retraction{Time: state.Time(r.TimeUs), By: r.By, Reason: r.Reason}
 		if r.WithdrawnUs == 0 {
 			return &retraction, withdrawn, nil
 		}
-		retraction.Withdrawn, retraction.WithdrawnBy = timeOf(r.WithdrawnUs), r.WithdrawnBy
+		retraction.Withdrawn, retraction.WithdrawnBy = state.Time(r.WithdrawnUs), r.WithdrawnBy
 		withdrawn = append(withdrawn, retraction)
 	}
 	return nil, withdrawn, nil

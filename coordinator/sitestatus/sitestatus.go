@@ -112,16 +112,9 @@ func (s *Service) matches(site *state.Site, search string) bool {
 // Downtimes returns the downtimes of a site that have not ended.
 func (s *Service) Downtimes(site *state.Site) (all []userapi.Downtime) {
 	for _, d := range site.DowntimesFrom(s.cfg.Now().UnixMicro()) {
-		all = append(all, userapi.Downtime{Start: timeOf(d.StartUs), End: timeOf(d.EndUs), Reason: d.Reason})
+		all = append(all, userapi.Downtime{Start: state.Time(d.StartUs), End: state.Time(d.EndUs), Reason: d.Reason})
 	}
 	return all
-}
-
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us).UTC()
 }
 
 func roomOf(c siteapi.Capacity) userapi.Room {
@@ -220,7 +213,8 @@ func (s *Service) codesAt(
 		code := userapi.SiteCode{
 			Name: d.Name, Version: cmp.Or(last.GetVersion(), r.GetRunning().GetVersion(), d.Version),
 			HasTests: r != nil || len(published.Definition.Tests) > 0, Outcome: last.GetOutcome(),
-			Message: last.GetMessage(), Tested: timeOf(last.GetEndedUs()), Running: timeOf(r.GetRunning().GetStartedUs()),
+			Message: last.GetMessage(), Tested: state.Time(last.GetEndedUs()),
+			Running: state.Time(r.GetRunning().GetStartedUs()),
 		}
 		test := &state.Job{Owner: siteapi.TestOwner, Definition: d.Name, Site: site.Name}
 		if last != nil && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(test)) == nil {

@@ -236,14 +236,19 @@ func (s *Store) Applied() (index, term uint64) {
 	return s.meta.AppliedIndex, s.meta.AppliedTerm
 }
 
+// Time converts a time of a record, in microseconds, to UTC. 0 is the zero time.
+func Time(us int64) time.Time {
+	if us == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(us).UTC()
+}
+
 // LastTime returns the time of the last command; the zero time when there is none.
 func (s *Store) LastTime() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.meta.LastTimeUs == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(s.meta.LastTimeUs).UTC()
+	return Time(s.meta.LastTimeUs)
 }
 
 // LastClockJump returns the time of the last command that came more than MinClockJump after the one before it; the zero
@@ -251,10 +256,7 @@ func (s *Store) LastTime() time.Time {
 func (s *Store) LastClockJump() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.meta.ClockJumpUs == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(s.meta.ClockJumpUs).UTC()
+	return Time(s.meta.ClockJumpUs)
 }
 
 // StoreConfiguration stores the Raft configuration of the log entry at index, unless a newer one is stored.

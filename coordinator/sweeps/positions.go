@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/coordinator/state"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -106,7 +107,7 @@ func (s *Sheet) Narrow(view *userapi.Sweep, rows []int) {
 	if c.Ended() < c.Rows || view.Ended.IsZero() && all.Ended() == all.Rows {
 		return
 	}
-	view.Ended, view.Reason, view.SecondsLeft = timeOf(lastUs), "", 0
+	view.Ended, view.Reason, view.SecondsLeft = state.Time(lastUs), "", 0
 	switch {
 	case c.Held > 0:
 		view.Phase = string(uws.Held)

@@ -6,18 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
-
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us).UTC()
-}
 
 // Summary returns what lists show of a sweep.
 func Summary(r *state.Sweep) userapi.Sweep {
@@ -25,7 +17,7 @@ func Summary(r *state.Sweep) userapi.Sweep {
 	return userapi.Sweep{
 		ID: r.Id, Name: r.Name, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.DefinitionVersion,
 		Varies: r.Varies, Phase: string(r.Phase()), Version: r.Version, Reason: r.Problem,
-		Created: timeOf(r.CreatedUs), Ended: timeOf(r.EndedUs),
+		Created: state.Time(r.CreatedUs), Ended: state.Time(r.EndedUs),
 		Counts: userapi.SweepCounts{
 			Rows: int(r.Rows), Waiting: int(r.WithoutJob() + c.GetQueued()), Running: int(c.GetRunning()),
 			Held: int(c.GetHeld()), Completed: int(c.GetCompleted()), Failed: int(c.GetFailed()), Aborted: int(c.GetAborted()),
@@ -37,7 +29,7 @@ func Summary(r *state.Sweep) userapi.Sweep {
 func (s *Sheet) View() userapi.Sweep {
 	view := Summary(s.Record)
 	view.Values, view.Failures, view.Notes = s.fixedValues(), s.failures(), s.Notes()
-	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), timeOf(s.destructionUs)
+	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), state.Time(s.destructionUs)
 	if s.Record.HasWork() {
 		view.SecondsLeft = s.secondsPerRow() * (float64(view.Counts.Waiting) + float64(view.Counts.Running)/2)
 	}

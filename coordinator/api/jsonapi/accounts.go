@@ -77,8 +77,9 @@ func (h *Handlers) listUsers(c *fiber.Ctx) error {
 func userView(u *state.User) userapi.User {
 	return userapi.User{
 		Name: u.GetName(), FullName: u.GetFullName(), Email: u.GetEmail(), Roles: u.GetRoles(), Groups: u.GetGroups(),
-		Disabled: u.GetDisabled(), MaxJobs: u.GetMaxJobs(), MaxBytes: u.GetMaxBytes(), Created: timeOf(u.GetCreatedUs()),
-		Removed: timeOf(u.GetRemovedUs()),
+		Disabled: u.GetDisabled(), MaxJobs: u.GetMaxJobs(), MaxBytes: u.GetMaxBytes(),
+		Created: state.Time(u.GetCreatedUs()),
+		Removed: state.Time(u.GetRemovedUs()),
 	}
 }
 
@@ -175,7 +176,7 @@ func (h *Handlers) listGroups(c *fiber.Ctx) error {
 	for _, g := range groups {
 		list.Groups = append(list.Groups, userapi.Group{
 			Name: g.Name, Title: g.Title, MaxJobs: g.MaxJobs, MaxBytes: g.MaxBytes, Share: g.ShareOrDefault(),
-			Created: timeOf(g.CreatedUs),
+			Created: state.Time(g.CreatedUs),
 		})
 	}
 	return c.JSON(list)
@@ -221,8 +222,9 @@ func (h *Handlers) deleteGroup(c *fiber.Ctx) error {
 
 func (h *Handlers) tokenView(t *state.Token) userapi.Token {
 	return userapi.Token{
-		ID: t.Id, User: t.User, Name: t.Name, Scope: t.Scope, State: h.Accounts.TokenState(t), Created: timeOf(t.CreatedUs),
-		Expires: timeOf(t.ExpiresUs), Login: t.GetSession().GetMethod(), Client: t.GetSession().GetClient(),
+		ID: t.Id, User: t.User, Name: t.Name, Scope: t.Scope, State: h.Accounts.TokenState(t),
+		Created: state.Time(t.CreatedUs),
+		Expires: state.Time(t.ExpiresUs), Login: t.GetSession().GetMethod(), Client: t.GetSession().GetClient(),
 		Origin: t.GetSession().GetOrigin(), Application: t.Application(), Codes: t.Codes,
 	}
 }

@@ -51,7 +51,7 @@ func (h *Handlers) readAudit(c *fiber.Ctx) error {
 	list := userapi.AuditList{Entries: []userapi.AuditEntry{}, Next: page.Next}
 	for _, e := range page.Entries {
 		list.Entries = append(list.Entries, userapi.AuditEntry{
-			Time: timeOf(e.TimeUs), By: e.By, Action: e.Action, Kind: e.Kind, Name: e.Name, User: e.User,
+			Time: state.Time(e.TimeUs), By: e.By, Action: e.Action, Kind: e.Kind, Name: e.Name, User: e.User,
 			Details: e.Details, Client: e.Client,
 		})
 	}

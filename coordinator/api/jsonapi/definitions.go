@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/route"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/meter"
@@ -96,7 +97,7 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 			return err
 		}
 		d.Versions = append(d.Versions, userapi.DefinitionVersion{
-			Version: v.Version, Status: v.StatusWord(), Reason: v.StatusReason, Published: timeOf(v.PublishedUs),
+			Version: v.Version, Status: v.StatusWord(), Reason: v.StatusReason, Published: state.Time(v.PublishedUs),
 			Expires: expires,
 		})
 	}

@@ -48,7 +48,8 @@ func (h *Handlers) getSharing(c *fiber.Ctx) error {
 
 func (h *Handlers) linkView(c *fiber.Ctx, j *jobs.Job, l *state.Link) userapi.Link {
 	view := userapi.Link{
-		ID: l.Id, State: "valid", Created: timeOf(l.CreatedUs), Expires: timeOf(l.ExpiresUs), Transfers: l.Transfers,
+		ID: l.Id, State: "valid", Created: state.Time(l.CreatedUs), Expires: state.Time(l.ExpiresUs),
+		Transfers: l.Transfers,
 	}
 	switch {
 	case l.RevokedUs > 0:
@@ -56,7 +57,7 @@ func (h *Handlers) linkView(c *fiber.Ctx, j *jobs.Job, l *state.Link) userapi.Li
 	case !l.ValidAt(time.Now().UnixMicro()):
 		view.State = "expired"
 	default:
-		view.FilesExpire, view.Results = timeOf(j.DestructionUs), request.SharedResults(c, h.Jobs, j, l)
+		view.FilesExpire, view.Results = state.Time(j.DestructionUs), request.SharedResults(c, h.Jobs, j, l)
 	}
 	return view
 }

@@ -53,7 +53,7 @@ const maxProblem = 1000
 func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	now := h.Sites.Status(r.Name)
 	site := userapi.Site{
-		Name: r.Name, Title: r.Title, Added: timeOf(r.AddedUs), Batch: now.Batch, Version: now.Version,
+		Name: r.Name, Title: r.Title, Added: state.Time(r.AddedUs), Batch: now.Batch, Version: now.Version,
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
 	}
 	if site.State = sites.StateWord(r, now); site.State == "online" {

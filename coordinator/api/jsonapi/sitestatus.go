@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
 	"consort/coordinator/sitestatus"
+	"consort/coordinator/state"
 	"consort/shared/userapi"
 	"consort/shared/value"
 )
@@ -86,7 +87,7 @@ func (h *Handlers) runTests(c *fiber.Ctx) error {
 // getAnnouncement needs no login, like the page for logging in, which shows the same text.
 func (h *Handlers) getAnnouncement(c *fiber.Ctx) error {
 	a := h.Sites.Announcement()
-	return c.JSON(userapi.Announcement{Text: a.GetText(), Until: timeOf(a.GetUntilUs())})
+	return c.JSON(userapi.Announcement{Text: a.GetText(), Until: state.Time(a.GetUntilUs())})
 }
 
 func (h *Handlers) announce(c *fiber.Ctx) error {

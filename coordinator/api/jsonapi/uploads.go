@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
 	"consort/coordinator/uploads"
 	"consort/shared/userapi"
 )
@@ -214,13 +215,13 @@ func (h *Handlers) listUploads(c *fiber.Ctx) error {
 func setProgress(c *fiber.Ctx, u *uploads.Upload) {
 	c.Set(userapi.UploadOffsetHeader, strconv.FormatInt(u.Offset, 10))
 	c.Set(userapi.UploadLengthHeader, strconv.FormatInt(u.Size, 10))
-	c.Set("Upload-Expires", timeOf(u.ExpiresUs).UTC().Format(http.TimeFormat))
+	c.Set("Upload-Expires", state.Time(u.ExpiresUs).UTC().Format(http.TimeFormat))
 }
 
 func uploadView(u *uploads.Upload) userapi.ResumableUpload {
 	view := userapi.ResumableUpload{
 		ID: u.Id, State: userapi.UploadReceiving, FileName: u.Described.FileName, Size: u.Size, Offset: u.Offset,
-		SHA256: u.Sha256, Problem: u.Problem, Created: timeOf(u.CreatedUs), Expires: timeOf(u.ExpiresUs),
+		SHA256: u.Sha256, Problem: u.Problem, Created: state.Time(u.CreatedUs), Expires: state.Time(u.ExpiresUs),
 	}
 	if u.IsFinished() {
 		view.State = userapi.UploadComplete

@@ -31,7 +31,7 @@ func storedJobs(list []*state.Job) []userapi.StoredJob {
 	for i, j := range list {
 		views[i] = userapi.StoredJob{
 			ID: j.Id, Label: j.Label, Definition: j.Definition, Phase: j.Phase, Bytes: state.StoredBytes(j),
-			Created: timeOf(j.CreatedUs), Expires: timeOf(j.DestructionUs),
+			Created: state.Time(j.CreatedUs), Expires: state.Time(j.DestructionUs),
 		}
 	}
 	return views

@@ -25,7 +25,8 @@ func jobURLAt(base string, j *state.Job) string {
 func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
 	return userapi.Summary{
 		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
-		Site: j.Site, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
+		Site: j.Site, Created: state.Time(j.CreatedUs), Started: state.Time(j.StartedUs),
+		Ended:  state.Time(j.EndedUs),
 		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(), Progress: userapi.Progress(h.Jobs.Progress(j)),
 	}
 }
@@ -33,8 +34,8 @@ func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
 func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view := j.Asked()
 	view.URL, view.Version, view.Reason, view.First = jobURL(c, j.Job), j.Version, j.Reason, j.First
-	view.Created, view.Queued = timeOf(j.CreatedUs), timeOf(j.QueuedUs)
-	view.Started, view.Ended = timeOf(j.StartedUs), timeOf(j.EndedUs)
+	view.Created, view.Queued = state.Time(j.CreatedUs), state.Time(j.QueuedUs)
+	view.Started, view.Ended = state.Time(j.StartedUs), state.Time(j.EndedUs)
 	view.ReusedFrom, view.Incomplete, view.Notes = j.ReusedFrom, j.Incomplete, j.Notes()
 	view.Sweep, view.Row, view.Replaces, view.ReplacedBy = j.Sweep, j.Row, j.Replaces, j.ReplacedBy
 	view.FormerID, view.FormerBatchID = j.Former.GetId(), j.Former.GetBatchId()
@@ -101,8 +102,8 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 	view := userapi.Attempt{
 		Epoch: a.Epoch, Site: a.Site, State: a.State, BatchSystem: f.GetBatchSystem(), BatchID: f.GetBatchId(),
 		Node: f.GetNode(), Signal: f.GetSignal(),
-		Leased: timeOf(a.LeasedUs), Staged: timeOf(f.GetStagedUs()), Submitted: timeOf(f.GetSubmittedUs()),
-		Running: timeOf(a.RunningUs), Closed: timeOf(a.ClosedUs),
+		Leased: state.Time(a.LeasedUs), Staged: state.Time(f.GetStagedUs()), Submitted: state.Time(f.GetSubmittedUs()),
+		Running: state.Time(a.RunningUs), Closed: state.Time(a.ClosedUs),
 		CPUSeconds: f.GetUsage().GetCpuSeconds(), WallSeconds: f.GetUsage().GetWallSeconds(),
 		MaxRSSBytes: f.GetUsage().GetMaxRssBytes(), NodeMemoryBytes: f.GetUsage().GetNodeMemoryBytes(),
 
@@ -113,7 +114,7 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		view.Stopped = a.Message
 	}
 	for _, s := range stages {
-		view.Stages = append(view.Stages, userapi.Stage{Name: s.Name, From: timeOf(s.FromUs), To: timeOf(s.ToUs)})
+		view.Stages = append(view.Stages, userapi.Stage{Name: s.Name, From: state.Time(s.FromUs), To: state.Time(s.ToUs)})
 	}
 	for _, l := range f.GetLogs() {
 		if l.Name != siteapi.LogProvenance {
@@ -141,14 +142,7 @@ func definitionView(c *fiber.Ctx, d *definitions.Published) userapi.DefinitionSu
 	r := d.Record
 	return userapi.DefinitionSummary{
 		Name: r.Name, Version: r.Version, Digest: r.Digest, Title: r.Title, Aliases: d.Aliases,
-		Published: timeOf(r.PublishedUs), URL: request.Base(c) + request.EscapePath("rest", r.Name),
+		Published: state.Time(r.PublishedUs), URL: request.Base(c) + request.EscapePath("rest", r.Name),
 		Closed: d.Closed, Status: r.StatusWord(), Notice: r.Notice(),
 	}
-}
-
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us).UTC()
 }

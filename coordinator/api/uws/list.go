@@ -84,7 +84,7 @@ func (p *pager) next(ctx context.Context, dst []byte) ([]byte, error) {
 		id, owner := p.dialect.Names(j)
 		dst = uws.AppendJobRef(dst, &uws.JobRef{
 			ID: id, Href: p.base + request.EscapePath(id), Phase: uws.Phase(j.Phase), RunID: j.Label,
-			OwnerID: owner, CreationTime: timeOf(j.CreatedUs),
+			OwnerID: owner, CreationTime: state.Time(j.CreatedUs),
 		})
 		return nil
 	})

@@ -32,7 +32,7 @@ func destructionText(j *state.Job) string {
 	if j.DestructionUs == 0 {
 		return ""
 	}
-	return uws.FormatTime(timeOf(j.DestructionUs))
+	return uws.FormatTime(state.Time(j.DestructionUs))
 }
 
 // quoteText is empty, because there is no estimate when a job will end.

@@ -232,11 +232,3 @@ func SendText(c *fiber.Ctx, text string) error {
 	c.Set(fiber.HeaderContentType, uws.PlainTextType)
 	return c.Status(http.StatusOK).SendString(text)
 }
-
-// timeOf converts a time of the state, in microseconds. 0 is the zero time.
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us).UTC()
-}

@@ -33,7 +33,7 @@ func (h *Handlers) showAudit(c *fiber.Ctx, f *form) error {
 		content.Next = "?" + url.Values{"user": {q.User}, "cursor": {log.Next}}.Encode()
 	}
 	for _, e := range log.Entries {
-		content.Rows = append(content.Rows, auditRow{timeOf(e.TimeUs), e})
+		content.Rows = append(content.Rows, auditRow{state.Time(e.TimeUs), e})
 	}
 	return h.send(c, "audit", "Audit log", content)
 }

@@ -87,7 +87,7 @@ func (h *Handlers) showUser(c *fiber.Ctx, f *form) error {
 	u.Disabled = f.or("save", "disabled", map[bool]string{true: "on"}[u.Disabled]) != ""
 	content := userPage{
 		frame: h.frame(c, f, "users", name), userRow: u, Limits: limitsOf(a.User.MaxJobs, a.User.MaxBytes).or(f),
-		Created: timeOf(a.User.CreatedUs), Removed: timeOf(a.User.RemovedUs), Invitation: f.link,
+		Created: state.Time(a.User.CreatedUs), Removed: state.Time(a.User.RemovedUs), Invitation: f.link,
 		Jobs: usedOf(a.UsedJobs, a.MaxJobs, page.Number), Space: usedOf(a.UsedBytes, a.MaxBytes, page.Bytes),
 		JobsURL: page.Path(c, "jobs") + "?owner=" + url.QueryEscape(name),
 		LogURL:  path(c, "audit") + "?user=" + url.QueryEscape(name),
@@ -96,7 +96,7 @@ func (h *Handlers) showUser(c *fiber.Ctx, f *form) error {
 	tokens, err := h.Accounts.Tokens(ctx, p, "") // auditors may read the list of all tokens, but no single user's
 	for _, t := range tokens {
 		if t.User == name && h.Accounts.TokenState(t) == accounts.TokenValid {
-			row := tokenRow{t.Id, cmp.Or(t.Name, "without a name"), t.Scope, timeOf(t.ExpiresUs)}
+			row := tokenRow{t.Id, cmp.Or(t.Name, "without a name"), t.Scope, state.Time(t.ExpiresUs)}
 			if t.Session != nil {
 				row.Name = "login by " + t.Session.Method + " from " + cmp.Or(t.Session.Client, "an unknown address")
 			}
@@ -114,14 +114,6 @@ func usedOf(used, limit int64, text func(int64) string) string {
 		return text(used) + ", no limit"
 	}
 	return text(used) + " of " + text(limit)
-}
-
-// timeOf returns the zero time for 0.
-func timeOf(us int64) time.Time {
-	if us == 0 {
-		return time.Time{}
-	}
-	return time.UnixMicro(us)
 }
 
 func (h *Handlers) changeUser(c *fiber.Ctx, f *form) error {
