@@ -4,13 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"consort/shared/atomicfile"
+	"consort/shared/filelock"
 )
 
 const (
@@ -73,18 +72,13 @@ func writeFormat(cfg Config, path string) error {
 
 // lockDir locks the folder. The lock ends with the process.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("lock the journal: %w", err)
-	}
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		holder, _ := io.ReadAll(io.LimitReader(f, 64))
-		f.Close()
-		return nil, fmt.Errorf("%w: %s is locked by %s", ErrLocked, dir, strings.TrimSpace(string(holder)))
+	name := filepath.Join(dir, "LOCK")
+	f, err := filelock.Open(name, os.O_RDWR|os.O_CREATE)
+	if errors.Is(err, filelock.ErrLocked) {
+		holder, _ := os.ReadFile(name)
+		return nil, fmt.Errorf("%w: %s is locked by %.64s", ErrLocked, dir, strings.TrimSpace(string(holder)))
 	}
 	if err != nil {
-		f.Close()
 		return nil, fmt.Errorf("lock the journal: %w", err)
 	}
 	// The process number is for people only, so an error does no harm.

@@ -10,9 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"consort/shared/atomicfile"
+	"consort/shared/filelock"
 )
 
 // FormatVersion is the version of the data folder's layout. It grows with each change after which an older
@@ -104,19 +103,14 @@ func (c *DirLock) Release() error {
 }
 
 func openLock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("open lock of data folder: %w", err)
-	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if err == nil {
-		return f, nil
-	}
-	f.Close()
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	f, err := filelock.Open(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE)
+	if errors.Is(err, filelock.ErrLocked) {
 		return nil, fmt.Errorf("%w: %s; stop that process or choose another directory", ErrLocked, dir)
 	}
-	return nil, fmt.Errorf("lock data folder %s: %w", dir, err)
+	if err != nil {
+		return nil, fmt.Errorf("lock the data folder: %w", err)
+	}
+	return f, nil
 }
 
 // isUnused reports whether a directory is empty, except for a lock file of a start that failed early, and for what a new

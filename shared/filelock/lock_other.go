@@ -2,6 +2,9 @@
 
 package filelock
 
-import "os"
+import (
+	"errors"
+	"os"
+)
 
-func try(*os.File) bool { return true }
+func lock(*os.File) error { return errors.ErrUnsupported }

@@ -8,9 +8,12 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// try locks one byte far behind the end, because Windows also keeps others from reading what is locked.
-func try(f *os.File) bool {
+// lock locks one byte far behind the end, because Windows also keeps others from reading what is locked.
+func lock(f *os.File) error {
 	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
 	err := windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, 1, 0, &windows.Overlapped{OffsetHigh: math.MaxInt32})
-	return !errors.Is(err, windows.ERROR_LOCK_VIOLATION)
+	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
+		return ErrLocked
+	}
+	return err
 }

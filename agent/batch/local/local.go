@@ -28,7 +28,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -36,6 +35,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal/wal"
 	"consort/shared/failpoint"
+	"consort/shared/filelock"
 )
 
 // ErrLocked means that another process uses the folder.
@@ -151,18 +151,11 @@ func (s *System) open() (err error) {
 }
 
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
+	f, err := filelock.Open(filepath.Join(dir, "LOCK"), os.O_RDWR|os.O_CREATE)
+	if errors.Is(err, filelock.ErrLocked) {
+		return nil, fmt.Errorf("%w: %s", ErrLocked, dir)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("%w: %s", ErrLocked, dir)
-		}
-		return nil, fmt.Errorf("lock %s: %w", dir, err)
-	}
-	return f, nil
+	return f, err
 }
 
 // Close stops watching the jobs. Running jobs continue, and the next New with the same folder finds them again.

@@ -24,6 +24,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
+
+	"consort/shared/filelock"
 )
 
 var (
@@ -116,19 +118,11 @@ func tablePath(dir string, number uint64) string {
 
 // lockDir takes the lock that Badger takes, so that the files do not change while they are checked.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if err == nil {
-		return f, nil
-	}
-	f.Close()
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	f, err := filelock.Open(dir, os.O_RDONLY)
+	if errors.Is(err, filelock.ErrLocked) {
 		return nil, fmt.Errorf("%w: stop the other process first", ErrLocked)
 	}
-	return nil, fmt.Errorf("lock %s: %w", dir, err)
+	return f, err
 }
 
 // checkNoDatabase refuses tables and logs without a manifest: Badger would start with an empty database.
