@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"consort/coordinator/state"
+	"consort/shared/config"
 	"consort/shared/markdown"
 	"consort/shared/uws"
 )
@@ -108,19 +109,7 @@ func UsualTime(d *time.Duration) string {
 }
 
 // Bytes returns a size with three digits and a decimal unit, for example "2.94 kB".
-func Bytes(n int64) string {
-	value, unit := float64(n), "B"
-	for _, next := range []string{"kB", "MB", "GB", "TB", "PB"} {
-		if value < 999.5 {
-			break
-		}
-		value, unit = value/1000, next
-	}
-	if unit == "B" {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	return strconv.FormatFloat(value, 'f', max(0, 2-int(math.Log10(value))), 64) + " " + unit
-}
+func Bytes(n int64) string { return config.Size(n).Decimal() }
 
 // Number returns a whole number in groups of three digits, separated by narrow spaces.
 func Number(n int64) string {

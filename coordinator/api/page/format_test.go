@@ -22,7 +22,7 @@ func TestDuration(t *testing.T) {
 
 func TestBytes(t *testing.T) {
 	for n, want := range map[int64]string{
-		0: "0 B", 999: "999 B", 1000: "1.00 kB", 2944: "2.94 kB", 16_512: "16.5 kB", 533_000: "533 kB", 999_600: "1.00 MB",
+		0: "0 B", 999: "999 B", 1000: "1 kB", 2944: "2.94 kB", 16_512: "16.5 kB", 533_000: "533 kB", 999_600: "1 MB",
 		67_100_000: "67.1 MB", 1 << 62: "4612 PB",
 	} {
 		if got := page.Bytes(n); got != want {

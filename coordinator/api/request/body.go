@@ -11,6 +11,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/shared/config"
 	"consort/shared/meter"
 )
 
@@ -124,7 +125,7 @@ func bodyError(err error) error {
 }
 
 func tooLarge(limit int64) error {
-	return httperror.TooLarge("the body of the request is too large; the limit is " + formatSize(limit))
+	return httperror.TooLarge("the body of the request is too large; the limit is " + config.Size(limit).String())
 }
 
 // receivedBody is the size in bytes up to which fasthttp receives a body together with the header.

@@ -288,19 +288,6 @@ func (p *formReader) assignPart(ctx context.Context, input, part string) error {
 	return httperror.BadRequest(fmt.Sprintf("UPLOAD names the part %s, which the request does not have", shorten(part)))
 }
 
-// formatSize returns a number of bytes with its unit, for messages.
-func formatSize(n int64) string {
-	for _, unit := range []struct {
-		bytes int64
-		name  string
-	}{{1 << 40, "TiB"}, {1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}} {
-		if n >= unit.bytes && n%unit.bytes == 0 {
-			return fmt.Sprintf("%d %s", n/unit.bytes, unit.name)
-		}
-	}
-	return fmt.Sprintf("%d bytes", n)
-}
-
 // ParseValue reads a body of plain text as the value of one parameter.
 func ParseValue(c *fiber.Ctx, name string, limits Limits) (*Form, error) {
 	kind, params, err := mime.ParseMediaType(c.Get(fiber.HeaderContentType, fiber.MIMETextPlain))

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/shared/config"
 	"consort/shared/filelist"
 	"consort/shared/meter"
 	"consort/shared/userapi"
@@ -186,7 +187,7 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 	switch {
 	case errors.Is(err, content.ErrTooLarge):
 		return httperror.TooLarge(
-			"the file " + shorten(upload.FileName) + " is too large; the limit is " + formatSize(p.limits.File),
+			"the file " + shorten(upload.FileName) + " is too large; the limit is " + config.Size(p.limits.File).String(),
 		)
 	case source.err != nil:
 		return source.err
@@ -236,7 +237,7 @@ func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source
 		return source.err
 	case errors.Is(err, content.ErrTooLarge):
 		return httperror.TooLarge(fmt.Sprintf("%s is too large: %v; the limit is %s for a file, and %s for all",
-			about, err, formatSize(p.limits.File), formatSize(total)))
+			about, err, config.Size(p.limits.File), config.Size(total)))
 	case errors.Is(err, filelist.ErrTooMany):
 		return httperror.TooLarge(fmt.Sprintf("%s has %v", about, err))
 	case errors.Is(err, filelist.ErrBadTar), errors.Is(err, filelist.ErrBadPath):

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/config"
 	"consort/shared/prov"
 	"consort/shared/usertext"
 )
@@ -128,18 +129,8 @@ func (n *node) sizeText() string {
 	if err != nil || size < 0 {
 		return ""
 	}
-	if size < 1000 {
-		return strconv.FormatInt(size, 10) + " B"
-	}
-	f, unit := float64(size), 0
-	for f >= 999.5 && unit < len(units)-1 {
-		f /= 1000
-		unit++
-	}
-	return strconv.FormatFloat(f, 'g', 3, 64) + " " + units[unit]
+	return config.Size(size).Decimal()
 }
-
-var units = []string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
 
 func shortHash(hash, otherwise string) string {
 	if hash == "" {
