@@ -1,6 +1,8 @@
 """Results as tables, in the ways in which codes write text."""
 
 import gzip
+import json
+from pathlib import Path
 
 import pytest
 
@@ -24,6 +26,14 @@ from consort import _tables
 def test_text(data):
     table = _tables.read(data, "it")
     assert list(table["time"]) == [1.5, 3] and table["flux"][0] == 2
+
+
+@pytest.mark.parametrize("case", json.loads((Path(__file__).parents[2] / "table/testdata/layouts.json").read_text()))
+def test_layouts_of_the_server(case):
+    """TestLayoutsOfPython in shared/table has the same cases."""
+    table = _tables.read(case["text"].encode(), "it")
+    assert case["names"] in (None, table.colnames)
+    assert [["" if cell is None else str(cell) for cell in row] for row in table.as_array().tolist()] == case["rows"]
 
 
 def test_without_header():

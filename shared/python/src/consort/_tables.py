@@ -71,7 +71,41 @@ def _detect(data: bytes, content_type: str, options: Json, notes: list[str]) -> 
     lines = re.split(r"\r\n?|\n", data.decode(options.get("encoding", "utf-8-sig")))
     if lines[0].startswith("# %ECSV"):
         return lines, {"format": "ascii.ecsv"}
-    return lines, _layout(lines, content_type, options, notes)
+    found = _layout(lines, content_type, options, notes)
+    if "comment" not in options and options.get("format", "ascii.basic") in _DELIMITED:
+        lines = _keep_rows_with_hash(lines, found)
+    return lines, found
+
+
+def _keep_rows_with_hash(lines: list[str], layout: Json) -> list[str]:
+    """Quote the first cell of the rows that astropy would take for comments. The server has the same rule.
+
+    Such a line follows the header and has all cells. With a blank after the #, it also needs a number.
+    """
+    delimiter = layout.get("delimiter", " ")[-1]
+
+    def cells_of(line: str) -> list[str]:
+        return next(csv.reader([line.strip(" ")], delimiter=delimiter, skipinitialspace=True))
+
+    start = next((i for i, line in enumerate(lines) if line.strip() and line.lstrip()[0] != "#"), None)
+    if start is None or layout["format"] == "ascii.no_header":
+        return lines
+    names = cells_of(lines[start])
+    if layout["format"] == "ascii" and any(map(_is_number, names)):  # they are data
+        return lines
+
+    kept, is_in_quotes = lines[:start], False
+    for line in lines[start:]:
+        if not is_in_quotes and line.lstrip(" ").startswith("#"):
+            cells, has_blank = cells_of(line), (line.strip() + " ").startswith("# ")
+            if len(cells) == len(names) and (not has_blank or (delimiter != " " and any(map(_is_number, cells)))):
+                first, mark, rest = line.lstrip(" ").partition(delimiter)
+                kept.append('"' + first.replace('"', '""') + '"' + mark + rest)
+                continue
+        else:
+            is_in_quotes ^= line.count('"') % 2 == 1
+        kept.append(line)
+    return kept
 
 
 def _layout(lines: list[str], content_type: str, options: Json, notes: list[str]) -> Json:
