@@ -61,7 +61,8 @@ func TestEveryDamageIsFound(t *testing.T) {
 
 func TestDamagedFileIsNotAdded(t *testing.T) {
 	w, _ := NewWriter(io.Discard, Header{}, strings.NewReader("state"))
-	if w.AddFile(sumOfText, 4, strings.NewReader("test")) == nil {
-		t.Error("no error")
+	want := "file " + sumOfText + " is damaged"
+	if err := w.AddFile(sumOfText, 4, strings.NewReader("test")); err == nil || err.Error() != want {
+		t.Errorf("got the error %v, want %q", err, want)
 	}
 }

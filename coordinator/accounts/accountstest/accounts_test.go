@@ -312,6 +312,15 @@ func TestAnonymousLimit(t *testing.T) {
 	none := int64(0)
 	w.Want(204, send(w.Node, coordtest.Operator, "PATCH", "/groups/anonymous", userapi.SaveGroup{MaxJobs: &none}))
 	w.CreateAs("", "trial", "PHASE", "RUN")
+
+	if err := w.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	dir := w.Config.Dir
+	w.Node = coordtest.New(t, coordtest.WithTestDefinitions, func(c *coordinator.Config) {
+		c.Dir, c.UnlimitedAnonymous = dir, false
+	})
+	w.CreateAs("", "trial", "PHASE", "RUN")
 }
 
 // TestProgramLogin checks what a program can ask for, and that only a logged-in user can confirm it.

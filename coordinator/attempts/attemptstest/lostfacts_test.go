@@ -1,6 +1,7 @@
 package attemptstest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -16,12 +17,23 @@ import (
 // users can read of the job. A field that is missing there was lost on the way.
 func TestNoFactIsLost(t *testing.T) {
 	w := newWorld(t)
+	for _, booleans := range []bool{false, true} {
+		checkFacts(t, w, booleans)
+	}
+}
+
+// shownAs has the text that users see for each value of a boolean, because "true" alone could be any field.
+var shownAs = map[string]map[bool]string{
+	".Transfers.Out": {false: `direction":"in"`, true: `direction":"out"`},
+}
+
+func checkFacts(t *testing.T, w *world, booleans bool) {
 	job := w.Run("configured")
 	a := w.TakeLeaseOf(job)
 	facts := siteapi.Facts{}
 	values := map[string]string{}
 	number := 0
-	fill(reflect.ValueOf(&facts).Elem(), "", &number, values)
+	fill(reflect.ValueOf(&facts).Elem(), "", booleans, &number, values)
 	facts.Configs[0].Name, values[".Configs.Name"] = "model.ini", "model.ini" // others are not of this job
 	facts.Transfers[0].Name, values[".Transfers.Name"] = "data", "data"
 
@@ -34,14 +46,14 @@ func TestNoFactIsLost(t *testing.T) {
 	seen += w.Get("/api/v1/jobs/"+a.Job).Text() + w.Get(job+"/provjson").Text()
 	delete(values, ".Accepted") // users see the stages, which begin in cluster time
 	for field, value := range values {
-		if !strings.Contains(seen, value) {
+		if !strings.Contains(strings.ReplaceAll(seen, `": "`, `":"`), value) {
 			t.Errorf("%s (%s) does not reach the user", field, value)
 		}
 	}
 }
 
 // fill gives every field below v a value of its own, and records under which text users must see it.
-func fill(v reflect.Value, path string, number *int, values map[string]string) {
+func fill(v reflect.Value, path string, booleans bool, number *int, values map[string]string) {
 	*number++
 	n := *number
 	record := func(value any) { values[path] = strings.Trim(fmt.Sprint(value), `"`) }
@@ -55,15 +67,15 @@ func fill(v reflect.Value, path string, number *int, values map[string]string) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if name := v.Type().Field(i).Name; name != "Logs" { // they need proofs
-				fill(v.Field(i), path+"."+name, number, values)
+				fill(v.Field(i), path+"."+name, booleans, number, values)
 			}
 		}
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), path, number, values)
+		fill(v.Elem(), path, booleans, number, values)
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0), path, number, values)
+		fill(v.Index(0), path, booleans, number, values)
 	case reflect.String:
 		text := fmt.Sprintf("fact%d", n)
 		if strings.HasSuffix(path, "SHA256") {
@@ -77,7 +89,9 @@ func fill(v reflect.Value, path string, number *int, values map[string]string) {
 	case reflect.Float64:
 		v.SetFloat(float64(7000 + n))
 		record(7000 + n)
-	case reflect.Bool: // both values are common
+	case reflect.Bool:
+		v.SetBool(booleans)
+		values[path] = cmp.Or(shownAs[path][booleans], "add the field to shownAs")
 	default:
 		data, _ := json.Marshal(v.Interface())
 		panic("no value for " + path + ": " + string(data))
