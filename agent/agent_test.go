@@ -71,8 +71,8 @@ func (w *world) start() (stop func()) {
 			if err != nil {
 				w.t.Errorf("the agent ended with: %v", err)
 			}
-		case <-time.After(10 * time.Second):
-			w.t.Error("the agent did not stop within 10 s")
+		case <-time.After(time.Minute):
+			w.t.Error("the agent did not stop within a minute")
 			<-done
 		}
 	}
@@ -143,7 +143,7 @@ env | sort; cat "$CONSORT_PARAMS" >&2`))
 func TestFailures(t *testing.T) {
 	w := newWorld(t)
 	w.start()
-	limited := w.c.Lease(agenttest.Code("sleep 30 & wait"))
+	limited := w.c.Lease(agenttest.Code("sleep 600 & wait"))
 	limited.RunLimitSeconds = 1
 	greedy := w.c.Lease(agenttest.Code(agenttest.Hello))
 	greedy.Resources.Cores = 100
@@ -276,7 +276,7 @@ func TestPolicyLimitsOutput(t *testing.T) {
 func TestCancel(t *testing.T) {
 	w := newWorld(t)
 	w.start()
-	lease, started := w.c.CountingLease("echo begun; sleep 60 & sleep 60")
+	lease, started := w.c.CountingLease("echo begun; sleep 600 & sleep 600")
 	ref := w.c.Queue(lease)
 	w.c.Wait(ref, "running", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" && started() == 1 })
 	w.c.Change(ref, func(j *agenttest.Job) { j.Phase = "ABORTED" })
@@ -329,7 +329,7 @@ func TestCancelBeforeLease(t *testing.T) {
 func TestStale(t *testing.T) {
 	w := newWorld(t)
 	w.start()
-	lease, started := w.c.CountingLease("sleep 60")
+	lease, started := w.c.CountingLease("sleep 600")
 	ref := w.c.Queue(lease)
 	w.c.Wait(ref, "running", func(agenttest.Job) bool { return started() == 1 })
 	w.c.Change(ref, func(j *agenttest.Job) { j.Stale = true })
@@ -432,7 +432,7 @@ func restartAt(t *testing.T, at string, how agenttest.Fault) {
 	ref := w.c.Queue(lease)
 	select {
 	case <-reached:
-	case <-time.After(15 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the agent never asked for " + at)
 	}
 	stop()

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"consort/agent/agenttest"
 	"consort/agent/policy"
@@ -98,12 +99,16 @@ func TestLeftoversAtRunLimit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
-	lease := w.c.Lease(agenttest.Code("echo x >answer.txt; while :; do echo x >>answer.txt; sleep 0.1; done &"))
-	lease.RunLimitSeconds = 3
-	notes := strings.Join(w.c.WaitPhase(w.c.Queue(lease), "COMPLETED").Facts.Notes, "\n")
-	if !strings.Contains(notes, "run limit; results may be cut") {
-		t.Errorf("the notes are %q, want one about the ended processes", notes)
-	}
+	testenv.WithPatience(t, 3*time.Second, func(limit time.Duration) error {
+		lease := w.c.Lease(agenttest.Code("echo x >answer.txt; while :; do echo x >>answer.txt; sleep 0.1; done &"))
+		lease.RunLimitSeconds = int64(limit.Seconds())
+		j := w.c.Wait(w.c.Queue(lease), "ended", func(j agenttest.Job) bool { return j.Phase == "COMPLETED" || j.Phase == "ERROR" })
+		notes := strings.Join(j.Facts.Notes, "\n")
+		if j.Phase != "COMPLETED" || !strings.Contains(notes, "run limit; results may be cut") {
+			return fmt.Errorf("%s with the notes %q, want COMPLETED with one about the ended processes", j.Phase, notes)
+		}
+		return nil
+	})
 }
 
 func TestLeftoversAtAbort(t *testing.T) {

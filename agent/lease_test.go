@@ -3,6 +3,7 @@ package agent
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func (w *world) state(parts ...string) string {
@@ -310,7 +312,7 @@ func TestUnclaimedFolders(t *testing.T) {
 	w := newWorld(t)
 	stop := w.start()
 	pid := filepath.Join(t.TempDir(), "pid")
-	lease, started := w.c.CountingLease("echo $$ >" + pid + "; exec sleep 60")
+	lease, started := w.c.CountingLease("echo $$ >" + pid + "; exec sleep 600")
 	ref := w.c.Queue(lease)
 	w.c.Wait(ref, "running", func(agenttest.Job) bool { return started() == 1 && exists(pid) })
 	stop()
@@ -359,7 +361,7 @@ func TestCancelWithoutJournalEntry(t *testing.T) {
 			w := newWorld(t)
 			stop := w.start()
 			pid := filepath.Join(t.TempDir(), "pid")
-			lease, started := w.c.CountingLease("echo partial >answer.txt; echo $$ >" + pid + "; exec sleep 60")
+			lease, started := w.c.CountingLease("echo partial >answer.txt; echo $$ >" + pid + "; exec sleep 600")
 			ref := w.c.Queue(lease)
 			w.c.Wait(ref, "running", func(agenttest.Job) bool { return started() == 1 && exists(pid) })
 			stop()
@@ -383,7 +385,7 @@ func TestForgetRunningJob(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	pid := filepath.Join(t.TempDir(), "pid")
-	lease, started := w.c.CountingLease("echo partial >answer.txt; echo $$ >" + pid + "; exec sleep 60")
+	lease, started := w.c.CountingLease("echo partial >answer.txt; echo $$ >" + pid + "; exec sleep 600")
 	ref := w.c.Queue(lease)
 	w.c.Wait(ref, "running", func(agenttest.Job) bool { return started() == 1 && exists(pid) })
 	w.c.SetFault(func(r *http.Request) agenttest.Fault {
@@ -518,8 +520,17 @@ func TestIncompleteOutputs(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	const some = "mkdir parts; echo one >parts/1.txt; echo two >parts/2.txt\n"
-	slow := w.c.Lease(agenttest.Code(some + "sleep 60"))
-	slow.RunLimitSeconds = 1
+	testenv.WithPatience(t, time.Second, func(limit time.Duration) error {
+		slow := w.c.Lease(agenttest.Code(some + "sleep 600"))
+		slow.RunLimitSeconds = int64(limit.Seconds())
+		j := w.c.WaitPhase(w.c.Queue(slow), "ERROR")
+		if j.Class != "run-limit" || len(j.Parts[0]) != 2 || j.Fragment.ManifestHash == "" {
+			return fmt.Errorf("got %s: %s, with the outputs %+v and the hash %q; want two outputs at the run limit",
+				j.Class, j.Message, j.Parts, j.Fragment.ManifestHash)
+		}
+		return nil
+	})
+
 	retried := w.c.Lease(agenttest.Code(some + "exit 75"))
 	retried.RetryClasses = []definition.Class{"lost", "site-transient"}
 	many := w.c.Lease(agenttest.Code(some + agenttest.Hello))
@@ -532,7 +543,6 @@ func TestIncompleteOutputs(t *testing.T) {
 	}{
 		{"failed", w.c.Lease(agenttest.Code(some + "exit 2")), "user", 2},
 		{"a required output is missing", w.c.Lease(agenttest.Code(some)), "definition", 2},
-		{"run limit", slow, "run-limit", 2},
 		{"another attempt follows", retried, "site-transient", 0},
 		{"over the limits", many, "quota", 0},
 		{"unreadable", w.c.Lease(agenttest.Code(some + "rm parts/1.txt; mkfifo parts/1.txt; exit 2")), "user", 1},
@@ -557,7 +567,7 @@ func TestEndWithoutContact(t *testing.T) {
 	w := newWorld(t)
 	w.start()
 	pid := filepath.Join(t.TempDir(), "pid")
-	lease, started := w.c.CountingLease("echo $$ >" + pid + "; exec sleep 60")
+	lease, started := w.c.CountingLease("echo $$ >" + pid + "; exec sleep 600")
 	lease.SilenceSeconds = 2
 	ref := w.c.Queue(lease)
 	w.c.Wait(ref, "running", func(agenttest.Job) bool { return started() == 1 && exists(pid) })

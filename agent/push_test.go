@@ -62,7 +62,7 @@ func TestPusherSwitchesServer(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the push did not move to the new server")
 	}
 	if got := c.Output(ref, "out"); string(got) != "hello" {

@@ -1,11 +1,14 @@
 package batch
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // TestRunLimit checks that the wrapper ends a code at its run limit, also one that ignores TERM, and reports the cause.
@@ -20,22 +23,26 @@ func TestRunLimit(t *testing.T) {
 			cause        Cause
 			status       int
 		}{
-			{"in time", "exit 3", time.Minute, Exited, 3},
-			{"too long", "exec sleep 60", time.Second, OverRunLimit, 128 + 15},
+			{"in time", "exit 3", 10 * time.Minute, Exited, 3},
+			{"too long", "exec sleep 600", time.Second, OverRunLimit, 128 + 15},
 			{"saves its work", "trap 'exit 0' TERM; while :; do sleep 0.01; done", time.Second, OverRunLimit, 0},
 			{"ignores TERM", "trap '' TERM; while :; do sleep 0.01; done", time.Second, OverRunLimit, 128 + 9},
 		} {
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
-				a := newAttempt(t, shell, "sh", "-c", c.script)
-				a.RunLimit = c.limit
-				start := time.Now()
-				if e := a.run(t); e.Cause != c.cause || e.Status != c.status {
-					t.Errorf("%s with status %d, want %s with %d", e.Cause, e.Status, c.cause, c.status)
-				}
-				if spent := time.Since(start); spent > 30*time.Second {
-					t.Errorf("it took %v", spent)
-				}
+				testenv.WithPatience(t, c.limit, func(limit time.Duration) error {
+					a := newAttempt(t, shell, "sh", "-c", c.script)
+					a.RunLimit = limit
+					start := time.Now()
+					e := a.run(t)
+					if spent := time.Since(start); spent > 3*time.Minute {
+						t.Fatalf("it took %v", spent)
+					}
+					if e.Cause != c.cause || e.Status != c.status {
+						return fmt.Errorf("%s with status %d, want %s with %d", e.Cause, e.Status, c.cause, c.status)
+					}
+					return nil
+				})
 			})
 		}
 	})

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // passesUSR1 is a launcher of one task. Like srun and mpirun, it passes USR1 on to all processes of the task.
@@ -69,15 +72,19 @@ func TestNotice(t *testing.T) {
 // TestSignalAtRunLimit: a code can end its children with TERM, and still gets its own signal at the run limit.
 func TestSignalAtRunLimit(t *testing.T) {
 	t.Parallel()
-	a := newAttempt(t, []string{"/bin/sh"}, "sh", "-c",
-		`trap 'sh -c "kill \$\$"; exit $(($? - 100))' USR1; while :; do sleep 0.05; done`)
-	a.Notice, a.RunLimit = Notice{Signal: "USR1"}, 4*time.Second
-	if err := RequestNotice(a.dir, ""); err != nil {
-		t.Fatal(err)
-	}
-	if status, why := a.run(t).Status, ReadNotice(a.dir); status != 43 || why != NoticeWallTime {
-		t.Errorf("status %d after the notice %q, want 43 for a child that TERM has ended, at the wall time", status, why)
-	}
+	testenv.WithPatience(t, 4*time.Second, func(limit time.Duration) error {
+		a := newAttempt(t, []string{"/bin/sh"}, "sh", "-c",
+			`trap 'sh -c "kill \$\$"; exit $(($? - 100))' USR1; while :; do sleep 0.05; done`)
+		a.Notice, a.RunLimit = Notice{Signal: "USR1"}, limit
+		if err := RequestNotice(a.dir, ""); err != nil {
+			t.Fatal(err)
+		}
+		if status, why := a.run(t).Status, ReadNotice(a.dir); status != 43 || why != NoticeWallTime {
+			return fmt.Errorf("status %d after the notice %q, want 43 for a child that TERM has ended, at the wall time",
+				status, why)
+		}
+		return nil
+	})
 }
 
 // TestPartEnd: the time counts from the start of the wrapper, which may be long after it was written.

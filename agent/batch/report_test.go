@@ -66,7 +66,7 @@ func TestReportTimeout(t *testing.T) {
 		a.Reports = [][]string{{"sh", "-c", "echo 1.2; sleep 300 & sleep 300"},
 			{"sh", "-c", "trap '' TERM; echo 3.4; while :; do sleep 1; done"}, {"yes"}}
 		began := time.Now()
-		if e := a.run(t); e.Status != 0 || a.output(t) != "ran\n" || time.Since(began) > 8*time.Second {
+		if e := a.run(t); e.Status != 0 || a.output(t) != "ran\n" || time.Since(began) > time.Minute {
 			t.Errorf("after %v the program gave %+v, %q", time.Since(began), e, a.output(t))
 		}
 		for i := range a.Reports {

@@ -361,7 +361,7 @@ func TestSignals(t *testing.T) {
 			{syscall.SIGUSR1, "trap 'exit 6' USR1; echo up; while :; do sleep 0.01; done", 6},
 			{syscall.SIGXCPU, "trap 'exit 7' XCPU; echo up; while :; do sleep 0.01; done", 7},
 			{syscall.SIGUSR2, "trap 'echo more' USR2; echo up; until grep -q more ../stdout; do sleep 0.01; done; exit 0", 0},
-			{syscall.SIGTERM, "echo up; exec sleep 60", 128 + 15},
+			{syscall.SIGTERM, "echo up; exec sleep 600", 128 + 15},
 		} {
 			a := newAttempt(t, shell, "sh", "-c", c.script)
 			cmd := a.start(t)

@@ -178,10 +178,11 @@ func TestAdjustClock(t *testing.T) {
 		w.Header().Set("Date", time.Now().Add(ahead).UTC().Format(http.TimeFormat))
 		_, _ = w.Write([]byte(`{}`))
 	})
+	begun := time.Now()
 	if _, err := c.Poll(t.Context(), &siteapi.PollRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	if off := c.Now().Sub(time.Now().Add(ahead)).Abs(); off > 2*time.Second {
+	if off := c.Now().Sub(time.Now().Add(ahead)).Abs(); off > 2*time.Second+time.Since(begun) {
 		t.Errorf("the client's clock is off by %v", off)
 	}
 }

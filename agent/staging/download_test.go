@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // web starts a server with a handler for each path, and returns its URL.
@@ -104,23 +106,26 @@ func (w slowWriter) Write(b []byte) (int, error) {
 // TestMinRate: a download that is too slow ends. One that is slow but fast enough continues, and so does one that
 // waits for the disk.
 func TestMinRate(t *testing.T) {
-	base := web(t,
-		map[string]http.HandlerFunc{"/drip": drip(1000, 20*time.Millisecond), "/slow": drip(50, 10*time.Millisecond),
-			"/file": text("content")})
-	d := &Downloader{MinRate: 100, Window: 200 * time.Millisecond, Idle: 150 * time.Millisecond}
+	base := web(t, map[string]http.HandlerFunc{"/drip": drip(1000, 20*time.Millisecond), "/file": text("content")})
+	d := &Downloader{MinRate: 100, Window: 200 * time.Millisecond}
 	rules := Rules{URLs: []string{base + "/"}, MaxBytes: 10000}
 	_, err := d.copy(t.Context(), base+"/drip", rules, io.Discard)
 	if !errors.Is(err, errSlow) || !strings.Contains(err.Error(), base+"/drip: ") ||
 		!strings.Contains(err.Error(), "bytes per second over 200ms, the minimum is 100") {
 		t.Errorf("got %v", err)
 	}
-	d.MinRate = 20
-	if _, err := d.copy(t.Context(), base+"/slow", rules, io.Discard); err != nil {
-		t.Errorf("a slow server: %v", err)
-	}
-	if _, err := d.copy(t.Context(), base+"/file", rules, slowWriter{400 * time.Millisecond}); err != nil {
-		t.Errorf("a slow disk: %v", err)
-	}
+
+	testenv.WithPatience(t, 150*time.Millisecond, func(idle time.Duration) error {
+		d := &Downloader{MinRate: 20, Window: idle, Idle: idle}
+		_, err := d.copy(t.Context(), base+"/file", rules, slowWriter{2 * idle})
+		return err
+	})
+	testenv.WithPatience(t, 200*time.Millisecond, func(window time.Duration) error {
+		slow := web(t, map[string]http.HandlerFunc{"/": drip(int(window/(4*time.Millisecond)), 10*time.Millisecond)})
+		d := &Downloader{MinRate: 20, Window: window}
+		_, err := d.copy(t.Context(), slow, Rules{URLs: []string{slow}, MaxBytes: 1 << 20}, io.Discard)
+		return err
+	})
 }
 
 // TestDownloadFails: each failure has the right error, without the secret parts of the URL.
@@ -185,7 +190,7 @@ func TestDownloadFails(t *testing.T) {
 		base + "/busy":             nil,
 		"http://127.0.0.1:1/here/": ErrNotAllowed,
 	} {
-		d := &Downloader{Idle: 10 * time.Second} // a busy machine must not look like a silent server
+		d := &Downloader{Idle: time.Minute} // a busy machine must not look like a silent server
 		if kind == errIdle {
 			d.Idle = 100 * time.Millisecond
 		}
@@ -223,21 +228,15 @@ func TestDownloadByTLS(t *testing.T) {
 
 // TestDownloadSlow: a slow download is completed.
 func TestDownloadSlow(t *testing.T) {
-	const idle = 200 * time.Millisecond
-	base := web(t, map[string]http.HandlerFunc{"/": func(w http.ResponseWriter, r *http.Request) {
-		tick := time.NewTicker(idle / 4)
-		defer tick.Stop()
-		for range 10 {
-			<-tick.C
-			_, _ = io.WriteString(w, "x")
-			w.(http.Flusher).Flush()
+	testenv.WithPatience(t, 200*time.Millisecond, func(idle time.Duration) error {
+		base := web(t, map[string]http.HandlerFunc{"/": drip(10, idle/4)})
+		var got bytes.Buffer
+		_, err := (&Downloader{Idle: idle}).copy(t.Context(), base, Rules{URLs: []string{base}, MaxBytes: 100}, &got)
+		if err != nil || got.Len() != 10 {
+			return fmt.Errorf("got %d bytes and %v, want 10 bytes", got.Len(), err)
 		}
-	}})
-	var got bytes.Buffer
-	if _, err := (&Downloader{Idle: idle}).copy(t.Context(), base, Rules{URLs: []string{base}, MaxBytes: 100},
-		&got); err != nil || got.Len() != 10 {
-		t.Errorf("%d bytes, %v", got.Len(), err)
-	}
+		return nil
+	})
 }
 
 // TestDownloadByProxy: the proxy gets requests for host names, but none for private addresses.

@@ -86,8 +86,8 @@ func (p *process) stop() {
 		if err != nil {
 			p.t.Errorf("the agent ended with: %v", err)
 		}
-	case <-time.After(10 * time.Second):
-		p.t.Error("the agent did not stop within 10 s")
+	case <-time.After(time.Minute):
+		p.t.Error("the agent did not stop within a minute")
 	}
 }
 
@@ -240,7 +240,7 @@ func TestFencedHasItsOwnStatus(t *testing.T) {
 		p := startAgent(t, program, c.config, "")
 		select {
 		case <-p.done:
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("the agent did not end")
 		}
 		if got := p.cmd.ProcessState.ExitCode(); got != c.want {

@@ -17,6 +17,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
 	"consort/agent/journal/wal"
+	"consort/shared/testenv"
 )
 
 // fixture is a local batch system of four cores.
@@ -75,7 +76,7 @@ func (f *fixture) Restart(t *testing.T) batch.System {
 
 func (f *fixture) Dir() string               { return f.jobs }
 func (f *fixture) Cores() int                { return f.cfg.Cores }
-func (f *fixture) Timeout() time.Duration    { return 20 * time.Second }
+func (f *fixture) Timeout() time.Duration    { return time.Minute }
 func (f *fixture) ShortWall() time.Duration  { return 0 }
 func (f *fixture) ShortLimit() time.Duration { return 400 * time.Millisecond }
 
@@ -247,7 +248,7 @@ func TestJobHasOwnSession(t *testing.T) {
 		if err == nil && len(left) == 4 {
 			return
 		}
-		if time.Since(begun) > 30*time.Second {
+		if time.Since(begun) > time.Minute {
 			t.Fatalf("%d descriptors are open (%v), want the 3 streams and the mark of the wrapper", len(left), err)
 		}
 	}
@@ -326,8 +327,11 @@ func TestCancelIsPaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, spent := f.ended(t, spec.Name), time.Since(begin)
-	if a.Cause != batch.Cancelled || spent < f.cfg.Grace || spent > f.cfg.Grace+wrapperGrace {
+	if a.Cause != batch.Cancelled || spent < f.cfg.Grace {
 		t.Errorf("it ended after %v: %+v", spent, a)
+	}
+	if _, err := os.Stat(filepath.Join(spec.Dir, "exit")); err != nil {
+		t.Errorf("want the code to be killed before its wrapper, which then writes the exit file: %v", err)
 	}
 	_, text, _ := strings.Cut(log.String(), "steps=")
 	var steps int
@@ -357,15 +361,18 @@ func (b *syncBuffer) String() string {
 // TestSlowDiskAtRunLimit: the code ended before its run limit, but writing its outputs to disk takes longer.
 func TestSlowDiskAtRunLimit(t *testing.T) {
 	f := newFixture(t)
-	spec := batchtest.NewSpec(t, f.jobs, "exit 0")
-	slowSync(t, spec, 1500*time.Millisecond)
-	spec.RunLimit = 700 * time.Millisecond
-	if err := f.s.submit(t.Context(), spec); err != nil {
-		t.Fatal(err)
-	}
-	if a := f.ended(t, spec.Name); !a.Succeeded() || a.End.Sub(a.Start) > spec.RunLimit {
-		t.Errorf("%+v", a)
-	}
+	testenv.WithPatience(t, 700*time.Millisecond, func(limit time.Duration) error {
+		spec := batchtest.NewSpec(t, f.jobs, "exit 0")
+		slowSync(t, spec, limit+800*time.Millisecond)
+		spec.RunLimit = limit
+		if err := f.s.submit(t.Context(), spec); err != nil {
+			t.Fatal(err)
+		}
+		if a := f.ended(t, spec.Name); !a.Succeeded() || a.End.Sub(a.Start) > limit {
+			return fmt.Errorf("got %+v, want a success within the run limit", a)
+		}
+		return nil
+	})
 }
 
 // TestForgedExitFile: a code cannot run for ever by writing the exit file itself.

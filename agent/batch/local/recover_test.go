@@ -85,7 +85,7 @@ func (f *fixture) submitAndKill(t *testing.T, specs ...batch.Spec) {
 // waitFor waits for a condition with a deadline.
 func waitFor(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for !done() {
 		if time.Now().After(deadline) {
 			t.Fatalf("it did not happen: %s", what)
@@ -106,7 +106,7 @@ func touch(t *testing.T, path string) {
 // ended waits for a job's end by the notifier, as the agent does.
 func (f *fixture) ended(t *testing.T, id string) batch.Record {
 	t.Helper()
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(time.Minute)
 	for {
 		all, err := f.s.History(t.Context(), refs(id))
 		if err != nil {

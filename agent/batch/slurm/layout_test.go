@@ -2,6 +2,7 @@ package slurm
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // The recorded clusters in testdata. Each has two nodes with 2000 MB and 2 GPUs.
@@ -207,12 +209,15 @@ func TestLayoutIsShared(t *testing.T) {
 // TestSlowScript: a site has a script in place of sbatch that takes longer than other commands may.
 func TestSlowScript(t *testing.T) {
 	dir := replay(t, linear)
-	writeFile(t, dir, "sbatch", "#!/bin/sh\nsleep 1\necho 7\n")
-	s := New(Config{Timeout: 900 * time.Millisecond})
-	s.last.Store(readLayout(t, Settings{}))
-	if r := s.Submit(t.Context(), []batch.Spec{batchtest.NewSpec(t, dir, "exit 0")})[0]; r.ID != "7" || r.Err != nil {
-		t.Errorf("got %+v, want the id 7", r)
-	}
+	testenv.WithPatience(t, 900*time.Millisecond, func(limit time.Duration) error {
+		writeFile(t, dir, "sbatch", fmt.Sprintf("#!/bin/sh\nsleep %g\necho 7\n", limit.Seconds()+0.1))
+		s := New(Config{Timeout: limit})
+		s.last.Store(readLayout(t, Settings{}))
+		if r := s.Submit(t.Context(), []batch.Spec{batchtest.NewSpec(t, dir, "exit 0")})[0]; r.ID != "7" || r.Err != nil {
+			return fmt.Errorf("got %+v, want the id 7", r)
+		}
+		return nil
+	})
 }
 
 // TestUnreadableOutput: the outputs are invented.
