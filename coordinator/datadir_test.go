@@ -38,7 +38,7 @@ func usedDir(t *testing.T) (dir, job string) {
 // startRefused starts a coordinator that must fail soon, and returns the error.
 func startRefused(t *testing.T, dir string) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s, err := coordinator.Start(ctx, coordinator.Config{
 		Dir: dir, HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),

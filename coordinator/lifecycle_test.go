@@ -22,6 +22,7 @@ import (
 	"sync"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -47,15 +48,31 @@ func config(dir string) coordinator.Config {
 
 func halt(t *testing.T, s *coordinator.Server) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	began := time.Now()
 	if err := s.Stop(ctx); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("the stop took %s", took)
-	}
+}
+
+// TestStopIsQuick: a stop does not wait until held requests of users and sites run out.
+func TestStopIsQuick(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory)
+		poll := w.HoldPoll(w.Site, w.Site.PollRequest(1, 50))
+		job := w.Create("trial")
+		var waiter sync.WaitGroup
+		waiter.Go(func() { w.Get(job + "?WAIT=50") })
+		synctest.Wait()
+
+		began := time.Now()
+		halt(t, w.Server)
+		<-poll
+		waiter.Wait()
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the stop took %s, want at most 5 s", took)
+		}
+	})
 }
 
 // createUsedDir creates a data folder with a finished job, a draft and a site, and returns the path of the job's

@@ -30,7 +30,7 @@ type site struct {
 	dir    string
 	code   int
 	stderr string
-	took   time.Duration
+	cpu    time.Duration
 }
 
 func run(t *testing.T, name string, given map[string][]string, inputs map[string][]byte) *site {
@@ -77,13 +77,13 @@ func run(t *testing.T, name string, given map[string][]string, inputs map[string
 		"CONSORT_PARAMS="+filepath.Join(meta, "params.json"), "CONSORT_ERROR_FILE="+filepath.Join(meta, "error"))
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
-	start := time.Now()
 	err = cmd.Run()
-	s.took, s.stderr = time.Since(start), stderr.String()
+	s.stderr = stderr.String()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatalf("run %q: %v", argv, err)
 	}
+	s.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	s.code = cmd.ProcessState.ExitCode()
 	return s
 }
@@ -182,8 +182,8 @@ func TestPeriodogramFindsTheSunspotCycle(t *testing.T) {
 	if p, err := strconv.ParseFloat(m[1], 64); err != nil || p < 10.9 || p > 11.2 {
 		t.Errorf("best period %s yr, want about 11", m[1])
 	}
-	if s.took > 10*time.Second {
-		t.Errorf("took %s", s.took)
+	if s.cpu > 10*time.Second {
+		t.Errorf("it used %s of CPU, want at most 10 s", s.cpu)
 	}
 	var peak returned.Set
 	if err := peak.Read(s.Definition, "peak", strings.NewReader(out["peak"])); err != nil || len(peak.Notes) > 0 ||

@@ -185,8 +185,8 @@ func (d *devServer) interrupt(t *testing.T) {
 		if err != nil {
 			t.Errorf("Ctrl-C: %v", err)
 		}
-	case <-time.After(10 * time.Second):
-		t.Errorf("Ctrl-C: still running after 10 s")
+	case <-time.After(time.Minute):
+		t.Errorf("Ctrl-C: still running after a minute")
 		_ = cmd.Process.Kill()
 		<-ended
 	}
@@ -270,7 +270,7 @@ var metricPattern = regexp.MustCompile(`(?m)^# TYPE (consort_\w+) `)
 
 // checkMetricNames compares the names that docs/reference/metrics.md lists with those of a server that has run jobs.
 func checkMetricNames(t *testing.T, dev *devServer) {
-	resp, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + dev.metrics + "/metrics")
+	resp, err := (&http.Client{Timeout: time.Minute}).Get("http://" + dev.metrics + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

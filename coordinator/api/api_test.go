@@ -100,7 +100,8 @@ func newServer(t testing.TB, change ...func(*api.Config)) (*api.Server, *testRou
 	s := &testRoutes{store: store, wait: make(chan struct{})}
 	cfg := api.Config{
 		Routes: []api.RouteGroup{s}, Guard: guard, Logger: logger, Registerer: prometheus.NewRegistry(),
-		StopTimeout: 300 * time.Millisecond,
+		StopTimeout:   300 * time.Millisecond,
+		HeaderTimeout: time.Hour, IdleTimeout: time.Hour, // so that they do not end what a test waits for
 	}
 	for _, c := range change {
 		c(&cfg)
@@ -145,7 +146,7 @@ func sendRaw(t testing.TB, addr, raw string) (status int, header http.Header, bo
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := io.WriteString(conn, raw); err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +156,7 @@ func sendRaw(t testing.TB, addr, raw string) (status int, header http.Header, bo
 		return 0, nil, "", true // closed without a word
 	}
 	data, _ := io.ReadAll(resp.Body)
-	_ = conn.SetDeadline(time.Now().Add(200 * time.Millisecond))
+	_, _ = io.WriteString(conn, "GET /who HTTP/1.1\r\nHost: x\r\n\r\n") // an open connection answers it
 	_, err = r.ReadByte()
 	var slow net.Error
 	return resp.StatusCode, resp.Header, string(data), err != nil && !(errors.As(err, &slow) && slow.Timeout())
@@ -280,7 +281,7 @@ func TestSlowHeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _ = io.WriteString(conn, begun)
-		_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := io.Copy(io.Discard, conn); err != nil {
 			t.Errorf("%q: %v", begun, err)
 		}
@@ -299,7 +300,7 @@ func TestIdleConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
 		if _, err := io.WriteString(conn, text); err != nil {
 			t.Fatal(err)
 		}
@@ -504,45 +505,48 @@ func TestCrossOrigin(t *testing.T) {
 	}
 }
 
-// TestStop checks that a stop answers waiting requests, closes idle and half-open connections, and is quick.
+// TestStop checks that a stop answers waiting requests, and does not wait for idle and half-open connections.
 func TestStop(t *testing.T) {
-	server, s := newServer(t)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(ctx, ln) }()
-	var conns []net.Conn
-	for _, raw := range []string{
-		"", "GET /wa", "GET /wait HTTP/1.1\r\nHost: x\r\n\r\n", "GET /who HTTP/1.1\r\nHost: x\r\n\r\n",
+	const waits = "GET /wait HTTP/1.1\r\nHost: x\r\n\r\n"
+	for raw, timeout := range map[string]time.Duration{
+		waits: time.Hour, "": 100 * time.Millisecond, "GET /wa": 100 * time.Millisecond,
 	} {
-		conn, err := net.Dial("tcp", ln.Addr().String())
+		server, s := newServer(t, func(c *api.Config) { c.StopTimeout = timeout })
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer conn.Close()
-		_, _ = io.WriteString(conn, raw)
-		conns = append(conns, conn)
-	}
-	_ = conns[3].SetReadDeadline(time.Now().Add(5 * time.Second))
-	if _, err := http.ReadResponse(bufio.NewReader(conns[3]), nil); err != nil {
-		t.Fatal(err)
-	}
-	close(s.wait)
-	begun := time.Now()
-	cancel()
-	if err := <-done; err != nil {
-		t.Errorf("stop: %v", err)
-	}
-	if took := time.Since(begun); took > 3*time.Second {
-		t.Errorf("the stop took %s", took)
-	}
-	_ = conns[2].SetReadDeadline(time.Now().Add(5 * time.Second))
-	resp, err := http.ReadResponse(bufio.NewReader(conns[2]), nil)
-	if err != nil || resp.StatusCode != 200 {
-		t.Errorf("the waiter got %v %v", resp, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- server.Serve(ctx, ln) }()
+		send := func(raw string) *bufio.Reader {
+			conn, err := net.Dial("tcp", ln.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			_ = conn.SetDeadline(time.Now().Add(time.Minute))
+			_, _ = io.WriteString(conn, raw)
+			return bufio.NewReader(conn)
+		}
+		first := send(raw)
+		if _, err := http.ReadResponse(send("GET /who HTTP/1.1\r\nHost: x\r\n\r\n"), nil); err != nil {
+			t.Fatal(err)
+		}
+
+		close(s.wait)
+		cancel()
+		select {
+		case err := <-done:
+			if err != nil {
+				t.Errorf("stop after %q: %v", raw, err)
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("after %q, the server has not stopped within a minute", raw)
+		}
+		if resp, err := http.ReadResponse(first, nil); raw == waits && (err != nil || resp.StatusCode != 200) {
+			t.Errorf("the waiter got %v, %v; want status 200", resp, err)
+		}
 	}
 }
 
@@ -596,7 +600,7 @@ func TestStopAtOnce(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("the server goes on after it was stopped")
 		}
 	}

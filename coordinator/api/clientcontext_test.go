@@ -31,7 +31,7 @@ func (s *testRoutes) disconnect(t *testing.T, conn net.Conn) {
 	conn.Close()
 	select {
 	case <-s.wait:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the work has not ended")
 	}
 }

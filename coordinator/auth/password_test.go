@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
@@ -58,7 +57,6 @@ func TestPassword(t *testing.T) {
 // password ends it.
 func TestPasswordIsRemembered(t *testing.T) {
 	g, accounts := guardWithPasswords(t)
-	began := time.Now()
 	var all sync.WaitGroup
 	for range 1000 {
 		all.Go(func() {
@@ -68,8 +66,12 @@ func TestPasswordIsRemembered(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("1000 requests took %s", took)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 50 { // with this context, the queue for hashes refuses every second request
+		if _, err := g.CheckPassword(ended, "ada", adaPassword, "1.1.1.1", now); err != nil {
+			t.Fatalf("got %v, want a known password to need no hash", err)
+		}
 	}
 
 	hash, err := g.HashNewPassword(t.Context(), "ada", "a new password")

@@ -324,7 +324,7 @@ func (s *Site) Dial() (*ssh.Client, error) {
 	}
 	c, channels, requests, err := ssh.NewClientConn(conn, s.SFTP[0].Address, &ssh.ClientConfig{
 		User: s.Site, Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)}, HostKeyCallback: ssh.FixedHostKey(hostKey),
-		Timeout: 10 * time.Second,
+		Timeout: time.Minute,
 	})
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())

@@ -184,8 +184,8 @@ func TestExpiry(t *testing.T) {
 	w.add("archive", private, "paris")
 	job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
 	a := w.TakeLeaseOf(job)
-	w.send(coordtest.Alice, 200, "PATCH", "archive", `{"secret":"Bearer `+webToken(time.Now().Add(30*time.Second))+`\n"}`)
-	ahead.Store(int64(31 * time.Second))
+	w.send(coordtest.Alice, 200, "PATCH", "archive", `{"secret":"Bearer `+webToken(time.Now().Add(time.Minute))+`\n"}`)
+	ahead.Store(int64(61 * time.Second))
 
 	c, _ := w.ask(a, "archive")
 	if c.Secret != "" {

@@ -116,7 +116,7 @@ func TestCallsShareAConnection(t *testing.T) {
 	for i := range n {
 		wg.Go(func() {
 			want := fmt.Sprint(i)
-			if got, err := ps[1].Call(timeout(t, 20*time.Second), ps[0].Addr().String(), "meet", []byte(want)); err != nil ||
+			if got, err := ps[1].Call(timeout(t, time.Minute), ps[0].Addr().String(), "meet", []byte(want)); err != nil ||
 				string(got) != want {
 				t.Errorf("call %d: %q, %v", i, got, err)
 			}
@@ -139,7 +139,7 @@ func TestCallerGivesUp(t *testing.T) {
 		close(ended)
 		return nil, ctx.Err()
 	})
-	ctx, cancel := context.WithCancel(timeout(t, 20*time.Second))
+	ctx, cancel := context.WithCancel(timeout(t, time.Minute))
 	go func() {
 		<-started
 		cancel()
@@ -162,7 +162,7 @@ func TestConnectionOfSilentPeerIsReplaced(t *testing.T) {
 	if _, err := ps[1].Call(timeout(t, 50*time.Millisecond), to, "hang", nil); err == nil {
 		t.Fatal("a call without an answer succeeded")
 	}
-	if _, err := ps[1].Call(timeout(t, 20*time.Second), to, "ok", nil); err != nil {
+	if _, err := ps[1].Call(timeout(t, time.Minute), to, "ok", nil); err != nil {
 		t.Errorf("no new connection was opened: %v", err)
 	}
 }
@@ -180,24 +180,24 @@ func TestErrorsOfConnections(t *testing.T) {
 		<-started
 		ps[0].Close()
 	}()
-	if _, err := ps[1].Call(timeout(t, 20*time.Second), to, "wait", nil); !errors.Is(err, ErrBroken) {
+	if _, err := ps[1].Call(timeout(t, time.Minute), to, "wait", nil); !errors.Is(err, ErrBroken) {
 		t.Errorf("the peer stopped in the middle: %v, want ErrBroken", err)
 	}
-	if _, err := ps[2].Call(timeout(t, 20*time.Second), to, "wait", nil); !errors.Is(err, ErrUnreachable) {
+	if _, err := ps[2].Call(timeout(t, time.Minute), to, "wait", nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("the peer is gone: %v, want ErrUnreachable", err)
 	}
 	ps[1].Close()
-	if _, err := ps[1].Call(timeout(t, 20*time.Second), ps[2].Addr().String(), "wait", nil); !errors.Is(err, ErrClosed) {
+	if _, err := ps[1].Call(timeout(t, time.Minute), ps[2].Addr().String(), "wait", nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("the caller's port is closed: %v, want ErrClosed", err)
 	}
 }
 
 func TestOtherClustersAreRefused(t *testing.T) {
 	ours, theirs := nodes(t, 1)[0], nodes(t, 1)[0]
-	if _, err := theirs.Call(timeout(t, 20*time.Second), ours.Addr().String(), "echo", nil); err == nil {
+	if _, err := theirs.Call(timeout(t, time.Minute), ours.Addr().String(), "echo", nil); err == nil {
 		t.Error("a node of another cluster was served")
 	}
-	if c, err := theirs.Raft().Dial(ours.Addr().String(), 20*time.Second); err == nil {
+	if c, err := theirs.Raft().Dial(ours.Addr().String(), time.Minute); err == nil {
 		c.Close()
 		t.Error("a node of another cluster could connect")
 	}
@@ -227,7 +227,7 @@ func TestRaftStream(t *testing.T) {
 		defer c.Close()
 		io.Copy(c, c)
 	}()
-	c, err := ps[1].Raft().Dial(ps[0].Raft().Addr().String(), 20*time.Second)
+	c, err := ps[1].Raft().Dial(ps[0].Raft().Addr().String(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -272,12 +272,12 @@ func TestMalformedFrames(t *testing.T) {
 		frame{kind: 9}.encode(),
 		frame{kind: answer}.encode(),
 	} {
-		c, err := ps[1].dial(timeout(t, 20*time.Second), ps[0].Addr().String(), CallProtocol)
+		c, err := ps[1].dial(timeout(t, time.Minute), ps[0].Addr().String(), CallProtocol)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Write(append(raw, make([]byte, headerSize)...))
-		c.SetReadDeadline(time.Now().Add(20 * time.Second))
+		c.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the connection stayed open after % x: %v", raw, err)
 		}

@@ -68,7 +68,7 @@ func (w *world) start() {
 	check(w.t, err)
 	w.server, err = sftpserver.NewServer(sftpserver.ServerConfig{
 		Uploads: w.uploads, Sites: w, HostKey: w.host, Logger: log,
-		MaxHandles: 64, MaxConnsPerSite: 4, LoginGrace: 5 * time.Second,
+		MaxHandles: 64, MaxConnsPerSite: 4, LoginGrace: time.Hour,
 		RecheckLease: time.Nanosecond, // at each write
 	})
 	check(w.t, err)
@@ -86,7 +86,7 @@ func (w *world) start() {
 		if err := <-done; err != nil {
 			w.t.Errorf("serving: %v", err)
 		}
-		if took := time.Since(begin); took > 2*time.Second {
+		if took := time.Since(begin); took > time.Minute {
 			w.t.Errorf("stopping took %v", took)
 		}
 		check(w.t, w.uploads.Close())

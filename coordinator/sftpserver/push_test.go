@@ -246,7 +246,7 @@ func TestUploadErrors(t *testing.T) {
 	job := w.lease("here", 2)
 	f := output(t, dir, "a", 1000, 1)
 	push := func(u *staging.Uploader, job string, epoch uint64, f ...staging.File) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := u.Push(ctx, staging.Upload{Job: job, Epoch: epoch, Files: f})
 		return err

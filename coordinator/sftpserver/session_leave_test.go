@@ -63,7 +63,7 @@ func TestClientLeavesBeforeTheReply(t *testing.T) {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the session still waits for its start, want it ended")
 	}
 }

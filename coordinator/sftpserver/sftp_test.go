@@ -35,7 +35,7 @@ func (w *world) openSSH(key, user, commands string) (bool, string) {
 	known := filepath.Join(w.t.TempDir(), "known_hosts")
 	line := fmt.Sprintf("[%s]:%s %s", host, port, ssh.MarshalAuthorizedKey(w.host.PublicKey()))
 	check(w.t, os.WriteFile(known, []byte(line), 0o600))
-	ctx, cancel := context.WithTimeout(w.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "-F", "none", "-i", key, "-P", port, "-b", "-",
 		"-o", "IdentitiesOnly=yes", "-o", "IdentityAgent=none", "-o", "BatchMode=yes",
@@ -183,7 +183,7 @@ func listTree(t *testing.T, dir string) string {
 // client logs in with x/crypto/ssh.
 func (w *world) client(user string, auth ...ssh.AuthMethod) (*ssh.Client, error) {
 	return ssh.Dial("tcp", w.addr, &ssh.ClientConfig{
-		User: user, Auth: auth, HostKeyCallback: ssh.FixedHostKey(w.host.PublicKey()), Timeout: 5 * time.Second,
+		User: user, Auth: auth, HostKeyCallback: ssh.FixedHostKey(w.host.PublicKey()), Timeout: time.Minute,
 	})
 }
 
@@ -427,7 +427,7 @@ func TestSpaceLimits(t *testing.T) {
 	defer f.Close()
 	refused := func(try func() error) {
 		t.Helper()
-		for end := time.Now().Add(5 * time.Second); ; { // the free space is asked for now and then only
+		for end := time.Now().Add(time.Minute); ; { // the free space is asked for now and then only
 			err := try()
 			if err != nil {
 				if !strings.Contains(err.Error(), content.ErrDiskLow.Error()) {

@@ -210,7 +210,7 @@ func TestRevoke(t *testing.T) {
 	go func() { done <- conn.Wait() }()
 	select {
 	case <-done:
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the SFTP session lives on")
 	}
 	if _, err := s.Dial(); err == nil {

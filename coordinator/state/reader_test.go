@@ -65,7 +65,7 @@ func TestReadWhileWriting(t *testing.T) {
 			t.Errorf("%d jobs while the second one is written, want 1", n)
 		}
 		close(writes.finish)
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("queries wait for the write")
 		close(writes.finish)
 		<-read

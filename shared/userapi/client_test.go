@@ -35,7 +35,7 @@ func serve(t *testing.T, routes map[string]http.HandlerFunc) *Client {
 		mux.HandleFunc(pattern, h)
 	}
 	server := httptest.NewServer(mux)
-	c, err := New(Config{Server: server.URL + "/", Token: "secret", RetryFor: 5 * time.Second})
+	c, err := New(Config{Server: server.URL + "/", Token: "secret", RetryFor: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ sha256 = %q
 	cmd.Env = append(os.Environ(), "CONSORT_OPUS="+base, "CONSORT_PORTAL="+listed.URL, "CONSORT_UNLISTED="+unlisted.URL,
 		"CONSORT_BASIC=Basic "+base64.StdEncoding.EncodeToString([]byte("alice:"+aliceToken)),
 		"NO_COLOR=1", "NO_PROXY=*", "no_proxy=*")
-	cmd.WaitDelay = 10 * time.Second
+	cmd.WaitDelay = time.Minute
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

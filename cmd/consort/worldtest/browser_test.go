@@ -67,7 +67,7 @@ func TestBrowser(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), browserLimit)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, node, "--test-reporter=spec", path)
-			cmd.Env, cmd.WaitDelay = env, 10*time.Second
+			cmd.Env, cmd.WaitDelay = env, time.Minute
 			restarts.runPlay(t, cmd, restart)
 		})
 	}

@@ -147,7 +147,7 @@ func (p *inProcess) stop(t testing.TB) {
 		p.cancel = nil
 	}
 	if p.server != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 		defer cancel()
 		err = errors.Join(err, p.server.Stop(ctx))
 		p.server = nil

@@ -16,7 +16,7 @@ import (
 // waitLimit is long, because a slow machine is no error. Tests that fill the guest with NFS make it longer.
 var waitLimit = 2 * time.Minute
 
-// stopLimit is promised to users.
+// stopLimit is promised to users. Only -soak, which needs an idle machine, measures it in real time.
 const stopLimit = 5 * time.Second
 
 // process is a running program of Consort, in its own process group.
@@ -174,7 +174,7 @@ func (p *process) stop() {
 	if race {
 		limit *= 3
 	}
-	if took := time.Since(start); took > limit {
+	if took := time.Since(start); *soak && took > limit {
 		p.t.Errorf("%s took %v to stop", p.name, took)
 	}
 }

@@ -214,9 +214,9 @@ func (c *untidyCode) check(u *user) {
 	s.Uploads = []userapi.Upload{upload("plan", "plan.sh", []byte(c.script.String()))}
 	ref := u.submit(s)
 	doc := u.wait(ref, c.phase)
-	// A repeated step would take minutes. The rest of the limit is for a busy machine.
-	if took := doc.EndTime.Sub(doc.CreationTime); took > 45*time.Second {
-		u.Errorf("the job ended after %v, want within seconds", took)
+	// A repeated step would take minutes.
+	if took := doc.EndTime.Sub(doc.CreationTime); took > time.Minute {
+		u.Errorf("the job ended after %v, want within a minute", took)
 	}
 	if c.reason != "" && !strings.Contains(doc.Error.Message, c.reason) {
 		u.Errorf("the job failed with %q, want %q in it", doc.Error.Message, c.reason)

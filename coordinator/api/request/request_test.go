@@ -16,6 +16,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -238,34 +239,36 @@ func (fullStore) Put(context.Context, io.Reader, int64) (content.File, error) {
 
 // TestBodyDeadlines checks the limits for slow clients.
 func TestBodyDeadlines(t *testing.T) {
-	var last time.Time
-	b := &bodyReader{
-		stream: strings.NewReader(strings.Repeat("x", 100<<10)), begun: time.Now(),
-		setDeadline: func(at time.Time) error { last = at; return nil },
-	}
-	buffer := make([]byte, 1)
-	if _, err := b.Read(buffer); err != nil || time.Until(last) > bodyPause || time.Until(last) < bodyPause-time.Second {
-		t.Errorf("%v: deadline in %s", err, time.Until(last))
-	}
-	b.begun = time.Now().Add(-bodyGrace)
-	if _, err := b.Read(buffer); err != nil || time.Until(last) > time.Second {
-		t.Errorf("%v: a trickle has %s", err, time.Until(last))
-	}
-	if _, err := b.Read(make([]byte, 64<<10)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := b.Read(buffer); err != nil || time.Until(last) < bodyPause-time.Second {
-		t.Errorf("%v: a client that made progress has %s", err, time.Until(last))
-	}
-	noDeadline := func(time.Time) error { return nil }
-	b = &bodyReader{stream: &timeoutReader{}, setDeadline: noDeadline, begun: time.Now()}
-	if _, err := b.Read(buffer); status(err) != http.StatusRequestTimeout {
-		t.Errorf("%v", err)
-	}
-	b = &bodyReader{stream: strings.NewReader("12345"), limit: 4, setDeadline: noDeadline, begun: time.Now()}
-	if _, err := io.ReadAll(b); status(err) != http.StatusRequestEntityTooLarge {
-		t.Errorf("%v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var last time.Time
+		b := &bodyReader{
+			stream: strings.NewReader(strings.Repeat("x", 100<<10)), begun: time.Now(),
+			setDeadline: func(at time.Time) error { last = at; return nil },
+		}
+		buffer := make([]byte, 1)
+		if _, err := b.Read(buffer); err != nil || time.Until(last) > bodyPause || time.Until(last) < bodyPause-time.Second {
+			t.Errorf("%v: deadline in %s", err, time.Until(last))
+		}
+		b.begun = time.Now().Add(-bodyGrace)
+		if _, err := b.Read(buffer); err != nil || time.Until(last) > time.Second {
+			t.Errorf("%v: a trickle has %s", err, time.Until(last))
+		}
+		if _, err := b.Read(make([]byte, 64<<10)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := b.Read(buffer); err != nil || time.Until(last) < bodyPause-time.Second {
+			t.Errorf("%v: a client that made progress has %s", err, time.Until(last))
+		}
+		noDeadline := func(time.Time) error { return nil }
+		b = &bodyReader{stream: &timeoutReader{}, setDeadline: noDeadline, begun: time.Now()}
+		if _, err := b.Read(buffer); status(err) != http.StatusRequestTimeout {
+			t.Errorf("%v", err)
+		}
+		b = &bodyReader{stream: strings.NewReader("12345"), limit: 4, setDeadline: noDeadline, begun: time.Now()}
+		if _, err := io.ReadAll(b); status(err) != http.StatusRequestEntityTooLarge {
+			t.Errorf("%v", err)
+		}
+	})
 }
 
 type timeoutReader struct{}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"consort/coordinator/coordtest"
@@ -303,66 +304,70 @@ func TestDelete(t *testing.T) {
 }
 
 func TestWait(t *testing.T) {
-	w := newWorld(t)
-	job := w.Create("probe")
-	timed := func(query string) (time.Duration, *coordtest.Answer) {
-		begun := time.Now()
-		a := w.Get(job + query)
-		return time.Since(begun), a
-	}
-	for query, want := range map[string]time.Duration{
-		"?WAIT=1": time.Second, "?wait=1&phase=PENDING": time.Second,
-		"?WAIT=0": 0, "?WAIT=9&PHASE=QUEUED": 0, "?PHASE=PENDING": 0,
-	} {
-		took, a := timed(query)
-		if a.Status != 200 || took < want || took > want+1500*time.Millisecond {
-			t.Errorf("%s: %d after %s", query, a.Status, took)
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newWorld(t, coordtest.InMemory)
+		job := w.Create("probe")
+		timed := func(query string) (time.Duration, *coordtest.Answer) {
+			begun := time.Now()
+			a := w.Get(job + query)
+			return time.Since(begun), a
 		}
-	}
-	for _, query := range []string{"?WAIT=x", "?WAIT=-2", "?WAIT=1&WAIT=2", "?WAIT=1.5", "?PHASE=x&WAIT=1", "?WAIT="} {
-		w.status(400, w.Get(job+query))
-	}
-	w.status(200, w.Get(job+"/phase?WAIT=40")) // children do not block
-	w.status(200, w.Get("/rest/probe?WAIT=40"))
-
-	const waiters = 50
-	phases := make(chan uws.Phase, waiters)
-	var wg sync.WaitGroup
-	for range waiters {
-		wg.Go(func() {
-			a := w.Get(job + "?WAIT=-1&PHASE=PENDING")
-			j, err := uws.ParseJob(bytes.NewReader(a.Body))
-			if err != nil {
-				t.Error(err)
-				return
+		for query, want := range map[string]time.Duration{
+			"?WAIT=1": time.Second, "?wait=1&phase=PENDING": time.Second,
+			"?WAIT=0": 0, "?WAIT=9&PHASE=QUEUED": 0, "?PHASE=PENDING": 0,
+		} {
+			took, a := timed(query)
+			if a.Status != 200 || took < want || took > want+1500*time.Millisecond {
+				t.Errorf("%s: %d after %s", query, a.Status, took)
 			}
-			phases <- j.Phase
-		})
-	}
-	w.status(200, w.Get(job))
-	w.status(303, w.Post(job+"/phase", "PHASE", "RUN"))
-	begun := time.Now()
-	wg.Wait()
-	if took := time.Since(begun); took > 5*time.Second {
-		t.Errorf("waiters were kept %s", took)
-	}
-	close(phases)
-	for p := range phases {
-		if p != uws.Queued {
-			t.Errorf("phase %s", p)
 		}
-	}
-	gone := make(chan int)
-	go func() { gone <- w.Get(job + "?WAIT=-1").Status }()
-	w.status(303, w.Do(coordtest.Request{Method: "DELETE", Path: job}))
-	select {
-	case status := <-gone:
-		if status != 404 {
-			t.Errorf("status %d", status)
+		for _, query := range []string{"?WAIT=x", "?WAIT=-2", "?WAIT=1&WAIT=2", "?WAIT=1.5", "?PHASE=x&WAIT=1", "?WAIT="} {
+			w.status(400, w.Get(job+query))
 		}
-	case <-time.After(10 * time.Second):
-		t.Error("DELETE did not free the waiter")
-	}
+		w.status(200, w.Get(job+"/phase?WAIT=40")) // children do not block
+		w.status(200, w.Get("/rest/probe?WAIT=40"))
+
+		const waiters = 50
+		phases := make(chan uws.Phase, waiters)
+		var wg sync.WaitGroup
+		for range waiters {
+			wg.Go(func() {
+				a := w.Get(job + "?WAIT=-1&PHASE=PENDING")
+				j, err := uws.ParseJob(bytes.NewReader(a.Body))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				phases <- j.Phase
+			})
+		}
+		synctest.Wait()
+		w.status(200, w.Get(job))
+		w.status(303, w.Post(job+"/phase", "PHASE", "RUN"))
+		begun := time.Now()
+		wg.Wait()
+		if took := time.Since(begun); took > 5*time.Second {
+			t.Errorf("waiters were kept %s", took)
+		}
+		close(phases)
+		for p := range phases {
+			if p != uws.Queued {
+				t.Errorf("phase %s", p)
+			}
+		}
+		gone := make(chan int)
+		go func() { gone <- w.Get(job + "?WAIT=-1").Status }()
+		synctest.Wait()
+		w.status(303, w.Do(coordtest.Request{Method: "DELETE", Path: job}))
+		select {
+		case status := <-gone:
+			if status != 404 {
+				t.Errorf("status %d", status)
+			}
+		case <-time.After(10 * time.Second):
+			t.Error("DELETE did not free the waiter")
+		}
+	})
 }
 
 func TestRights(t *testing.T) {

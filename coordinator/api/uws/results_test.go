@@ -209,7 +209,7 @@ func TestDamagedResult(t *testing.T) {
 	site := n.AddSite("paris")
 	job := n.Create("trial", "PHASE", "RUN")
 	site.Complete(job, coordtest.MainOutput("the spectrum"))
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := n.Server.Stop(ctx); err != nil {
 		t.Fatal(err)

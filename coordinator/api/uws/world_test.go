@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/schemas"
 	"consort/shared/siteapi"
@@ -29,8 +30,8 @@ type world struct {
 	docs [][]byte
 }
 
-func newWorld(t *testing.T) *world {
-	n := coordtest.New(t)
+func newWorld(t *testing.T, change ...func(*coordinator.Config)) *world {
+	n := coordtest.New(t, change...)
 	w := &world{Node: n, t: t, site: n.AddSite("paris")}
 	t.Cleanup(func() {
 		if len(w.docs) > 0 && !testing.Short() { // without xmllint, the test has still passed

@@ -78,20 +78,22 @@ func refs(all []siteapi.AttemptRef) string {
 
 // TestHeldPollWakes: a held poll is answered as soon as a job is queued or aborted.
 func TestHeldPollWakes(t *testing.T) {
-	w := coordtest.NewWorld(t)
-	held := w.HoldPoll(w.Site, w.Site.PollRequest(1, 50))
-	job := w.Create("trial")
-	began := time.Now()
-	w.Post(job+"/phase", "PHASE", "RUN")
-	r := <-held
-	if len(r.Leases) != 1 || r.Leases[0].Job != coordtest.JobID(job) || time.Since(began) > 10*time.Second {
-		t.Errorf("after %s: %+v", time.Since(began), r)
-	}
-	held = w.HoldPoll(w.Site, w.Site.PollRequest(3, 50, siteapi.AttemptInfo{Job: r.Leases[0].Job, Epoch: 1}))
-	w.Post(job+"/phase", "PHASE", "ABORT")
-	if r := <-held; refs(r.Cancel) != coordtest.JobID(job) {
-		t.Errorf("%+v", r)
-	}
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory)
+		held := w.HoldPoll(w.Site, w.Site.PollRequest(1, 50))
+		job := w.Create("trial")
+		began := time.Now()
+		w.Post(job+"/phase", "PHASE", "RUN")
+		r := <-held
+		if len(r.Leases) != 1 || r.Leases[0].Job != coordtest.JobID(job) || time.Since(began) > 10*time.Second {
+			t.Errorf("after %s: %+v", time.Since(began), r)
+		}
+		held = w.HoldPoll(w.Site, w.Site.PollRequest(3, 50, siteapi.AttemptInfo{Job: r.Leases[0].Job, Epoch: 1}))
+		w.Post(job+"/phase", "PHASE", "ABORT")
+		if r := <-held; refs(r.Cancel) != coordtest.JobID(job) {
+			t.Errorf("%+v", r)
+		}
+	})
 }
 
 // TestSilence: a site that does not poll is offline, and its jobs say since when.

@@ -60,8 +60,12 @@ def test_wait_outlasts_an_outage(proxy, endless):
     job = consort.connect(proxy.url, retry_for=0).job(endless.id)
     proxy.change = lambda answer: setattr(answer, "status", 503)
     endless.abort()
-    with pytest.raises(concurrent.futures.TimeoutError, match="503.*trying again"):
-        job.wait(1.5)
+    for seconds in (1.5, 10, MINUTES):  # a busy machine needs longer for the first answer
+        with pytest.raises(concurrent.futures.TimeoutError) as raised:
+            job.wait(seconds)
+        if "503" in str(raised.value):
+            break
+    raised.match("503.*trying again")
     assert not job.done()
     proxy.change = lambda answer: None
     with pytest.raises(consort.Failed, match="ABORTED"):
