@@ -38,7 +38,7 @@ the earlier text. Only operators can set and remove it.`,
 	})
 	cmd.Flags().StringVar(&until, "until", "", "`time` in UTC at which it ends, or a duration such as 2d (default: never)")
 	cmd.Flags().BoolVar(&remove, "remove", false, "remove the announcement")
-	cmd.GroupID, cmd.ValidArgsFunction = GroupServe, cobra.NoFileCompletions
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 

@@ -52,45 +52,12 @@ func New(version string) *App {
 	return &App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Version: version, system: thisSystem()}
 }
 
-// Groups of commands in the help.
-const (
-	GroupUse   = "use"
-	GroupServe = "serve"
-
-	groupAccounts = "accounts"
-)
-
 // Root makes the root command with the global flags and all commands of this package.
 func (a *App) Root() *cobra.Command {
 	root := &cobra.Command{
-		Use:   "consort",
-		Short: "Run astronomy codes on the clusters of several observatories",
-		Long: `Consort runs analysis and simulation codes on the clusters of several observatories, and records where every
-result comes from.
-
-To name a job, use its id, the first characters of its id if no other job begins with them, or its URL.
-
-Data goes to standard output, messages go to standard error.
-
-Exit status:
-  0    done
-  1    the command failed
-  2    wrong usage
-  3    the job ended in ERROR
-  4    the job was aborted
-  5    time-out while waiting
-  6    not logged in, or not permitted
-  7    the server cannot be reached
-  130  interrupted
-
-Environment variables, used where the flag is not given:
-  CONSORT_SERVER      as --server
-  CONSORT_TOKEN       as --token
-  CONSORT_TOKEN_FILE  as --token-file
-  HTTPS_PROXY, NO_PROXY`,
-		Example: `  consort job submit periodogram -f series=@sunspots.csv --wait
-  consort job results get j01ke5nz -d out
-  consort prov show j01ke5nz`,
+		Use:           "consort",
+		Short:         "Run astronomy codes on the clusters of several observatories",
+		Long:          rootHelp,
 		Version:       a.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -112,24 +79,18 @@ Environment variables, used where the flag is not given:
 	flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors on standard error")
 	must(root.RegisterFlagCompletionFunc("output", fixedWords("table", "json")))
 
-	root.AddGroup(
-		&cobra.Group{ID: GroupUse, Title: "Run jobs and use their results:"},
-		&cobra.Group{ID: groupAccounts, Title: "Log in, and manage tokens, users and rights:"},
-		&cobra.Group{ID: GroupServe, Title: "Run a server:"},
-	)
-	for _, cmd := range []*cobra.Command{a.jobCommand(), a.sweepCommand(), a.definitionCommand(), a.siteCommand(),
-		a.provCommand(), a.uploadCommand(), a.usageCommand(), a.budgetCommand(), a.examplesCommand()} {
-		cmd.GroupID = GroupUse
-		root.AddCommand(cmd)
-	}
-	for _, cmd := range []*cobra.Command{a.tokenCommand(), a.userCommand(), a.groupCommand(), a.accessCommand(),
-		a.auditCommand(), a.loginCommand(), a.logoutCommand(), a.credentialCommand()} {
-		cmd.GroupID = groupAccounts
-		root.AddCommand(cmd)
-	}
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
-	opus.GroupID = GroupServe
-	root.AddCommand(a.clusterCommand(), a.announcementCommand(), opus, a.versionCommand())
+	addGroup(root, "use", "Run jobs and use their results:",
+		a.jobCommand(), a.sweepCommand(), a.provCommand(), a.uploadCommand(), a.usageCommand())
+	addGroup(root, "codes", "Find codes and sites, and publish your own code:",
+		a.definitionCommand(), a.siteCommand(), a.examplesCommand())
+	addGroup(root, "login", "Log in:",
+		a.loginCommand(), a.logoutCommand(), a.tokenCommand(), a.credentialCommand())
+	addGroup(root, "accounts", "Manage users and rights:",
+		a.userCommand(), a.groupCommand(), a.accessCommand(), a.budgetCommand(), a.auditCommand())
+	addGroup(root, GroupServe, "Run a server:", a.clusterCommand(), a.announcementCommand(), opus)
+	root.AddCommand(a.versionCommand())
+	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + rootHelpEnd + "\n{{end}}")
 	return root
 }
 

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -321,18 +324,42 @@ func TestHostileNamesStayInside(t *testing.T) {
 	}
 }
 
+// TestExamplesOfHelp: what the help begins with are real commands and flags.
+func TestExamplesOfHelp(t *testing.T) {
+	examples := regexp.MustCompile(`(?m)  consort (.*)$`).FindAllStringSubmatch(rootHelp, -1)
+	if len(examples) == 0 {
+		t.Fatal("the help has no examples")
+	}
+	for _, m := range examples {
+		cmd, args, err := New("test").Root().Find(strings.Fields(m[1]))
+		if err == nil {
+			err = errors.Join(cmd.ParseFlags(args), cmd.ValidateArgs(cmd.Flags().Args()))
+		}
+		if err != nil || cmd.HasSubCommands() {
+			t.Errorf("consort %s: found %q, %v; want a command that takes these arguments", m[1], cmd.CommandPath(), err)
+		}
+	}
+}
+
 func TestWaitTimesOutAndDetaches(t *testing.T) {
 	w := newWorld(t)
-	if o := w.run("job", "wait", running, "--timeout", "1s"); o.status != exitTimeout ||
-		!strings.Contains(o.err, "not ended within 1s") || !strings.Contains(o.err, "meudon: wall time 1 h is over its limit of 30 m") {
-		t.Errorf("%+v", o)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(200*time.Millisecond, cancel)
-	if o := w.runWith(ctx, "", "job", "wait", running); o.status != exitInterrupted ||
-		!strings.Contains(o.err, "consort job wait "+running) {
-		t.Errorf("%+v", o)
-	}
+	testenv.WithPatience(t, time.Second, func(limit time.Duration) error {
+		o := w.run("job", "wait", running, "--timeout", limit.String())
+		if o.status != exitTimeout || !strings.Contains(o.err, "not ended within "+limit.String()) ||
+			!strings.Contains(o.err, "meudon: wall time 1 h is over its limit of 30 m") {
+			return fmt.Errorf("got %+v, want a time-out with the job's reason", o)
+		}
+		return nil
+	})
+	testenv.WithPatience(t, 200*time.Millisecond, func(limit time.Duration) error {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(limit, cancel)
+		o := w.runWith(ctx, "", "job", "wait", running)
+		if o.status != exitInterrupted || !strings.Contains(o.err, "consort job wait "+running) {
+			return fmt.Errorf("got %+v, want an interruption that says how to wait again", o)
+		}
+		return nil
+	})
 }
 
 func TestToken(t *testing.T) {

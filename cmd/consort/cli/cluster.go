@@ -22,7 +22,6 @@ token of an operator, and can use any node as the server. The procedures begin i
 		a.clusterStatusCommand(), a.clusterAttentionCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand(),
 		a.clusterCheckBackupCommand())
-	cmd.GroupID = GroupServe
 	return cmd
 }
 

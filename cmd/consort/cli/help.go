@@ -1,0 +1,53 @@
+package cli
+
+import "github.com/spf13/cobra"
+
+// rootHelp is the beginning of "consort --help". The lists of commands follow it.
+const rootHelp = `Consort runs analysis and simulation codes on the clusters of several observatories, and records where every
+result comes from.
+
+You want to:
+  log in                        consort login https://consort.example.org
+  see which codes you can run   consort definition ls
+  run a code                    consort job submit periodogram -f series=@sunspots.csv --wait
+  run it for many files         consort sweep submit periodogram --name all --each series=@'*.csv'
+  see your jobs                 consort job ls
+  learn why a job waits         consort job why j01ke5nz
+  download its results          consort job results get j01ke5nz -d out
+  see where they come from      consort prov show j01ke5nz
+
+To name a job, use its id, the first characters of its id if no other job begins with them, or its URL.
+The manual is at /help of your server.`
+
+// rootHelpEnd follows the lists of commands and flags.
+const rootHelpEnd = `Environment variables, used where the flag is not given:
+  CONSORT_SERVER      as --server
+  CONSORT_TOKEN       as --token
+  CONSORT_TOKEN_FILE  as --token-file
+  HTTPS_PROXY, NO_PROXY
+
+Data goes to standard output, messages go to standard error.
+
+Exit status:
+  0    done
+  1    the command failed
+  2    wrong usage
+  3    the job ended in ERROR
+  4    the job was aborted
+  5    time-out while waiting
+  6    not logged in, or not permitted
+  7    the server cannot be reached
+  8    the data folder of a running coordinator is gone
+  130  interrupted`
+
+// GroupServe is the group of commands in the help that run a server.
+const GroupServe = "serve"
+
+// addGroup adds commands that the help lists below one title. Groups appear in the order of the calls.
+func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: id, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = id
+		root.AddCommand(cmd)
+	}
+}
