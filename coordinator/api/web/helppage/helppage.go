@@ -2,6 +2,9 @@
 // the manual is the same for every server, and explains how to log in.
 //
 // A page is rendered for each request, because its links and examples contain the address of the server.
+//
+// /help?q=WORDS searches the manual: sections.go cuts it into sections, words.go makes terms of a text, and search.go
+// ranks the sections.
 package helppage
 
 import (
@@ -10,6 +13,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -36,8 +40,33 @@ func New() (*Handlers, error) {
 
 // AddRoutes adds the routes.
 func (h *Handlers) AddRoutes(r fiber.Router) {
-	r.Get("/help", func(c *fiber.Ctx) error { return h.sendPage(c, indexFile) })
+	r.Get("/help", h.getIndex)
 	r.Get("/help/*", h.getFile)
+}
+
+// manualIndex is built at the first search, so that a start does not wait for it.
+var manualIndex = sync.OnceValues(func() (*searchIndex, error) { return newSearchIndex(docs.FS) })
+
+// getIndex answers with the list of pages, or with the hits of a search.
+func (h *Handlers) getIndex(c *fiber.Ctx) error {
+	pairs, err := request.Query(c)
+	if err != nil {
+		return err
+	}
+	query, _, err := pairs.Single("q")
+	if err != nil {
+		return err
+	}
+	if query = strings.TrimSpace(query); query == "" {
+		return h.sendPage(c, indexFile)
+	}
+
+	index, err := manualIndex()
+	if err != nil {
+		return fmt.Errorf("index the manual: %w", err)
+	}
+	content := index.answer(query, page.Path(c, "help"))
+	return h.pages.Send(c, "search", page.Page{Title: "Search the manual", Section: "help", Content: content})
 }
 
 // getFile answers with a page, a picture or a notebook. A page also has the address with ".md", as messages name it.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"html"
 	"io/fs"
+	"net/url"
 	"os"
 	"path"
 	"regexp"
@@ -156,4 +157,22 @@ func TestAddresses(t *testing.T) {
 	if !json.Valid([]byte(notebook)) || !strings.Contains(notebook, server+"/python/") {
 		t.Errorf("want a notebook that installs from %s, got %s", server, notebook)
 	}
+}
+
+func TestSearchPage(t *testing.T) {
+	v := newVisitor(t)
+	search := func(query string) string { return v.open("test", "/help?q="+url.QueryEscape(query)) }
+	const form = `<form class="actions" action="` + prefix + `/help">`
+	for _, page := range []string{v.open("test", "/help"), v.open("test", "/help/users/sweeps"), search(" ")} {
+		coordtest.CheckHas(t, page, form, `name="q"`)
+	}
+
+	found := search("retry the failed rows")
+	coordtest.CheckHas(t, found, form, `value="retry the failed rows"`, `href="`+prefix+"/help/users/sweeps#", "<b>rows")
+	for _, m := range regexp.MustCompile(`<h2><a href="`+prefix+`([^"]*)"`).FindAllStringSubmatch(found, -1) {
+		v.follow("a hit", m[1])
+	}
+
+	coordtest.CheckHas(t, search(`"><img src=x>`), `value="&#34;&gt;&lt;img src=x&gt;"`)
+	coordtest.CheckHas(t, search(strings.Repeat("é", 501)), "Only the first 500 characters", "Nothing was found")
 }

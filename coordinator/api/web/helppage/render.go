@@ -20,6 +20,7 @@ import (
 // helpPage is a page of the manual, ready to show.
 type helpPage struct {
 	IndexURL string // "" on the index itself
+	Form     searchForm
 	Title    heading
 	Contents []heading // none on a short page
 	Body     template.HTML
@@ -33,12 +34,16 @@ type heading struct {
 // A page with fewer headings needs no table of contents. With more, the table has only the main sections.
 const minContents, maxContents = 4, 40
 
-// render converts a file of the manual. index is the path of /help, and server the public address of the server.
-func render(source []byte, file, index, server string) (*helpPage, error) {
+func newMarkdown() goldmark.Markdown {
 	// The content security policy forbids the style attributes with which goldmark would align cells.
-	markdown := goldmark.New(goldmark.WithExtensions(
+	return goldmark.New(goldmark.WithExtensions(
 		extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
 	))
+}
+
+// render converts a file of the manual. index is the path of /help, and server the public address of the server.
+func render(source []byte, file, index, server string) (*helpPage, error) {
+	markdown := newMarkdown()
 	document := markdown.Parser().Parse(text.NewReader(source))
 
 	headings := nameHeadings(document, source)
@@ -72,6 +77,7 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 	}
 
 	p := &helpPage{Title: headings[0], Contents: contents(headings[1:]), Body: template.HTML(scrolling.Replace(body))}
+	p.Form.URL = index
 	if file != indexFile {
 		p.IndexURL = index
 	}
@@ -158,12 +164,17 @@ func resolveLink(link *ast.Link, file, index string) {
 		return
 	}
 
+	link.Destination = []byte(addressOf(index, target, to.Fragment))
+}
+
+// addressOf returns the address of a file of the manual. The anchor can be empty.
+func addressOf(index, file, anchor string) string {
 	address := index
-	if target != indexFile {
-		address += "/" + strings.TrimSuffix(target, ".md")
+	if file != indexFile {
+		address += "/" + strings.TrimSuffix(file, ".md")
 	}
-	if to.Fragment != "" {
-		address += "#" + to.Fragment
+	if anchor != "" {
+		address += "#" + anchor
 	}
-	link.Destination = []byte(address)
+	return address
 }

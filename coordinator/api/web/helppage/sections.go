@@ -1,0 +1,98 @@
+package helppage
+
+import (
+	_ "embed"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	tables "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/text"
+)
+
+// manualPage is a page as the search sees it.
+type manualPage struct {
+	file, title string
+	sections    []*section
+}
+
+// section is the text between two headings.
+type section struct {
+	page            *manualPage
+	heading, anchor string   // empty for the text below the title
+	passages        []string // paragraphs, items of lists, rows of tables, and examples
+}
+
+// readManual returns all pages but the index.
+func readManual(manual fs.FS) (pages []*manualPage, err error) {
+	err = fs.WalkDir(manual, ".", func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(file) != ".md" || file == indexFile {
+			return err
+		}
+		source, err := fs.ReadFile(manual, file)
+		p := &manualPage{file: file}
+		p.readSections(source)
+		pages = append(pages, p)
+		return err
+	})
+	return pages, err
+}
+
+//go:embed topics.txt
+var topicsFile string
+
+// readTopics returns the topics of pages, by their files.
+func readTopics() map[string][]string {
+	topics := map[string][]string{}
+	for line := range strings.Lines(strings.ReplaceAll(topicsFile, "\n ", "")) {
+		if page, list, found := strings.Cut(line, ": "); found {
+			topics[page+".md"] = strings.Split(list, ",")
+		}
+	}
+	return topics
+}
+
+func (p *manualPage) readSections(source []byte) {
+	document := newMarkdown().Parser().Parse(text.NewReader(source))
+	headings := nameHeadings(document, source)
+	current := &section{page: p}
+	p.sections = []*section{current}
+
+	for _, node := range findAll[ast.Node](document) {
+		switch node.(type) {
+		case *ast.Heading:
+			h := headings[0]
+			if headings = headings[1:]; h.Level == 1 {
+				p.title = h.Text
+				continue
+			}
+			current = &section{page: p, heading: h.Text, anchor: h.ID}
+			p.sections = append(p.sections, current)
+		case *ast.Paragraph, *ast.TextBlock, *tables.TableRow:
+			current.passages = append(current.passages, plainText(node, source))
+		case *ast.FencedCodeBlock, *ast.CodeBlock:
+			current.passages = append(current.passages, oneLine(string(node.Lines().Value(source))))
+		}
+	}
+}
+
+// plainText returns the text of a node in one line, without markup.
+func plainText(parent ast.Node, source []byte) string {
+	var b strings.Builder
+	for _, node := range findAll[ast.Node](parent) {
+		switch node := node.(type) {
+		case *ast.Text:
+			if b.Write(node.Value(source)); node.SoftLineBreak() {
+				b.WriteByte(' ')
+			}
+		case *tables.TableCell:
+			if b.Len() > 0 && node.HasChildren() {
+				b.WriteString(" · ")
+			}
+		}
+	}
+	return oneLine(b.String())
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
