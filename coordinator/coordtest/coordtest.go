@@ -68,7 +68,7 @@ func New(t testing.TB, change ...func(*coordinator.Config)) *Node {
 		t.Fatalf("start a coordinator: %v", err)
 	}
 
-	transport := &http.Transport{MaxIdleConnsPerHost: 64, DialContext: memory.dial}
+	transport := &http.Transport{MaxIdleConnsPerHost: 64, DialContext: memory.Dial}
 	n := &Node{
 		Server: server, Config: cfg, URL: "http://" + server.Addresses().HTTP, t: t,
 		Client: &http.Client{

@@ -318,7 +318,7 @@ func (s *Site) Dial() (*ssh.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := memory.dial(s.t.Context(), "tcp", s.SFTP[0].Address)
+	conn, err := memory.Dial(s.t.Context(), "tcp", s.SFTP[0].Address)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package replica
 import (
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -47,7 +46,7 @@ func TestReadWhileApplying(t *testing.T) {
 		done <- err
 	}()
 	eventually(t, "the command is committed", func() bool { return r.raft.CommitIndex() > committed })
-	if err := r.WaitRead(within(t, time.Second)); err != nil {
+	if err := r.WaitRead(t.Context()); err != nil {
 		t.Error(err)
 	}
 	m.applying.Unlock()
@@ -69,7 +68,7 @@ func TestLeadsAlone(t *testing.T) {
 	if r.leadsAlone() {
 		t.Error("alone with another server")
 	}
-	if err := r.WaitRead(within(t, 10*time.Second)); err != nil {
+	if err := r.WaitRead(t.Context()); err != nil {
 		t.Error(err)
 	}
 

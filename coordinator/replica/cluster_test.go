@@ -22,31 +22,31 @@ func startAll(t testing.TB, nodes []*node) *node {
 
 // TestForwarding: every node accepts commands and returns the result from the leader.
 func TestForwarding(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	leader := startAll(t, nodes)
-	var want []string
-	for i, n := range nodes {
-		for j := range 5 {
-			c := fmt.Sprintf("%d/%d", i, j)
-			propose(t, n.replica, c)
-			want = append(want, c)
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		leader := startAll(t, nodes)
+		var want []string
+		for i, n := range nodes {
+			for j := range 5 {
+				c := fmt.Sprintf("%d/%d", i, j)
+				propose(t, n.replica, c)
+				want = append(want, c)
+			}
 		}
-	}
-	for _, n := range nodes {
-		if err := n.replica.WaitRead(within(t, 10*time.Second)); err != nil {
-			t.Fatal(err)
+		for _, n := range nodes {
+			if err := n.replica.WaitRead(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got := n.machine.commands(); !slices.Equal(got, want) {
+				t.Errorf("%s has %v, want %v", n.id, got, want)
+			}
+			if s := n.replica.Status(); s.LeaderID != leader.id || len(n.replica.Members()) != 3 {
+				t.Errorf("%s: status %+v", n.id, s)
+			}
+			if err := n.replica.Ready(); err != nil {
+				t.Errorf("%s is not ready: %v", n.id, err)
+			}
 		}
-		if got := n.machine.commands(); !slices.Equal(got, want) {
-			t.Errorf("%s has %v, want %v", n.id, got, want)
-		}
-		if s := n.replica.Status(); s.LeaderID != leader.id || len(n.replica.Members()) != 3 {
-			t.Errorf("%s: status %+v", n.id, s)
-		}
-		if err := n.replica.Ready(); err != nil {
-			t.Errorf("%s is not ready: %v", n.id, err)
-		}
-	}
+	})
 }
 
 // TestReadsAreLinearizable: after a client has the result of a command, every node shows the command at once.
@@ -66,7 +66,7 @@ func TestReadsAreLinearizable(t *testing.T) {
 					default:
 					}
 					before := told.Load()
-					if err := n.replica.WaitRead(within(t, 10*time.Second)); err != nil {
+					if err := n.replica.WaitRead(t.Context()); err != nil {
 						t.Error(err)
 						return
 					}
@@ -79,7 +79,7 @@ func TestReadsAreLinearizable(t *testing.T) {
 		}
 	}
 	for i := range 150 {
-		_, _, err := nodes[i%3].replica.Propose(within(t, 20*time.Second), fmt.Append(nil, i))
+		_, _, err := nodes[i%3].replica.Propose(t.Context(), fmt.Append(nil, i))
 		switch {
 		case err == nil:
 			told.Add(1)
@@ -112,7 +112,7 @@ func TestLeaderKilled(t *testing.T) {
 				default:
 				}
 				c := fmt.Sprintf("%d/%d", i, j)
-				_, _, err := n.replica.Propose(within(t, 20*time.Second), []byte(c))
+				_, _, err := n.replica.Propose(t.Context(), []byte(c))
 				mu.Lock()
 				switch {
 				case err == nil:
@@ -142,7 +142,7 @@ func TestLeaderKilled(t *testing.T) {
 	}
 	leader.start(t) // comes back as a follower and catches up
 	for _, n := range nodes {
-		if err := n.replica.WaitRead(within(t, 20*time.Second)); err != nil {
+		if err := n.replica.WaitRead(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		checkAll(t, n, acked, unknown)
@@ -172,101 +172,101 @@ func checkAll(t *testing.T, n *node, acked, unknown []string) {
 // TestMinority: a leader without connection to the others acknowledges nothing and answers no reads. Commands that it
 // received have an unknown outcome.
 func TestMinority(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	leader := startAll(t, nodes)
-	propose(t, leader.replica, "a")
-	for _, n := range others(nodes, leader) {
-		n.port.Close()
-	}
-	_, _, err := leader.replica.Propose(within(t, 20*time.Second), []byte("b"))
-	if !errors.Is(err, ErrUnknown) {
-		t.Errorf("Propose: %v, want ErrUnknown", err)
-	}
-	if err := leader.replica.WaitRead(within(t, 2*time.Second)); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("WaitRead: %v, want ErrNotLeader", err)
-	}
-	eventually(t, "the leader steps down", func() bool { return leader.replica.Ready() != nil })
-	if _, _, err := leader.replica.Propose(within(t, time.Second), []byte("c")); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("Propose without a leader: %v, want ErrNotLeader", err)
-	}
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		leader := startAll(t, nodes)
+		propose(t, leader.replica, "a")
+		for _, n := range others(nodes, leader) {
+			n.port.Close()
+		}
+		_, _, err := leader.replica.Propose(t.Context(), []byte("b"))
+		if !errors.Is(err, ErrUnknown) {
+			t.Errorf("Propose: %v, want ErrUnknown", err)
+		}
+		if err := leader.replica.WaitRead(within(t, 2*time.Second)); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("WaitRead: %v, want ErrNotLeader", err)
+		}
+		eventually(t, "the leader steps down", func() bool { return leader.replica.Ready() != nil })
+		if _, _, err := leader.replica.Propose(within(t, time.Second), []byte("c")); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("Propose without a leader: %v, want ErrNotLeader", err)
+		}
+	})
 }
 
 // TestStopTransfersLeadership: a leader that stops transfers its leadership, which is faster than an election.
 func TestStopTransfersLeadership(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	for _, n := range nodes {
-		n.tune = func(c *Config) { c.ElectionTimeout = 2 * time.Second }
-	}
-	leader := startAll(t, nodes)
-	propose(t, leader.replica, "a")
-	rest := others(nodes, leader)
-	leader.stop(t)
-	start := time.Now()
-	propose(t, rest[0].replica, "b")
-	if took := time.Since(start); took > 1500*time.Millisecond {
-		t.Errorf("the next command took %v, so the leadership was not transferred", took)
-	}
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		for _, n := range nodes {
+			n.tune = func(c *Config) { c.ElectionTimeout = 2 * time.Second }
+		}
+		leader := startAll(t, nodes)
+		propose(t, leader.replica, "a")
+		rest := others(nodes, leader)
+		leader.stop(t)
+		start := time.Now()
+		propose(t, rest[0].replica, "b")
+		if took := time.Since(start); took > 1500*time.Millisecond {
+			t.Errorf("the next command took %v, so the leadership was not transferred", took)
+		}
+	})
 }
 
 // TestFollowerFromSnapshot: a follower that missed entries which are no longer in the log receives a snapshot.
 func TestFollowerFromSnapshot(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	var restored atomic.Int64
-	for _, n := range nodes {
-		n.tune = func(c *Config) {
-			shortLog(c)
-			c.Restored = func() { restored.Add(1) }
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		var restored atomic.Int64
+		for _, n := range nodes {
+			n.tune = func(c *Config) {
+				shortLog(c)
+				c.Restored = func() { restored.Add(1) }
+			}
 		}
-	}
-	leader := startAll(t, nodes)
-	away := others(nodes, leader)[0]
-	away.stop(t)
-	for i := range 50 {
-		propose(t, leader.replica, strings.Repeat("x", 1000)+fmt.Sprint(i))
-	}
-	if err := leader.replica.Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	propose(t, leader.replica, "after")
-	away.start(t)
-	if err := away.replica.WaitRead(within(t, 20*time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	if err := away.replica.WaitIndex(within(t, 20*time.Second), propose(t, leader.replica, "from the log")); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := away.machine.commands(), leader.machine.commands(); !slices.Equal(got, want) {
-		t.Errorf("%d commands, want %d", len(got), len(want))
-	}
-	if away.machine.restores != 1 || restored.Load() != 1 {
-		t.Errorf("%d restores, %d calls of Restored", away.machine.restores, restored.Load())
-	}
+		leader := startAll(t, nodes)
+		away := others(nodes, leader)[0]
+		away.stop(t)
+		for i := range 50 {
+			propose(t, leader.replica, strings.Repeat("x", 1000)+fmt.Sprint(i))
+		}
+		if err := leader.replica.Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		propose(t, leader.replica, "after")
+		away.start(t)
+		if err := away.replica.WaitRead(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := away.replica.WaitIndex(t.Context(), propose(t, leader.replica, "from the log")); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := away.machine.commands(), leader.machine.commands(); !slices.Equal(got, want) {
+			t.Errorf("%d commands, want %d", len(got), len(want))
+		}
+		if away.machine.restores != 1 || restored.Load() != 1 {
+			t.Errorf("%d restores, %d calls of Restored", away.machine.restores, restored.Load())
+		}
+	})
 }
 
 // TestFailedLeaderIsReplaced: a leader whose state machine fails does not block the cluster.
 func TestFailedLeaderIsReplaced(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	leader := startAll(t, nodes)
-	propose(t, leader.replica, "a")
-	leader.replica.fail(errors.New("disk is broken"))
-	rest := others(nodes, leader)
-	propose(t, rest[0].replica, "b")
-	if next := leaderOf(t, rest); next == leader {
-		t.Error("the failed node still leads")
-	}
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		leader := startAll(t, nodes)
+		propose(t, leader.replica, "a")
+		leader.replica.fail(errors.New("disk is broken"))
+		rest := others(nodes, leader)
+		propose(t, rest[0].replica, "b")
+		if next := leaderOf(t, rest); next == leader {
+			t.Error("the failed node still leads")
+		}
+	})
 }
 
 // TestCutOffLeaderDoesNotRead reads before the leader has noticed that it is alone. The others could have a new one.
 func TestCutOffLeaderDoesNotRead(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	leader := startAll(t, nodes)
-	leader.port.Close()
-	if err := leader.replica.WaitRead(within(t, time.Second)); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("WaitRead: %v, want ErrNotLeader", err)
-	}
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		leader := startAll(t, nodes)
+		leader.port.Close()
+		if err := leader.replica.WaitRead(within(t, time.Second)); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("WaitRead: %v, want ErrNotLeader", err)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -17,6 +18,7 @@ import (
 	"consort/coordinator/peer"
 	"consort/coordinator/pki"
 	"consort/shared/testenv"
+	"consort/shared/testenv/memnet"
 )
 
 // TestMain ignores goroutines that wait for a Raft that was stopped: it does not answer any more.
@@ -138,6 +140,7 @@ type node struct {
 	machine *machine
 	voters  func() []Member
 	tune    func(*Config)
+	network *memnet.Network // nil: TCP
 
 	port    *peer.Port
 	replica *Replica
@@ -145,6 +148,20 @@ type node struct {
 
 // cluster returns n nodes of one cluster, which are not started yet.
 func cluster(t testing.TB, n int) []*node {
+	t.Helper()
+	return clusterOn(t, n, nil)
+}
+
+// simulate runs a test with n nodes in simulated time. There a busy machine cannot cause an election.
+func simulate(t *testing.T, n int, test func(*testing.T, []*node)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // runs last: Raft's retries end
+		test(t, clusterOn(t, n, memnet.New()))
+	})
+}
+
+func clusterOn(t testing.TB, n int, network *memnet.Network) []*node {
 	t.Helper()
 	ca, err := pki.EnsureAuthority(t.TempDir(), "test")
 	if err != nil {
@@ -157,8 +174,12 @@ func cluster(t testing.TB, n int) []*node {
 		if err != nil {
 			t.Fatal(err)
 		}
-		address := testenv.ReserveAddress(t)
-		nodes = append(nodes, &node{id: id, dir: t.TempDir(), listen: address, tls: tls, machine: new(machine)})
+		nodes = append(nodes, &node{
+			id: id, dir: t.TempDir(), listen: "127.0.0.1:0", tls: tls, machine: new(machine), network: network,
+		})
+		if network == nil {
+			nodes[i].listen = testenv.ReserveAddress(t)
+		}
 	}
 	voters := func() []Member {
 		var s []Member
@@ -181,9 +202,12 @@ func cluster(t testing.TB, n int) []*node {
 
 func (n *node) openPort(t testing.TB) {
 	t.Helper()
+	cfg := peer.Config{Listen: n.listen, TLS: n.tls.PeerTLS(), PeerID: n.tls.PeerID, Logger: logger(t)}
+	if n.network != nil {
+		cfg.Open, cfg.Dial = n.network.Listen, n.network.Dial
+	}
 	var err error
-	n.port, err = peer.Listen(peer.Config{Listen: n.listen, TLS: n.tls.PeerTLS(), PeerID: n.tls.PeerID, Logger: logger(t)})
-	if err != nil {
+	if n.port, err = peer.Listen(cfg); err != nil {
 		t.Fatal(err)
 	}
 	n.listen = n.port.Addr().String()
@@ -198,6 +222,9 @@ func (n *node) config(t testing.TB) Config {
 		EncodeResult:  func(r any) ([]byte, error) { return []byte(r.(string)), nil },
 		DecodeResult:  func(b []byte) (any, error) { return string(b), nil },
 		Logger:        logger(t),
+	}
+	if n.network == nil { // the machine may be busy
+		cfg.Timeout, cfg.LeaderWait, cfg.WriteTimeout = time.Minute, time.Minute, time.Minute
 	}
 	if n.tune != nil {
 		n.tune(&cfg)
@@ -227,7 +254,7 @@ func (n *node) start(t testing.TB) *Replica {
 // stop ends a node with Shutdown.
 func (n *node) stop(t testing.TB) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := n.replica.Shutdown(ctx); err != nil {
 		t.Errorf("stop %s: %v", n.id, err)
@@ -244,7 +271,7 @@ func (n *node) kill(t testing.TB) {
 	}
 	if n.replica != nil {
 		n.replica.stopRaft()
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := n.replica.Shutdown(ctx); err != nil {
 			t.Errorf("kill %s: %v", n.id, err)
@@ -262,9 +289,9 @@ func within(t testing.TB, d time.Duration) context.Context {
 
 func propose(t testing.TB, r *Replica, command string) uint64 {
 	t.Helper()
-	result, index, err := r.Propose(within(t, 10*time.Second), []byte(command))
+	result, index, err := r.Propose(t.Context(), []byte(command))
 	if err != nil || result != "did "+command || index == 0 {
-		t.Fatalf("Propose(%q) = %v, %d, %v", command, result, index, err)
+		t.Fatalf("Propose(%.40q) = %v, %d, %v", command, result, index, err)
 	}
 	return index
 }

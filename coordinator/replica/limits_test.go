@@ -33,32 +33,34 @@ func (h held) ApplyBatch(entries []Entry) ([]any, error) {
 // TestLimits: a caller that gives up after proposing gets ErrUnknown. A caller that could not propose because of too
 // many commands gets ErrOverloaded.
 func TestLimits(t *testing.T) {
-	n := cluster(t, 1)[0]
-	h := held{n.machine, make(chan struct{})}
-	metrics := prometheus.NewRegistry()
-	n.tune = func(c *Config) { c.Machine, c.MaxInFlight, c.Registerer = h, 1, metrics }
-	r := n.start(t)
-	propose(t, r, "a")
-	if _, _, err := r.Propose(within(t, 100*time.Millisecond), []byte("hold")); !errors.Is(err, ErrUnknown) ||
-		!errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("given up after proposing: %v, want ErrUnknown", err)
-	}
-	if _, _, err := r.Propose(within(t, 100*time.Millisecond), []byte("b")); !errors.Is(err, ErrOverloaded) {
-		t.Errorf("no room: %v, want ErrOverloaded", err)
-	}
-	close(h.hold)
-	propose(t, r, "c")
-	if got, want := n.machine.commands(), []string{"a", "hold", "c"}; !slices.Equal(got, want) {
-		t.Errorf("commands %v, want %v", got, want)
-	}
-	want := map[string]float64{"ok": 2, "unknown": 1, "overloaded": 1}
-	if got := outcomes(t, metrics); !maps.Equal(got, want) {
-		t.Errorf("commands counted as %v, want %v", got, want)
-	}
-	n.stop(t)
-	if families, err := metrics.Gather(); err != nil || len(families) > 0 {
-		t.Errorf("%d metrics are still registered after the stop, %v", len(families), err)
-	}
+	simulate(t, 1, func(t *testing.T, nodes []*node) {
+		n := nodes[0]
+		h := held{n.machine, make(chan struct{})}
+		metrics := prometheus.NewRegistry()
+		n.tune = func(c *Config) { c.Machine, c.MaxInFlight, c.Registerer = h, 1, metrics }
+		r := n.start(t)
+		propose(t, r, "a")
+		if _, _, err := r.Propose(within(t, 100*time.Millisecond), []byte("hold")); !errors.Is(err, ErrUnknown) ||
+			!errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("given up after proposing: %v, want ErrUnknown", err)
+		}
+		if _, _, err := r.Propose(within(t, 100*time.Millisecond), []byte("b")); !errors.Is(err, ErrOverloaded) {
+			t.Errorf("no room: %v, want ErrOverloaded", err)
+		}
+		close(h.hold)
+		propose(t, r, "c")
+		if got, want := n.machine.commands(), []string{"a", "hold", "c"}; !slices.Equal(got, want) {
+			t.Errorf("commands %v, want %v", got, want)
+		}
+		want := map[string]float64{"ok": 2, "unknown": 1, "overloaded": 1}
+		if got := outcomes(t, metrics); !maps.Equal(got, want) {
+			t.Errorf("commands counted as %v, want %v", got, want)
+		}
+		n.stop(t)
+		if families, err := metrics.Gather(); err != nil || len(families) > 0 {
+			t.Errorf("%d metrics are still registered after the stop, %v", len(families), err)
+		}
+	})
 }
 
 // outcomes returns the counts of commands by outcome.

@@ -15,17 +15,13 @@ import (
 
 func TestProposeAndRestart(t *testing.T) {
 	n := cluster(t, 1)[0]
-	start := time.Now()
 	r := n.start(t)
 	propose(t, r, "a")
-	if took := time.Since(start); took > 500*time.Millisecond {
-		t.Logf("a lone node took %v to its first command", took)
-	}
 	var last uint64
 	for i := range 20 {
 		last = propose(t, r, fmt.Sprint(i))
 	}
-	if err := r.WaitRead(within(t, time.Second)); err != nil {
+	if err := r.WaitRead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	n.stop(t)
@@ -73,22 +69,22 @@ func TestStateMachineRefuses(t *testing.T) {
 	n := cluster(t, 1)[0]
 	r := n.start(t)
 	propose(t, r, "a")
-	_, _, err := r.Propose(within(t, 10*time.Second), []byte("unknown"))
+	_, _, err := r.Propose(t.Context(), []byte("unknown"))
 	if !errors.Is(err, ErrUnknown) {
 		t.Errorf("the command that stops the node: %v, want ErrUnknown", err)
 	}
 	select {
 	case <-r.Failed():
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the node did not fail")
 	}
 	if !errors.Is(r.Err(), errRefused) {
 		t.Errorf("Err() = %v", r.Err())
 	}
-	if _, _, err := r.Propose(within(t, 10*time.Second), []byte("b")); !errors.Is(err, ErrStopped) {
+	if _, _, err := r.Propose(t.Context(), []byte("b")); !errors.Is(err, ErrStopped) {
 		t.Errorf("a later command: %v, want ErrStopped", err)
 	}
-	if err := r.WaitRead(within(t, 10*time.Second)); err == nil {
+	if err := r.WaitRead(t.Context()); err == nil {
 		t.Error("a failed node answers linearizable reads")
 	}
 	if err := r.Ready(); err == nil {
@@ -101,7 +97,7 @@ func TestStateMachineRefuses(t *testing.T) {
 	r = n.start(t) // the entry is in the log: the node fails again rather than skip it
 	select {
 	case <-r.Failed():
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the node skipped the command")
 	}
 }
@@ -126,7 +122,7 @@ func TestLeaderWork(t *testing.T) {
 		if term == 0 || term != r.Status().Term {
 			t.Errorf("term %d, status %+v", term, r.Status())
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("establish was not called")
 	}
 	n.stop(t)

@@ -105,24 +105,24 @@ func TestStateBehindReference(t *testing.T) {
 
 // TestReferenceToConfiguration: a follower starts and reads although its snapshot is later than its last command.
 func TestReferenceToConfiguration(t *testing.T) {
-	t.Parallel() // it mostly waits for elections
-	nodes := cluster(t, 3)
-	for _, n := range nodes {
-		n.tune = shortLog
-	}
-	leader := startAll(t, nodes)
-	follower := others(nodes, leader)[0]
-	for range 3 {
-		eventually(t, "a new configuration", func() bool { // the leader can change on a busy machine
-			added := leaderOf(t, nodes).replica.raft.AddVoter(raft.ServerID(follower.id),
-				raft.ServerAddress(follower.listen), 0, 0)
-			return added.Error() == nil && follower.replica.WaitRead(t.Context()) == nil
-		})
-	}
-	snapshot(t, follower.replica)
-	follower.stop(t)
-	follower.start(t)
-	eventually(t, "a read", func() bool { return follower.replica.WaitRead(t.Context()) == nil })
+	simulate(t, 3, func(t *testing.T, nodes []*node) {
+		for _, n := range nodes {
+			n.tune = shortLog
+		}
+		leader := startAll(t, nodes)
+		follower := others(nodes, leader)[0]
+		for range 3 {
+			eventually(t, "a new configuration", func() bool {
+				added := leaderOf(t, nodes).replica.raft.AddVoter(raft.ServerID(follower.id),
+					raft.ServerAddress(follower.listen), 0, 0)
+				return added.Error() == nil && follower.replica.WaitRead(t.Context()) == nil
+			})
+		}
+		snapshot(t, follower.replica)
+		follower.stop(t)
+		follower.start(t)
+		eventually(t, "a read", func() bool { return follower.replica.WaitRead(t.Context()) == nil })
+	})
 }
 
 // slowMachine calls wait before it restores a snapshot.
