@@ -507,6 +507,13 @@ func documentPages(t *testing.T) []string {
 
 // TestLinksInDocuments checks that files and headings exist to which documents link.
 func TestLinksInDocuments(t *testing.T) {
+	known := map[string][]string{}
+	anchorsOf := func(page string) []string {
+		if known[page] == nil {
+			known[page] = anchors(readPage(t, page))
+		}
+		return known[page]
+	}
 	for _, page := range documentPages(t) {
 		for _, link := range localLinks(readPage(t, page)) {
 			path, anchor, _ := strings.Cut(link, "#")
@@ -516,7 +523,7 @@ func TestLinksInDocuments(t *testing.T) {
 			}
 			if _, err := os.Stat(filepath.Join(repository, target)); err != nil {
 				t.Errorf("%s: link to %s: %v", page, link, err)
-			} else if anchor != "" && !slices.Contains(anchors(readPage(t, target)), anchor) {
+			} else if anchor != "" && !slices.Contains(anchorsOf(target), anchor) {
 				t.Errorf("%s: link to %s: the heading does not exist", page, link)
 			}
 		}
@@ -539,9 +546,10 @@ func localLinks(page string) []string {
 // anchors returns the link targets of the headings of a page, as code hosts make them.
 func anchors(page string) []string {
 	var all []string
+	dropped := regexp.MustCompile(`[^\p{L}\p{N}_-]`)
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(page, -1) {
 		name := strings.ReplaceAll(strings.ToLower(m[1]), " ", "-")
-		all = append(all, regexp.MustCompile(`[^\p{L}\p{N}_-]`).ReplaceAllString(name, ""))
+		all = append(all, dropped.ReplaceAllString(name, ""))
 	}
 	return all
 }
