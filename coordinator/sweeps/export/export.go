@@ -6,7 +6,7 @@
 //
 //	sheet.go, stack.go   the two kinds of tables
 //	column.go            what the first pass finds
-//	layout.go, units.go  names and units as a format allows them
+//	layout.go            names and units as a format allows them
 //	text.go, …           the formats
 package export
 
@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/datalink"
 	"consort/shared/config"
 	"consort/shared/meter"
+	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/votable"
 )
@@ -59,15 +60,15 @@ var formats = []*Format{
 	},
 	{
 		Name: "ecsv", ContentType: "text/plain; charset=utf-8",
-		rename: asciiName, unit: ecsvUnit, prepare: prepareECSV, write: writeECSV,
+		rename: asciiName, unit: units.ECSV, prepare: prepareECSV, write: writeECSV,
 	},
 	{
 		Name: "vot", ContentType: votable.ContentType, aliases: []string{"votable", "xml"},
-		rename: plainName, unit: voUnit, prepare: prepareVOTable, write: writeVOTable,
+		rename: plainName, unit: units.VOTable, prepare: prepareVOTable, write: writeVOTable,
 	},
 	{
 		Name: "fits", ContentType: "application/fits", aliases: []string{"fit"},
-		rename: plainName, unit: fitsUnit, prepare: prepareFITS, write: writeFITS,
+		rename: plainName, unit: units.FITS, prepare: prepareFITS, write: writeFITS,
 	},
 }
 

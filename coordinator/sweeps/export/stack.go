@@ -20,6 +20,7 @@ import (
 	"consort/shared/meter"
 	"consort/shared/returned"
 	"consort/shared/table"
+	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/value"
 )
@@ -314,7 +315,7 @@ func (s *stack) addTable(row string, columns []table.Column, places []int) error
 			}
 			o.firstRow, c.unit = row, strings.Clone(unit)
 		}
-		if !value.SameUnit(c.unit, unit) && (fitsUnit(unit) == "" || fitsUnit(unit) != fitsUnit(c.unit)) {
+		if !value.SameUnit(c.unit, unit) && (units.FITS(unit) == "" || units.FITS(unit) != units.FITS(c.unit)) {
 			return fmt.Errorf("column %.70s has the unit %.70q, but %.70q in row %s; select rows with the same units",
 				c.name, unit, c.unit, o.firstRow)
 		}

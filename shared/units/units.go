@@ -1,4 +1,5 @@
-package export
+// Package units writes the units of quantities as the formats of tables allow them.
+package units
 
 import (
 	"cmp"
@@ -136,18 +137,23 @@ func standardUnit(text string, more []string, factor string) string {
 	return strings.Join(terms, ".")
 }
 
-func voUnit(text string) string { return standardUnit(text, nil, "1e%d") }
+// VOTable returns a unit in the standard VOUnits, or "" if that lacks it.
+func VOTable(text string) string { return standardUnit(text, nil, "1e%d") }
 
-func fitsUnit(text string) string {
+// maxCardText is the length of the longest text in one card of a FITS header.
+const maxCardText = 68
+
+// FITS returns a unit in the standard of FITS, or "" if that lacks it.
+func FITS(text string) string {
 	if unit := standardUnit(text, fitsSymbols, "10**%d "); len(unit) <= maxCardText {
 		return unit
 	}
 	return ""
 }
 
-// ecsvUnit keeps units that FITS lacks: ECSV has those of astropy, which warns only about several slashes.
-func ecsvUnit(text string) string {
-	if unit := fitsUnit(text); unit != "" || strings.Count(text, "/") > 1 {
+// ECSV keeps units that FITS lacks: ECSV has those of astropy, which warns only about several slashes.
+func ECSV(text string) string {
+	if unit := FITS(text); unit != "" || strings.Count(text, "/") > 1 {
 		return unit
 	}
 	return text

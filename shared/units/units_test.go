@@ -1,4 +1,4 @@
-package export
+package units
 
 import "testing"
 
@@ -22,7 +22,7 @@ func TestUnits(t *testing.T) {
 		{"dex", "", ""},
 		{"%", "", ""},
 	} {
-		if vo, fits := voUnit(c.text), fitsUnit(c.text); vo != c.vo || fits != c.fits {
+		if vo, fits := VOTable(c.text), FITS(c.text); vo != c.vo || fits != c.fits {
 			t.Errorf("%q: got %q in VOTable and %q in FITS, want %q and %q", c.text, vo, fits, c.vo, c.fits)
 		}
 	}
