@@ -96,7 +96,6 @@ mutants: $(TESTRUN) ## thirteen deliberate mistakes, each of which a test must c
 lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages
 	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	go vet ./...
-	go vet -tags failpoint ./shared/failpoint
 	GOOS=darwin GOARCH=arm64 go build -trimpath -o /dev/null ./cmd/consort
 	GOOS=windows GOARCH=amd64 go build -trimpath -o /dev/null ./cmd/consort
 	$(TOOLS)/staticcheck ./...

@@ -15,7 +15,7 @@ import (
 func TestBrokenNode(t *testing.T) {
 	t.Parallel()
 	w := &slurmWorld{cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 4, Cores: 2, NoAccounting: true})}
-	w.program = testenv.Build{Tags: "failpoint"}.Programs(t).Agent
+	w.program = testenv.Build{Failpoints: true}.Programs(t).Agent
 	n := w.cluster.NodePrefix()
 	together(t, map[string]func(*testing.T){
 		"arrays": func(t *testing.T) { w.testBrokenNode(t, n+"1", n+"[3-4]", false) },

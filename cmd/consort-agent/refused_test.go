@@ -14,7 +14,7 @@ import (
 // TestRuleThatSlurmRefuses: the site takes no more jobs of the rule, says why, and continues after the doctor's trial.
 func TestRuleThatSlurmRefuses(t *testing.T) {
 	w := &slurmWorld{cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1, NoAccounting: true})}
-	w.program = testenv.Build{Tags: "failpoint"}.Programs(t).Agent
+	w.program = testenv.Build{Failpoints: true}.Programs(t).Agent
 	t.Setenv("SLURM_CONF", w.cluster.ConfFile)
 	s := w.newSite(t, `options = ["--constraint=avx512"]`)
 	s.start("")

@@ -25,7 +25,7 @@ func TestSlurm(t *testing.T) {
 	w.cluster = slurmtest.Start(t, slurmtest.Options{Nodes: 6, Cores: 16, Lines: []string{
 		"MessageTimeout=4", "MinJobAge=900", "SlurmdTimeout=10", "MaxArraySize=5",
 	}})
-	w.program = testenv.Build{Tags: "failpoint"}.Programs(t).Agent
+	w.program = testenv.Build{Failpoints: true}.Programs(t).Agent
 
 	s := w.newSite(t)
 	s.start("")
@@ -422,7 +422,7 @@ func (j *slurmJob) killProcesses() {
 func TestSlurmForgets(t *testing.T) {
 	w := &slurmWorld{
 		cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1}),
-		program: testenv.Build{Tags: "failpoint"}.Programs(t).Agent,
+		program: testenv.Build{Failpoints: true}.Programs(t).Agent,
 	}
 	s := w.newSite(t, `options = ["--begin=now+1hour"]`)
 	s.start("")

@@ -19,7 +19,8 @@ const Version = "test"
 // costs time, so use one that other tests have.
 type Build struct {
 	Version      string
-	Tags         string // such as "failpoint"
+	Tags         string // such as "previous"
+	Failpoints   bool   // see package failpoint
 	Race         bool
 	MovableClock bool // Hosts can move the clock; all packages are compiled again for that
 }
@@ -32,13 +33,16 @@ type Programs struct{ Consort, Agent string }
 func (b Build) Programs(t testing.TB) Programs {
 	t.Helper()
 	b.Version = cmp.Or(b.Version, Version)
-	name := fmt.Sprintf("%s-%s-race-%t-clock-%t", b.Version, b.Tags, b.Race, b.MovableClock)
+	name := fmt.Sprintf("%s-%s-failpoints-%t-race-%t-clock-%t", b.Version, b.Tags, b.Failpoints, b.Race, b.MovableClock)
 	return buildOnce(t, name, b.build)
 }
 
 func (b Build) build(dir string) error {
-	cmd := exec.Command("go", "build", "-tags", b.Tags, "-o", dir+"/",
-		"-ldflags", "-s -w -X consort/shared/telemetry.version="+b.Version)
+	linker := "-s -w -X consort/shared/telemetry.version=" + b.Version
+	if b.Failpoints {
+		linker += " -X consort/shared/failpoint.enabled=true"
+	}
+	cmd := exec.Command("go", "build", "-tags", b.Tags, "-o", dir+"/", "-ldflags", linker)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if b.Race {
 		cmd.Args, cmd.Env = append(cmd.Args, "-race"), append(cmd.Env, "CGO_ENABLED=1")

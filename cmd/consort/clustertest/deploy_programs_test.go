@@ -28,7 +28,7 @@ var (
 // program returns the path of a consort. Only with -soak can its clock be moved, because that compiles all packages
 // again.
 func (r release) program(t *testing.T) string {
-	return testenv.Build{Version: r.version, Tags: "failpoint," + r.tags, MovableClock: *soak}.Programs(t).Consort
+	return testenv.Build{Version: r.version, Tags: r.tags, Failpoints: true, MovableClock: *soak}.Programs(t).Consort
 }
 
 // programs runs each node as a program, on a host with its own network, disk and clock. A process has only one set of

@@ -16,5 +16,5 @@ func TestMain(m *testing.M) {
 // programs returns consort and consort-agent, built with failpoints.
 func programs(t testing.TB) testenv.Programs {
 	t.Helper()
-	return testenv.Build{Tags: "failpoint", Race: race && *soak}.Programs(t)
+	return testenv.Build{Failpoints: true, Race: race && *soak}.Programs(t)
 }
