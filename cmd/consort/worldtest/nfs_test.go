@@ -27,6 +27,7 @@ func TestNFS(t *testing.T) {
 	t.Parallel()
 	programs(t)
 	sitetest.OnSharedFS(t, nil, func(t *testing.T, fs *sitetest.SharedFS) {
+		waitLimit = busyGuestLimit
 		w := newNFSWorld(t, fs)
 		for _, c := range []struct {
 			name string
@@ -42,7 +43,7 @@ func TestNFS(t *testing.T) {
 	})
 }
 
-// busyGuestLimit is waitLimit for many jobs on the guest's one CPU. It is still shorter than the caches.
+// busyGuestLimit is waitLimit on the guest's one CPU. It is still shorter than the caches.
 const busyGuestLimit = 7 * time.Minute
 
 // TestFaultsOnNFS is TestFaults with the work folders on NFS 3, whose server also hangs.
@@ -171,7 +172,7 @@ func (j gatedJob) awaitGate() {
 }
 
 func (j gatedJob) describe() error {
-	time.Sleep(200 * time.Millisecond) // the guest has one CPU for everything
+	time.Sleep(500 * time.Millisecond) // the guest has one CPU for everything
 	job := j.u.job(j.Ref)
 	return fmt.Errorf("it is %s, with the reason %q", job.Phase, job.Reason)
 }
