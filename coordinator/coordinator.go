@@ -205,6 +205,7 @@ func (s *Server) openContent(context.Context) (err error) {
 func (s *Server) openState(context.Context) (err error) {
 	s.state, err = state.Open(state.Config{
 		Dir: s.dir("state"), Logger: s.cfg.Logger.With("part", "state"), Publish: s.publish, Marked: s.hashes.Begin,
+		NoMerges: s.cfg.NoMerges,
 	})
 	if err != nil {
 		return err

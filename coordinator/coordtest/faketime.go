@@ -36,7 +36,7 @@ func startClock(t *testing.T) {
 
 var clock sync.Once
 
-// InMemory is an option of New. The coordinator uses a network in memory.
-func InMemory(c *coordinator.Config) { c.Listen, c.Dial = memory.Listen, memory.Dial }
+// InMemory is an option of New for simulated time. The coordinator uses a network in memory.
+func InMemory(c *coordinator.Config) { c.Listen, c.Dial, c.NoMerges = memory.Listen, memory.Dial, true }
 
 var memory = memnet.New()

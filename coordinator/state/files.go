@@ -193,7 +193,11 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}))
+	settings := badgerOptions(path, badgerLogger{cfg.Logger, check})
+	if cfg.NoMerges {
+		settings.NumCompactors = 0
+	}
+	db, err := badger.Open(settings)
 	if err == nil {
 		opened := &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup)}
 		if syncWrites {

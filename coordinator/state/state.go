@@ -97,6 +97,9 @@ type Config struct {
 	Publish func([]Event)
 	// Marked receives the state as it is after a MarkState command, and must close it. It must not block. May be nil.
 	Marked func(*Snapshot)
+	// NoMerges is for tests in simulated time, which write too little for a merge of tables. Badger looks for one 40
+	// times a second, which would take most of their time.
+	NoMerges bool
 
 	// damaged brings the damage of an open database to WatchDamage. Open sets it.
 	damaged chan error
