@@ -18,6 +18,17 @@ PKG     ?= ./cmd/consort/worldtest ./cmd/consort/clustertest ./coordinator ./cmd
 TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
 TESTRUN := $(TOOLS)/testrun
 TESTSUM := $(TOOLS)/gotestsum --format pkgname
+# Compiling takes half of the time of the tests. It is faster without data for debuggers and without collecting its
+# garbage, and twice as fast without inlining. Libraries in which the tests spend their time keep the inlining. So do
+# package shape and what it uses, because a test counts its allocations. With -trimpath, all clones and the builds that
+# tests make share one cache.
+NOINLINE := consort/... github.com/minio/... github.com/miekg/... github.com/spf13/... github.com/wneessen/...
+NOINLINE += github.com/go-jose/... github.com/prometheus/... github.com/molecule-man/... github.com/invopop/...
+NOINLINE += github.com/hashicorp/memberlist github.com/gofiber/... go.yaml.in/... go.opentelemetry.io/...
+QUICKFLAGS := $(shell go env GOFLAGS) "-toolexec=env GOGC=off GOMEMLIMIT=900MiB" -trimpath -gcflags=all=-dwarf=false
+QUICKFLAGS += $(foreach p,$(NOINLINE),"-gcflags=$(p)=-dwarf=false -l") "-gcflags=modernc.org/...=-dwarf=false -l -N"
+QUICKFLAGS += -gcflags=consort/shared/...=-dwarf=false -gcflags=consort/coordinator/shape=-dwarf=false
+test test-all vet lint s3-server: export GOFLAGS = $(QUICKFLAGS)
 # The race detector needs a C compiler.
 RACE     = $(if $(shell command -v $$(go env CC)),-race)
 # These libraries only compute on buffers, which the race detector would make many times slower.
@@ -28,7 +39,7 @@ NORACE  += modernc.org/sqlite/lib
 SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|provenance.*|api/(prov|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL))$$
-RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(shell go env GOFLAGS) $(foreach p,$(NORACE),-gcflags=$(p)=-race=false)'
+RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
 
 # From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)
@@ -38,7 +49,7 @@ SOAKTIME ?= 30m
 export CGO_ENABLED ?= 0
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 
-.PHONY: run build install uninstall release s3-server test test-all soak soak-cluster mutants lint generate bench fuzz clean
+.PHONY: run build install uninstall release s3-server test test-all soak soak-cluster mutants vet lint vuln generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -60,7 +71,7 @@ release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms
 
 test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a shell
 	@$(TESTRUN) -skipped .cache/test.json $(TESTSUM) --hide-summary skipped --jsonfile .cache/test.json -- \
-		-short $(TESTFLAGS) $(PKG) $(ARGS)
+		-short -exec "'$(CURDIR)/scripts/test-exec'" -timeout 30m $(TESTFLAGS) $(PKG) $(ARGS)
 
 test-all: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests, most with the race detector; those that are skipped say what they need
 	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
@@ -93,9 +104,11 @@ soak-cluster: $(TESTRUN) ## clusters under faults for SOAKTIME, then 20 kills of
 mutants: $(TESTRUN) ## thirteen deliberate mistakes, each of which a test must catch; needs root
 	$(TESTRUN) scripts/mutants/run $(ARGS)
 
-lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages
-	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
+vet:
 	go vet ./...
+
+lint: vet $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages
+	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	GOOS=darwin GOARCH=arm64 go build -trimpath -o /dev/null ./cmd/consort
 	GOOS=windows GOARCH=amd64 go build -trimpath -o /dev/null ./cmd/consort
 	$(TOOLS)/staticcheck ./...
@@ -103,6 +116,9 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out o
 	scripts/generate --check
 	scripts/lint/install
 	scripts/lint/run
+
+vuln: $(TOOLS)/govulncheck ## known vulnerabilities that the programs can reach; needs the internet
+	$(TOOLS)/govulncheck ./cmd/...
 
 generate: ## Go code of the protobuf files, which needs protoc, and the script of the web pages
 	scripts/generate
@@ -117,7 +133,7 @@ $(TESTRUN): $(wildcard scripts/testrun/*.go)
 	go build -o $@ ./scripts/testrun
 
 $(TOOLS)/%: scripts/tools/go.mod scripts/tools/go.sum
-	go build -C scripts/tools -o ../../$@ $$(go list -C scripts/tools tool | grep '/$*$$')
+	go build -C scripts/tools -o ../../$@ $$(sed -n '/^tool (/,/^)/p' $< | grep '/$*$$')
 
 clean:
 	rm -rf bin dist .cache

@@ -28,13 +28,17 @@ func runContained(argv []string) (status int, err error) {
 	// Ctrl-C also ends a pager or tee that reads the output. A write must not end this process then.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	tmp, err := makeTempDir()
+	tmp, err := makeTempDir("")
 	if err != nil {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, removeTempDir(tmp)) }()
+	memory := makeMemoryDir()
+	if memory != "" {
+		defer func() { err = errors.Join(err, removeTempDir(memory)) }()
+	}
 
-	pid, err := start(argv, tmp)
+	pid, err := start(argv, "TMPDIR="+tmp, "CONSORT_MEMORY_TMPDIR="+memory)
 	if err != nil {
 		return 1, err
 	}
@@ -48,13 +52,13 @@ func runContained(argv []string) (status int, err error) {
 	return status, killDescendants(empty)
 }
 
-func start(argv []string, tmp string) (pid int, err error) {
+func start(argv []string, variables ...string) (pid int, err error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	if canMount() {
 		cmd = inOwnMountNamespace(append([]string{"sh", "-ec", ownMounts, "sh"}, argv...)...)
 	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
+	cmd.Env = append(os.Environ(), variables...)
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
@@ -72,8 +76,8 @@ func inOwnMountNamespace(argv ...string) *exec.Cmd {
 
 // makeTempDir creates a folder like /tmp, because tests also run programs as other accounts. Its name is short, so that
 // the paths of sockets in it fit.
-func makeTempDir() (string, error) {
-	dir, err := os.MkdirTemp("", "t")
+func makeTempDir(parent string) (string, error) {
+	dir, err := os.MkdirTemp(parent, "t")
 	if err != nil {
 		return "", err
 	}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"syscall"
 	"testing"
@@ -114,7 +113,15 @@ func run(cmd *exec.Cmd) error {
 }
 
 // RepositoryPath returns the absolute path of a file of the repository.
-func RepositoryPath(path string) string {
-	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "../..", path)
-}
+func RepositoryPath(path string) string { return filepath.Join(repository, path) }
+
+// repository is found before a test can change the working directory. The program has no paths of its sources.
+var repository = func() string {
+	dir, _ := os.Getwd()
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+	}
+	return dir
+}()
