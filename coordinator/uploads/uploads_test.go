@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
 
-const uploads = "/api/v1/uploads"
+const uploadsPath = "/api/v1/uploads"
 
 // user sends requests of tus to a node.
 type user struct {
@@ -63,7 +63,7 @@ func (u user) want(status int, method, path, body string, header ...string) *coo
 // begin returns the path of a new upload.
 func (u user) begin(size int, header ...string) string {
 	u.t.Helper()
-	a := u.want(201, "POST", uploads, "", append(header, "Upload-Length", fmt.Sprint(size))...)
+	a := u.want(201, "POST", uploadsPath, "", append(header, "Upload-Length", fmt.Sprint(size))...)
 	return strings.TrimPrefix(a.Header.Get("Location"), u.URL)
 }
 
@@ -135,23 +135,23 @@ func randomBytes(n int) []byte {
 
 func TestProtocol(t *testing.T) {
 	u := alice(t, coordtest.New(t))
-	if got := u.want(204, "OPTIONS", uploads, "").Header.Get("Tus-Max-Size"); got != fmt.Sprint(1<<40) {
+	if got := u.want(204, "OPTIONS", uploadsPath, "").Header.Get("Tus-Max-Size"); got != fmt.Sprint(1<<40) {
 		t.Errorf("Tus-Max-Size is %s, want 1 TiB", got)
 	}
 	for _, header := range [][]string{
 		{"Upload-Defer-Length", "1"}, {"Upload-Length", "-1"}, {"Upload-Length", "1", "Upload-Metadata", "filename a.fits"},
 	} {
-		u.want(400, "POST", uploads, "", header...)
+		u.want(400, "POST", uploadsPath, "", header...)
 	}
-	u.want(412, "POST", uploads, "", "Upload-Length", "1", "Tus-Resumable", "0.2.2")
-	u.want(413, "POST", uploads, "", "Upload-Length", fmt.Sprint(1<<40+1))
+	u.want(412, "POST", uploadsPath, "", "Upload-Length", "1", "Tus-Resumable", "0.2.2")
+	u.want(413, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(1<<40+1))
 
 	described := []string{"Upload-Metadata", "filename " + encode(`C:\cubes\Mü 31.fits`) + ",private", "Idempotency-Key", "k"}
 	upload := u.begin(10, described...)
 	if again := u.begin(10, described...); again != upload {
 		t.Errorf("the same key gives %s, want %s", again, upload)
 	}
-	u.want(409, "POST", uploads, "", "Upload-Length", "11", "Idempotency-Key", "k")
+	u.want(409, "POST", uploadsPath, "", "Upload-Length", "11", "Idempotency-Key", "k")
 	u.patch(204, upload, 0, "0123")
 	u.patch(409, upload, 0, "0123")
 	u.patch(409, upload, 5, "5")
@@ -172,7 +172,7 @@ func TestProtocol(t *testing.T) {
 		u.wantInput(job.ID, "0123456789")
 	}
 	u.wantInput(u.draft(201, reference(u.begin(0))).ID, "")
-	u.wantInput(u.draft(201, u.want(201, "POST", uploads, "ab", "Upload-Length", "2").Header.Get("Location")).ID, "ab")
+	u.wantInput(u.draft(201, u.want(201, "POST", uploadsPath, "ab", "Upload-Length", "2").Header.Get("Location")).ID, "ab")
 }
 
 func TestHashGivesNoAccess(t *testing.T) {
@@ -200,12 +200,12 @@ func TestHashGivesNoAccess(t *testing.T) {
 func TestSpaceOfTheUser(t *testing.T) {
 	u := alice(t, coordtest.New(t))
 	user{u.Node, t, coordtest.Operator}.want(204, "PATCH", "/api/v1/users/alice", `{"maxBytes":10}`)
-	u.want(403, "POST", uploads, "", "Upload-Length", "11")
+	u.want(403, "POST", uploadsPath, "", "Upload-Length", "11")
 	upload := u.begin(6)
 	u.patch(204, upload, 0, "abc")
 	u.wantUsed(6)
-	u.want(403, "POST", uploads, "", "Upload-Length", "5")
-	u.want(204, "POST", uploads+"/check", `{"definition":"probe","files":[{"input":"input","name":"resumed","size":6}]}`)
+	u.want(403, "POST", uploadsPath, "", "Upload-Length", "5")
+	u.want(204, "POST", uploadsPath+"/check", `{"definition":"probe","files":[{"input":"input","name":"resumed","size":6}]}`)
 	u.want(204, "DELETE", upload, "")
 	u.wantUsed(0)
 	if n := u.partials(); n != 0 {
@@ -237,14 +237,14 @@ func TestDiskAndOperatorLimit(t *testing.T) {
 	ofOther.Store(70 << 30)
 	limit := func(c *coordinator.Config) { c.Files.MaxUpload = 200 << 30 }
 	u := alice(t, coordtest.New(t, coordtest.WithPeers, withFreeSpace(&free), limit))
-	u.want(413, "POST", uploads, "", "Upload-Length", fmt.Sprint(201<<30))
-	u.want(503, "POST", uploads, "", "Upload-Length", fmt.Sprint(96<<30))
+	u.want(413, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(201<<30))
+	u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(96<<30))
 	upload := u.begin(60 << 30)
-	u.want(503, "POST", uploads, "", "Upload-Length", fmt.Sprint(60<<30))
+	u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(60<<30))
 	u.want(204, "DELETE", upload, "")
 
 	u.AddNode(withFreeSpace(&ofOther))
-	if text := u.want(503, "POST", uploads, "", "Upload-Length", fmt.Sprint(80<<30)).Text(); !strings.Contains(text, "second") {
+	if text := u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(80<<30)).Text(); !strings.Contains(text, "second") {
 		t.Errorf("the refusal is %s, want that it names the second coordinator", text)
 	}
 	u.begin(60 << 30)
@@ -266,11 +266,11 @@ func TestNobodyReservesTheWholeDisk(t *testing.T) {
 	alice(t, n).patch(204, large, 0, "a") // this keeps 100 bytes
 	bob.patch(503, waiting, 0, "a")
 	bob.want(204, "DELETE", waiting, "")
-	bob.want(503, "POST", uploads, "", "Upload-Length", "901")
+	bob.want(503, "POST", uploadsPath, "", "Upload-Length", "901")
 	fits(bob, 900)
 
 	alice(t, n).patch(204, large, 1, strings.Repeat("a", 20))
-	bob.want(503, "POST", uploads, "", "Upload-Length", "501")
+	bob.want(503, "POST", uploadsPath, "", "Upload-Length", "501")
 	bob.patch(204, bob.begin(500), 0, strings.Repeat("b", 20))
 	alice(t, n).patch(204, large, 21, strings.Repeat("a", 979))
 }
@@ -346,7 +346,7 @@ func TestClientBeginsAgainElsewhere(t *testing.T) {
 	nodes := coordtest.NewCluster(t, 3)
 	data, u := randomBytes(3<<20), alice(t, nodes[0])
 	nodes[1].Lead()
-	coordtest.WaitFor(t, "the first node to know the leader", func() bool { return u.Get(uploads).Status == 200 })
+	coordtest.WaitFor(t, "the first node to know the leader", func() bool { return u.Get(uploadsPath).Status == 200 })
 	var notes []string
 	var stop sync.Once
 	done, err := u.client().Upload(t.Context(), userapi.Upload{FileName: "a", Content: bytes.NewReader(data), Size: 3 << 20},
@@ -433,7 +433,7 @@ func TestTuspy(t *testing.T) {
 	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), python, "-W", "ignore", "-c", tuspy, u.URL+uploads, u.token, file).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), python, "-W", "ignore", "-c", tuspy, u.URL+uploadsPath, u.token, file).CombinedOutput()
 	if err != nil {
 		t.Fatalf("tuspy (Debian: python3-tuspy): %v\n%s", err, out)
 	}
