@@ -58,6 +58,7 @@ func TestWheel(t *testing.T) {
 var contents = map[string]string{
 	"1.0": "536c646934be71f2",
 	"1.1": "1c58cd9dce23dfe4",
+	"1.2": "a520a2c9937ff9ea",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }
