@@ -14,8 +14,8 @@ var silentFaults = []struct {
 	from, correctedAt int // the first levels of agents with the fault, and without it
 	text              string
 }{
-	{definition.LevelFirst, definition.LevelSecondRelease, "results lack links, folders and names that are not UTF-8"},
-	{definition.LevelFirst, definition.LevelSecondRelease, "a code gets a DataLink answer instead of its file"},
+	{definition.LevelFirstRelease, definition.LevelSecondRelease, "results lack links, folders and names that are not UTF-8"},
+	{definition.LevelFirstRelease, definition.LevelSecondRelease, "a code gets a DataLink answer instead of its file"},
 	{definition.LevelSecondRelease, definition.LevelThirdRelease,
 		"packed jobs share scratch folders that are named after the batch job"},
 	{definition.LevelSecondRelease, definition.LevelThirdRelease, "checkpoints lose the times and modes of files"},

@@ -65,7 +65,9 @@ func TestOnlyTheRightSiteGetsIt(t *testing.T) {
 	job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
 	w.wantRefusal(w.Site, job, "paris: it may not have the credential archive")
 
-	nice.ChangePoll = func(r *siteapi.PollRequest) { r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirst) }
+	nice.ChangePoll = func(r *siteapi.PollRequest) {
+		r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirstRelease)
+	}
 	w.wantRefusal(nice, job, "it needs a newer consort-agent")
 	nice.ChangePoll = func(r *siteapi.PollRequest) { r.Unprotected = "read the site's key" }
 	w.wantRefusal(nice, job, "it is not set up to get credentials")

@@ -85,7 +85,7 @@ func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error 
 // publish stores the files of a bundle, describes it in the PublishDefinition of c, and proposes c.
 func (s *Service) publish(ctx context.Context, c *command.Command, bundle *definition.Bundle) error {
 	d, body := bundle.Definition, c.GetPublishDefinition()
-	body.NeedsFolders = d.Level() > definition.LevelFirst
+	body.NeedsFolders = d.Level() > definition.LevelFirstRelease // the field means: newer than the first release
 	body.ExactNumbers = body.NeedsFolders || s.state.Level() >= command.LevelSecondRelease
 	if !body.ExactNumbers {
 		d = d.WithFirstSpelling()
@@ -120,14 +120,17 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 
 // clusterLevels has the feature level of the release that has brought each level of definitions.
 var clusterLevels = map[int]uint32{
-	definition.LevelFirst:         command.LevelFirst,
+	definition.LevelFirstRelease:  command.LevelFirst,
 	definition.LevelSecondRelease: command.LevelSecondRelease,
 	definition.LevelThirdRelease:  command.LevelThirdRelease,
 }
 
 // checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.
 func (s *Service) checkLevel(ctx context.Context, d *definition.Definition) error {
-	needed := clusterLevels[d.Level()]
+	needed, isKnown := clusterLevels[d.Level()]
+	if !isKnown {
+		return fmt.Errorf("no feature level is known for definitions of level %d", d.Level())
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}

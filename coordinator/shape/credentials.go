@@ -42,7 +42,7 @@ func (s *Site) CredentialRefusal(name string, sites []string) *Reason {
 	return nil
 }
 
-// featureCredentials names what an agent of definition.LevelFirst lacks.
+// featureCredentials names what an agent of definition.LevelFirstRelease lacks.
 const featureCredentials = "jobs that need a credential; it needs a newer consort-agent"
 
 // checkCredentials returns why a site does not get one of the credentials of the jobs, or nil.

@@ -108,7 +108,7 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 // InputsLevel returns the lowest level of an agent that keeps the inputs of a job away from its outputs. It is not
 // stored with the job, because a step of a chain learns the names of its inputs later.
 func InputsLevel(d *definition.Definition, spec *state.Spec) int {
-	level := definition.LevelFirst
+	level := definition.LevelFirstRelease
 	if !d.HasInputInWorkFolder() {
 		return level
 	}

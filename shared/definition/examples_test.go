@@ -50,7 +50,7 @@ func TestPlainOptions(t *testing.T) {
 	if !slices.Equal(got, want) || d.Level() != LevelSecondRelease {
 		t.Errorf("got %v and level %d, want %v and %d", got, d.Level(), want, LevelSecondRelease)
 	}
-	if d := inFormat1(`parameter = [{ name = "band", options = [{ Value = "g" }] }]`); d.Level() != LevelFirst {
+	if d := inFormat1(`parameter = [{ name = "band", options = [{ Value = "g" }] }]`); d.Level() != LevelFirstRelease {
 		t.Error("options with tables need no newer agent")
 	}
 	for options, want := range map[string]string{

@@ -39,7 +39,7 @@ func TestFoldersAndPatternsInFiles(t *testing.T) {
 		entries, want, leftOut string
 		level                  int
 	}{
-		{`'a[1].txt', '.env'`, "a[1].txt .env", "", LevelFirst},
+		{`'a[1].txt', '.env'`, "a[1].txt .env", "", LevelFirstRelease},
 		{`'a[0-9].txt', '{a,b}.*'`, "a1.txt {a,b}.c", "", LevelSecondRelease},
 		{`'*.py'`, "a.py lib.py", "", LevelSecondRelease},
 		{`'lib'`, "lib/b.py lib/sub/c.py lib/sub/d.dat", cache, LevelSecondRelease},

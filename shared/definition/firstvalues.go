@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Programs of LevelFirst round a float to 32 bits, and write numbers from a million with an exponent. This file
+// Programs of level 1 round a float to 32 bits, and write numbers from a million with an exponent. This file
 // has all that depends on that.
 
 // firstSpelling returns a checked value as those programs write it.
@@ -50,7 +50,7 @@ func (p *Parameter) InFirstSpelling(values []string) []string {
 	return values
 }
 
-// WithFirstSpelling returns a copy of a definition that a program of LevelFirst has published. Its defaults, limits
+// WithFirstSpelling returns a copy of a definition that a program of level 1 has published. Its defaults, limits
 // and options are those that its jobs have always had.
 func (d *Definition) WithFirstSpelling() *Definition {
 	old := *d
@@ -87,7 +87,7 @@ func (d *Definition) ValuesLevel(values Values) int {
 			}
 		}
 	}
-	return LevelFirst
+	return LevelFirstRelease
 }
 
 var (
@@ -101,7 +101,7 @@ var (
 	firstBooleans = regexp.MustCompile(`^\s*((?i:true|t|1|false|f|0)(\s+|$))*$`)
 )
 
-// checkSpellings finds sizes and durations that programs of LevelFirst cannot read.
+// checkSpellings finds sizes and durations that programs of level 1 cannot read.
 func (l *lint) checkSpellings(d *Definition) {
 	check := func(first *regexp.Regexp, key string, parts ...string) {
 		for _, part := range parts {
@@ -123,7 +123,7 @@ func (l *lint) checkSpellings(d *Definition) {
 	d.NewSpellings = d.NewSpellings || l.newSpellings
 }
 
-// noteSpelling records whether programs of LevelFirst can read a default or an option.
+// noteSpelling records whether programs of level 1 can read a default or an option.
 func (l *lint) noteSpelling(p *Parameter, written, checked string) {
 	first := map[Type]*regexp.Regexp{
 		Boolean: firstBooleans, Int: firstWholes, Long: firstWholes, Float: firstNumbers, Double: firstNumbers,

@@ -7,11 +7,12 @@ import (
 
 // Levels of the programs that read a definition. A definition that uses a key or a form of a level is stored only by
 // coordinators of that level, and its jobs go only to agents of that level. Each release adds one level. No release has
-// used the numbers 2 to 8, and they count as LevelFirst.
+// used the numbers 2 to 8, and they count as 1. The type keeps these levels apart from
+// those of the cluster, which are uint32.
 const (
-	LevelFirst         = 1
-	LevelSecondRelease = 9
-	LevelThirdRelease  = 10
+	LevelFirstRelease  int = 1
+	LevelSecondRelease int = 9
+	LevelThirdRelease  int = 10
 
 	// KnownLevel is the level of this program.
 	KnownLevel = LevelThirdRelease
@@ -25,10 +26,10 @@ func (d *Definition) Level() int {
 	case d.needsSecondRelease():
 		return LevelSecondRelease
 	}
-	return LevelFirst
+	return LevelFirstRelease
 }
 
-// needsSecondRelease reports whether the definition has a key or a form that programs of LevelFirst refuse or misread.
+// needsSecondRelease reports whether the definition has a key or a form that programs of level 1 refuse or misread.
 func (d *Definition) needsSecondRelease() bool {
 	return d.Format >= 2 || d.Checkpoint != nil || d.Retry.MoreMemory != nil || d.Tests != nil ||
 		d.HasInputKeys || d.HasStayKey || d.HasValuesKey || d.NewSpellings || len(d.FilePatterns) > 0 ||
@@ -51,7 +52,7 @@ func (d *Definition) hasFormsOfOpus() bool {
 		slices.ContainsFunc(d.Run.Command, func(e Element) bool { return slices.ContainsFunc(e.List, hasJobPlaceholder) })
 }
 
-// setsOnceReserved reports whether the definition sets a variable that programs of LevelFirst refuse.
+// setsOnceReserved reports whether the definition sets a variable that programs of level 1 refuse.
 func (d *Definition) setsOnceReserved() bool {
 	return slices.ContainsFunc([]string{"HOME", "TMPDIR", "LC_ALL", "TZ", "SOURCE_DATE_EPOCH"}, func(name string) bool {
 		_, isSet := d.Run.Environment[name]

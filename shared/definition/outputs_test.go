@@ -80,7 +80,7 @@ func TestTypeOfAResult(t *testing.T) {
 func TestLevels(t *testing.T) {
 	const one = "output = [{ name = 'a', main = true, file = 'a' }]\n"
 	for keys, want := range map[string]int{
-		one: LevelFirst,
+		one: LevelFirstRelease,
 		one + "input = [{ name = 'i', writable = true }]":         LevelSecondRelease,
 		"output = [{ name = 'a', main = true, file = '**/a.x' }]": LevelSecondRelease,
 	} {

@@ -23,7 +23,7 @@ value = [{ name = "p", unit = "d", ucd = "time.period", description = "Period" }
 
 func TestLevelOfReturnedValues(t *testing.T) {
 	for keys, want := range map[string]int{
-		"": LevelFirst, "values = true": LevelSecondRelease, "values = false": LevelSecondRelease,
+		"": LevelFirstRelease, "values = true": LevelSecondRelease, "values = false": LevelSecondRelease,
 	} {
 		if got := withOutputs(t, "1", fitOutput+keys).Level(); got != want {
 			t.Errorf("with %q: got level %d, want %d", keys, got, want)

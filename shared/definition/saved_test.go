@@ -16,26 +16,26 @@ func TestSavedDefinitions(t *testing.T) {
 	}{
 		{text: with("[resource.memory]\ndefault = '64 GiB'"), want: "definition.toml:13: resource: unknown key"},
 		{text: "\ufeff" + with(""), level: LevelSecondRelease},
-		{text: strings.ReplaceAll(with(""), "\n", "\r\n"), level: LevelFirst},
+		{text: strings.ReplaceAll(with(""), "\n", "\r\n"), level: LevelFirstRelease},
 		{text: head("description\u00a0= 'x'"), want: "U+00A0, a no-break space"},
 		{text: head("description =\u00a0'x'"), want: "U+00A0, a no-break space"},
 		{text: head("description = “x”"), want: "U+201C, a typographic quote"},
 		{text: head("é = 1"), want: "U+00E9 'é'"},
-		{text: head(`description = "$\theta$ and $\nu$"`), want: `?description: in double quotes, \theta`, level: LevelFirst},
+		{text: head(`description = "$\theta$ and $\nu$"`), want: `?description: in double quotes, \theta`, level: LevelFirstRelease},
 		{text: head(`subtype = "$\nu_0$"`), want: "write LaTeX in single quotes"},
 		{text: head(`description = "$\alpha$"`), want: "in single quotes"},
-		{text: head(`description = "a\nnew $\\theta$\tb"`), level: LevelFirst},
-		{text: head(`description = '$\theta$'`), level: LevelFirst},
+		{text: head(`description = "a\nnew $\\theta$\tb"`), level: LevelFirstRelease},
+		{text: head(`description = '$\theta$'`), level: LevelFirstRelease},
 		{text: head("resources = { memory = '4G' }"), level: LevelSecondRelease},
-		{text: head("resources = { memory = { default = '4 GiB', max = '8gb' } }"), level: LevelFirst},
+		{text: head("resources = { memory = { default = '4 GiB', max = '8gb' } }"), level: LevelFirstRelease},
 		{text: head("duration = { default = '01:00:00' }"), level: LevelSecondRelease},
 		{text: head("duration = { default = 01:00:00 }"), want: "put it in quotes"},
 		{text: with("[[parameter]]\nname = 't'\ndefault = 2026-01-31"), want: "in quotes"},
 		{text: head("duration = { default = '30:00' }"), want: "minutes and seconds, or hours and minutes"},
 		{text: with("[[parameter]]\nname = 'n'\ntype = 'int'\ndefault = 1e6"), level: LevelSecondRelease},
 		{text: with("[[parameter]]\nname = 'n'\ntype = 'int'\narraysize = '2'\ndefault = '1, 2'"), level: LevelSecondRelease},
-		{text: with("[[parameter]]\nname = 'ra'\nxtype = 'hms'\ndefault = 'none'"), want: "?must be hours", level: LevelFirst},
-		{text: with("[run.environment]\nDATA = '$HOME/data'"), want: "?$HOME is not expanded", level: LevelFirst},
+		{text: with("[[parameter]]\nname = 'ra'\nxtype = 'hms'\ndefault = 'none'"), want: "?must be hours", level: LevelFirstRelease},
+		{text: with("[run.environment]\nDATA = '$HOME/data'"), want: "?$HOME is not expanded", level: LevelFirstRelease},
 		{text: script, script: "\ufeff#!/bin/sh\n", want: "run.sh begins with the byte-order mark of UTF-8"},
 	} {
 		b, err := Load(fstest.MapFS{MainFile: {Data: []byte(c.text)}, "run.sh": {Data: []byte(c.script)}}, ".")
@@ -59,7 +59,7 @@ func TestSavedDefinitions(t *testing.T) {
 
 func TestPublishedDefinitionWithMisspeltTableLoads(t *testing.T) {
 	d := mustParse(t, with("[resource.memory]\ndefault = '64 GiB'"))
-	if len(d.Ignored) != 1 || d.Level() != LevelFirst {
+	if len(d.Ignored) != 1 || d.Level() != LevelFirstRelease {
 		t.Errorf("got %v and level %d, want one ignored table and the first level", d.Ignored, d.Level())
 	}
 }

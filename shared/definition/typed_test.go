@@ -167,7 +167,7 @@ func TestFormat1KeepsWhatCodesGot(t *testing.T) {
 	} {
 		values, got := checkOne(old, c.name, c.text)
 		warns := len(old.Doubts(values)) > 0
-		if got != c.first || old.ValuesLevel(values) != LevelFirst || warns != (old.Parameter(c.name).XType != "") {
+		if got != c.first || old.ValuesLevel(values) != LevelFirstRelease || warns != (old.Parameter(c.name).XType != "") {
 			t.Errorf("format 1, %q: got %q, %v; want %q for every agent, and a warning for an xtype", c.text, got, warns, c.first)
 		}
 		if _, got := checkOne(now, c.name, c.text); got != c.standard {
@@ -261,7 +261,7 @@ default = 59000.123456
 		level int
 	}{
 		{d, "map[jd:[2460000.123456789012] mjd:[59000.123456]] 3000000", LevelSecondRelease},
-		{old, "map[jd:[2.460000123456789e+06] mjd:[59000.125]] 3e+06", LevelFirst},
+		{old, "map[jd:[2.460000123456789e+06] mjd:[59000.125]] 3e+06", LevelFirstRelease},
 	} {
 		values, _ := c.d.Check(nil, true)
 		if got := fmt.Sprint(values.Map(), " ", c.d.Parameters[0].Max); got != c.want || c.d.ValuesLevel(values) != c.level {

@@ -96,7 +96,7 @@ func (d *Definition) InputLevel(input, fileName string, values Values) int {
 	if in != nil && in.InWorkFolder() && d.mayPassPath(in) && d.writtenFor(in, values).Blocks(name, "2-"+name) {
 		return LevelThirdRelease
 	}
-	return LevelFirst
+	return LevelFirstRelease
 }
 
 // mayPassPath reports whether a code may learn the path of an input, as far as that shows without its files.

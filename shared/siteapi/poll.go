@@ -107,7 +107,7 @@ const FeatureLevelPrefix = "level "
 // FeatureLevels returns the features of an agent of a level, which are also those that a definition of it needs.
 func FeatureLevels(level int) []string {
 	var all []string
-	for n := definition.LevelFirst + 1; n <= level; n++ {
+	for n := definition.LevelFirstRelease + 1; n <= level; n++ {
 		all = append(all, FeatureLevelPrefix+strconv.Itoa(n))
 	}
 	return all
@@ -115,7 +115,7 @@ func FeatureLevels(level int) []string {
 
 // Level returns the highest level of definitions that the agent runs.
 func (r *PollRequest) Level() int {
-	level := definition.LevelFirst
+	level := definition.LevelFirstRelease
 	for slices.Contains(r.Capabilities.Features, FeatureLevelPrefix+strconv.Itoa(level+1)) {
 		level++
 	}

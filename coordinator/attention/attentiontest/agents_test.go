@@ -26,7 +26,7 @@ func TestOldAgents(t *testing.T) {
 			level      int
 			has, lacks string
 		}{
-			{definition.LevelFirst, "results lack links", "checkpoints"},
+			{definition.LevelFirstRelease, "results lack links", "checkpoints"},
 			{definition.LevelSecondRelease, "packed jobs share scratch folders", "DataLink"},
 		} {
 			pollAt(c.level)

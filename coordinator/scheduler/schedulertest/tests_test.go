@@ -297,7 +297,7 @@ func TestOldAgent(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		w := newTestedWorld(t)
 		w.Site.ChangePoll = func(r *siteapi.PollRequest) {
-			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirst)
+			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirstRelease)
 		}
 		job := w.Run("tested")
 		w.TakeLeaseOf(w.Run("trial"))
