@@ -27,6 +27,7 @@ const (
 	passageWeight = 0.4  // of the best passage; it finds one row of a long table
 	pageWeight    = 0.7  // of the whole page
 	topicWeight   = 2    // of the page's title and its line in topics.txt
+	topWeight     = 0.5  // added to topicWeight for the top of a page, where a reader of its topic begins
 	literalFactor = 2    // for a section that contains the query as it was typed
 	cueFactor     = 1.2  // for the pages of the readers who ask in such words
 	repeatFactor  = 0.7  // for each better hit on the same page
@@ -159,8 +160,8 @@ func (c *corpus[D]) scores(query []queryPart) map[D]float64 {
 		for term, weight := range part.terms() {
 			rarity := min(rarityOf(part.typed), rarityOf(term)) // a rare synonym must not beat the word that was typed
 			for document, count := range c.counts[term] {
-				half := saturation * (1 - lengthShare + lengthShare*c.lengths[document]*n/c.totalLength)
-				best[document] = max(best[document], weight*rarity*count/(count+half))
+				halfSaturation := saturation * (1 - lengthShare + lengthShare*c.lengths[document]*n/c.totalLength)
+				best[document] = max(best[document], weight*rarity*count/(count+halfSaturation))
 			}
 		}
 		for document, score := range best {
@@ -218,6 +219,9 @@ func (x *searchIndex) search(query string) (matches []match) {
 			continue
 		}
 		m.score = sections[s] + passageWeight*best + pageWeight*pages[s.page] + topicWeight*topics[s.page]
+		if s.heading == "" {
+			m.score += topWeight * topics[s.page]
+		}
 		m.score *= factor * audiences[path.Dir(s.page.file)].factorFor(query)
 		matches = append(matches, m)
 	}
