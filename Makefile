@@ -22,12 +22,12 @@ TESTSUM := $(TOOLS)/gotestsum --format pkgname
 # garbage, and twice as fast without inlining. Libraries in which the tests spend their time keep the inlining. So do
 # package shape and what it uses, because a test counts its allocations. With -trimpath, all clones and the builds that
 # tests make share one cache.
-NOINLINE := consort/... github.com/minio/... github.com/miekg/... github.com/spf13/... github.com/wneessen/...
-NOINLINE += github.com/go-jose/... github.com/prometheus/... github.com/molecule-man/... github.com/invopop/...
-NOINLINE += github.com/hashicorp/memberlist github.com/gofiber/... go.yaml.in/... go.opentelemetry.io/...
+# Each pattern slows the go command down, and the last one that matches a package counts.
+PLAIN      := consort/... github.com/...
+INLINED    := consort/shared/... consort/coordinator/shape github.com/dgraph-io/... github.com/klauspost/...
 QUICKFLAGS := $(shell go env GOFLAGS) "-toolexec=env GOGC=off GOMEMLIMIT=900MiB" -trimpath -gcflags=all=-dwarf=false
-QUICKFLAGS += $(foreach p,$(NOINLINE),"-gcflags=$(p)=-dwarf=false -l") "-gcflags=modernc.org/...=-dwarf=false -l -N"
-QUICKFLAGS += -gcflags=consort/shared/...=-dwarf=false -gcflags=consort/coordinator/shape=-dwarf=false
+QUICKFLAGS += $(foreach p,$(PLAIN),"-gcflags=$(p)=-dwarf=false -l") "-gcflags=modernc.org/...=-dwarf=false -l -N"
+QUICKFLAGS += $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 test test-all vet lint s3-server: export GOFLAGS = $(QUICKFLAGS)
 # The race detector needs a C compiler.
 RACE     = $(if $(shell command -v $$(go env CC)),-race)

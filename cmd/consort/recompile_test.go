@@ -16,7 +16,9 @@ func TestFewLinesAreCompiledAgain(t *testing.T) {
 	const limit = 5000
 	const format = `{{$p := .}}{{if .ForTest}}{{range .GoFiles}}{{$p.ForTest}}|{{$p.ImportPath}}|{{$p.Dir}}/{{.}}
 {{end}}{{end}}`
-	out, err := exec.Command("go", "list", "-test", "-deps", "-f", format, module+"/...").Output()
+	list := exec.Command("go", "list", "-test", "-deps", "-f", format, module+"/...")
+	list.Env = append(list.Environ(), "GOFLAGS=-buildvcs=false") // the Makefile's flags make it ten times as slow
+	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
