@@ -146,8 +146,7 @@ type Access struct {
 	// Sites may read the drafts of a definition, and its versions while it is restricted. SetAccess does not change
 	// them; see GrantSite.
 	Sites []string `json:"sites,omitempty"`
-	// Ahead sets the rule also if no definition has the name yet, so that it holds from the first version on. It needs
-	// feature level 12.
+	// Ahead sets the rule also if no definition has the name yet, so that it holds from the first version on.
 	Ahead bool `json:"ahead,omitempty"`
 }
 
