@@ -259,7 +259,8 @@ func (w *slurmWorld) testFullDisk(t *testing.T) {
 	t.Cleanup(func() { _ = syscall.Unmount(s.work, syscall.MNT_DETACH) })
 	s.start("")
 
-	ends, starts := s.run(t, agenttest.Hello+awaitGo, nil), s.run(t, agenttest.Hello, nil)
+	// The second job may start in the little room that the first one frees, so its code writes only afterwards.
+	ends, starts := s.run(t, agenttest.Hello+awaitGo, nil), s.run(t, awaitGo+agenttest.Hello, nil)
 	ends.startNow()
 	ends.waitStarted()
 	starts.waitReason("BeginTime")
@@ -278,6 +279,7 @@ func (w *slurmWorld) testFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	starts.release()
 	starts.check("COMPLETED", "", 1)
 	prepares.startNow()
 	prepares.check("COMPLETED", "", 1)
