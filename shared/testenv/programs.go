@@ -115,6 +115,9 @@ func run(cmd *exec.Cmd) error {
 // RepositoryPath returns the absolute path of a file of the repository.
 func RepositoryPath(path string) string { return filepath.Join(repository, path) }
 
+// RepositoryVariable names the repository for a test process that starts in another folder.
+const RepositoryVariable = "CONSORT_TEST_REPOSITORY"
+
 // repository is found before a test can change the working directory. The program has no paths of its sources.
 var repository = func() string {
 	dir, _ := os.Getwd()
@@ -123,5 +126,5 @@ var repository = func() string {
 			break
 		}
 	}
-	return dir
+	return cmp.Or(os.Getenv(RepositoryVariable), dir)
 }()

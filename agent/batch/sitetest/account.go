@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 // Account is an ordinary account, which need_account in scripts/sites/lib.sh creates. HTCondor and OAR refuse the jobs
@@ -56,7 +58,8 @@ func AsAccount(t *testing.T, system System, o Options, test func(*testing.T, *Si
 	defer server.Wait()
 	defer theirs.Close()
 
-	words := slices.Concat(s.EnterAsAccount(), []string{childVariable + "=1", program}, childFlags(t))
+	repository := testenv.RepositoryVariable + "=" + testenv.RepositoryPath(".")
+	words := slices.Concat(s.EnterAsAccount(), []string{childVariable + "=1", repository, program}, childFlags(t))
 	child := exec.Command(words[0], words[1:]...)
 	child.ExtraFiles = []*os.File{theirs}
 	runChild(t, child, "as "+Account)
