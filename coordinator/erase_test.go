@@ -13,6 +13,7 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
 // eraseEvery is the time between two erasures.
@@ -21,6 +22,7 @@ const eraseEvery = 3 * day
 // TestErasedValues checks that a few days after the deletion of a job, no file of the data folder contains its
 // values. The node has no other changes, and is off for a part of the time.
 func TestErasedValues(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		dir := t.TempDir()
 		n := startSimulated(t, dir, func(c *coordinator.Config) { c.Cluster.SnapshotEvery = 1 }) // one while the job is there

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -113,6 +114,7 @@ func (w *privacy) visit(b *coordtest.Browser, job string) *coordtest.Browser {
 // TestKeysStayWithTheirOwner: whoever else may read a job or a sweep gets neither the keys in its URLs, nor its secret
 // parameters and credentials, from any route, and cannot have a site use them.
 func TestKeysStayWithTheirOwner(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := startPrivacy(t)
 	alice, bob := w.owners[0], w.owners[1]

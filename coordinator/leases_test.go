@@ -12,6 +12,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // pollFor polls for the time d with some attempts. It fails the test if one must be cancelled or forgotten.
@@ -38,6 +39,7 @@ func phase(t *testing.T, n *coordtest.Node, job, want, when string) {
 // TestSlowSite runs a job of 10 minutes that waits in the batch queue for hours, and then uploads for hours. Only
 // the time of its code counts.
 func TestSlowSite(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		n := startSimulated(t, t.TempDir())
 		paris := n.AddSite("paris")

@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // brief is a definition whose results are kept for two days only.
@@ -84,6 +85,7 @@ func (q *longQueue) poll(r siteapi.PollRequest) (answer siteapi.PollResponse) {
 // queue, and are suspended for a day. They must complete, although that is longer than every limit: run limit,
 // silence, retention.
 func TestWeekInQueue(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		dir := t.TempDir()
 		q := &longQueue{t: t, start: func() *coordtest.Node {

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/state"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -22,6 +23,7 @@ var soak = flag.Bool("soak", false, "gather 10,000 rows; remove 100,000 jobs, an
 // TestMassRemoval deletes many jobs, or lets them expire, while 16 clients create and read others. Only the full test
 // compares their times with those before the removal, because the short one shares the machine with other tests.
 func TestMassRemoval(t *testing.T) {
+	testenv.Slow(t)
 	t.Run("deletion", func(t *testing.T) {
 		m := newManyJobs(t)
 		client, err := userapi.New(userapi.Config{Server: m.URL, Token: coordtest.Alice, HTTPClient: m.Client})

@@ -182,6 +182,7 @@ type delivered struct {
 
 // TestWebhook checks signature and content, and that a failed webhook is repeated with the same id.
 func TestWebhook(t *testing.T) {
+	testenv.Slow(t)
 	got, status := make(chan delivered, 10), http.StatusServiceUnavailable
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -318,6 +319,7 @@ var changing = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z?|-\d{4}-\d{6}"|"requ
 
 // TestCountsOfOthers: what a user reads stays the same, whatever jobs others have.
 func TestCountsOfOthers(t *testing.T) {
+	testenv.Slow(t)
 	w := startPrivacy(t)
 	alice, bob := w.owners[0], w.owners[1]
 	w.runJobs(bob)

@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -345,6 +346,7 @@ func (o *owner) find(request string, a *coordtest.Answer) string {
 
 // TestPrivacy: nothing of somebody else's jobs is in any answer.
 func TestPrivacy(t *testing.T) {
+	testenv.Slow(t)
 	w := newPrivacy(t)
 	t.Run("owners see everything", w.ownersSee)
 	for _, o := range w.owners {

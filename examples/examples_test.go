@@ -22,6 +22,7 @@ import (
 	"consort/examples"
 	"consort/shared/definition"
 	"consort/shared/returned"
+	"consort/shared/testenv"
 )
 
 // site stages and runs one job as an agent does, in a private directory.
@@ -208,6 +209,7 @@ func TestPeriodogramFindsTheSunspotCycle(t *testing.T) {
 }
 
 func TestFoldTakesThePeriodogramsSeries(t *testing.T) {
+	testenv.Slow(t)
 	cleaned := run(t, "periodogram", nil, map[string][]byte{"series": sunspots(t)}).outputs(t)["cleaned"]
 	out := run(t, "fold", map[string][]string{"PERIOD": {"11"}, "epoch": {"1700.5"}},
 		map[string][]byte{"series": []byte(cleaned)}).outputs(t)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/testenv"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -144,6 +145,7 @@ func TestBrokenNodeIsFound(t *testing.T) {
 }
 
 func TestHealthyNodeIsNotBlamed(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(2) {
 		for name, fails := range map[string]func(int, string) bool{
 			"all rows": rows(0, 999), "a third": aThird(seed), "each third": func(row int, _ string) bool { return row%3 == 0 },

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/testenv"
 )
 
 const adaPassword = "rosé garden"
@@ -109,6 +110,7 @@ func TestManyStrangers(t *testing.T) {
 // TestGuessingBesideAProgram: a program at the same address sends the right password with each request. This does not help
 // those who guess.
 func TestGuessingBesideAProgram(t *testing.T) {
+	testenv.Slow(t)
 	g, _ := guardWithPasswords(t)
 	checked := 0
 	for i := range 30 {
@@ -146,6 +148,7 @@ func TestGuessing(t *testing.T) {
 
 // TestUnknownTokenDelaysNoLogin: an application sends names that can be those of other people.
 func TestUnknownTokenDelaysNoLogin(t *testing.T) {
+	testenv.Slow(t)
 	for _, token := range []string{
 		"ABCDEFGHIJKLMNOPQRSTUVWXY2", "2ed6657d-e927-568b-95e1-2665a8aea6a2", "mJ0-yQ3_kT8vZr1LxW5nB7cD9fGh2sAeUoPi4qRtYw6",
 	} {

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -57,6 +58,7 @@ func (w world) wantRefusal(site *coordtest.Site, job, reason string) {
 }
 
 func TestOnlyTheRightSiteGetsIt(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := world{coordtest.NewWorld(t)}
 	nice := w.AddSite("nice")

@@ -11,11 +11,13 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
 // TestConformance checks each filestore.Store in a cluster of three, as users and sites see it.
 func TestConformance(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, with := range map[string]func(*testing.T, int, func(*world), ...option){"local": withLocal, "s3": withS3} {
 		t.Run(name, func(t *testing.T) {

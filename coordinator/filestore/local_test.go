@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/filestore"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -58,6 +59,7 @@ func TestReadyNodesHaveDefinitions(t *testing.T) {
 }
 
 func TestRepair(t *testing.T) {
+	testenv.Slow(t)
 	withLocal(t, 3, func(w *world) {
 		small, big, begun := w.upload(0, random(10)), w.upload(0, random(large)), time.Now()
 		if w.waitHolders(3, small, big); time.Since(begun) > 30*time.Second {

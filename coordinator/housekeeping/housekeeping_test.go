@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
@@ -44,6 +45,7 @@ func TestDestruction(t *testing.T) {
 
 // TestDeleteLeavesNothing: nothing of a deleted job stays on the disk, except what other jobs use.
 func TestDeleteLeavesNothing(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		w := coordtest.NewWorld(t, short, coordtest.InMemory)
 		large := strings.Repeat("parameter of the source ", 2000)

@@ -187,6 +187,7 @@ func newLargeImage(width, height int) (*largeImage, File) {
 }
 
 func TestLargeFITSImage(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ width, height, shownWidth, shownHeight int }{
 		{20_000, 20_000, 1000, 1000}, {500_000, 500_000, 135, 135}, {1 << 20, 1 << 10, 1024, 1}, {1 << 10, 1 << 20, 1, 1024},
 	} {

@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 type visit struct {
@@ -19,6 +21,7 @@ func (v *visit) Close() error         { v.closed = true; return nil }
 // TestFlood checks that many new connections interrupt no login, even if they have the address of the sites, and
 // that sites can still log in.
 func TestFlood(t *testing.T) {
+	testenv.Slow(t)
 	now := time.Now()
 	v := &connections{
 		max: 10, maxUnauthenticated: 512, maxPerSite: 2, maxUnauthenticatedPerAddress: 256,

@@ -18,6 +18,7 @@ import (
 
 	"consort/agent/staging"
 	"consort/coordinator/sftpserver"
+	"consort/shared/testenv"
 )
 
 func TestPushAndSeal(t *testing.T) {
@@ -276,6 +277,7 @@ func TestUploadErrors(t *testing.T) {
 
 // TestUploadMemory uploads a large sparse file and checks that both sides together need little memory.
 func TestUploadMemory(t *testing.T) {
+	testenv.Slow(t)
 	w, dir := newWorld(t), t.TempDir()
 	u := w.uploader("here", w.site("here"))
 	job := w.lease("here", 1)

@@ -11,10 +11,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/testenv"
 )
 
 // TestDump prints the state of a store that was closed, and of one whose process was killed. Neither changes.
 func TestDump(t *testing.T) {
+	testenv.Slow(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	w := newTestStore(t).setUp()
 	w.ok(createJob(1))

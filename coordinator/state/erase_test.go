@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/coordinator/command"
+	"consort/shared/testenv"
 )
 
 // TestEraseSmall erases what the last command deleted, from a state that has only one level of tables. A slow
@@ -44,6 +45,7 @@ func testEraseSmall(t *testing.T) {
 // TestErase: no file contains deleted data, even if it was in the lowest of several levels of tables. All other data is
 // unchanged, also after a restart.
 func TestErase(t *testing.T) {
+	testenv.Slow(t)
 	w := newTestStore(t).setUp()
 	marker := rand.Text()
 	for n := range 500 { // enough for several levels

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"consort/coordinator/command"
+	"consort/shared/testenv"
 )
 
 // importedModelJob is what the model knows of an imported job.
@@ -51,6 +52,7 @@ func drawImport(t *rapid.T, n int) *command.ImportedJob {
 
 // TestModelOfImports imports jobs again and again, while their owner changes, runs, archives and deletes them.
 func TestModelOfImports(t *testing.T) {
+	testenv.Slow(t)
 	setChecks(t, 5)
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newTestStore(t).setUp()

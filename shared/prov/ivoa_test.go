@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"consort/shared/schemas"
+	"consort/shared/testenv"
 	"pgregory.net/rapid"
 )
 
@@ -279,6 +280,7 @@ func TestIVOAModelOfRandomGraphs(t *testing.T) {
 
 // TestIVOAManyAttributes checks that sorting attributes takes linear time: 100,000 of a kind that each model shows.
 func TestIVOAManyAttributes(t *testing.T) {
+	testenv.Slow(t)
 	g := newTestGraph(t)
 	st := Statement{Kind: Entity, ID: QName{"jdl", "d"}, Attrs: []Attr{{nameType, Name(voprovTerm("UsageDescription"))}}}
 	for i := range 20_000 {

@@ -236,6 +236,7 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestEndlessRowsAndHeaders(t *testing.T) {
+	testenv.Slow(t)
 	const vot, field = "<VOTABLE><TABLE>", `<FIELD datatype="char" arraysize="*"/>`
 	long := strings.Repeat("x", 1<<20)
 	for _, c := range []struct{ start, repeated, want string }{

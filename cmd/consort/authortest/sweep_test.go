@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -259,6 +260,7 @@ func TestRowByRow(t *testing.T) {
 }
 
 func TestAbortShareKeepAndDeleteSweep(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.operator.ok("user set alice --max-jobs 2")

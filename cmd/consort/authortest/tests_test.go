@@ -10,6 +10,7 @@ import (
 
 	"consort/agent"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -57,6 +58,7 @@ func TestTryTests(t *testing.T) {
 
 // TestSiteRunsTests has a real agent, whose policy changes.
 func TestSiteRunsTests(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.alice.ok(publish, tested(t, "42"))

@@ -9,6 +9,7 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -126,6 +127,7 @@ func TestChallenges(t *testing.T) {
 
 // TestManyWrongPasswords: an attacker has to wait. Users with a session or a token do not.
 func TestManyWrongPasswords(t *testing.T) {
+	testenv.Slow(t)
 	w := coordtest.NewWorld(t)
 	w.Want(201, send(w.Node, coordtest.Operator, "POST", "/users", userapi.SaveUser{Name: "ada"}))
 	token := addToken(t, w, userapi.AddToken{User: "ada"})

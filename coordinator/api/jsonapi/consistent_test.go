@@ -7,11 +7,13 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
 // TestJobAndAttemptsAgree reads jobs while they get their lease. The first version of a job has no attempt.
 func TestJobAndAttemptsAgree(t *testing.T) {
+	testenv.Slow(t)
 	n := coordtest.New(t, coordtest.WithTestDefinitions)
 	site := n.AddSite("brest")
 	for i := 0; i < 100 && !t.Failed(); i++ {

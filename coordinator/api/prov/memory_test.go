@@ -10,10 +10,12 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // TestSlowReaders checks that clients that request large documents without reading them use little memory.
 func TestSlowReaders(t *testing.T) {
+	testenv.Slow(t)
 	const readers, most = 12, 30 << 20
 	n := coordtest.New(t)
 	site := n.AddSite("paris")

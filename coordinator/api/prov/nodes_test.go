@@ -18,6 +18,7 @@ import (
 	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -120,6 +121,7 @@ func (w *world) allNodes(t *testing.T, job string) {
 
 // TestAllNodes checks that each node in the provenance of a job has provenance of its own.
 func TestAllNodes(t *testing.T) {
+	testenv.Slow(t)
 	n := coordtest.New(t, coordtest.WithTestDefinitions, withRich)
 	w := &world{Node: n, t: t, site: n.AddSite("paris")}
 	job := w.upload("RUN")

@@ -14,6 +14,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/ids"
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
@@ -262,6 +263,7 @@ func TestUploads(t *testing.T) {
 
 // TestLargeUpload checks that a large file does not need much memory.
 func TestLargeUpload(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t)
 	r, p := io.Pipe()
 	m := multipart.NewWriter(p)

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
 // TestPasswordOfProxy sends the password of a proxy with every request, under the name that the user also has here.
 func TestPasswordOfProxy(t *testing.T) {
+	testenv.Slow(t)
 	w := coordtest.NewWorld(t)
 	w.AddUser("ada", adaPassword)
 	send := func(r coordtest.Request, basic, accept, cookie string) *coordtest.Answer {

@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -505,6 +506,7 @@ func TestLiveLog(t *testing.T) {
 
 // TestLogOfRetry: a reader who follows the log sees the second attempt begin.
 func TestLogOfRetry(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	job, a := w.StartTrial()

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // TestDocumentHasRetractions: the document of a job has the retractions of its results, members and inputs. After a
@@ -153,6 +154,7 @@ content_type = "text/plain"
 // TestDocumentHasGeneratedConfigs: the document has the hashes of the configuration files of the committed attempt. It
 // ignores files that the definition does not have.
 func TestDocumentHasGeneratedConfigs(t *testing.T) {
+	testenv.Slow(t)
 	files := fstest.MapFS{
 		"configured/definition.toml": {Data: []byte(configured)},
 		"configured/a.in":            {Data: []byte("n = {param.n}\n")},

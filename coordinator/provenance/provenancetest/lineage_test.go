@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
+	"consort/shared/testenv"
 )
 
 // runChain runs three jobs of alice. Each uses the result of the previous one, and the first one an upload.
@@ -370,6 +371,7 @@ func TestInvalidQueries(t *testing.T) {
 
 // TestLargeParameters: if the parameters of jobs are too large for one answer, it has summaries of some jobs.
 func TestLargeParameters(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t)
 	source := w.run("", "first", nil)
 	const jobs = 80

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // needy are definitions whose jobs need what plain sites do not have.
@@ -43,6 +44,7 @@ func needyDefinitions() fs.FS {
 
 // TestJobsGetWhatTheyAskFor: a job waits for a site that has all it needs, and says which site lacks what.
 func TestJobsGetWhatTheyAskFor(t *testing.T) {
+	testenv.Slow(t)
 	w := coordtest.NewWorld(t, func(c *coordinator.Config) {
 		c.OfflineAfter = time.Hour
 		c.Definitions = append(c.Definitions, definitions.Folder{Name: "needy", FS: needyDefinitions()})

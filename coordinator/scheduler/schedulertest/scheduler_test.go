@@ -12,6 +12,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
@@ -86,6 +87,7 @@ func TestRoom(t *testing.T) {
 // TestPolicyOfSites: a site gets no job that its policy refuses, and none while it drains. The job says why it
 // waits.
 func TestPolicyOfSites(t *testing.T) {
+	testenv.Slow(t)
 	w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.OfflineAfter = time.Hour })
 	job := w.Run("trial")
 	w.WantReason(job, "no site is online")
@@ -121,6 +123,7 @@ func TestPolicyOfSites(t *testing.T) {
 // TestURLsOfSites: a job goes to a site that may fetch all of its inputs. While there is none, the job names a URL
 // that is missing.
 func TestURLsOfSites(t *testing.T) {
+	testenv.Slow(t)
 	w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.OfflineAfter = time.Hour })
 	job := w.Run("trial", "data", "https://a.example/x?token=key", "data", "https://b.example/y")
 	for _, urls := range [][]string{nil, {"https://a.example/"}, {"https://b.example/", "http://a.example/"}, {"nonsense"}} {
@@ -143,6 +146,7 @@ func TestURLsOfSites(t *testing.T) {
 
 // TestRulesOfSites: every condition of a rule counts.
 func TestRulesOfSites(t *testing.T) {
+	testenv.Slow(t)
 	w := coordtest.NewWorld(t)
 	job := w.Run("trial")
 	digest := w.View(job).DefinitionDigest

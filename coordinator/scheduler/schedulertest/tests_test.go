@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -87,6 +88,7 @@ func waitOutcome(w *coordtest.World, outcome string) (code userapi.SiteCode) {
 }
 
 func TestWhenTestsRun(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		w := newTestedWorld(t)
 		wantNoLease(w, w.Site, "it has not agreed to tests")

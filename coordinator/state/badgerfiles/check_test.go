@@ -18,6 +18,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/testenv"
 )
 
 // transactions is how many the databases of these tests have.
@@ -29,6 +31,7 @@ const childEnv = "CONSORT_TEST_DAMAGE_CHILD"
 // TestDamagedFiles damages each file of a database in several ways. The database is refused, or it opens with its first
 // transactions, none of them missing. Badger never panics.
 func TestDamagedFiles(t *testing.T) {
+	testenv.Slow(t)
 	if os.Getenv(childEnv) != "" {
 		damageAll(t)
 		return

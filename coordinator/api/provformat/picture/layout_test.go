@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"consort/shared/prov"
+	"consort/shared/testenv"
 )
 
 // layOutGraph computes the layout of a graph as WriteSVG does.
@@ -119,6 +120,7 @@ func (r *edgeDrawer) checkLine(line []point, a *drawing) error {
 var directions = []Direction{LeftRight, RightLeft, TopBottom, BottomTop}
 
 func TestLayoutOfJobs(t *testing.T) {
+	testenv.Slow(t)
 	graphs := map[string]*prov.Graph{
 		"chain": chain(t, 31), "survey": survey(t, 12, 3), "collapsed": survey(t, 60, 10),
 		"tangle": randomGraph(t, 150, 200, 1), "dense": randomGraph(t, 30, 300, 2), "loose": randomGraph(t, 150, 3, 3),
@@ -254,6 +256,7 @@ func worstChain(t testing.TB, n int) *prov.Graph {
 
 // TestHostileGraphs: the layout of a hostile graph does not take too long.
 func TestHostileGraphs(t *testing.T) {
+	testenv.Slow(t)
 	chainOf := func(n int) *prov.Graph {
 		g := empty(t)
 		for i := range n {

@@ -291,6 +291,7 @@ func TestCollapse(t *testing.T) {
 }
 
 func TestPNG(t *testing.T) {
+	testenv.Slow(t)
 	for name, g := range map[string]*prov.Graph{"retried": readCase(t, "retried"), "chain": chain(t, 6)} {
 		var a, b bytes.Buffer
 		if err := errors.Join(WritePNG(&a, g, Options{}), WritePNG(&b, g, Options{})); err != nil {

@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // jobWorld is a coordinator whose site is played by the test, with browsers of two users.
@@ -298,6 +299,7 @@ func TestIncompleteZip(t *testing.T) {
 // TestSlowZips: clients that do not read cannot fill the memory with ZIP files. New ones are refused, or the first one has
 // had its time and is disconnected.
 func TestSlowZips(t *testing.T) {
+	testenv.Slow(t)
 	w := newJobWorld(t)
 	job, a := w.start("trial")
 	large := make([]byte, 16<<20) // more than the buffers of a connection
