@@ -49,6 +49,9 @@ func TestSourcesNameRealPages(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		if !strings.Contains(string(text), "docs/") { // the expression is slow
+			continue
+		}
 		for _, m := range pageMention.FindAllStringSubmatch(string(text), -1) {
 			page, section := m[2], m[1]+m[3]
 			content, err := os.ReadFile(filepath.Join(repository, page))
