@@ -260,7 +260,8 @@ func TestCompaction(t *testing.T) {
 		t.Errorf("one entry of 1 MiB takes %d bytes", size)
 	}
 	j.Close()
-	if diff := cmp.Diff([]Entry{e}, open(t, dir).All()); diff != "" {
+	atOnce := cmp.Comparer(func(a, b json.RawMessage) bool { return string(a) == string(b) }) // not byte by byte
+	if !cmp.Equal([]Entry{e}, open(t, dir).All(), atOnce) {
 		t.Error("the entry changed")
 	}
 }
