@@ -360,7 +360,7 @@ func parameterText(p *Statement) string {
 	var values []string
 	for _, a := range p.Attrs {
 		if a.Name == voprovTerm("value") {
-			values = append(values, usertext.Shorten(a.Value.text, maxShownValue))
+			values = append(values, shorten(a.Value.text))
 		}
 	}
 	text := attrText(p, nameName) + " = " + strings.Join(values, ", ")
@@ -379,8 +379,13 @@ func parameterText(p *Statement) string {
 // attrText returns the first value of an attribute, short enough for a line.
 func attrText(st *Statement, name QName) string {
 	v, _ := st.Attr(name)
-	return usertext.Shorten(v.text, maxShownValue)
+	return shorten(v.text)
 }
 
-// maxShownValue is the greatest number of letters of a value in a tree.
-const maxShownValue = 100
+// shorten keeps 100 letters of a value, as "consort prov show" of the releases does.
+func shorten(s string) string {
+	if start := usertext.ClipLetters(s, 100); len(start) < len(s) {
+		return start + "…"
+	}
+	return s
+}

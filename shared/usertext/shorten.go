@@ -22,14 +22,20 @@ func ShortenBytes(text string, bytes int) string {
 	return Clip(text, bytes) + "…"
 }
 
-// Shorten returns a text with at most so many letters. After a cut, the last one is "…".
-func Shorten(text string, letters int) string {
-	count, last := 0, 0
+// ClipLetters is Clip with a limit in letters.
+func ClipLetters(text string, letters int) string {
 	for at := range text { // it stops early, because a text can have megabytes
-		if count++; count > letters {
-			return text[:last] + "…"
+		if letters--; letters < 0 {
+			return text[:at]
 		}
-		last = at
 	}
 	return text
+}
+
+// Shorten returns a text with at most so many letters. After a cut, the last one is "…".
+func Shorten(text string, letters int) string {
+	if len(ClipLetters(text, letters)) == len(text) {
+		return text
+	}
+	return ClipLetters(text, letters-1) + "…"
 }
