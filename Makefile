@@ -37,7 +37,7 @@ NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/co
 NORACE  += modernc.org/sqlite/lib
 # The race detector watches these packages only in "make soak"; docs/developers/contributing.md says why.
 SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
-SEQUENTIAL := coordinator/(preview|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
+SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
 
