@@ -37,7 +37,7 @@ const (
 type audience struct {
 	readers string
 	factor  float64  // puts the pages for users first among similar hits
-	cues    []string // by which these readers give themselves away
+	cues    []string // words that are typical of their questions
 }
 
 var audiences = map[string]audience{
@@ -138,7 +138,7 @@ type queryPart struct {
 	weight   float64
 }
 
-// terms returns what can stand for the part, with the weight of each.
+// terms returns the typed term and its synonyms, with the weight of each.
 func (p queryPart) terms() map[string]float64 {
 	all := map[string]float64{}
 	for _, other := range p.synonyms {
