@@ -1,4 +1,4 @@
-// Package memnet is a network in memory, for tests in the simulated time of testing/synctest. That time stands still
+// Package memnet is a network in memory, for tests in the simulated time of testing/synctest. That time does not advance
 // while a goroutine waits for a real network.
 package memnet
 
