@@ -20,6 +20,7 @@ import (
 	"consort/agent/agenttest"
 	"consort/agent/audit"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -217,16 +218,7 @@ func TestPolicyRefusesJob(t *testing.T) {
 // waitPoll waits for a poll that is as wanted.
 func (w *world) waitPoll(what string, want func(siteapi.PollRequest) bool) {
 	w.t.Helper()
-	testWait(w.t, what, func() bool { return slices.ContainsFunc(w.c.Polls(), want) })
-}
-
-func testWait(t *testing.T, what string, want func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !want(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited a minute for %s", what)
-		}
-	}
+	testenv.WaitFor(w.t, what, func() bool { return slices.ContainsFunc(w.c.Polls(), want) })
 }
 
 // TestPolicyCannotBeRead: while the policy has an error, no job is accepted, and none is refused for good. The
@@ -249,7 +241,7 @@ func TestPolicyCannotBeRead(t *testing.T) {
 	if err := os.WriteFile(w.cfg.Policy, []byte(agenttest.AllowCode), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	testWait(t, "a poll that accepts any again", func() bool {
+	testenv.WaitFor(t, "a poll that accepts any again", func() bool {
 		return slices.ContainsFunc(w.c.Polls()[before:],
 			func(p siteapi.PollRequest) bool { return len(p.Accepts) == 1 && !p.Drain })
 	})

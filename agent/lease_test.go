@@ -80,7 +80,7 @@ func TestNothingRunsUnconfirmed(t *testing.T) {
 		if r.URL.Path != siteapi.ConfirmPath {
 			return agenttest.None
 		}
-		testWait(t, "the wrapper", func() bool { return exists(w.state("attempts", folder(ref), "meta", "wrapper")) })
+		testenv.WaitFor(t, "the wrapper", func() bool { return exists(w.state("attempts", folder(ref), "meta", "wrapper")) })
 		if calls.Add(1) < 4 {
 			return agenttest.Cut
 		}
@@ -162,13 +162,13 @@ func TestLostJournal(t *testing.T) {
 			stop()
 			if c.ended {
 				release()
-				testWait(t, "the exit file", func() bool { return exists(w.state("attempts", folder(ref), "meta", "exit")) })
+				testenv.WaitFor(t, "the exit file", func() bool { return exists(w.state("attempts", folder(ref), "meta", "exit")) })
 			}
 			w.lose(c.lost...)
 			reports := w.count("/report")
 			w.start()
 			if !c.ended {
-				testWait(t, "a report of the adopted job", func() bool { return w.count("/report") > reports })
+				testenv.WaitFor(t, "a report of the adopted job", func() bool { return w.count("/report") > reports })
 				release()
 			}
 			j := w.c.WaitPhase(ref, "COMPLETED")
@@ -195,7 +195,7 @@ func TestOnlyWorkFolderLeft(t *testing.T) {
 	w.c.Wait(ref, "running", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" && started() == 1 })
 	stop()
 	release()
-	testWait(t, "the exit file", func() bool { return exists(filepath.Join(w.cfg.Work, folder(ref), "meta", "exit")) })
+	testenv.WaitFor(t, "the exit file", func() bool { return exists(filepath.Join(w.cfg.Work, folder(ref), "meta", "exit")) })
 	w.cfg.State = filepath.Join(t.TempDir(), "state")
 	w.start()
 	j := w.c.WaitPhase(ref, "COMPLETED")
@@ -329,7 +329,7 @@ func TestUnclaimedFolders(t *testing.T) {
 		return agenttest.Refuse
 	})
 	w.start()
-	testWait(t, "the end of the folder", func() bool { return len(w.attempts()) == 0 })
+	testenv.WaitFor(t, "the end of the folder", func() bool { return len(w.attempts()) == 0 })
 	if running(t, pid) {
 		t.Error("the code runs in a folder that was removed")
 	}
@@ -395,7 +395,7 @@ func TestForgetRunningJob(t *testing.T) {
 		return agenttest.None
 	})
 	w.c.Change(ref, func(j *agenttest.Job) { j.Phase = "ABORTED" })
-	testWait(t, "the end of the folder", func() bool { return len(w.attempts()) == 0 })
+	testenv.WaitFor(t, "the end of the folder", func() bool { return len(w.attempts()) == 0 })
 	if w.c.Job(ref).EndReported || running(t, pid) {
 		t.Error("the end was reported, or the code is running")
 	}
@@ -417,7 +417,7 @@ func TestRestoredCoordinator(t *testing.T) {
 			ref := w.c.QueueAs(lease, func(j *agenttest.Job) { j.KeepAttempt = true })
 			stop := w.start()
 			first := w.c.WaitPhase(ref, c.phase)
-			testWait(t, "the answer in the journal", func() bool {
+			testenv.WaitFor(t, "the answer in the journal", func() bool {
 				return len(w.search(`"stage":"committed"`))+len(w.search(`"stage":"closed"`)) > 0
 			})
 			stop()
@@ -573,7 +573,7 @@ func TestEndWithoutContact(t *testing.T) {
 	w.c.Wait(ref, "running", func(agenttest.Job) bool { return started() == 1 && exists(pid) })
 	w.c.SetFault(func(*http.Request) agenttest.Fault { return agenttest.Cut })
 	w.c.CutConnections()
-	testWait(t, "the end of the code", func() bool { return !running(t, pid) })
+	testenv.WaitFor(t, "the end of the code", func() bool { return !running(t, pid) })
 	w.c.SetFault(nil)
 	if j := w.c.WaitPhase(ref, "ERROR"); j.Class != "lost" ||
 		!strings.Contains(j.Message, "no contact with the coordinators for 2s") {
@@ -589,7 +589,7 @@ func TestRunSeconds(t *testing.T) {
 	ref := w.c.Queue(lease)
 	w.c.Wait(ref, "running", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" && started() == 1 })
 	begun := w.c.Job(ref).Facts.Started
-	testWait(t, "the second second", func() bool { return time.Since(begun) > 1100*time.Millisecond })
+	testenv.WaitFor(t, "the second second", func() bool { return time.Since(begun) > 1100*time.Millisecond })
 	stop()
 	w.start() // asks the batch system at once
 	w.c.WaitPhase(w.c.Queue(w.c.Lease(agenttest.Code(agenttest.Hello))), "COMPLETED")
@@ -655,7 +655,7 @@ func TestSecrets(t *testing.T) {
 	ref := w.c.QueueAs(lease, func(j *agenttest.Job) {
 		j.Secrets = []siteapi.Parameter{{Name: "password", Values: []string{value}, Secret: true}}
 	})
-	testWait(t, "the attempt in the batch system's queue", func() bool { return w.count(ref.Job+"/1/report") > 0 })
+	testenv.WaitFor(t, "the attempt in the batch system's queue", func() bool { return w.count(ref.Job+"/1/report") > 0 })
 	own := w.state("attempts", folder(ref), "meta", "secrets.json")
 	if found := w.search(value); !slices.Equal(found, []string{own}) {
 		t.Errorf("while the job is queued the value is in %v", found)

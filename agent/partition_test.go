@@ -12,6 +12,7 @@ import (
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 type twoPartitions struct{ batch.System }
@@ -33,7 +34,7 @@ func TestPartitionRules(t *testing.T) {
 	}
 	tracker := batch.NewTracker(batch.TrackerConfig{System: twoPartitions{}})
 	go tracker.Run(t.Context())
-	testWait(t, "the partitions", func() bool { return len(tracker.Capacity().Partitions) > 0 })
+	testenv.WaitFor(t, "the partitions", func() bool { return len(tracker.Capacity().Partitions) > 0 })
 	a := &Agent{
 		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker, rt: &attempt.Runtime{Dir: dir},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),

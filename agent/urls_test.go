@@ -13,6 +13,7 @@ import (
 
 	"consort/agent/agenttest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // archive is a server of files outside, and a site that may fetch from a part of it.
@@ -152,7 +153,7 @@ func TestSlowInputsTakeNoSlot(t *testing.T) {
 		"until [ -e " + dir + "/go ]; do sleep 0.01; done; sleep 1; echo done >" + dir + "/done")))
 	w.c.Wait(second, "running", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
 	close(rest)
-	testWait(t, "the input", func() bool {
+	testenv.WaitFor(t, "the input", func() bool {
 		data, _ := os.ReadFile(filepath.Join(w.cfg.State, "attempts", slow.Job+"-1", "work", "data.txt"))
 		return string(data) == "12"
 	})

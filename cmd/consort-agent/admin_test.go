@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"consort/agent/agenttest"
 	"consort/agent/doctor"
@@ -35,18 +34,6 @@ func runCommandLine(t *testing.T, program string, args ...string) (output string
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// waitFor waits until done returns true.
-func waitFor(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(time.Minute); !done(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
-}
-
 // TestAdministrator uses the commands of an administrator next to a running agent.
 func TestAdministrator(t *testing.T) {
 	program := testenv.Build{}.Programs(t).Agent
@@ -69,7 +56,7 @@ func TestAdministrator(t *testing.T) {
 		}
 		return s
 	}
-	waitFor(t, "the job is in the status", func() bool {
+	testenv.WaitFor(t, "the job is in the status", func() bool {
 		s := current()
 		return s.Running && !s.LastContact.IsZero() && len(s.Jobs) == 1 && s.Jobs[0].Stage == "running"
 	})
@@ -97,7 +84,7 @@ func stopJob(t *testing.T, config, job string) {
 	if err := os.WriteFile(filepath.Join(folder, "work", "stop"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the code has ended", func() bool {
+	testenv.WaitFor(t, "the code has ended", func() bool {
 		_, err := os.Stat(filepath.Join(folder, "meta", "exit"))
 		return err == nil
 	})
@@ -143,14 +130,14 @@ func checkDrain(t *testing.T, program, config string, c *agenttest.Coordinator) 
 	if out, exit := runCommandLine(t, program, "drain", "--config", config, "--reason", "new\ndisks"); exit != 0 {
 		t.Fatalf("drain: %s", out)
 	}
-	waitFor(t, "the coordinators know that the site is drained", func() bool {
+	testenv.WaitFor(t, "the coordinators know that the site is drained", func() bool {
 		drained, problem := last()
 		return drained && problem == "the administrator has drained the site: new disks"
 	})
 	if out, exit := runCommandLine(t, program, "resume", "--config", config); exit != 0 {
 		t.Fatalf("resume: %s", out)
 	}
-	waitFor(t, "the coordinators know that the site accepts jobs", func() bool {
+	testenv.WaitFor(t, "the coordinators know that the site accepts jobs", func() bool {
 		drained, _ := last()
 		return !drained
 	})

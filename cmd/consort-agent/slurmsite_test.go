@@ -17,6 +17,7 @@ import (
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // slurmWorld is a Slurm cluster with several sites. Each site has a coordinator and an agent of its own.
@@ -300,13 +301,8 @@ func together(t *testing.T, tests map[string]func(*testing.T)) {
 // eventually waits until a function returns an empty string. What it returned last is in the error.
 func eventually(t *testing.T, what string, missing func() string) {
 	t.Helper()
-	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		now := missing()
-		if now == "" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout while waiting for %s: %s", what, now)
-		}
+	var now string
+	if !testenv.Poll(90*time.Second, func() bool { now = missing(); return now == "" }) {
+		t.Fatalf("timeout while waiting for %s: %s", what, now)
 	}
 }

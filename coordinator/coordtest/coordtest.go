@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
 	"consort/examples"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -176,13 +177,7 @@ func (n *Node) Create(definition string, pairs ...string) string {
 // WaitFor waits until ok returns true. It fails the test after a minute.
 func WaitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(time.Minute); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
+	testenv.WaitFor(t, what, ok)
 }
 
 // JobID returns the id in the URL of a job.

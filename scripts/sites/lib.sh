@@ -55,18 +55,19 @@ send() {
 stop() {
 	send TERM "$1"
 	send CONT "$1"
-	wait_for 15 is_gone "$1" || { send KILL "$1" && wait_for 5 is_gone "$1"; }
+	wait_for 15 is_gone "$1" || { send KILL "$1" && wait_for 60 is_gone "$1"; }
 	rm -f "$STATE/run/$1.pid"
 }
 is_gone() { ! is_alive "$1"; }
 
-# wait_for SECONDS COMMAND...: repeats a command until it succeeds
+# wait_for SECONDS COMMAND...: repeats a command until it succeeds. The pauses grow, because each try starts programs.
 wait_for() {
-	local end=$((SECONDS + $1))
+	local end=$((SECONDS + $1)) pause_ms=50
 	shift
 	until "$@" >/dev/null 2>&1; do
 		[ "$SECONDS" -lt "$end" ] || return 1
-		sleep 0.05
+		sleep "${pause_ms}e-3"
+		pause_ms=$((pause_ms < 500 ? pause_ms * 3 / 2 : pause_ms))
 	done
 }
 
@@ -97,7 +98,7 @@ ACCOUNT=consorttest
 # need_account: creates $ACCOUNT. Other scripts may do that at the same time.
 need_account() {
 	[ "$(id -u)" = 0 ] || die "only root can start this batch system"
-	wait_for 30 make_account || die "cannot create the account $ACCOUNT"
+	wait_for 60 make_account || die "cannot create the account $ACCOUNT"
 }
 make_account() (
 	flock 7

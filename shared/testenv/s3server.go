@@ -90,14 +90,9 @@ func (s *S3Server) Start() {
 		s.t.Fatal(err)
 	}
 	s.cmd = cmd
-	for begun, tick := time.Now(), time.Tick(20*time.Millisecond); ; <-tick {
-		err := s.answers()
-		if err == nil {
-			return
-		}
-		if time.Since(begun) > time.Minute {
-			s.t.Fatalf("the S3 server did not start: %v", err)
-		}
+	var err error
+	if !Poll(time.Minute, func() bool { err = s.answers(); return err == nil }) {
+		s.t.Fatalf("the S3 server did not start: %v", err)
 	}
 }
 

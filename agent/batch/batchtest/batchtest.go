@@ -16,6 +16,7 @@ import (
 	"consort/agent/batch"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // Fixture is a batch system under test. It runs as long as the test.
@@ -163,14 +164,8 @@ func (e *env) cancel(refs ...batch.Ref) {
 // eventually waits for a condition.
 func (e *env) eventually(what string, timeout time.Duration, done func() bool) {
 	e.Helper()
-	deadline := time.Now().Add(timeout)
-	pause := time.Millisecond
-	for !done() {
-		if time.Now().After(deadline) {
-			e.Fatalf("timeout after %v: %s", timeout, what)
-		}
-		time.Sleep(pause)
-		pause = min(2*pause, 200*time.Millisecond)
+	if !testenv.Poll(timeout, done) {
+		e.Fatalf("timeout after %v: %s", timeout, what)
 	}
 }
 

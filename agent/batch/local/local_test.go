@@ -268,7 +268,7 @@ func TestWrapperKilled(t *testing.T) {
 	if a := f.ended(t, spec.Name); a.Cause != batch.Unknown || a.Signal != 9 {
 		t.Errorf("%+v", a)
 	}
-	waitFor(t, "the end of the program", func() bool { return !alive(program) })
+	testenv.WaitFor(t, "the end of the program", func() bool { return !alive(program) })
 }
 
 // TestStrays: a process is killed that is in another session and whose parent has ended.
@@ -280,7 +280,7 @@ func TestStrays(t *testing.T) {
 	if a := f.ended(t, spec.Name); !a.Succeeded() {
 		t.Errorf("%+v", a)
 	}
-	waitFor(t, "the end of the stray process", func() bool { return !alive(stray) })
+	testenv.WaitFor(t, "the end of the stray process", func() bool { return !alive(stray) })
 }
 
 func TestCancelStopped(t *testing.T) {

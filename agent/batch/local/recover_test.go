@@ -20,6 +20,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
+	"consort/shared/testenv"
 )
 
 // agentHelper makes the test binary an agent that submits the jobs it reads, until it is killed.
@@ -80,18 +81,6 @@ func (f *fixture) submitAndKill(t *testing.T, specs ...batch.Spec) {
 		t.Fatal(err)
 	}
 	_ = agent.Wait() // killed
-}
-
-// waitFor waits for a condition with a deadline.
-func waitFor(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !done() {
-		if time.Now().After(deadline) {
-			t.Fatalf("it did not happen: %s", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
 }
 
 func exists(path string) bool { _, err := os.Stat(path); return err == nil }
@@ -178,7 +167,7 @@ func TestEndedWithoutAgent(t *testing.T) {
 	spec := batchtest.NewSpec(t, f.jobs, once)
 	f.submitAndKill(t, spec)
 	touch(t, filepath.Join(spec.Dir, "go"))
-	waitFor(t, "the exit file", func() bool { return exists(filepath.Join(spec.Dir, batch.ExitFile)) })
+	testenv.WaitFor(t, "the exit file", func() bool { return exists(filepath.Join(spec.Dir, batch.ExitFile)) })
 	f.open(t)
 	f.finishOnce(t, spec)
 }
@@ -195,7 +184,7 @@ func TestKilledDuringStart(t *testing.T) {
 		f := newFixture(t)
 		spec := batchtest.NewSpec(t, f.jobs, once)
 		p := spawned(t, spec)
-		waitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "ran")) })
+		testenv.WaitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "ran")) })
 		f.plant(t, jobState{Spec: spec, Phase: starting})
 		if got := f.s.jobs[spec.Name].PID; got != p.pid {
 			t.Errorf("adopted %d, not %d", got, p.pid)
@@ -206,7 +195,7 @@ func TestKilledDuringStart(t *testing.T) {
 		f := newFixture(t)
 		spec := batchtest.NewSpec(t, f.jobs, once)
 		p := spawned(t, spec)
-		waitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "ran")) })
+		testenv.WaitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "ran")) })
 		if err := os.Remove(filepath.Join(spec.Dir, batch.StartedFile)); err != nil {
 			t.Fatal(err)
 		}
@@ -220,7 +209,7 @@ func TestKilledDuringStart(t *testing.T) {
 		f := newFixture(t)
 		spec := batchtest.NewSpec(t, f.jobs, once)
 		spawned(t, spec)
-		waitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "ran")) })
+		testenv.WaitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "ran")) })
 		if err := f.s.submit(t.Context(), spec); err != nil { // its wrapper finds started, and goes
 			t.Fatal(err)
 		}
@@ -336,7 +325,7 @@ func TestCancelAfterRestart(t *testing.T) {
 	if err := f.s.submit(t.Context(), spec); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "up")) })
+	testenv.WaitFor(t, "the program", func() bool { return exists(filepath.Join(spec.Dir, "up")) })
 	if err := f.s.Cancel(t.Context(), refs(spec.Name)); err != nil {
 		t.Fatal(err)
 	}
@@ -416,7 +405,7 @@ func FuzzReplay(f *testing.F) {
 func pidOf(t *testing.T, path string) int {
 	t.Helper()
 	var pid int
-	waitFor(t, path, func() bool {
+	testenv.WaitFor(t, path, func() bool {
 		data, _ := os.ReadFile(path)
 		n, err := strconv.Atoi(strings.TrimSpace(string(data)))
 		pid = n

@@ -14,6 +14,7 @@ import (
 	"consort/agent/batch/oar"
 	"consort/agent/batch/sitetest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 var soak = flag.Bool("soak", false, "run all tests with OAR")
@@ -64,9 +65,7 @@ func testAgent(t *testing.T) {
 	startAgent(t, c, "account = 'survey'\noptions = ['--queue=default']\n")
 
 	for _, ref := range jobs {
-		for begun := time.Now(); !c.Job(ref).EndReported && time.Since(begun) < 5*time.Minute; {
-			time.Sleep(100 * time.Millisecond)
-		}
+		testenv.Poll(5*time.Minute, func() bool { return c.Job(ref).EndReported })
 		job := c.Job(ref)
 		if job.Phase != "COMPLETED" {
 			t.Fatalf("%s: %s %s", job.Phase, job.Message, job.Facts.Reason)

@@ -10,6 +10,7 @@ import (
 	"consort/agent/batch/batchtest"
 	"consort/agent/batch/slurm"
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/shared/testenv"
 )
 
 // TestAvoid avoids the first of two nodes while each has a job, and others wait. The policy excludes a third node.
@@ -31,7 +32,7 @@ func TestAvoid(t *testing.T) {
 			}
 			waitExcluded := func(want string) {
 				t.Helper()
-				eventually(t, "all waiting jobs exclude "+want, func() bool {
+				testenv.WaitFor(t, "all waiting jobs exclude "+want, func() bool {
 					out := cluster.For(t).Run("squeue", "--noheader", "--states=PENDING", "--format=%x")
 					return strings.Contains(out, want) && strings.TrimSpace(strings.ReplaceAll(out, want, "")) == ""
 				})
@@ -58,7 +59,7 @@ func TestAvoid(t *testing.T) {
 			}{{first, n + "[1,3]"}, {nil, n + "3"}, {first, n + "[1,3]"}} {
 				p.Avoid(c.avoid)
 				waitExcluded(c.excluded)
-				eventually(t, "the runners know what they avoid", func() bool {
+				testenv.WaitFor(t, "the runners know what they avoid", func() bool {
 					marks, _ := filepath.Glob(filepath.Join(work, "packs", "*", "*avoid*"))
 					return !pack || len(marks) == len(c.avoid)
 				})

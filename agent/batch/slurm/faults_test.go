@@ -17,20 +17,12 @@ import (
 	"consort/agent/batch/slurm"
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func submitOne(t *testing.T, s batch.System, spec batch.Spec) batch.Result {
 	t.Helper()
 	return s.Submit(t.Context(), []batch.Spec{spec})[0]
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timeout: " + what)
-		}
-	}
 }
 
 func isQueued(t *testing.T, s batch.System, name string) bool {
@@ -111,7 +103,7 @@ func TestFaults(t *testing.T) {
 			for _, j := range jobs {
 				submits.Go(func() { _ = j.Submit(t.Context(), func(string) {}) }) // the end shows a failure
 			}
-			eventually(t, "all jobs have run", func() bool {
+			testenv.WaitFor(t, "all jobs have run", func() bool {
 				return !slices.ContainsFunc(jobs, func(j batchtest.Tracked) bool { return !j.Verdict().Record.Succeeded() })
 			})
 			submits.Wait()
@@ -132,11 +124,11 @@ func TestFaults(t *testing.T) {
 			list, err := s.Queue(t.Context())
 			return err == nil && slices.ContainsFunc(list, func(j batch.Status) bool { return j.ID == r.ID && j.State == state })
 		}
-		eventually(t, "the job is over the limit", func() bool { return has(batch.Stuck) })
+		testenv.WaitFor(t, "the job is over the limit", func() bool { return has(batch.Stuck) })
 		if err := s.Shorten(t.Context(), []batch.Ref{{ID: r.ID, Name: long.Name}}, 5*time.Minute); err != nil {
 			t.Error(err)
 		}
-		eventually(t, "the job runs", func() bool { return has(batch.Ended) })
+		testenv.WaitFor(t, "the job runs", func() bool { return has(batch.Ended) })
 	})
 
 	t.Run("frozen controller", func(t *testing.T) {
@@ -150,7 +142,7 @@ func TestFaults(t *testing.T) {
 			t.Error(err)
 		}
 		cluster.Thaw(slurmtest.Controller)
-		eventually(t, "Slurm has taken the job", func() bool { return isQueued(t, s, sp.Name) })
+		testenv.WaitFor(t, "Slurm has taken the job", func() bool { return isQueued(t, s, sp.Name) })
 	})
 
 	t.Run("dead controller", func(t *testing.T) {
@@ -254,7 +246,7 @@ env -i PATH="$PATH" "$@" srun sh -c \
 	}
 
 	var lines []string
-	eventually(t, "four tasks", func() bool {
+	testenv.WaitFor(t, "four tasks", func() bool {
 		data, _ := os.ReadFile(out)
 		lines = slices.Sorted(strings.Lines(string(data)))
 		return len(lines) == 4

@@ -251,7 +251,7 @@ func (s *laneSite) besideStep(script string, want batch.Cause, end func(batchtes
 	jobs[1].Output("up")
 	end(jobs[0])
 	jobs[0].WaitEnd(want)
-	eventually(s.T, "only the step of the neighbour is left", func() bool {
+	testenv.WaitFor(s.T, "only the step of the neighbour is left", func() bool {
 		steps := s.site.For(s).Run("squeue", "-hs", "-o", "%i", "-j", jobs[1].Ref().ID)
 		return len(strings.Fields(steps))-strings.Count(steps, "batch") == 1
 	})
@@ -322,7 +322,7 @@ func killsInCgroups2(t *testing.T, site *sitetest.Site) {
 			want = batch.OutOfMemory
 		}
 		s.besideStep(script, want, func(j batchtest.Tracked) { s.Log(j.Output("\n")) })
-		eventually(s.T, "the runners have removed their control groups", func() bool {
+		testenv.WaitFor(s.T, "the runners have removed their control groups", func() bool {
 			return site.For(s).Run("sh", "-c", "find /sys/fs/cgroup -path '*/"+s.node+"_*' -name 'consort-*' 2>&-; true") == ""
 		})
 	})

@@ -13,6 +13,7 @@ import (
 	"consort/agent/batch/batchtest"
 	"consort/agent/batch/slurm"
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/shared/testenv"
 )
 
 var soak = flag.Bool("soak", false, "also run the tests that start many clusters")
@@ -100,18 +101,18 @@ while :; do sleep 0.2; done`
 		return string(text)
 	}
 	for name, spec := range parts {
-		eventually(t, name+" is up", func() bool {
+		testenv.WaitFor(t, name+" is up", func() bool {
 			return strings.Count(read(spec, "stdout"), "up") == spec.Resources.Tasks
 		})
 	}
 	if hasIdleSteps {
-		eventually(t, "each job has its idle step", func() bool { return cluster.IdleSteps() == len(parts) })
+		testenv.WaitFor(t, "each job has its idle step", func() bool { return cluster.IdleSteps() == len(parts) })
 	}
 
 	cluster.Run("sbatch", "-p", "strong", "-c", "8", "--mem=100", "-o", "/dev/null", "--wrap", "true")
 	for name, spec := range parts {
 		var exit *batch.Exit
-		eventually(t, name+" has ended", func() bool {
+		testenv.WaitFor(t, name+" has ended", func() bool {
 			exit, err = batch.ReadExit(spec.Dir)
 			return err == nil
 		})
@@ -123,5 +124,5 @@ while :; do sleep 0.2; done`
 			t.Errorf("%s ignores TERM: %v, want %v", name, got, want)
 		}
 	}
-	eventually(t, "the idle steps have ended", func() bool { return cluster.IdleSteps() == 0 })
+	testenv.WaitFor(t, "the idle steps have ended", func() bool { return cluster.IdleSteps() == 0 })
 }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // waitLimit is long, because a slow machine is no error. Tests that fill the guest with NFS make it longer.
@@ -204,17 +206,8 @@ func eventually(t testing.TB, what string, condition func() error) {
 
 func eventuallyWithin(t testing.TB, limit time.Duration, what string, condition func() error) {
 	t.Helper()
-	deadline := time.Now().Add(limit)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := condition()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v until %s: %v", limit, what, err)
-		}
-		<-tick.C
+	var err error
+	if !testenv.Poll(limit, func() bool { err = condition(); return err == nil }) {
+		t.Fatalf("waited %v until %s: %v", limit, what, err)
 	}
 }

@@ -113,10 +113,8 @@ func (f *federation) check(err error) {
 // await waits for a condition, also on a very slow machine.
 func (f *federation) await(what string, ok func() bool) {
 	f.t.Helper()
-	for begun := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(begun) > 2*time.Minute {
-			f.t.Fatalf("waited in vain for %s", what)
-		}
+	if !testenv.Poll(2*time.Minute, ok) {
+		f.t.Fatalf("waited in vain for %s", what)
 	}
 }
 
