@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -40,8 +41,17 @@ type Page struct {
 // Templates are the templates of pages. Each page is a template "name.html" that defines "content".
 type Templates struct{ pages map[string]*template.Template }
 
+// parsers has a func() (*Templates, error) for each embed.FS.
+var parsers sync.Map
+
 // Parse parses the pages in the folder "templates". Files whose name begins with "_" are shared by all of them.
-func Parse(program fs.FS) (*Templates, error) {
+// All coordinators of a process share the result; tests start hundreds.
+func Parse(program embed.FS) (*Templates, error) {
+	once, _ := parsers.LoadOrStore(program, sync.OnceValues(func() (*Templates, error) { return parsePages(program) }))
+	return once.(func() (*Templates, error))()
+}
+
+func parsePages(program fs.FS) (*Templates, error) {
 	files, err := fs.Sub(program, "templates")
 	if err != nil {
 		return nil, err
