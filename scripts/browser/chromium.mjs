@@ -1,6 +1,6 @@
 import { chromium } from "playwright-core";
 
-/** launch starts Debian's Chromium. As root it needs --no-sandbox. */
+/** launch starts the headless shell of Debian's Chromium. As root it needs --no-sandbox. */
 export const launch = () => chromium.launch({
-  executablePath: "/usr/bin/chromium", args: ["--no-sandbox", "--disable-dev-shm-usage"],
+  executablePath: "/usr/bin/chromium-headless-shell", args: ["--no-sandbox", "--disable-dev-shm-usage"],
 });

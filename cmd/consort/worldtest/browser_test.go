@@ -25,7 +25,7 @@ const browserLimit = 20 * time.Minute
 // needBrowser returns the program that runs plays, and their folder.
 func needBrowser(t *testing.T) (node, folder string) {
 	t.Helper()
-	node = testenv.Need(t, "node", "chromium")[0]
+	node = testenv.Need(t, "node", "chromium-headless-shell")[0]
 	folder, err := filepath.Abs("../../../scripts/browser")
 	if err != nil {
 		t.Fatal(err)
