@@ -22,13 +22,16 @@ func TestReleases(t *testing.T) {
 		name     string
 		releases []testenv.Release
 		run      func(*testing.T, testenv.Release)
+		early    bool // it waits for minutes, so it must not queue behind all other tests
 	}{
-		{"one node", releases, upgradeOneNode},
-		{"three nodes", releases, upgradeThreeNodes},
-		{"study", releases[1:], upgradeStudy},
+		{"one node", releases, upgradeOneNode, true},
+		{"three nodes", releases, upgradeThreeNodes, false},
+		{"study", releases[1:], upgradeStudy, false},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
-			t.Parallel()
+			if !scenario.early {
+				t.Parallel()
+			}
 			// The releases mostly wait, so they share one of the places of -parallel.
 			var all sync.WaitGroup
 			for _, release := range scenario.releases {
