@@ -20,6 +20,11 @@ func TestFindsMistakesInNewFiles(t *testing.T) {
 	if out, err := exec.Command("git", "clone", "-q", testenv.RepositoryPath("."), clone).CombinedOutput(); err != nil {
 		t.Fatalf("git clone: %v\n%s", err, out)
 	}
+	// In the first release, only the files below are new. "make lint" checks the others.
+	checkout := exec.Command("git", "-C", clone, "checkout", "-q", testenv.Releases(t)[0].Commit)
+	if out, err := checkout.CombinedOutput(); err != nil {
+		t.Fatalf("git checkout: %v\n%s", err, out)
+	}
 
 	const untyped, wrongType = "def f(x):\n    return x\n", "export const n: number = \"one\";\n"
 	const pages = "coordinator/api/page/script/"
