@@ -35,10 +35,12 @@ RACE     = $(if $(shell command -v $$(go env CC)),-race)
 NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
 # A package that uses sync.Map must not be among them: the linker could take its copy, whose locks the detector misses.
 NORACE  += modernc.org/sqlite/lib
-# The race detector watches these packages only in "make soak"; docs/developers/contributing.md says why.
+# The race detector watches these packages only in "make soak"; docs/developers/testing.md says why.
 SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
-export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL))$$
+# Neither these packages nor their tests start a goroutine.
+SINGLE     := agent/suspect|shared/(config|definition|filelist|inputschema|table|uws|votable)
+export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(SINGLE))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
 
 # From this number, the tests with faults make their random choices.
