@@ -15,7 +15,9 @@ TARGET   = $(if $(DESTDIR),$(call absolute,DESTDIR))$(BINDIR)
 # The packages to test. Those that take longest start first.
 PKG     ?= ./cmd/consort/worldtest ./cmd/consort/clustertest ./coordinator ./cmd/... ./agent/... ./...
 # Most tests wait more than they compute, so more packages run at a time than there are cores.
-TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
+MORE      = 2
+test-all: MORE = 1 # scripts/test-all adds one
+TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + $(MORE))))
 TESTRUN := $(TOOLS)/testrun
 TESTSUM := $(TOOLS)/gotestsum --format pkgname
 # Compiling takes half of the time of the tests. It is faster without data for debuggers and without collecting its
