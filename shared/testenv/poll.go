@@ -9,8 +9,8 @@ const minPollPause, maxPollPause = 2 * time.Millisecond, 2 * time.Second
 
 // Poll calls done until it returns true, and reports whether that happened within a limit.
 //
-// Each pause is a tenth of the time that has passed. Many checks start a program, and at a fixed short interval they
-// would take the processor from the work that they wait for.
+// Each pause is a tenth of the time that has passed, up to maxPollPause, so the condition must stay true. Many checks
+// start a program, and at a fixed short interval they would take the processor from the work that they wait for.
 func Poll(limit time.Duration, done func() bool) bool {
 	for begun := time.Now(); ; {
 		waited := time.Since(begun) // read first, so that the last check begins after the limit

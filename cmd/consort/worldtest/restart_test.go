@@ -24,9 +24,10 @@ func TestRestart(t *testing.T) {
 			u := w.userIn(t)
 			done := u.run("probe")
 			u.wait(done, uws.Completed)
-			short, long := u.startWork("2"), u.startWork("6")
+			short, long := u.startWork(), u.startWork()
 			u.stopWhileRunning(func() { w.stop(t) }, short)
 			w.start(t)
+			u.endWork(long)
 			for _, ref := range []userapi.Ref{short, long} {
 				u.wait(ref, uws.Completed)
 				u.checkStartedOnce(ref)
@@ -59,7 +60,7 @@ func TestCutOff(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			u := s.userIn(t)
-			ref := u.startWork("1.5")
+			ref := u.startWork()
 			u.stopWhileRunning(c.kill, ref)
 			c.start()
 			u.wait(ref, uws.Completed)
@@ -77,21 +78,23 @@ func TestKillInTheMiddle(t *testing.T) {
 	t.Parallel()
 	d := newDev(t, "")
 	u := d.userIn(t)
-	ref := u.startWork("2")
+	ref := u.startWork()
 	d.server.kill()
 	if len(jobProcesses(t, ref.ID)) == 0 {
 		t.Error("the job was killed too")
 	}
 	d.launch(t, "")
+	u.endWork(ref)
 	u.wait(ref, uws.Completed)
 	u.checkStartedOnce(ref)
 	u.readResults(ref)
 }
 
-// startWork submits a job that takes some seconds, and waits until its code runs.
-func (u *user) startWork(seconds string) userapi.Ref {
+// startWork submits a job that runs until endWork, and waits until its code runs.
+func (u *user) startWork() userapi.Ref {
 	u.Helper()
-	ref := u.run("work", "seconds", seconds)
+	writeFile(u, u.startLog+".hold", "")
+	ref := u.run("work")
 	u.waitForPhase(ref, uws.Executing)
 	eventually(u, "the code has begun", func() error {
 		if n := len(u.codeStarts(u, ref.ID)); n != 1 {
@@ -102,10 +105,13 @@ func (u *user) startWork(seconds string) userapi.Ref {
 	return ref
 }
 
+func (u *user) endWork(ref userapi.Ref) { writeFile(u, u.startLog+"."+ref.ID, "") }
+
 // stopWhileRunning stops a program while a job runs, and waits until the processes of the job have ended. The caller
 // checks by the results that the job was not stopped.
 func (u *user) stopWhileRunning(stop func(), ref userapi.Ref) {
 	u.Helper()
 	stop()
+	u.endWork(ref)
 	u.waitForNoProcess(ref)
 }
