@@ -15,9 +15,9 @@ TARGET   = $(if $(DESTDIR),$(call absolute,DESTDIR))$(BINDIR)
 # The packages to test. Those that take longest start first.
 PKG     ?= ./cmd/consort/worldtest ./cmd/consort/clustertest ./coordinator ./cmd/... ./agent/... ./...
 # Most tests wait more than they compute, so more packages run at a time than there are cores.
-MORE      = 2
-test-all: MORE = 1 # scripts/test-all adds one
-TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + $(MORE))))
+EXTRA_PACKAGES = 2
+test-all: EXTRA_PACKAGES = 1 # scripts/test-all adds one
+TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + $(EXTRA_PACKAGES))))
 TESTRUN := $(TOOLS)/testrun
 TESTSUM := $(TOOLS)/gotestsum --format pkgname
 # Compiling takes half of the time of the tests. It is faster without data for debuggers and without collecting its
@@ -41,8 +41,8 @@ NORACE  += modernc.org/sqlite/lib
 SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
 # Neither these packages nor their tests start a goroutine.
-SINGLE     := agent/suspect|shared/(config|definition|filelist|inputschema|table|uws|votable)
-export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(SINGLE))$$
+NO_GOROUTINES := agent/suspect|shared/(config|definition|filelist|inputschema|table|uws|votable)
+export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(NO_GOROUTINES))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
 
 # From this number, the tests with faults make their random choices.

@@ -20,7 +20,7 @@ func TestFindsMistakesInNewFiles(t *testing.T) {
 	if out, err := exec.Command("git", "clone", "-q", testenv.RepositoryPath("."), clone).CombinedOutput(); err != nil {
 		t.Fatalf("git clone: %v\n%s", err, out)
 	}
-	// In the first release, only the files below are new. "make lint" checks the others.
+	// Check out the first release, so that only the files below are new. "make lint" checks the others.
 	checkout := exec.Command("git", "-C", clone, "checkout", "-q", testenv.Releases(t)[0].Commit)
 	if out, err := checkout.CombinedOutput(); err != nil {
 		t.Fatalf("git checkout: %v\n%s", err, out)
