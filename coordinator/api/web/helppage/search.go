@@ -90,6 +90,9 @@ func newSearchIndex(manual fs.FS) (*searchIndex, error) {
 			x.ofPages.add(p, heading, headingWeight)
 			x.ofSections.add(s, heading, headingWeight)
 			x.ofSections.add(s, title, 1)
+			for _, topic := range topics[p.file+"#"+s.anchor] {
+				x.ofSections.add(s, analyse(topic), headingWeight)
+			}
 
 			for i, text := range s.passages {
 				body := analyse(text)
@@ -217,6 +220,9 @@ func (x *searchIndex) search(query string) (matches []match) {
 		}
 		if best+sections[s] == 0 && (s.heading != "" || topics[s.page] == 0) {
 			continue
+		}
+		if len(s.passages) == 0 && s.heading == "" { // the page begins with a heading
+			m.passage = s.page.firstPassage()
 		}
 		m.score = sections[s] + passageWeight*best + pageWeight*pages[s.page] + topicWeight*topics[s.page]
 		if s.heading == "" {

@@ -9,8 +9,6 @@ import (
 	"testing/fstest"
 
 	"github.com/google/go-cmp/cmp"
-
-	"consort/docs"
 )
 
 func indexOf(t *testing.T, manual fs.FS) *searchIndex {
@@ -53,15 +51,28 @@ func TestQuestions(t *testing.T) {
 	if asked == 0 || missed > asked/10 {
 		t.Errorf("%d of %d questions have no answer among the first three hits, want at most a tenth", missed, asked)
 	}
-	for file := range readTopics() {
-		if _, err := fs.Stat(docs.FS, file); err != nil {
-			t.Errorf("topics.txt names a page that does not exist: %v", err)
+	for name := range readTopics() {
+		file, anchor, _ := strings.Cut(name, "#")
+		if !slices.ContainsFunc(x.sections, func(s *section) bool { return s.page.file == file && s.anchor == anchor }) {
+			t.Errorf("topics.txt names %s, which does not exist", name)
 		}
 	}
 	for _, s := range x.sections {
 		if folder, _, found := strings.Cut(s.page.file, "/"); found && audiences[folder].factor == 0 {
 			t.Fatalf("add the folder %s to audiences", folder)
 		}
+	}
+}
+
+func TestHitsHaveTheirSectionAndText(t *testing.T) {
+	x := indexOf(t, fstest.MapFS{
+		"reference/definition-toml.md": {Data: []byte("# A\n## Logs\nDust.\n## `[[parameter]]`\nGas.\n")},
+	})
+	if hits := x.answer("checkbox", "").Hits; len(hits) != 1 || hits[0].URL != "/reference/definition-toml#parameter" {
+		t.Errorf("a topic of a section: got %+v, want only the section on parameters", hits)
+	}
+	if hits := x.answer("syntax", "").Hits; len(hits) != 1 || len(hits[0].Snippet) == 0 {
+		t.Errorf("a topic of a page without an introduction: got %+v, want one hit with a text", hits)
 	}
 }
 

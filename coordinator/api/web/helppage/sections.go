@@ -17,6 +17,15 @@ type manualPage struct {
 	sections    []*section
 }
 
+func (p *manualPage) firstPassage() string {
+	for _, s := range p.sections {
+		if len(s.passages) > 0 {
+			return s.passages[0]
+		}
+	}
+	return ""
+}
+
 // section is the text between two headings.
 type section struct {
 	page            *manualPage
@@ -42,12 +51,13 @@ func readManual(manual fs.FS) (pages []*manualPage, err error) {
 //go:embed topics.txt
 var topicsFile string
 
-// readTopics returns the topics of pages, by their files.
+// readTopics returns the topics of pages by their files, and the topics of sections by "FILE#ANCHOR".
 func readTopics() map[string][]string {
 	topics := map[string][]string{}
 	for line := range strings.Lines(strings.ReplaceAll(topicsFile, "\n ", "")) {
-		if page, list, found := strings.Cut(line, ": "); found {
-			topics[page+".md"] = strings.Split(list, ",")
+		if name, list, found := strings.Cut(line, ": "); found {
+			page, _, _ := strings.Cut(name, "#")
+			topics[page+".md"+name[len(page):]] = strings.Split(list, ",")
 		}
 	}
 	return topics
