@@ -38,11 +38,11 @@ func TestQuestions(t *testing.T) {
 			continue
 		}
 		var got []string
-		for _, h := range x.answer(question, "").Hits {
+		hits := x.answer(question, "").Hits
+		for _, h := range hits[:min(3, len(hits))] {
 			page, _, _ := strings.Cut(h.URL[1:], "#")
-			got = append(got, page)
+			got = append(got, page, h.URL[1:])
 		}
-		got = got[:min(3, len(got))]
 		if asked++; !slices.ContainsFunc(strings.Fields(pages), func(p string) bool { return slices.Contains(got, p) }) {
 			missed++
 			t.Logf("%q: got %v, want one of %v", question, got, strings.Fields(pages))
