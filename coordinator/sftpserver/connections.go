@@ -2,6 +2,7 @@ package sftpserver
 
 import (
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,6 +28,7 @@ type connections struct {
 
 	mu             sync.Mutex
 	open           map[net.Conn]*connection
+	beforeLogin    []*connection   // the oldest first
 	knownAddresses map[string]bool // addresses from which a site has logged in
 }
 
@@ -44,7 +46,6 @@ func (c *connections) add(conn net.Conn) bool {
 	address, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	now := c.now()
 
-	all := func(*connection) bool { return true }
 	fromSameAddress := func(o *connection) bool { return o.address == address }
 	fromUnknownAddress := func(o *connection) bool { return !c.knownAddresses[o.address] }
 	isReplaceable := func(o *connection) bool {
@@ -57,7 +58,8 @@ func (c *connections) add(conn net.Conn) bool {
 		}
 		c.drop(oldest)
 	}
-	if n, oldest := c.unauthenticated(all); n >= c.maxUnauthenticated {
+	if len(c.beforeLogin) >= c.maxUnauthenticated {
+		oldest := c.beforeLogin[0]
 		if _, o := c.unauthenticated(fromUnknownAddress); o != nil && isReplaceable(o) {
 			oldest = o
 		}
@@ -68,24 +70,33 @@ func (c *connections) add(conn net.Conn) bool {
 	}
 
 	c.open[conn] = &connection{conn: conn, address: address, since: now}
+	c.beforeLogin = append(c.beforeLogin, c.open[conn])
 	return true
 }
 
 // drop closes a connection to make room for another one. The caller holds mu.
 func (c *connections) drop(o *connection) {
 	o.conn.Close()
+	c.endWait(o)
 	delete(c.open, o.conn)
+}
+
+// endWait takes a connection out of those without a login. The caller holds mu.
+func (c *connections) endWait(o *connection) {
+	if i := slices.Index(c.beforeLogin, o); i >= 0 {
+		c.beforeLogin = slices.Delete(c.beforeLogin, i, i+1)
+	}
 }
 
 // unauthenticated returns the number of connections without a login that match a condition, and the oldest of them. The
 // caller holds mu.
 func (c *connections) unauthenticated(matches func(*connection) bool) (n int, oldest *connection) {
-	for _, o := range c.open {
-		if o.site != "" || !matches(o) {
+	for _, o := range c.beforeLogin {
+		if !matches(o) {
 			continue
 		}
 		n++
-		if oldest == nil || o.since.Before(oldest.since) {
+		if oldest == nil {
 			oldest = o
 		}
 	}
@@ -111,6 +122,7 @@ func (c *connections) login(conn net.Conn, site string) bool {
 	}
 
 	o.site = site
+	c.endWait(o)
 	if len(c.knownAddresses) >= maxKnownAddresses { // this is simpler than removing the oldest
 		clear(c.knownAddresses)
 	}
@@ -123,6 +135,7 @@ func (c *connections) remove(conn net.Conn) {
 	conn.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.endWait(c.open[conn])
 	delete(c.open, conn)
 }
 
