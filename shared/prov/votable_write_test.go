@@ -7,16 +7,14 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"consort/shared/schemas"
-	"consort/shared/testenv"
 	"pgregory.net/rapid"
+
+	"consort/shared/schemas"
 )
 
 var models = []Model{W3C, IVOA}
@@ -50,23 +48,9 @@ func TestVOTableSchema(t *testing.T) {
 }
 
 func TestVOTableLint(t *testing.T) {
-	stilts := testenv.Need(t, "stilts")[0]
-	dir := t.TempDir()
 	// A job of each model, and odd texts: each run starts a virtual machine.
-	for i, document := range [][]byte{
-		votableOf(t, graphOf(t, completed()), W3C), votableOf(t, graphOf(t, retried()), IVOA),
-		votableOf(t, hardGraph(t), IVOA),
-	} {
-		file := filepath.Join(dir, fmt.Sprintf("%d.vot", i))
-		if err := os.WriteFile(file, document, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		// votlint exits with 0 whatever it finds.
-		out, err := exec.Command(stilts, "votlint", "ucd=true", "unit=true", file).CombinedOutput()
-		if err != nil || strings.Contains(string(out), "ERROR") {
-			t.Errorf("document %d: %v\n%.2000s", i, err, out)
-		}
-	}
+	schemas.LintVOTables(t, votableOf(t, graphOf(t, completed()), W3C), votableOf(t, graphOf(t, retried()), IVOA),
+		votableOf(t, hardGraph(t), IVOA))
 }
 
 // TestVOTableUtypes checks that the columns of the IVOA model have exactly the utypes of its VO-DML.

@@ -3,6 +3,7 @@
 package schemas
 
 import (
+	"bytes"
 	"embed"
 	"fmt"
 	"os"
@@ -49,5 +50,21 @@ func Validate(t testing.TB, schema string, documents ...[]byte) {
 	cmd.Env = append(os.Environ(), "XML_CATALOG_FILES=file://"+filepath.Join(dir, "uws-xml-catalog.xml"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("xmllint against %s: %v\n%s", schema, err, usertext.Shorten(string(out), 4000)) // it quotes the document
+	}
+}
+
+// LintVOTables checks documents with votlint of STILTS, with their UCDs and units. The test fails for an error, and is
+// skipped if STILTS is not installed.
+func LintVOTables(t testing.TB, documents ...[]byte) {
+	t.Helper()
+	stilts := testenv.Need(t, "stilts")[0]
+	for i, doc := range documents {
+		// Java's second compiler would cost more than it saves in so short a run.
+		cmd := exec.Command(stilts, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "votlint", "ucd=true", "unit=true", "votable=-")
+		cmd.Stdin = bytes.NewReader(doc)
+		// votlint exits with 0 even if it finds errors.
+		if out, err := cmd.CombinedOutput(); err != nil || bytes.Contains(out, []byte("ERROR")) {
+			t.Errorf("votlint of document %d: %v\n%.2000s", i, err, out)
+		}
 	}
 }

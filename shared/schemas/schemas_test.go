@@ -1,6 +1,8 @@
 package schemas_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"consort/shared/schemas"
@@ -16,15 +18,27 @@ func TestValidateAcceptsMinimalDocuments(t *testing.T) {
 // recorder records a failure without failing the test.
 type recorder struct {
 	testing.TB
-	failed bool
+	failed  bool
+	message string
 }
 
-func (r *recorder) Errorf(string, ...any) { r.failed = true }
+func (r *recorder) Errorf(format string, args ...any) {
+	r.failed, r.message = true, fmt.Sprintf(format, args...)
+}
 
 func TestValidateRefusesInvalidDocuments(t *testing.T) {
 	rec := &recorder{TB: t}
 	schemas.Validate(rec, schemas.UWS, []byte(`<jobs xmlns="http://www.ivoa.net/xml/UWS/v1.0"><job/></jobs>`))
 	if !rec.failed {
 		t.Error("an invalid document passed")
+	}
+}
+
+func TestLintRefusesWrongCell(t *testing.T) {
+	rec := &recorder{TB: t}
+	schemas.LintVOTables(rec, []byte(`<VOTABLE xmlns="http://www.ivoa.net/xml/VOTable/v1.3" version="1.4"><RESOURCE><TABLE>
+		<FIELD name="n" datatype="int"/><DATA><TABLEDATA><TR><TD>one</TD></TR></TABLEDATA></DATA></TABLE></RESOURCE></VOTABLE>`))
+	if !strings.Contains(rec.message, "ERROR") || !strings.Contains(rec.message, "one") {
+		t.Errorf("the failure is %q, want votlint's error about the cell", rec.message)
 	}
 }

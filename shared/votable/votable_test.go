@@ -8,21 +8,20 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"pgregory.net/rapid"
+
 	"consort/shared/schemas"
 	"consort/shared/testenv"
 	"consort/shared/votable"
 	"consort/shared/xmltext"
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
-	"pgregory.net/rapid"
 )
 
 // everyType describes a table with a column of each datatype, and text that needs escapes.
@@ -295,18 +294,7 @@ func TestDocumentsAreValid(t *testing.T) {
 }
 
 func TestVotlint(t *testing.T) {
-	stilts := testenv.Need(t, "stilts")[0]
-	for i, doc := range documents(t) {
-		file := filepath.Join(t.TempDir(), "t.vot")
-		if err := os.WriteFile(file, doc, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		// votlint always exits with 0.
-		out, err := exec.Command(stilts, "votlint", "ucd=true", "unit=true", file).CombinedOutput()
-		if err != nil || strings.Contains(string(out), "ERROR") {
-			t.Errorf("document %d: %v\n%s", i, err, out)
-		}
-	}
+	schemas.LintVOTables(t, documents(t)...)
 }
 
 func TestNewWriterRefuses(t *testing.T) {

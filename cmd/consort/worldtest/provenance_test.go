@@ -170,13 +170,7 @@ func (j *validation) python(t *testing.T) {
 
 func (j *validation) votlint(t *testing.T) {
 	schemas.Validate(t, schemas.VOTable, j.documents(t, ".vot")...)
-	for _, stem := range j.stems {
-		// votlint exits with 0 whatever it finds.
-		out, err := exec.Command("stilts", "votlint", "ucd=true", "unit=true", stem+".vot").CombinedOutput()
-		if err != nil || strings.Contains(string(out), "ERROR") {
-			t.Errorf("%s: %v\n%.2000s", stem, err, out)
-		}
-	}
+	schemas.LintVOTables(t, j.documents(t, ".vot")...)
 }
 
 func (j *validation) pictures(t *testing.T) {
