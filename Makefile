@@ -24,8 +24,8 @@ TESTSUM := $(TOOLS)/gotestsum --format pkgname
 # garbage, and twice as fast without inlining. Libraries in which the tests spend their time keep the inlining. So do
 # package shape and what it uses, because a test counts its allocations. With -trimpath, all clones and the builds that
 # tests make share one cache.
-# Each pattern slows the go command down, and the last one that matches a package counts.
-PLAIN      := consort/... github.com/...
+# Each pattern but "all" and "work" (this module) slows the go command down, and the last one that matches a package counts.
+PLAIN      := work github.com/...
 INLINED    := consort/shared/... consort/coordinator/shape github.com/dgraph-io/... github.com/klauspost/...
 QUICKFLAGS := $(shell go env GOFLAGS) "-toolexec=env GOGC=off GOMEMLIMIT=900MiB" -trimpath -gcflags=all=-dwarf=false
 QUICKFLAGS += $(foreach p,$(PLAIN),"-gcflags=$(p)=-dwarf=false -l") "-gcflags=modernc.org/...=-dwarf=false -l -N"
@@ -36,7 +36,7 @@ RACE     = $(if $(shell command -v $$(go env CC)),-race)
 # These libraries only compute on buffers, which the race detector would make many times slower.
 NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
 # A package that uses sync.Map must not be among them: the linker could take its copy, whose locks the detector misses.
-NORACE  += modernc.org/sqlite/lib
+NORACE  += modernc.org/sqlite/lib regexp crypto/internal/fips140/edwards25519/... crypto/internal/fips140/mlkem
 # The race detector watches these packages only in "make soak"; docs/developers/testing.md says why.
 SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
@@ -44,6 +44,8 @@ SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/
 NO_GOROUTINES := agent/suspect|shared/(config|definition|filelist|inputschema|table|uws|votable)
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(NO_GOROUTINES))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
+# Builds without the race detector use the flags, and so the cache, of "make test", also when a test starts them.
+test-all: export QUICK_GOFLAGS = $(QUICKFLAGS)
 
 # From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)

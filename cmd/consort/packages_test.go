@@ -29,6 +29,7 @@ mount -t tmpfs -o mode=755 none /home
 mount -t tmpfs -o mode=1777 none /tmp
 install -D /run/systemctl /usr/local/bin/systemctl
 rm -f /etc/dpkg/dpkg.cfg.d/* # some machines leave out man pages
+rm -f /var/lib/man-db/auto-update # or apt would index all man pages of the machine
 useradd --create-home astronomer
 cd /run/dist`
 

@@ -143,6 +143,9 @@ var descriptors = regexp.MustCompile(`(?s)\n<RESOURCE type="meta" utype="adhoc:s
 
 // answerDiff compares two answers. Objects of the JSON API may get new fields, and lists of files service descriptors.
 func answerDiff(before, after string) string {
+	if before == after {
+		return ""
+	}
 	before, after = descriptors.ReplaceAllString(before, ""), descriptors.ReplaceAllString(after, "")
 	var old, today any
 	if strings.Contains(before, `"prov:`) || // provenance must stay exactly as it is
