@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -101,7 +102,7 @@ func (w *chainWorld) waitReason(job, reason string) {
 			w.T.Logf("the reason of %s is %q", job, got)
 		}
 	}()
-	coordtest.WaitFor(w.T, "the reason "+reason, func() bool { got = w.View(job).Reason; return got == reason })
+	testenv.WaitFor(w.T, "the reason "+reason, func() bool { got = w.View(job).Reason; return got == reason })
 }
 
 func (w *chainWorld) waitError(job string, words ...string) {
@@ -113,7 +114,7 @@ func (w *chainWorld) waitError(job string, words ...string) {
 // waitInputs waits until a job has the files of its inputs.
 func (w *chainWorld) waitInputs(job string) []userapi.Input {
 	w.T.Helper()
-	coordtest.WaitFor(w.T, "the inputs of "+job, func() bool {
+	testenv.WaitFor(w.T, "the inputs of "+job, func() bool {
 		j := w.View(job)
 		if j.Error != nil {
 			w.T.Fatalf("job %s has failed: %s", job, j.Error.Message)

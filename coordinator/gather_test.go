@@ -16,6 +16,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/coordinator/jobs"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -51,7 +52,7 @@ func (w *chainWorld) sweep(s userapi.SubmitSweep) {
 // rowJobs waits until all rows of a sweep have jobs, none of them an old one, and returns the jobs.
 func (w *chainWorld) rowJobs(sweep string, old ...string) (found []string) {
 	w.T.Helper()
-	coordtest.WaitFor(w.T, "the rows of "+sweep+" have jobs", func() bool {
+	testenv.WaitFor(w.T, "the rows of "+sweep+" have jobs", func() bool {
 		found = nil
 		for row, err := range w.alice().SweepRows(w.T.Context(), sweep, nil) {
 			w.must(err)
@@ -65,7 +66,7 @@ func (w *chainWorld) rowJobs(sweep string, old ...string) (found []string) {
 // successor waits until a job is replaced, and returns the new job.
 func (w *chainWorld) successor(job string) (next string) {
 	w.T.Helper()
-	coordtest.WaitFor(w.T, "job "+job+" is replaced", func() bool { next = w.View(job).ReplacedBy; return next != "" })
+	testenv.WaitFor(w.T, "job "+job+" is replaced", func() bool { next = w.View(job).ReplacedBy; return next != "" })
 	if got := w.View(next).Replaces; got != job {
 		w.T.Errorf("job %s replaces %q, want %s", next, got, job)
 	}

@@ -274,7 +274,7 @@ func TestSourcesOfSharedSweep(t *testing.T) {
 		id := w.submitSweep(coordtest.Alice, r)
 		w.share("sweeps/"+id, userapi.ChangeSharing{AddUsers: []string{"bob"}})
 		var rows userapi.SweepRows
-		coordtest.WaitFor(t, "all rows have jobs", func() bool {
+		testenv.WaitFor(t, "all rows have jobs", func() bool {
 			w.JSON(coordtest.Bob, "/sweeps/"+id+"/rows", &rows)
 			return !slices.ContainsFunc(rows.Rows, func(r userapi.SweepRow) bool { return r.Job == "" })
 		})
@@ -315,7 +315,7 @@ func TestSweepOfForbiddenCode(t *testing.T) {
 	w.Want(http.StatusNoContent, w.sendJSON(coordtest.Operator, http.MethodPut, "/api/v1/access",
 		userapi.Access{Kind: "definition", Name: "trial", Users: []string{"bob"}}))
 	running.Commit(siteapi.Facts{}, coordtest.MainOutput("42"))
-	coordtest.WaitFor(t, "the sweep says that its owner may not run the code", func() bool {
+	testenv.WaitFor(t, "the sweep says that its owner may not run the code", func() bool {
 		var sweep userapi.Sweep
 		w.JSON(coordtest.Alice, "/sweeps/"+id, &sweep)
 		return strings.Contains(sweep.Reason, "may not run this code any more")

@@ -114,7 +114,7 @@ func TestDeleteOnFullDisk(t *testing.T) {
 	})
 	job := n.Create("probe", "text", "large")
 	full.Store(true)
-	coordtest.WaitFor(t, "the disk is full", func() bool { return n.Get("/readyz").Status == 503 })
+	testenv.WaitFor(t, "the disk is full", func() bool { return n.Get("/readyz").Status == 503 })
 	if a := n.Post("/rest/probe"); a.Status != 503 {
 		t.Errorf("create: %d %s", a.Status, a.Text())
 	}

@@ -40,7 +40,7 @@ func TestLargeSweep(t *testing.T) {
 	postSweep(w, coordtest.Alice, "", `{"name": "scan", "definition": "trial",
 		"each": [{"name": "number", "text": "0..9"}, {"name": "resource_cores", "text": "1..60"}, {"name": "text", "text": "a,b"}]}`,
 		http.StatusCreated)
-	coordtest.WaitFor(t, "1,000 jobs", func() bool { return usageOfAlice(w).UsedJobs == 1000 })
+	testenv.WaitFor(t, "1,000 jobs", func() bool { return usageOfAlice(w).UsedJobs == 1000 })
 
 	single := coordtest.JobID(w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN"))
 	if first, second := w.Site.TakeLease(), w.Site.TakeLease(); first.Job != single && second.Job != single {
@@ -48,7 +48,7 @@ func TestLargeSweep(t *testing.T) {
 	}
 
 	postSweep(w, coordtest.Alice, "/scan/abort", "{}", http.StatusNoContent)
-	coordtest.WaitFor(t, "1,200 aborted rows", func() bool { return sweepCounts(w, "scan").Aborted == 1200 })
+	testenv.WaitFor(t, "1,200 aborted rows", func() bool { return sweepCounts(w, "scan").Aborted == 1200 })
 	if used := usageOfAlice(w).UsedJobs; used != 0 {
 		t.Errorf("%d jobs wait or run after the abort", used)
 	}

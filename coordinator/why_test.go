@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -28,7 +29,7 @@ func TestWhy(t *testing.T) {
 	first := w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN", "resource_memory", "2 GiB")
 	job := w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN", "resource_memory", "2 GiB")
 	path := "/jobs/" + coordtest.JobID(job) + "/why"
-	coordtest.WaitFor(t, "a place in the queue", func() bool {
+	testenv.WaitFor(t, "a place in the queue", func() bool {
 		var why userapi.Why
 		w.JSON(coordtest.Alice, path, &why)
 		return why.Place != nil && why.Place.Before == 1

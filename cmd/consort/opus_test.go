@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"testing"
 
-	"consort/coordinator/coordtest"
 	"consort/shared/opus/opustest"
 	"consort/shared/testenv"
 )
@@ -120,7 +119,7 @@ func startProxy(t *testing.T, dir, program, arguments, config, base string) {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Wait() // it was killed
 	})
-	coordtest.WaitFor(t, program+" to listen", func() bool {
+	testenv.WaitFor(t, program+" to listen", func() bool {
 		answer, err := http.Get(base + "/jdl")
 		return err == nil && answer.Body.Close() == nil
 	})

@@ -18,7 +18,6 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
 	"consort/examples"
-	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -172,12 +171,6 @@ func (n *Node) Create(definition string, pairs ...string) string {
 		n.t.Fatalf("create %s: %d %s", definition, a.Status, a.Text())
 	}
 	return a.Header.Get("Location")
-}
-
-// WaitFor waits until ok returns true. It fails the test after a minute.
-func WaitFor(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	testenv.WaitFor(t, what, ok)
 }
 
 // JobID returns the id in the URL of a job.

@@ -13,6 +13,7 @@ import (
 
 	"consort/coordinator"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -116,7 +117,7 @@ func (w *World) WantPhase(job, phase string) {
 // WaitPhase waits until a job has a phase.
 func (w *World) WaitPhase(job, phase string) {
 	w.T.Helper()
-	WaitFor(w.T, "phase "+phase, func() bool { return w.View(job).Phase == phase })
+	testenv.WaitFor(w.T, "phase "+phase, func() bool { return w.View(job).Phase == phase })
 }
 
 // WantReason checks that the reason of a job's phase contains the words.
@@ -180,7 +181,7 @@ func (w *World) HoldPoll(s *Site, r siteapi.PollRequest) <-chan *PollAnswer {
 		}
 		answer <- got
 	}()
-	WaitFor(w.T, "the poll is held", func() bool {
+	testenv.WaitFor(w.T, "the poll is held", func() bool {
 		var sites struct {
 			Sites []struct {
 				Name  string

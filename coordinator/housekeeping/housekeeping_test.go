@@ -34,7 +34,7 @@ func TestDestruction(t *testing.T) {
 		if a := w.Get(job + "/results/answer"); a.Status != http.StatusNotFound {
 			t.Errorf("%d", a.Status)
 		}
-		coordtest.WaitFor(t, "the file is gone", func() bool { return !w.OnDisk("to be destroyed") })
+		testenv.WaitFor(t, "the file is gone", func() bool { return !w.OnDisk("to be destroyed") })
 		v := w.View(job)
 		if v.Attempts[0].Site != "paris" || v.Ended.IsZero() || len(v.Results) != 1 ||
 			v.Results[0].SHA256 != coordtest.MainOutput("to be destroyed").SHA256() {
@@ -68,7 +68,7 @@ func TestDeleteLeavesNothing(t *testing.T) {
 		gone := func(texts ...string) {
 			t.Helper()
 			for _, text := range texts {
-				coordtest.WaitFor(t, text+" is gone", func() bool { return !w.OnDisk(text) })
+				testenv.WaitFor(t, text+" is gone", func() bool { return !w.OnDisk(text) })
 			}
 		}
 		w.Do(coordtest.Request{Method: "DELETE", Path: source})
@@ -105,7 +105,7 @@ func TestSweep(t *testing.T) {
 		if a.Status != 400 {
 			t.Fatalf("%d %s", a.Status, a.Text())
 		}
-		coordtest.WaitFor(t, "the file is gone", func() bool { return !w.OnDisk("nobody's file") })
+		testenv.WaitFor(t, "the file is gone", func() bool { return !w.OnDisk("nobody's file") })
 	})
 }
 

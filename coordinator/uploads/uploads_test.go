@@ -328,7 +328,7 @@ func TestAnyNodeContinues(t *testing.T) {
 	third.patch(460, upload, 300_001, "x", "Upload-Checksum", checksum("y"))
 
 	third.goSilent(upload, 300_001, data[300_001:700_000])
-	coordtest.WaitFor(t, "the bytes of the silent connection", func() bool {
+	testenv.WaitFor(t, "the bytes of the silent connection", func() bool {
 		return second.want(200, "HEAD", upload, "").Header.Get("Upload-Offset") == "700000"
 	})
 	second.patch(204, upload, 700_000, data[700_000:])
@@ -346,7 +346,7 @@ func TestClientBeginsAgainElsewhere(t *testing.T) {
 	nodes := coordtest.NewCluster(t, 3)
 	data, u := randomBytes(3<<20), alice(t, nodes[0])
 	nodes[1].Lead()
-	coordtest.WaitFor(t, "the first node to know the leader", func() bool { return u.Get(uploadsPath).Status == 200 })
+	testenv.WaitFor(t, "the first node to know the leader", func() bool { return u.Get(uploadsPath).Status == 200 })
 	var notes []string
 	var stop sync.Once
 	done, err := u.client().Upload(t.Context(), userapi.Upload{FileName: "a", Content: bytes.NewReader(data), Size: 3 << 20},

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func TestAttentionOnTheCommandLine(t *testing.T) {
@@ -18,7 +18,7 @@ func TestAttentionOnTheCommandLine(t *testing.T) {
 	w.SendPoll(w.Site, poll)
 
 	const line = "Attention: the disk of site paris is full\n  New jobs go to other sites"
-	coordtest.WaitFor(t, "the status has the line", func() bool {
+	testenv.WaitFor(t, "the status has the line", func() bool {
 		return strings.Contains(w.operator.ok("cluster status"), line)
 	})
 	w.operator.want(0, line, "cluster attention")

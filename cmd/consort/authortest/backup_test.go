@@ -20,6 +20,7 @@ import (
 	"consort/shared/backupstore"
 	"consort/shared/filelock"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // backupWorld is a server, and a user who has a token for backups.
@@ -117,7 +118,7 @@ func TestIncrementalBackup(t *testing.T) {
 	}
 	_, newResult := w.addResult("tuesday")
 	w.operator.ok("job delete --yes", oldJob)
-	coordtest.WaitFor(t, "a backup without the file of the deleted job", func() bool {
+	testenv.WaitFor(t, "a backup without the file of the deleted job", func() bool {
 		return w.save(t.TempDir(), "--incremental").Files == first.Files
 	})
 	second := w.save(folder, "--incremental", "--keep=2")

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -92,7 +93,7 @@ func TestInputsByIdentifier(t *testing.T) {
 	w.alice.wantCells("each", "image", "M31", "M33")
 	w.alice.ok("sweep submit cutout --name rows --rows", write(t, "./rows.csv", "image,radius\nM31,1\nNGC 6946,2\n"))
 	w.alice.wantCells("rows", "image", "M31", "NGC 6946")
-	coordtest.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("rows")[1].Job != "" })
+	testenv.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("rows")[1].Job != "" })
 	w.alice.wantFetched(w.alice.rows("rows")[1].Job, "NGC%206946")
 }
 
@@ -160,7 +161,7 @@ func TestLinksAsInputs(t *testing.T) {
 	coordtest.CheckHas(t, browser.Open(http.StatusOK, "/codes/trial?extra="+url.QueryEscape(link)), `value="job" checked`)
 	sent := w.PostAs(coordtest.Alice, "/codes/trial", http.StatusSeeOther, "extra.from", "url", "extra.url", link)
 	w.alice.ok("sweep submit trial --name scan --each extra=" + link)
-	coordtest.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("scan")[0].Job != "" })
+	testenv.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("scan")[0].Job != "" })
 	for _, job := range []string{
 		sent.Header.Get("Location"), w.alice.rows("scan")[0].Job, w.createByJSON("trial", "extra", link),
 	} {

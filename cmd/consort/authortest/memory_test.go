@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // growing lets a job have up to 6 GiB. It allows no ordinary retry.
@@ -95,7 +96,7 @@ func TestRowsStartWithWhatWasEnough(t *testing.T) {
 	w.alice.ok(publish, folder(t, source("mine", "1", growing), ""))
 	w.bob.ok("sweep submit mine --name rows --each n=1,2,3 --more-memory")
 	var queued string
-	coordtest.WaitFor(t, "the job of the last row", func() bool {
+	testenv.WaitFor(t, "the job of the last row", func() bool {
 		queued = w.bob.rows("rows")[2].Job
 		return queued != ""
 	})
@@ -104,7 +105,7 @@ func TestRowsStartWithWhatWasEnough(t *testing.T) {
 	kill(first)
 	kill(w.takeWith(2048))
 	w.takeWith(4096).Commit(siteapi.Facts{}, coordtest.MainOutput("1"))
-	coordtest.WaitFor(t, "more memory for the queued row", func() bool { return w.job(queued).RaisedMemoryBytes == 4<<30 })
+	testenv.WaitFor(t, "more memory for the queued row", func() bool { return w.job(queued).RaisedMemoryBytes == 4<<30 })
 	w.bob.want(0, "from 1 GiB to 4 GiB, because another row of the sweep needed that much", "job get", queued)
 
 	kill(second) // it skips 2 GiB

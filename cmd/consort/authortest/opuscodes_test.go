@@ -262,7 +262,7 @@ func TestTextOfInputAtServer(t *testing.T) {
 	w.alice.ok("sweep submit my-code --name each --each ids=1,2 --each on=yes")
 	w.alice.wantCells("each", "ids", "1", "2")
 	w.alice.wantCells("each", "on", "true", "true")
-	coordtest.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("each")[1].Job != "" })
+	testenv.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("each")[1].Job != "" })
 	wantIDs(w.alice.rows("each")[1].Job, "2", 0)
 	w.WantWords(w.GetAs(coordtest.Alice, "/rest/my-code/"+w.alice.rows("each")[1].Job+"/parameters/on").Text(), "yes")
 }

@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -30,7 +31,7 @@ func TestProgressIsShown(t *testing.T) {
 	const bar = "[####------] 40% fitting <b>"
 	w.bob.want(0, bar, "job get", id)
 	w.bob.want(0, bar, "job ls")
-	coordtest.WaitFor(t, "the bar in the output of job wait", func() bool {
+	testenv.WaitFor(t, "the bar in the output of job wait", func() bool {
 		var messages strings.Builder
 		w.bob.run(t.Context(), &messages, "job wait --timeout 2s", id)
 		return strings.Contains(messages.String(), bar)
@@ -82,7 +83,7 @@ func TestProgressThroughAnyNode(t *testing.T) {
 		answered <- nodes[2].Do(coordtest.Request{Method: "GET", Path: wait, Token: coordtest.Operator}).Text()
 	}()
 	step := 0
-	coordtest.WaitFor(t, "the end of a wait for the job", func() bool {
+	testenv.WaitFor(t, "the end of a wait for the job", func() bool {
 		step++
 		sendProgress(t, a, http.StatusOK, 0.4, "step "+strconv.Itoa(step))
 		return len(answered) > 0

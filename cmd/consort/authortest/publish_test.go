@@ -13,6 +13,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -154,7 +155,7 @@ func TestDrafts(t *testing.T) {
 	poll := w.Site.PollRequest(1, 30)
 	poll.Accepts = []siteapi.AcceptRule{{Versions: []string{"1"}, Drafts: true}}
 	var leases []siteapi.Lease
-	coordtest.WaitFor(t, "a lease", func() bool { leases = w.SendPoll(w.Site, poll).Leases; return len(leases) > 0 })
+	testenv.WaitFor(t, "a lease", func() bool { leases = w.SendPoll(w.Site, poll).Leases; return len(leases) > 0 })
 	if leases[0].Definition.Version != "1-draft1" {
 		t.Errorf("the job runs %v", leases[0].Definition)
 	}

@@ -23,6 +23,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/setting"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -159,7 +160,7 @@ func TestNoSettingIsLost(t *testing.T) {
 	w.runRows(1, "1")
 	w.WaitPhase(waits, "ERROR")
 	w.bob.ok("sweep retry rows")
-	coordtest.WaitFor(t, "the new job of "+waits, func() bool { return w.job(waits).ReplacedBy != "" })
+	testenv.WaitFor(t, "the new job of "+waits, func() bool { return w.job(waits).ReplacedBy != "" })
 	check("new job after a retry of its source", w.job(waits).ReplacedBy, false)
 
 	trial := w.trialOf(w.bob, "job submit mine --dry-run", flags...)

@@ -180,7 +180,7 @@ func TestFoldersAsRows(t *testing.T) {
 	w.alice.ok("sweep submit mine --name sets --each", "set=@"+dir+"/*.ms")
 
 	var rows []userapi.SweepRow
-	coordtest.WaitFor(t, "the job of the row", func() bool { rows = w.alice.rows("sets"); return rows[0].Job != "" })
+	testenv.WaitFor(t, "the job of the row", func() bool { rows = w.alice.rows("sets"); return rows[0].Job != "" })
 	if got, want := w.alice.job(rows[0].Job).Inputs[0], w.alice.job(job).Inputs[0]; got.SHA256 != want.SHA256 || !got.Folder {
 		t.Errorf("the row has the input %+v, want that of a single job: %+v", got, want)
 	}
@@ -300,7 +300,7 @@ func TestAbortShareKeepAndDeleteSweep(t *testing.T) {
 	w.alice.ok("sweep rm scan")
 	w.alice.want(1, "no sweep", "sweep get scan")
 	w.alice.want(1, "", "job get "+rows[0].Job)
-	coordtest.WaitFor(t, "no bytes count for alice", func() bool {
+	testenv.WaitFor(t, "no bytes count for alice", func() bool {
 		var account userapi.Account
 		w.JSON(coordtest.Alice, "/account", &account)
 		return account.UsedBytes+account.UsedJobs == 0
@@ -354,7 +354,7 @@ func TestFixedInputIsReplaced(t *testing.T) {
 
 	w.alice.ok("sweep submit trial --name flat --each number=1 -p text=new --replace")
 	current := w.runRows(1)[0].Job
-	coordtest.WaitFor(t, "the old result leaves its row", func() bool {
+	testenv.WaitFor(t, "the old result leaves its row", func() bool {
 		return len(w.alice.rows("nights", "--where", "phase=ABORTED")) == 2
 	})
 	w.alice.ok("sweep retry nights")

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"consort/agent"
-	"consort/coordinator/coordtest"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
@@ -92,7 +91,7 @@ func TestSiteRunsTests(t *testing.T) {
 	} {
 		write(t, enrolled.PolicyFile, fmt.Sprintf("format = 1\ntests = true\nenvironment.OFFSET = %q\n"+
 			"allow = [{ definition = 'mine', version = ['*'], owners = ['bob'] }]\n", step.offset))
-		coordtest.WaitFor(t, "the outcome "+step.outcome, func() bool {
+		testenv.WaitFor(t, "the outcome "+step.outcome, func() bool {
 			return strings.Contains(w.bob.ok("site status rome"), step.outcome+" ")
 		})
 		w.bob.want(0, step.message, "site status rome")

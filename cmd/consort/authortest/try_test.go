@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
 func TestTry(t *testing.T) {
@@ -62,7 +62,7 @@ func TestInterruptEndsTheTriedCode(t *testing.T) {
 	if status != 130 || pid == 0 {
 		t.Fatalf("status %d, process %d", status, pid)
 	}
-	coordtest.WaitFor(t, "the end of the code", func() bool {
+	testenv.WaitFor(t, "the end of the code", func() bool {
 		command, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
 		return len(command) == 0
 	})

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -244,8 +245,8 @@ func (c *contract) useCluster() {
 	// Two nodes on a busy machine can be without a leader for a while, and then lose the answer to a change.
 	for try, removed := 0, 0; try < 3 && removed != 204; try++ {
 		other := c.AddNode().Cluster().SeenBy
-		coordtest.WaitFor(c.T, "another leader", func() bool { return c.try("POST /cluster/transfer", "{}").Status == 200 })
-		coordtest.WaitFor(c.T, "the removal of a node", func() bool {
+		testenv.WaitFor(c.T, "another leader", func() bool { return c.try("POST /cluster/transfer", "{}").Status == 200 })
+		testenv.WaitFor(c.T, "the removal of a node", func() bool {
 			removed = c.try("DELETE /cluster/nodes/"+other, `{"force":true}`).Status
 			return removed == 204 || removed == 404
 		})

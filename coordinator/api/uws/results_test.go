@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/schemas"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
@@ -180,7 +181,7 @@ func TestDestruction(t *testing.T) {
 	w := newWorld(t)
 	job := w.complete()
 	w.Expire(job)
-	coordtest.WaitFor(t, "the job is archived", func() bool { return w.Get(job+"/phase").Text() == "ARCHIVED" })
+	testenv.WaitFor(t, "the job is archived", func() bool { return w.Get(job+"/phase").Text() == "ARCHIVED" })
 	j := w.job(job)
 	for _, r := range j.Results {
 		if r.ID == "answer" || r.ID == "stdout" {

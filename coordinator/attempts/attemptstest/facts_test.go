@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // list returns a list with n equal elements.
@@ -42,7 +43,7 @@ func TestLongFacts(t *testing.T) {
 		if end == "archive" {
 			a.Fail("user", "no", siteapi.Facts{})
 			n.Expire(job)
-			coordtest.WaitFor(t, "the job is archived", func() bool { return n.Get(job+"/phase").Text() == "ARCHIVED" })
+			testenv.WaitFor(t, "the job is archived", func() bool { return n.Get(job+"/phase").Text() == "ARCHIVED" })
 			continue
 		}
 		r := coordtest.Form(job+"/phase", "PHASE", "ABORT")

@@ -87,7 +87,7 @@ func continueManyCheckpoints(t *testing.T) {
 
 	site.UseNode(nodes[1])
 	var has []siteapi.AttemptInfo
-	coordtest.WaitFor(t, "the site has all leases", func() bool {
+	testenv.WaitFor(t, "the site has all leases", func() bool {
 		for _, l := range site.Poll(jobs-len(has), 2, has...).Leases {
 			site.Confirm(siteapi.AttemptRef{Job: l.Job, Epoch: l.Epoch})
 			has = append(has, siteapi.AttemptInfo{Job: l.Job, Epoch: l.Epoch})

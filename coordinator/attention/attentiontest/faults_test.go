@@ -51,7 +51,7 @@ func TestThreeBadSites(t *testing.T) {
 		n := newSimulated(t, log.asLog)
 		island := startSite(t, n, "island", 50, slow)
 		stranded := n.Create("trial", "PHASE", "RUN")
-		coordtest.WaitFor(t, "a job runs at island", func() bool { return n.View(stranded).Phase == "EXECUTING" })
+		testenv.WaitFor(t, "a job runs at island", func() bool { return n.View(stranded).Phase == "EXECUTING" })
 		valley, ridge := startSite(t, n, "valley", 50, healthy), startSite(t, n, "ridge", 50, healthy)
 		defer func() { island.kill(); valley.kill(); ridge.kill() }()
 		makeSiteAdmin(t, n, "bob", "valley")

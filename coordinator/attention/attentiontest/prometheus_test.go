@@ -202,7 +202,7 @@ allow = [{ definition = "fit", version = ["1"] }]
 
 	check(t, os.WriteFile(filepath.Join(modules, "gcc"), []byte("#%Module\n"), 0o600))
 	job := n.Create("fit", "PHASE", "RUN")
-	coordtest.WaitFor(t, "the job completes", func() bool { return n.View(job).Phase == "COMPLETED" })
+	testenv.WaitFor(t, "the job completes", func() bool { return n.View(job).Phase == "COMPLETED" })
 	p.allClear()
 }
 
@@ -248,7 +248,7 @@ func breakNodes(t *testing.T, p *prometheus) {
 	p.fires("NoLeader", "")
 	p.fires("NodeUnfit", node)
 	countFiles := func(safe bool) { // at once, and not within ten minutes
-		coordtest.WaitFor(t, "the files are counted", func() bool {
+		testenv.WaitFor(t, "the files are counted", func() bool {
 			files := first.Cluster().Files
 			return files != nil && (files.Unsafe+files.Away+files.Lost == 0) == safe
 		})
@@ -332,7 +332,7 @@ scrape_configs: [{job_name: consort, static_configs: [{targets: ["%s"]}]}]
 		}
 	})
 	listening := regexp.MustCompile(`Listening on"? address=(\S+)\s(?s:.*)|$`)
-	coordtest.WaitFor(t, "Prometheus is ready", func() bool {
+	testenv.WaitFor(t, "Prometheus is ready", func() bool {
 		text := strings.Join(log.with(""), "")
 		p.url = "http://" + listening.FindStringSubmatch(text)[1]
 		return p.url != "http://" && strings.Contains(text, "ready to receive web requests")

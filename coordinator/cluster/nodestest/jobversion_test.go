@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/examples"
+	"consort/shared/testenv"
 )
 
 var probeOfFirstLevel = definitions.Folder{Name: "old", FS: fstest.MapFS{"definition.toml": {Data: []byte(`format = 1
@@ -31,7 +32,7 @@ func TestDefinitionsWaitForLevel(t *testing.T) {
 		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.0.0"`)
 
 		n.Do(coordtest.Request{Method: http.MethodPost, Path: "/api/v1/cluster/upgrade", Token: coordtest.Operator})
-		coordtest.WaitFor(t, "no definition waits", func() bool { return n.WaitingDefinitions() == "" })
+		testenv.WaitFor(t, "no definition waits", func() bool { return n.WaitingDefinitions() == "" })
 		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.1.0"`)
 		if problems := n.DefinitionErrors(); len(problems) > 0 {
 			t.Errorf("got the errors %q, want none", problems)

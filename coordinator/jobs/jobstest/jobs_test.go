@@ -16,6 +16,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
@@ -386,7 +387,7 @@ func TestRepeatedCreate(t *testing.T) {
 	}
 	first["input"] = w.Want(303, send("input", requests["input"]...)).Header.Get("Location")
 	w.Do(coordtest.Request{Method: "DELETE", Path: source})
-	coordtest.WaitFor(t, "the date passes", func() bool { return soon < uws.FormatTime(time.Now()) })
+	testenv.WaitFor(t, "the date passes", func() bool { return soon < uws.FormatTime(time.Now()) })
 	for key, pairs := range requests {
 		if again := w.Want(303, send(key, pairs...)).Header.Get("Location"); again != first[key] {
 			t.Errorf("%s: %s, then %s", key, first[key], again)

@@ -9,6 +9,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -62,7 +63,7 @@ func TestChangedDraftNeedsAnotherAgent(t *testing.T) {
 	if leases := w.SendPoll(w.Site, poll).Leases; len(leases) != 1 || leases[0].Job != coordtest.JobID(plain) {
 		t.Errorf("the old agent got %+v, want only the job with 1.5", leases)
 	}
-	coordtest.WaitFor(t, "the reason names the agent", func() bool {
+	testenv.WaitFor(t, "the reason names the agent", func() bool {
 		return strings.Contains(w.View(exact).Reason, "needs a newer consort-agent")
 	})
 }

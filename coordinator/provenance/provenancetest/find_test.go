@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
+	"consort/shared/testenv"
 )
 
 // runSeveral runs three jobs of alice, the newest of which is the first in the list, and then one of bob.
@@ -158,7 +159,7 @@ func TestLineageThroughDeletedJob(t *testing.T) {
 	w := newWorld(t)
 	up, a, b, c := w.runChain()
 	w.Do(coordtest.Request{Method: "DELETE", Path: "/rest/trial/" + b, Token: coordtest.Alice})
-	coordtest.WaitFor(t, "the job is purged", func() bool {
+	testenv.WaitFor(t, "the job is purged", func() bool {
 		l := w.lineage(operator, provenance.LineageQuery{ID: "job:" + c, Depth: 2})
 		return slices.ContainsFunc(l.Nodes, func(n provenance.Node) bool {
 			return n.Job != nil && n.Job.Deleted &&

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
@@ -108,7 +109,7 @@ func TestJobDocuments(t *testing.T) {
 	checkStatements(t, readDocument(t, n, aborted), aborted, `ABORTED`, `job:JOB.a1`)
 
 	n.Expire(source)
-	coordtest.WaitFor(t, "the job is archived", func() bool { return n.View(source).Phase == "ARCHIVED" })
+	testenv.WaitFor(t, "the job is archived", func() bool { return n.View(source).Phase == "ARCHIVED" })
 	checkStatements(t, readDocument(t, n, source), source, `ARCHIVED`, coordtest.MainOutput("main").SHA256(), `4711`)
 	checkStatements(t, readDocument(t, n, user), user, `ent:`+coordtest.JobID(source)+`.r.side`)
 }

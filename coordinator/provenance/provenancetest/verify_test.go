@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/provenance"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // failedChecks returns the names of the failed checks.
@@ -170,7 +171,7 @@ func TestVerifyOldSignatures(t *testing.T) {
 	}
 
 	w.Do(coordtest.Request{Method: "DELETE", Path: "/rest/trial/" + first, Token: coordtest.Alice})
-	coordtest.WaitFor(t, "the job is erased", func() bool {
+	testenv.WaitFor(t, "the job is erased", func() bool {
 		r, err := w.Verify(t.Context(), alice, job)
 		return err == nil && r.OK && strings.Contains(fmt.Sprint(r.Checks), "erased with its job")
 	})

@@ -79,7 +79,7 @@ func testedAtParis(w *coordtest.World, token string) userapi.SiteCode {
 
 func waitOutcome(w *coordtest.World, outcome string) (code userapi.SiteCode) {
 	w.T.Helper()
-	coordtest.WaitFor(w.T, "the outcome "+outcome, func() bool {
+	testenv.WaitFor(w.T, "the outcome "+outcome, func() bool {
 		time.Sleep(time.Second)
 		code = testedAtParis(w, coordtest.Operator)
 		return code.Outcome == outcome && code.Running.IsZero()
@@ -138,7 +138,7 @@ func TestPagesOfASiteInTrouble(t *testing.T) {
 		coordtest.CheckHas(t, open("/site/paris"), "period is 12")
 
 		send(w, http.MethodPost, "/sites/paris/tests", nil, http.StatusNoContent)
-		coordtest.WaitFor(t, "the next test", func() bool {
+		testenv.WaitFor(t, "the next test", func() bool {
 			time.Sleep(time.Second)
 			return strings.Contains(open("/sites"), "runs again")
 		})

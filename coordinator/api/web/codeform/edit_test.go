@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 const exampleModel = "name: blazar\r\nindex: 2.6\r\n"
@@ -109,7 +110,7 @@ func TestSchemaOfOtherSources(t *testing.T) {
 
 	const mistake = "line 1: index: must be of type number"
 	w.WantWords(w.PostAs(coordtest.Alice, "/rest/fit", 400, fields...).Text(), mistake)
-	coordtest.WaitFor(t, "the end of the job that waits for the wrong file", func() bool {
+	testenv.WaitFor(t, "the end of the job that waits for the wrong file", func() bool {
 		return strings.Contains(w.GetAs(coordtest.Alice, "/api/v1/jobs/"+waiting).Text(), mistake)
 	})
 

@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // TestSlowPreview checks that a page without time for previews has everything else.
@@ -90,7 +91,7 @@ func TestPreviewEndsWithClient(t *testing.T) {
 func waitForPreviews(t *testing.T, wanted bool) {
 	t.Helper()
 	stacks := make([]byte, 4<<20)
-	coordtest.WaitFor(t, fmt.Sprintf("work on previews: %t", wanted), func() bool {
+	testenv.WaitFor(t, fmt.Sprintf("work on previews: %t", wanted), func() bool {
 		all := string(stacks[:runtime.Stack(stacks, true)])
 		return strings.Contains(all, "jobpage.blockedPreview(") == wanted
 	})

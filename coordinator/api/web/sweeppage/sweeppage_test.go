@@ -141,7 +141,7 @@ func TestPageOfASweep(t *testing.T) {
 	refused := b.Send(coordtest.Form(retry, "form.where", where, "energy", "much"))
 	coordtest.CheckHas(t, refused.Text(), "Nothing was changed.", `value="much"`)
 	b.Submit(retry, "form.where", where, "resource_memory", "128MiB", "energy", "")
-	coordtest.WaitFor(t, "the new job of row 3", func() bool {
+	testenv.WaitFor(t, "the new job of row 3", func() bool {
 		page = b.Open(200, "/sweeps/scan?where=energy=3")
 		return strings.Contains(page, `<th scope="row"><a`)
 	})
@@ -202,7 +202,7 @@ func TestChangesAndRights(t *testing.T) {
 	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/keep", "until", "2001-01-01")).Text(), "lies in the past")
 	alice.Submit(path+"/keep", "until", "")
 	alice.Submit(path + "/abort")
-	coordtest.WaitFor(t, "the end of the sweep", func() bool { return w.sweep().Phase == "ABORTED" })
+	testenv.WaitFor(t, "the end of the sweep", func() bool { return w.sweep().Phase == "ABORTED" })
 	coordtest.CheckHas(t, alice.Open(200, path), "Aborted: 1 row", "Delete…")
 	alice.Submit(path + "/delete")
 	alice.Open(404, path)
@@ -219,7 +219,7 @@ func TestLargeSweep(t *testing.T) {
 		"Rows 1\u202f201–1\u202f201 of", ">Previous<")
 
 	// A page of the list reads at most 750 jobs, so the older job shows that those of the rows are not read.
-	coordtest.WaitFor(t, "the jobs of 800 rows", func() bool {
+	testenv.WaitFor(t, "the jobs of 800 rows", func() bool {
 		return strings.Contains(b.Open(200, "/sweeps/large?where=800"), `<th scope="row"><a`)
 	})
 	for _, path := range []string{"/jobs", "/jobs?phase=waiting", "/jobs?definition=spectrum", "/"} {
