@@ -61,6 +61,8 @@ type Agent struct {
 	cfg    Config
 	logger *slog.Logger
 	boot   string // of this process, new at each start
+	start  siteapi.Start
+	polls  atomic.Uint64 // so far
 
 	client *client.Client
 	pusher *pusher
@@ -146,6 +148,9 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 	opened = append(opened, rt.Journal.Close)
+	if a.start, err = countStart(state("starts")); err != nil { // with a full disk, results must still be sent
+		a.logger.Warn("cannot count this start", "error", err)
+	}
 
 	rt.Audit = audit.Open(state("audit.jsonl"), a.logger)
 	opened = append(opened, rt.Audit.Close)

@@ -139,7 +139,7 @@ func (s *Service) confirmAsLeader(ctx context.Context, c confirmation) (*siteapi
 	for _, a := range s.cfg.State.OpenAttempts(site) {
 		open[siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}] = !a.Cancelling
 	}
-	s.cfg.Presence.MarkConfirmed(site, true)
+	s.cfg.Presence.MarkConfirmed(site)
 	answer := &siteapi.ConfirmResponse{Confirmed: []siteapi.AttemptRef{}}
 	for _, ref := range kept {
 		if open[ref] {
@@ -204,7 +204,7 @@ func (s *Service) distrustSite(ref siteapi.AttemptRef) {
 	s.mu.Unlock()
 	isWanted := func(a state.OpenAttempt) bool { return a.Job == ref.Job && a.Epoch == ref.Epoch && !a.Cancelling }
 	if isAtFault && slices.ContainsFunc(s.cfg.State.OpenAttempts(u.site), isWanted) {
-		s.cfg.Presence.MarkConfirmed(u.site, false)
+		s.cfg.Presence.MarkUnconfirmed(u.site, u.since)
 	}
 }
 

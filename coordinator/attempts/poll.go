@@ -63,7 +63,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		}
 		s.cfg.Presence.MarkCompared(site)
 		// A revoked site gets the reason with its next call.
-		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) {
+		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) || s.cfg.Presence.AwaitsSign(site) {
 			return answer, nil
 		}
 		if earlier != nil && !earlier.Downtime.Equal(answer.Downtime) {

@@ -5,21 +5,16 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"consort/coordinator/peer"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
 )
 
-// ErrReplaced is returned to an agent after a newer agent of the same site has polled.
-var ErrReplaced = peer.NewError("replaced", "another agent of this site was started later and has replaced this one")
-
-// distrustTime is how long a site gets no jobs after it did not confirm a lease. Meanwhile other sites get the jobs.
+// distrustTime is how long a site gets no jobs that polls but does not confirm its leases. Meanwhile other sites get
+// the jobs.
 const distrustTime = 5 * time.Minute
-
-// maxFormerBoots is how many earlier agents of a site are remembered.
-const maxFormerBoots = 100
 
 // Presence has what the polls of the sites show: which agent works for a site, since when it has been silent, and how
 // much room it offers. It is in the memory of the leader, which gets all polls. Other nodes keep a copy to show it to
@@ -29,6 +24,7 @@ type Presence struct {
 	created      time.Time
 	hub          *watch.Hub
 	changes      *watch.Changes // by the name of the site
+	version      atomic.Uint64
 
 	mu          sync.Mutex
 	sites       map[string]*sitePresence
@@ -53,7 +49,11 @@ type sitePresence struct {
 	grants        Grants
 	compared      time.Time // when its attempts were last compared with the state
 
-	unconfirmed time.Time // when a lease was taken back that it had not confirmed; zero: it confirmed one since then
+	unconfirmed time.Time // when a lease was taken back that it had not confirmed; zero: it is trusted
+	ignored     int       // how often in a row that happened although it polled
+	lastIgnored time.Time
+
+	disputes map[string]*dispute // by the boot of the agent that was turned away
 }
 
 func (st *sitePresence) isDistrusted() bool {
@@ -67,6 +67,9 @@ func (st *sitePresence) answers() *siteapi.PollRequest {
 	}
 	poll := st.poll
 	poll.Drain, poll.Problem = true, "it did not confirm its last lease, and gets no jobs for some minutes"
+	if st.ignored <= 1 {
+		poll.Problem = "it did not confirm its last lease, and gets no jobs until it polls again"
+	}
 	return &poll
 }
 
@@ -85,7 +88,7 @@ func (p *Presence) BeginTerm() {
 	defer p.mu.Unlock()
 	p.leading, p.leaderSince = true, time.Now()
 	for _, st := range p.sites {
-		st.boot, st.waitsAtLeader = "", false // the site may have got a new agent under another leader
+		st.boot, st.waitsAtLeader, st.disputes = "", false, nil // the site may have got a new agent under another leader
 	}
 }
 
@@ -102,36 +105,29 @@ func (p *Presence) change(name string) *sitePresence {
 		p.sites[name] = &sitePresence{}
 	}
 	p.changes.Mark(name)
+	p.version.Add(1)
 	return p.sites[name]
 }
 
-// StorePoll stores a poll. If a site has two agents, the one that began to poll last does the work; the other one gets
-// ErrReplaced. Start times are not compared, because hosts have wrong clocks. arrived is when the poll reached a node:
-// a new leader gets waiting polls in any order.
+// Version returns a number that changes with each poll.
+func (p *Presence) Version() uint64 { return p.version.Load() }
+
+// StorePoll stores a poll of the agent that works for a site. Other agents get ErrDisputed or ErrReplaced. arrived is
+// when the poll reached a node: a new leader gets waiting polls in any order.
 func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	st := p.change(name)
-	isOther := st.boot != "" && st.boot != r.Boot
-	if slices.Contains(st.former, r.Boot) || isOther && arrived.Before(st.arrived) {
-		return ErrReplaced
+	if st.boot != "" && st.boot != r.Boot {
+		p.hub.Publish([]watch.Event{{Site: name}}) // ends the polls of the other agent
 	}
-	if isOther {
-		st.former = append(st.former[max(0, len(st.former)-maxFormerBoots+1):], st.boot)
+	if err := st.admit(&r, arrived); err != nil {
+		return err
+	}
+	if st.ignored <= 1 { // a cut line explains that
 		st.unconfirmed = time.Time{}
-		p.hub.Publish([]watch.Event{{Site: name}}) // ends the polls of the older agent
 	}
 	st.boot, st.arrived, st.seen, st.poll = r.Boot, arrived, time.Now(), r
-	return nil
-}
-
-// CheckAgent fails with ErrReplaced if another agent works for the site. boot identifies the agent that asks.
-func (p *Presence) CheckAgent(name, boot string) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if st := p.sites[name]; st != nil && (st.boot != "" && st.boot != boot || slices.Contains(st.former, boot)) {
-		return ErrReplaced
-	}
 	return nil
 }
 
@@ -150,19 +146,28 @@ func (p *Presence) MarkCompared(name string) {
 	p.sites[name].compared = time.Now()
 }
 
-// MarkConfirmed remembers whether a site confirmed its last lease in time. If not, the scheduler does not use its offers
-// for some minutes, or until it confirms one or has a new agent.
-func (p *Presence) MarkConfirmed(name string, confirmed bool) {
+// MarkConfirmed remembers that a site has confirmed a lease.
+func (p *Presence) MarkConfirmed(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	st := p.sites[name]
-	switch {
-	case st == nil:
-	case confirmed:
-		st.unconfirmed = time.Time{}
-	default:
-		p.change(name).unconfirmed = time.Now()
+	if st := p.sites[name]; st != nil {
+		st.unconfirmed, st.ignored = time.Time{}, 0
 	}
+}
+
+// MarkUnconfirmed remembers that a site has not confirmed a lease in time. The scheduler does not use its offers until
+// it polls again. If it has polled and yet ignored leases twice in a row, that lasts for distrustTime.
+func (p *Presence) MarkUnconfirmed(name string, granted time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.sites[name] == nil {
+		return
+	}
+	st := p.change(name)
+	if st.arrived.After(granted) && granted.After(st.lastIgnored) { // leases that were open together count once
+		st.ignored, st.lastIgnored = st.ignored+1, time.Now()
+	}
+	st.unconfirmed = time.Now()
 }
 
 // Compared reports whether a site's attempts were compared with the state since this node leads.
@@ -357,7 +362,7 @@ func (p *Presence) Status(name string) Status {
 	}
 	return Status{
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Level: level, Batch: st.poll.BatchSystem,
-		Total: st.poll.Total, Free: st.free, Problem: st.poll.Problem, Tags: st.poll.Tags,
+		Total: st.poll.Total, Free: st.free, Problem: st.answers().Problem, Tags: st.poll.Tags,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
 		Suspects: st.poll.Suspects[:min(len(st.poll.Suspects), siteapi.MaxSuspects)],
 	}

@@ -30,6 +30,7 @@ type siteCopy struct {
 	Waiting     bool
 	Seen        replica.Moment
 	Unconfirmed replica.Moment `json:",omitzero"`
+	Ignored     int            `json:",omitzero"`
 }
 
 // Share lets other nodes copy the presence while this one leads. It returns a function that copies it from the leader at
@@ -72,7 +73,7 @@ func (p *Presence) copyOf(name string) siteCopy {
 	defer p.mu.Unlock()
 	st := p.sites[name]
 	c := siteCopy{
-		Poll: st.poll, Free: st.free, Former: st.former, Waiting: st.waiting > 0,
+		Poll: st.poll, Free: st.free, Former: st.former, Waiting: st.waiting > 0, Ignored: st.ignored,
 		Seen: replica.Moment{Time: st.seen}, Unconfirmed: replica.Moment{Time: st.unconfirmed},
 	}
 	c.Poll.Attempts = nil
@@ -92,7 +93,7 @@ func (p *Presence) storeCopies(copies map[string]json.RawMessage) error {
 		}
 		st := p.change(name)
 		st.poll, st.free, st.former, st.waitsAtLeader = c.Poll, c.Free, c.Former, c.Waiting
-		st.seen, st.unconfirmed = c.Seen.Time, c.Unconfirmed.Time
+		st.seen, st.unconfirmed, st.ignored = c.Seen.Time, c.Unconfirmed.Time, c.Ignored
 	}
 	return nil
 }

@@ -40,8 +40,12 @@ type SFTP struct {
 type PollRequest struct {
 	Protocol int `json:"protocol"`
 	// Boot is a random text, new at each start of the agent. If several agents poll for one site, only the one that
-	// began to poll last gets answers.
-	Boot         string `json:"boot"`
+	// was started last gets answers.
+	Boot  string `json:"boot"`
+	Start Start  `json:"start,omitzero"`
+	// Number counts the polls of one Boot, so that a late poll is recognised. Older agents send none.
+	Number uint64 `json:"number,omitempty"`
+
 	Version      string `json:"version"`      // of the agent
 	BatchSystem  string `json:"batchSystem"`  // local, slurm, …
 	WorkFolderID string `json:"workFolderId"` // identifies the folder with the attempts' files
@@ -72,6 +76,15 @@ type PollRequest struct {
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
 }
+
+// Start orders the processes that have used one state folder. It is zero for older agents.
+type Start struct {
+	Folder string `json:"folder"` // a random text
+	Count  uint64 `json:"count"`
+}
+
+// Follows reports whether s is a later start from the same state folder.
+func (s Start) Follows(other Start) bool { return s.Folder == other.Folder && s.Count > other.Count }
 
 // TestOwner is the owner of test jobs. No user can have this name.
 const TestOwner = "consort:test"

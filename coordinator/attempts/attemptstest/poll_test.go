@@ -111,24 +111,50 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// TestFence: of two agents of one site the newer one works. The held poll of the older one is refused.
+// TestFence: of two agents of one site the newer one works. The older one ends when the newer one keeps polling.
 func TestFence(t *testing.T) {
-	w := coordtest.NewWorld(t)
-	old := w.Site.PollRequest(1, 50)
-	held := w.HoldPoll(w.Site, old)
-	fresh := w.Site.PollRequest(2, 0)
-	fresh.Boot = ids.NewKey()
-	w.SendPoll(w.Site, fresh)
-	if r := <-held; r.Refused != "409 stale" {
-		t.Errorf("%+v", r)
-	}
-	if status, e := w.Site.Call(siteapi.PollPath, old, nil); status != 409 || e.Code != siteapi.CodeStale ||
-		!strings.Contains(e.Message, "another agent") {
-		t.Errorf("%d %+v", status, e)
-	}
-	job := w.Run("trial")
-	fresh.Wait = 10
-	if r := w.SendPoll(w.Site, fresh); len(r.Leases) != 1 || r.Leases[0].Job != coordtest.JobID(job) {
-		t.Errorf("%+v", r)
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory)
+		old := w.Site.PollRequest(1, 50)
+		held := w.HoldPoll(w.Site, old)
+		fresh := w.Site.PollRequest(2, 0)
+		fresh.Boot = ids.NewKey()
+		w.SendPoll(w.Site, fresh)
+		if r := <-held; r.Refused != "503 busy" {
+			t.Errorf("the held poll of the older agent: got %+v, want 503 busy", r)
+		}
+		w.Site.Call(siteapi.PollPath, old, nil)
+		fresh.Wait = 30
+		for range 4 {
+			time.Sleep(time.Second)
+			w.SendPoll(w.Site, fresh)
+		}
+		if status, e := w.Site.Call(siteapi.PollPath, old, nil); status != 409 || e.Code != siteapi.CodeStale ||
+			!strings.Contains(e.Message, "another agent") {
+			t.Errorf("the older agent: got %d %+v, want 409 stale", status, e)
+		}
+		job := w.Run("trial")
+		if r := w.SendPoll(w.Site, fresh); len(r.Leases) != 1 || r.Leases[0].Job != coordtest.JobID(job) {
+			t.Errorf("the newer agent: got %+v, want the job", r)
+		}
+	})
+}
+
+// TestLatePollAfterElection: the last poll of an agent that has ended arrives at a leader which never saw that agent.
+func TestLatePollAfterElection(t *testing.T) {
+	nodes := coordtest.NewCluster(t, 3)
+	site := nodes[0].AddSite("paris")
+	ended, live := site.PollRequest(1, 0), site.PollRequest(1, 0)
+	ended.Start = siteapi.Start{Folder: "f", Count: 1}
+	live.Start, live.Boot = siteapi.Start{Folder: "f", Count: 2}, ids.NewKey()
+	nodes[1].Lead()
+
+	for i, step := range []struct {
+		poll siteapi.PollRequest
+		want int
+	}{{live, 200}, {ended, 503}, {live, 200}} {
+		if status, e := site.Call(siteapi.PollPath, step.poll, nil); status != step.want {
+			t.Errorf("poll %d: got %d %+v, want %d", i+1, status, e, step.want)
+		}
 	}
 }

@@ -87,18 +87,37 @@ func TestUnconfirmedLease(t *testing.T) {
 		w := newQuietWorld(t)
 		other := w.AddSite("lyon")
 		job := w.Run("trial")
-		if r := w.Site.Poll(50, 5); len(r.Leases) != 1 {
-			t.Fatalf("%+v", r)
+		for range 2 {
+			if r := w.Site.Poll(50, 5); len(r.Leases) != 1 {
+				t.Fatalf("got %+v, want a lease", r)
+			}
+			time.Sleep(time.Second)
+			w.Site.Poll(0, 0)
+			time.Sleep(2 * time.Minute) // the lease is taken back
 		}
-		time.Sleep(2 * time.Minute) // the lease is taken back
 		w.Site.Poll(0, 0)
 		w.WantReason(job, "paris: it did not confirm its last lease")
+		coordtest.CheckHas(t, w.GetAs(coordtest.Operator, "/api/v1/sites").Text(), "it did not confirm its last lease")
 		silent := w.HoldPoll(w.Site, w.Site.PollRequest(50, 20))
 		if r := other.Poll(2, 20); len(r.Leases) != 1 {
 			t.Errorf("the other site did not get the job: %+v", r)
 		}
 		if r := <-silent; len(r.Leases) != 0 {
 			t.Errorf("the same site got it again: %+v", r)
+		}
+	})
+}
+
+// TestSiteIsBack: a site whose line was cut when it got a lease gets the job with its next poll, each time.
+func TestSiteIsBack(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newQuietWorld(t)
+		w.Run("trial")
+		for epoch := range uint64(4) {
+			if r := w.Site.Poll(1, 5); len(r.Leases) != 1 || r.Leases[0].Epoch != epoch+1 {
+				t.Fatalf("got %+v, want attempt %d", r, epoch+1)
+			}
+			time.Sleep(2 * time.Minute)
 		}
 	})
 }
