@@ -205,7 +205,9 @@ func TestFailureOf(t *testing.T) {
 		{batch.Record{Ended: true, Cause: batch.Unknown}, "site-transient", "unknown reason"},
 		{batch.Record{Ended: true, Cause: "new"}, "site-transient", "unknown reason"},
 	} {
-		err := newAttempt(t).failureOf(c.end, d)
+		a := newAttempt(t)
+		markStarted(t, a)
+		err := a.failureOf(c.end, d)
 		var f *Failure
 		if c.class == "" {
 			if err != nil {

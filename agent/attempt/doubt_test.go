@@ -24,7 +24,7 @@ func TestEndInDoubt(t *testing.T) {
 		"nothing is saved": {"1 1 1 1\n", "other", false, false},
 	} {
 		a := newAttempt(t)
-		write(t, a.dir.metaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
+		markStarted(t, a)
 		write(t, a.dir.metaFile("unanswered"), "")
 		write(t, a.dir.metaFile("usage"), c.usage)
 		write(t, filepath.Join(a.dir.work(), c.file), "saved")

@@ -119,6 +119,9 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
 		return failf(definition.ClassSiteTransient, "%s", a.general(terminal.Text([]byte(exit.Problem()))))
 	}
+	if err := a.failureOfStart(end); err != nil {
+		return err
+	}
 	if err := a.endOfPart(end, d); err != nil {
 		return err
 	}
@@ -154,6 +157,24 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	return failf(definition.ClassSiteTransient, "the job ended for an unknown reason%s", reasonSuffix(end.Reason))
 }
 
+// failureOfStart returns a Failure of the site if nothing shows that the code has run. Then neither the time of the
+// batch job nor its exit code says anything about the code.
+func (a *Attempt) failureOfStart(end batch.Record) error {
+	if end.Cause != batch.Exited && end.Cause != batch.OverRunLimit {
+		return nil
+	}
+	_, noStart := batch.ReadStarted(a.dir.meta())
+	noLaunch := a.checkLaunched()
+	switch {
+	case noStart != nil && a.isAdopted():
+		return failf(definition.ClassLost, "site %s has lost the job: it does not have the job's files any more", a.rt.Site)
+	case end.Cause == batch.OverRunLimit && (noStart != nil || noLaunch != nil):
+		return failf(definition.ClassSiteTransient,
+			"the start of the job hung at site %s until its wall time was over; the code did not run", a.rt.Site)
+	}
+	return noLaunch
+}
+
 func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
@@ -164,10 +185,6 @@ func reasonSuffix(reason string) string {
 // failureOfExit returns the Failure that follows from the exit of the code, or nil. The definition maps exit codes to
 // classes.
 func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) error {
-	if err := a.checkLaunched(); err != nil {
-		return err
-	}
-
 	class := d.ExitClass(exitStatus(end))
 	if class == definition.ClassOK {
 		return nil

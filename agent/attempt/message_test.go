@@ -51,7 +51,7 @@ func TestBrokenLauncher(t *testing.T) {
 	_ = cmd.Run()
 
 	var f *Failure
-	err := a.failureOfExit(batch.Record{ExitCode: 1}, d)
+	err := a.failureOf(batch.Record{Cause: batch.Exited, ExitCode: 1}, d)
 	if !errors.As(err, &f) || f.Class != definition.ClassSiteTransient || !strings.HasSuffix(f.Message, said) {
 		t.Errorf("got %#v, want the class site-transient and the launcher's error", err)
 	}
