@@ -14,7 +14,7 @@ import (
 // Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 80 KiB: each
 // change of an attempt writes its whole record, and a command may write 256 KiB. What honest agents report is shorter.
 const (
-	maxText      = 255
+	maxText      = siteapi.MaxFactText
 	maxReason    = 1 << 10
 	maxSoftware  = 100
 	maxTransfers = 110 // one for each input, and some for the outputs

@@ -74,6 +74,12 @@ func (s *Site) UseNode(n *Node) {
 // RestartAgent makes the following requests those of a new agent. The coordinator then refuses the earlier one.
 func (s *Site) RestartAgent() { s.boot = ids.NewKey() }
 
+// SetLastFragment makes the next fragment follow one with this number and hash. It returns the values so far.
+func (s *Site) SetLastFragment(number uint64, hash string) (uint64, string) {
+	s.number, s.last, number, hash = number, hash, s.number, s.last
+	return number, hash
+}
+
 // Key returns the site's private key.
 func (s *Site) Key() ed25519.PrivateKey { return s.key }
 

@@ -6,73 +6,15 @@ package provenance
 
 import (
 	"crypto/ed25519"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
+
+	"consort/shared/usertext"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 )
-
-// siteFragment is a fragment with what is needed to check it.
-type siteFragment struct {
-	record      *state.FragmentRecord
-	keys        [][]byte // public keys of the site, the current one first
-	previous    *neighbour
-	next        *neighbour
-	isDuplicate bool // the site used its number twice
-}
-
-// neighbour is the fragment of the same site with the previous or next number.
-type neighbour struct {
-	record *state.FragmentRecord // nil: erased with its job
-}
-
-// readSiteFragment reads the keys of the site, and the neighbours of the fragment.
-func readSiteFragment(v *state.View, record *state.FragmentRecord) (*siteFragment, error) {
-	fragment := &siteFragment{record: record}
-	site, err := v.Site(record.Site)
-	if err != nil {
-		return nil, fmt.Errorf("read site %s: %w", record.Site, err)
-	}
-	fragment.keys = append([][]byte{site.PublicKey}, site.FormerKeys...)
-
-	number := record.GetFragment().GetNumber()
-	around, err := v.SiteFragments(record.Site, max(number, 1)-1, 8)
-	if err != nil {
-		return nil, err
-	}
-
-	for _, f := range around {
-		switch {
-		case f.Number == number:
-			fragment.isDuplicate = fragment.isDuplicate || f.Job != record.Job || f.Epoch != record.Epoch
-		case f.Number+1 == number:
-			fragment.previous, err = readNeighbour(v, f)
-		case f.Number == number+1:
-			fragment.next, err = readNeighbour(v, f)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return fragment, nil
-}
-
-func readNeighbour(v *state.View, f state.SiteFragment) (*neighbour, error) {
-	records, err := v.Fragments(f.Job)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range records {
-		if r.Epoch == f.Epoch {
-			return &neighbour{r}, nil
-		}
-	}
-	return &neighbour{}, nil
-}
 
 // checkFragments checks the fragment of each attempt.
 func (e *evidence) checkFragments(r *Report) {
@@ -134,49 +76,6 @@ func (f *siteFragment) open() (*siteapi.FragmentPayload, string) {
 	return nil, problem
 }
 
-// checkChain compares the hash of the previous fragment with the one in this fragment, and the hash of this fragment
-// with the one in the next.
-func (f *siteFragment) checkChain(r *Report, name string, p *siteapi.FragmentPayload) {
-	name += ": chain"
-	hash := payloadHash(f.record)
-	switch {
-	case f.isDuplicate:
-		r.add(name, false, fmt.Sprintf("number %d of %s was used twice", p.Number, p.Site))
-		return
-	case f.previous != nil && f.previous.record != nil && payloadHash(f.previous.record) != p.Previous:
-		r.add(name, false, fmt.Sprintf("fragment %d has another hash than this fragment says", p.Number-1))
-		return
-	case f.next != nil && f.next.record != nil:
-		next, _ := (&siteFragment{record: f.next.record, keys: f.keys}).open()
-		if next != nil && next.Previous != hash {
-			r.add(
-				name, false,
-				fmt.Sprintf("fragment %d has the hash of another fragment as the previous one", p.Number+1),
-			)
-			return
-		}
-	}
-	r.add(name, true, fmt.Sprintf("number %d of %s%s", p.Number, p.Site, f.explainMissing(p)))
-}
-
-// explainMissing returns why the previous fragment could not be compared, or "".
-func (f *siteFragment) explainMissing(p *siteapi.FragmentPayload) string {
-	switch {
-	case p.Number <= 1:
-		return ""
-	case f.previous == nil:
-		return "; the previous fragment never arrived"
-	case f.previous.record == nil:
-		return "; the previous fragment was erased with its job"
-	}
-	return ""
-}
-
-func payloadHash(r *state.FragmentRecord) string {
-	sum := sha256.Sum256(r.GetFragment().GetPayload())
-	return hex.EncodeToString(sum[:])
-}
-
 // compareWithState compares what the site signed about an attempt with the state.
 func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p *siteapi.FragmentPayload) {
 	check := func(name string, same bool, signed, stored any) {
@@ -186,8 +85,12 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 		)
 	}
 
-	check("definition", p.Digest == e.job.Digest, p.Digest, e.job.Digest)
-	check("outcome", p.Outcome == a.State, p.Outcome, a.State)
+	// A site closes an aborted attempt also if the lease never arrived, or was lost with the journal.
+	hadLease := p.Digest != "" || p.Outcome != state.AttemptCancelled
+	if hadLease {
+		check("definition", p.Digest == e.job.Digest, p.Digest, e.job.Digest)
+	}
+	check("outcome", isOutcomeOf(p.Outcome, a), p.Outcome, a.State)
 
 	if a.Epoch == e.job.ResultsEpoch {
 		hash := e.manifestHash()
@@ -200,7 +103,7 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 		check("exit code", f != nil && f.ExitCode != nil && stored == *p.Facts.ExitCode, *p.Facts.ExitCode, stored)
 	}
 	if p.Facts.Node != "" {
-		check("node", p.Facts.Node == f.GetNode(), p.Facts.Node, f.GetNode())
+		check("node", usertext.Clip(p.Facts.Node, siteapi.MaxFactText) == f.GetNode(), p.Facts.Node, f.GetNode())
 	}
 	if p.Facts.BatchID != "" {
 		check("batch id", p.Facts.BatchID == f.GetBatchId(), p.Facts.BatchID, f.GetBatchId())
@@ -224,10 +127,26 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 		}
 		r.add(what+": "+name, same, choose(same, fmt.Sprintf("%d files", len(signed)), "the site signed other files"))
 	}
-	checkHashes("inputs", signedInputs(p.Inputs), e.storedInputs())
+	if hadLease {
+		checkHashes("inputs", signedInputs(p.Inputs), e.storedInputs())
+	}
 	if signed := signedHashes(p.Facts); len(signed) > 0 {
 		checkHashes("what was read", signed, storedHashes(f))
 	}
+}
+
+// isOutcomeOf reports whether the outcome that a site has signed leads to the state of an attempt. A site signs
+// "failed" for files that it has lost, and may not know yet that the user has aborted the job.
+func isOutcomeOf(signed string, a *state.Attempt) bool {
+	switch a.State {
+	case signed:
+		return true
+	case state.AttemptLost:
+		return signed == state.AttemptFailed
+	case state.AttemptCancelled:
+		return signed == state.AttemptFailed || signed == state.AttemptStopped
+	}
+	return false
 }
 
 // signedHashes returns the hashes of the files that an attempt fetched, and of the configuration files that it made.

@@ -78,6 +78,7 @@ const (
 	MaxConfigs       = 100              // configuration files in Facts
 	MaxNotes         = 20               // notes in Facts
 	MaxNote          = 600              // bytes of one note
+	MaxFactText      = 255              // bytes that are stored of a name in Facts, such as the list of nodes
 	MaxTags          = 20               // tags of a site
 	TokenLife        = 2 * time.Minute  // validity of the JWT that an agent signs
 )
