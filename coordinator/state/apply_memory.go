@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -58,11 +59,17 @@ func (t *tx) takeMemoryOfSweep(j *Job, s *Sweep) bool {
 		return false
 	}
 	spec := t.spec(j.Id)
-	if !spec.GetMoreMemory() || spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes() >= enough.Bytes {
+	if !spec.GetMoreMemory() || !s.isRaisedFor(spec) ||
+		spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes() >= enough.Bytes {
 		return false
 	}
 	j.RaisedMemory = proto.CloneOf(enough)
 	return true
+}
+
+// isRaisedFor reports whether the raised memory of a sweep applies to a job. Other sites may not have that much.
+func (s *Sweep) isRaisedFor(spec *Spec) bool {
+	return s.RaisedAt == nil || proto.Equal(s.RaisedAt, cmp.Or(spec.GetSiteChoice(), new(command.SiteChoice)))
 }
 
 // shareMemoryWithSweep stores in the sweep of a job that has completed how much memory was enough. The pass of the
@@ -72,8 +79,15 @@ func (t *tx) shareMemoryWithSweep(j *Job) {
 		return
 	}
 	s := t.sweep(j.Sweep)
-	if !s.IsVisible() || j.Digest != s.Digest || j.RaisedMemory.Bytes <= s.RaisedMemory.GetBytes() {
+	if !s.IsVisible() || j.Digest != s.Digest {
 		return
+	}
+	spec := t.spec(j.Id)
+	if s.isRaisedFor(spec) && j.RaisedMemory.Bytes <= s.RaisedMemory.GetBytes() {
+		return
+	}
+	if levelOf(t.batch.meta) >= command.LevelThirdRelease {
+		s.RaisedAt = cmp.Or(proto.CloneOf(spec.GetSiteChoice()), new(command.SiteChoice))
 	}
 	s.RaisedMemory = proto.CloneOf(j.RaisedMemory)
 	s.RaisedMemory.BySweep = true

@@ -9,12 +9,14 @@
 package state
 
 import (
-	command "consort/coordinator/command"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	command "consort/coordinator/command"
 )
 
 const (
@@ -4828,6 +4830,7 @@ type Sweep struct {
 	Notify            string                 `protobuf:"bytes,35,opt,name=notify,proto3" json:"notify,omitempty"`
 	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"`             // when its notice was put into the queue
 	RaisedMemory      *command.RaisedMemory  `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // the most with which a row has completed after a kill; from level 11
+	RaisedAt          *command.SiteChoice    `protobuf:"bytes,421,opt,name=raised_at,json=raisedAt,proto3" json:"raised_at,omitempty"`             // the sites that this row had chosen; absent below level 12
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -5068,6 +5071,13 @@ func (x *Sweep) GetNoticeUs() int64 {
 func (x *Sweep) GetRaisedMemory() *command.RaisedMemory {
 	if x != nil {
 		return x.RaisedMemory
+	}
+	return nil
+}
+
+func (x *Sweep) GetRaisedAt() *command.SiteChoice {
+	if x != nil {
+		return x.RaisedAt
 	}
 	return nil
 }
@@ -5837,7 +5847,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xf6\a\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xb4\b\n" +
 	"\x05Sweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -5876,7 +5886,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aexpired\x18\" \x01(\bR\aexpired\x12\x16\n" +
 	"\x06notify\x18# \x01(\tR\x06notify\x12\x1b\n" +
 	"\tnotice_us\x18$ \x01(\x03R\bnoticeUs\x12F\n" +
-	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemoryB\x11\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x12<\n" +
+	"\traised_at\x18\xa5\x03 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\braisedAtB\x11\n" +
 	"\x0f_destruction_us\"\xa1\x01\n" +
 	"\tRowCounts\x12\x16\n" +
 	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +
@@ -6052,12 +6063,13 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	53, // 49: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
 	48, // 50: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
 	59, // 51: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	79, // 52: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	64, // 52: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	79, // 53: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

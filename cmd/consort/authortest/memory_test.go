@@ -127,6 +127,8 @@ func TestCodeAsksForItsRows(t *testing.T) {
 	w.takeWith(2048).Commit(siteapi.Facts{}, coordtest.MainOutput("1"))
 	w.bob.ok("sweep submit mine --name rows --each n=1,2")
 	w.takeWith(2048)
+	w.bob.ok("sweep submit mine --name rows --each n=1,2,3 --site paris") // other sites may have less
+	w.takeWith(1024)
 }
 
 func TestMoreMemoryWithoutEffect(t *testing.T) {
