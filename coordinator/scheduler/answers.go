@@ -37,7 +37,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
 		return nil, nil
 	}
-	sites, needs := s.OnlineSites(), s.withCredentials(j.Needs())
+	sites, needs := s.currentSurvey().sites, s.withCredentials(j.Needs())
 	answers = make([]Answer, len(sites))
 	for i, refusal := range needs.Refusals(sites) {
 		a, poll := &answers[i], sites[i].Poll

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"consort/coordinator/auth"
+	"consort/shared/siteapi"
+
 	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
@@ -65,35 +68,28 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	case err != nil:
 		return err.Error()
 	}
-	if why := s.explainStays(j.Id, needs); why != "" {
+	online := s.currentSurvey()
+	if why := s.explainStays(online, j.Id, needs); why != "" {
 		return why
 	}
-	if why := s.explainRefused(j.Id, needs); why != "" {
+	if why := s.explainRefused(online, j.Id, needs); why != "" {
 		return why
 	}
-	refusals, possible := s.refusals(needs)
-	switch {
-	case possible && needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData:
-		return cmp.Or(s.explainDataWait(needs), WaitsForSlot)
-	case possible:
-		return WaitsForSlot
-	case len(refusals) == 0:
-		return "no site is online; the job starts when one comes back"
+	if why := s.explainRefusals(online, needs); why != "" {
+		return why
 	}
-
-	more := ""
-	if len(refusals) > maxExplained {
-		more = fmt.Sprintf("; and %d more sites", len(refusals)-maxExplained)
+	if needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData {
+		return remember(online, "data", needs, func(jobs *shape.Shape) string { return explainDataWait(online, needs, jobs) })
 	}
-	return "no online site can run it: " + strings.Join(refusals[:min(maxExplained, len(refusals))], "; ") + more
+	return WaitsForSlot
 }
 
-// explainDataWait returns for which site with its data a new job waits. It is empty if no site has less of the data.
-func (s *Scheduler) explainDataWait(needs *shape.Needs) string {
+// explainDataWait returns for which site with its data a new job waits, if some site has less of the data.
+func explainDataWait(online *survey, needs *shape.Needs, jobs *shape.Shape) string {
 	best, most, least := "", 0, math.MaxInt
-	for _, site := range s.OnlineSites() {
-		n := needs.DataAt(&site)
-		if isDoubted(needs, &site) || needs.Refusal(&site) != nil {
+	for _, site := range online.sites {
+		n := jobs.DataAt(&site)
+		if isDoubted(needs, &site) || !jobs.Accepts(&site) {
 			continue
 		}
 		if least = min(least, n); n > most {
@@ -101,7 +97,7 @@ func (s *Scheduler) explainDataWait(needs *shape.Needs) string {
 		}
 	}
 	if most <= least {
-		return ""
+		return WaitsForSlot
 	}
 	return fmt.Sprintf("waiting up to %.0f s for the site %s, which has its data", queue.PreferData.Seconds(), best)
 }
@@ -120,73 +116,91 @@ func (s *Scheduler) needsAndProblem(id string) (needs *shape.Needs, problem erro
 	return s.withCredentials(needs).AddDefinition(s.definitionOf(needs.Code())), problem
 }
 
-// refusals returns for each online site why it cannot run a job, or that one of them can. Downtimes come
-// first, also those of sites that are switched off.
-func (s *Scheduler) refusals(needs *shape.Needs) (refusals []string, possible bool) {
-	var downtimes []string
-	for _, site := range s.OnlineSites() {
-		switch reason := needs.Refusal(&site); {
-		case reason == nil:
-			return nil, true
-		case reason.Rule == shape.RuleDowntime:
-			downtimes = append(downtimes, site.Name+": "+reason.Text())
-		default:
-			refusals = append(refusals, site.Name+": "+reason.Text())
-		}
-	}
-	return slices.Concat(downtimes, s.offlineDowntimes(needs), refusals), false
+// refusals are the sites that do not take some jobs.
+type refusals struct {
+	first []refusal // at most maxExplained
+	count int
 }
 
-// OnlineSites returns the sites that are online, by name, with the rules of the coordinators for them.
-func (s *Scheduler) OnlineSites() []shape.Site {
-	var found []shape.Site
-	for name, poll := range s.cfg.Presence.Online() {
-		newest := *poll
-		found = append(found, shape.Site{Name: name, Poll: &newest})
+// refusal is an online site, whose reason can name a URL of the job, or else a text.
+type refusal struct {
+	site *shape.Site
+	text string
+}
+
+// explainRefusals returns why no site takes a job. It is empty if one does.
+func (s *Scheduler) explainRefusals(online *survey, needs *shape.Needs) string {
+	found := remember(online, "refusals", needs, func(jobs *shape.Shape) *refusals { return s.refusals(online, needs, jobs) })
+	switch {
+	case found == nil:
+		return ""
+	case found.count == 0:
+		return "no site is online; the job starts when one comes back"
 	}
-	err := s.cfg.State.View(func(v *state.View) error {
-		for i := range found {
-			rules, err := s.rulesOf(v, found[i].Name)
-			if err != nil {
-				return err
+
+	var texts []string
+	for _, r := range found.first {
+		if r.site != nil {
+			reason := needs.Refusal(r.site)
+			if reason == nil { // the owner has just got a right or a budget
+				return ""
 			}
-			s.applyRules(rules, &found[i])
+			r.text = r.site.Name + ": " + reason.Text()
 		}
-		return nil
-	})
+		texts = append(texts, r.text)
+	}
+	if more := found.count - len(texts); more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more sites", more))
+	}
+	return "no online site can run it: " + strings.Join(texts, "; ")
+}
+
+// refusals returns nil if a site can run the jobs. Downtimes come first, then offline sites that the jobs wait for.
+// Sites that the jobs exclude count only if there is no other site.
+func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Shape) *refusals {
+	var downtimes, others, excluded []refusal
+	for i := range online.sites {
+		site := &online.sites[i]
+		switch reason := jobs.Refusal(site); {
+		case reason == nil:
+			return nil
+		case jobs.Excludes(site):
+			excluded = append(excluded, refusal{site: site})
+		case reason.Rule == shape.RuleDowntime:
+			downtimes = append(downtimes, refusal{site: site})
+		default:
+			others = append(others, refusal{site: site})
+		}
+	}
+	all := slices.Concat(downtimes, s.awaitedSites(online, needs, jobs), others)
+	if len(all) == 0 {
+		all = excluded
+	}
+	return &refusals{slices.Clone(all[:min(len(all), maxExplained)]), len(all)}
+}
+
+// awaitedSites returns the offline sites that the jobs ask for, and those that would run them after a downtime.
+func (s *Scheduler) awaitedSites(online *survey, needs *shape.Needs, jobs *shape.Shape) (found []refusal) {
+	all, err := s.cfg.Sites.All()
 	if err != nil {
-		s.cfg.Logger.Error("read the rules for sites", "error", err)
+		s.cfg.Logger.Error("read the sites", "error", err)
+	}
+	for _, record := range all {
+		d := record.DowntimeAt(s.cfg.Now().UnixMicro())
+		if d == nil && len(needs.Wanted) == 0 || record.RevokedUs > 0 || online.find(record.Name) != nil ||
+			s.cfg.Guard.Allow(auth.OwnerOf(needs.Owner()), auth.UseSite, auth.Site(record.Name)) != nil {
+			continue
+		}
+		poll := s.cfg.Sites.LastPoll(record.Name)
+		site := &shape.Site{Name: record.Name, Poll: cmp.Or(poll, new(siteapi.PollRequest))}
+		site.Poll.Drain, site.Poll.Problem = false, ""
+		switch {
+		case jobs.Excludes(site) && (poll != nil || d == nil): // without a poll, its tags are not known
+		case d != nil && (poll == nil || needs.Refusal(site) == nil):
+			found = append(found, refusal{text: site.Name + ": it is in a " + state.DowntimeText(d)})
+		case len(needs.Wanted) > 0:
+			found = append(found, refusal{text: site.Name + ": it is offline"})
+		}
 	}
 	return found
-}
-
-// Sites returns the online sites that can run a job, by name. They may be busy.
-func (s *Scheduler) Sites(needs *shape.Needs) []string {
-	var names []string
-	sites := s.OnlineSites()
-	for i, refusal := range needs.Refusals(sites) {
-		if refusal == nil {
-			names = append(names, sites[i].Name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// SitesWithoutGrant returns the online sites that may not read the code of a job, by name.
-func (s *Scheduler) SitesWithoutGrant(needs *shape.Needs) (names []string) {
-	for _, site := range s.OnlineSites() {
-		if code := needs.Code(); site.MayRead != nil && !site.MayRead(code.Definition, code.Version) {
-			names = append(names, site.Name)
-		}
-	}
-	return names
-}
-
-// HasSite reports whether a site is online.
-func (s *Scheduler) HasSite() bool {
-	for range s.cfg.Presence.Online() {
-		return true
-	}
-	return false
 }

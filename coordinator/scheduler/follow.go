@@ -163,6 +163,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 	}
 	s.queue.Put(queue.Job{
 		ID: id, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First, Inputs: inputs,
+		IsRow: j.IsRow,
 	})
 	return true, nil
 }

@@ -46,6 +46,9 @@ func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs i
 	}
 	offers := s.readOffers(everything || s.paused)
 	s.paused = false
+	if s.staying.changed {
+		wait = sooner(wait, reviewPause)
+	}
 	if s.queue.Stale() {
 		rebuildWait := s.rebuild()
 		if rebuildWait == 0 {
@@ -188,6 +191,9 @@ func (s *Scheduler) updateSite(o sites.Offer) error {
 	})
 	if err != nil {
 		return err
+	}
+	if known == nil || known.poll.Drain != o.Poll.Drain { // it may take jobs whose inputs are elsewhere, or send its own
+		s.staying.changed = len(s.staying.all) > 0
 	}
 	s.sites[o.Site] = &knownSite{o.Poll, rules, o.Number}
 	s.queue.SetSite(site)

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/coordinator/shape"
@@ -118,13 +119,23 @@ func (s *Scheduler) reviewRefused() bool {
 }
 
 // explainRefused returns for which site such a job waits. It is empty for other jobs, and if that site is only busy.
-func (s *Scheduler) explainRefused(id string, needs *shape.Needs) string {
+func (s *Scheduler) explainRefused(online *survey, id string, needs *shape.Needs) string {
+	var refusers []string
+	err := s.cfg.State.View(func(v *state.View) (err error) {
+		refusers, err = refusersOf(v, id, needs)
+		return err
+	})
+	if err != nil || len(refusers) == 0 {
+		return ""
+	}
+	return remember(online, "refused by "+strings.Join(refusers, " "), needs, func(*shape.Shape) string {
+		return s.explainOthers(online, needs, refusers)
+	})
+}
+
+func (s *Scheduler) explainOthers(online *survey, needs *shape.Needs, refusers []string) string {
 	var others []string
 	err := s.cfg.State.View(func(v *state.View) error {
-		refusers, err := refusersOf(v, id, needs)
-		if err != nil || len(refusers) == 0 {
-			return err
-		}
 		all, err := s.resumedSites(v)
 		if err == nil {
 			others = all.others(needs, refusers)
@@ -135,11 +146,12 @@ func (s *Scheduler) explainRefused(id string, needs *shape.Needs) string {
 		return ""
 	}
 	name, why := others[0], "it is offline"
-	for _, site := range s.OnlineSites() {
-		if !slices.Contains(others, site.Name) {
+	for _, other := range others {
+		site := online.find(other)
+		if site == nil {
 			continue
 		}
-		refusal := needs.Refusal(&site)
+		refusal := needs.Refusal(site)
 		if refusal == nil {
 			return ""
 		}

@@ -29,6 +29,7 @@ type State interface {
 	Queued(afterUs int64, limit int) []*state.ActiveJob
 	OpenAttempts(site string) []state.OpenAttempt
 	Accounts() *state.Accounts
+	SitesVersion() uint64
 }
 
 // Leases grants attempts to sites.
@@ -46,6 +47,7 @@ type Leases interface {
 // Files is the content store.
 type Files interface {
 	LowSpace() (soft, hard bool, err error)
+	CheckRoom(size int64) error
 }
 
 // Definitions has the published definitions.
@@ -76,6 +78,9 @@ type Scheduler struct {
 	cfg Config
 	// askQueue is lookAtQueue on the leader; see Share.
 	askQueue func(context.Context, queueQuestion) (queueAnswer, error)
+
+	surveyMu sync.Mutex
+	survey   *survey
 
 	mu      sync.Mutex
 	queue   *queue.Queue

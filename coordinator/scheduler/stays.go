@@ -115,7 +115,7 @@ func (s *Scheduler) mustTravel(j stayingJob, online []shape.Site) bool {
 }
 
 // explainStays returns what a job waits for whose inputs have stayed at a site. It is empty for other jobs.
-func (s *Scheduler) explainStays(id string, needs *shape.Needs) string {
+func (s *Scheduler) explainStays(online *survey, id string, needs *shape.Needs) string {
 	var where state.Whereabouts
 	err := s.cfg.State.View(func(v *state.View) error {
 		spec, err := v.Spec(id)
@@ -128,15 +128,21 @@ func (s *Scheduler) explainStays(id string, needs *shape.Needs) string {
 		return ""
 	}
 
-	sites := s.OnlineSites()
-	home := slices.IndexFunc(sites, func(site shape.Site) bool { return site.Name == where.Home })
-	switch first := where.Unsent[0]; {
-	case home >= 0 && needs.Refusal(&sites[home]) == nil:
-		return "waiting for a free slot at the site " + where.Home + ", which has its input"
-	case where.Home == "" || first.Wanted:
-		return "waiting for its input, which is on its way from the site " + first.Site
-	case home < 0:
-		return "waiting for the site " + where.Home + ", which has its input and is offline"
+	home := online.find(where.Home)
+	var refusal *shape.Reason
+	if home != nil {
+		if refusal = needs.Refusal(home); refusal == nil {
+			return "waiting for a free slot at the site " + where.Home + ", which has its input"
+		}
 	}
-	return "its input is at the site " + where.Home + ", which cannot run it: " + needs.Refusal(&sites[home]).Text()
+	switch first := where.Unsent[0]; {
+	case online.find(first.Site) == nil:
+		return "waiting for the site " + first.Site + ", which has its input and is offline"
+	case !first.Wanted && s.cfg.Files.CheckRoom(first.Size) != nil:
+		return "its input is at the site " + first.Site + ", and the coordinator's disk has no room for it; " +
+			"the job waits until the operator makes room"
+	case home == nil || first.Wanted:
+		return "waiting for its input, which is on its way from the site " + first.Site
+	}
+	return "its input is at the site " + where.Home + ", which cannot run it: " + refusal.Text()
 }

@@ -115,6 +115,18 @@ func (n *Needs) exact() Shape {
 	}
 }
 
+// Exact returns a shape that rounds nothing, and that is valid for all sites whose URLs and data folders r has.
+func (r *Rules) Exact(n *Needs) Shape {
+	s := n.exact()
+	s.urls = r.matches(n.urls)
+	return s
+}
+
+// Excludes reports whether the jobs' own choice of sites leaves a site out.
+func (s *Shape) Excludes(site *Site) bool {
+	return site.isNamed(s.avoided) || s.wanted != "" && !site.isNamed(s.wanted)
+}
+
 // check returns why a site cannot run jobs of this shape. Without a reason, the rule is empty.
 func (s *Shape) check(site *Site) Reason {
 	p := site.Poll

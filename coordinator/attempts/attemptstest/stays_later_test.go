@@ -131,8 +131,9 @@ func TestResultStaysWhileItWouldFillTheDisk(t *testing.T) {
 
 		w.Site.Poll(0, 0)
 		w.AddSite("nice").Poll(1, 0)
-		w.Run("piler", "data", "consort:"+job+"/answer", "RUNSITE", "nice")
+		user := w.Run("piler", "data", "consort:"+job+"/answer", "RUNSITE", "nice")
 		wantSent("a job for another site", 0)
+		w.WantReason(user, "the coordinator's disk has no room for it")
 
 		time.Sleep(61 * time.Minute)
 		wantSent("its date", 0)

@@ -23,6 +23,7 @@ type Job struct {
 	Needs    *shape.Needs
 	Place    int64  // when it was first queued, in microseconds; a retry keeps it
 	Priority int    // among the jobs of its owner; the greatest is first
+	IsRow    bool   // of a sweep: it follows the single jobs of its owner that have the same priority
 	First    bool   // an operator has put it before the jobs of all owners
 	Inputs   string // SHA-256 of its large inputs, one per line
 }
@@ -124,7 +125,9 @@ func (q *Queue) enqueue(e *entry) {
 	case e.owner.late == e:
 		q.late.add(e, key)
 	default:
-		e.rank.priority = e.Priority
+		if e.rank.priority = 2 * e.Priority; e.IsRow {
+			e.rank.priority--
+		}
 		e.owner.add(e, key)
 	}
 }

@@ -95,6 +95,8 @@ func ids(leases []queue.Lease) string {
 	return strings.Join(found, " ")
 }
 
+func row(j *queue.Job) { j.IsRow = true }
+
 func priority(n int) func(*queue.Job) { return func(j *queue.Job) { j.Priority = n } }
 func place(n int64) func(*queue.Job)  { return func(j *queue.Job) { j.Place = n } }
 func first(j *queue.Job)              { j.First = true }
@@ -121,6 +123,12 @@ func TestOrder(t *testing.T) {
 			w.put("c", "x:ada", ask{code: "other"}, priority(-1))
 			w.put("d", "x:ada", ask{code: "other"}, priority(2))
 		}, "d b a c"},
+		"single jobs before rows of the same priority": {func(w *world) {
+			w.put("a", "x:ada", ask{}, row, place(1))
+			w.put("b", "x:ada", ask{}, row, place(2), priority(1))
+			w.put("c", "x:ada", ask{}, place(3), priority(-1))
+			w.put("d", "x:ada", ask{}, place(4))
+		}, "b d a c"},
 		"use of the owner before the priority": {func(w *world) {
 			w.SetUse("x:ada", 1e6, 0)
 			w.put("a", "x:ada", ask{}, priority(9))
