@@ -106,6 +106,7 @@ type Server struct {
 	jobs        *jobs.Service
 	sweeps      *sweeps.Service
 	changes     scheduler.Changes
+	stayChanges attempts.StayChanges
 	chains      jobs.Chains
 	scheduler   *scheduler.Scheduler
 	housekeeper *housekeeping.Housekeeper
@@ -273,6 +274,7 @@ func (s *Server) buildServices(context.Context) error {
 	})
 	s.siteStatus = sitestatus.New(sitestatus.Config{
 		State: s.state, Sites: s.sites, Definitions: s.definitions, Guard: guard, Now: s.cfg.WallClock,
+		WhyUntested: testjobs.WhyUntested,
 	})
 
 	if err := s.buildJobs(guard); err != nil {
@@ -336,6 +338,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
 		WallClock: s.cfg.WallClock, Progress: s.progress,
+		StayChanges: &s.stayChanges,
 		MostMemory: func(needs *shape.Needs, wanted int64) int64 {
 			return s.scheduler.MostMemory(needs, wanted) // the scheduler is built later
 		},

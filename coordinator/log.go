@@ -152,7 +152,8 @@ func (s *Server) publish(events []state.Event) {
 	for i, e := range events {
 		out[i] = watch.Event{Job: e.Job, Site: e.Site, Draft: e.IsNewDraft()}
 		if e.Kind == state.StayEvent {
-			out[i].Site = state.StayTopic(e.Site)
+			s.stayChanges.Add(e.Site, e.Job)
+			out[i] = watch.Event{Site: state.StayTopic(e.Site)}
 		}
 		if e.Kind == state.JobEvent || e.Kind == state.SweepEvent {
 			out[i].Owner = watch.Owner(e.Owner)

@@ -29,7 +29,11 @@ func (c *Client) Poll(ctx context.Context, poll *siteapi.PollRequest) (*siteapi.
 
 // Stays lists the results that stay at the site, once. A coordinator may hold the request for its Wait.
 func (c *Client) Stays(ctx context.Context, message siteapi.StaysRequest) (*siteapi.StaysResponse, error) {
-	r, err := jsonRequest(siteapi.StaysPath, message, time.Duration(message.Wait)*time.Second+smallTimeout)
+	path := siteapi.StaysPath
+	if message.Since != nil {
+		path = siteapi.StayChangesPath
+	}
+	r, err := jsonRequest(path, message, time.Duration(message.Wait)*time.Second+smallTimeout)
 	if err != nil {
 		return nil, err
 	}

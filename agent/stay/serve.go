@@ -33,7 +33,8 @@ type Server struct {
 	HasAttempt func(siteapi.AttemptRef) bool
 	Logger     *slog.Logger
 
-	sending sync.Map // by siteapi.StayRef
+	sending   sync.Map  // by siteapi.StayRef
+	listedAll time.Time // when the whole list was last sent because it was due
 }
 
 // Run works until ctx ends. It sends no request while the site keeps no result, except the first one if isExpected says
@@ -43,7 +44,7 @@ func (s *Server) Run(ctx context.Context, isExpected bool) {
 	defer sends.Wait()
 	turns := make(chan struct{}, parallelSends)
 	pause, rechecked := retry.Backoff{Max: 30 * time.Second}, time.Now()
-	var check []siteapi.StayRef
+	var last siteapi.StaysResponse
 
 	for retry.Sleep(ctx, gatherTime) == nil {
 		if time.Since(rechecked) > recheckEvery {
@@ -52,14 +53,14 @@ func (s *Server) Run(ctx context.Context, isExpected bool) {
 			}
 			rechecked = time.Now()
 		}
-		if !isExpected && len(check) == 0 && len(s.Store.list()) == 0 {
+		if !isExpected && len(last.Check)+len(last.Changed) == 0 && s.Store.isEmpty() {
 			s.Store.awaitChange(ctx)
 			continue
 		}
 
-		answer, err := s.ask(ctx, check)
+		answer, err := s.ask(ctx, s.nextRequest(&last))
 		if answer != nil {
-			isExpected, check = false, answer.Check
+			isExpected, last = false, *answer
 			for _, ref := range answer.Remove {
 				err = errors.Join(err, s.Store.remove(ref))
 			}
@@ -72,26 +73,49 @@ func (s *Server) Run(ctx context.Context, isExpected bool) {
 		if err == nil {
 			pause.Reset()
 		} else if ctx.Err() == nil {
+			last.Next = nil // the changes in the request are lost
 			s.Logger.Warn("cannot look after the results that stay; will try again", "error", err)
 			_ = pause.Wait(ctx, client.RetryAfter(err))
 		}
 	}
 }
 
-// ask sends the list of results. There is no answer and no error if the store has changed meanwhile.
-func (s *Server) ask(ctx context.Context, check []siteapi.StayRef) (*siteapi.StaysResponse, error) {
-	select {
-	case <-s.Store.changed: // the list has it
-	default:
+// nextRequest lists the results that have changed since the last answer, or else all of them. A request that waits is
+// given up at the next change, so only one whose answer is not needed may wait.
+func (s *Server) nextRequest(last *siteapi.StaysResponse) (r siteapi.StaysRequest) {
+	jobs := s.Store.takeNews()
+	for _, job := range last.Changed {
+		jobs[job] = true
 	}
-	r := siteapi.StaysRequest{Stays: s.Store.list(), Wait: int(siteapi.MaxPollWait / time.Second)}
+	for _, ref := range last.Check {
+		jobs[ref.Job] = true
+	}
+	switch left := int((siteapi.MaxPollWait - time.Since(s.listedAll)) / time.Second); {
+	case left <= 0 || len(jobs) > siteapi.MaxStays:
+		r.Stays, s.listedAll = s.Store.list(), time.Now()
+	case last.Next == nil:
+		r.Stays, r.Wait = s.Store.list(), left
+	case len(jobs) == 0:
+		r.Since, r.Wait = last.Next, left
+	default:
+		r.Since, r.Jobs, r.Stays = last.Next, slices.Collect(maps.Keys(jobs)), s.Store.listOf(maps.Keys(jobs))
+	}
+
 	for i := range r.Stays {
 		info := &r.Stays[i]
 		_, info.Sending = s.sending.Load(info.StayRef)
 		info.Open = s.HasAttempt(siteapi.AttemptRef{Job: info.Job, Epoch: info.Epoch})
 	}
-	r.Missing = slices.DeleteFunc(slices.Clone(check), func(ref siteapi.StayRef) bool { return s.Store.get(ref) != nil })
+	isHere := func(ref siteapi.StayRef) bool { return s.Store.get(ref) != nil }
+	r.Missing = slices.DeleteFunc(slices.Clone(last.Check), isHere)
+	return r
+}
 
+// ask sends a request. There is no answer and no error if the store has changed while it waited.
+func (s *Server) ask(ctx context.Context, r siteapi.StaysRequest) (*siteapi.StaysResponse, error) {
+	if r.Wait == 0 {
+		return s.Client.Stays(ctx, r)
+	}
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	ctx, cancel := context.WithCancel(ctx)

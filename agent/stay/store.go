@@ -14,9 +14,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -61,11 +64,16 @@ type Store struct {
 	mu      sync.Mutex
 	results map[siteapi.StayRef]*result
 	byHash  map[string]siteapi.StayRef // of undamaged results; nil: it has to be made again
+	byJob   map[string][]siteapi.StayRef
+	news    map[string]bool // jobs whose results have changed since takeNews
 }
 
 // Open returns the store in a work folder.
 func Open(work string, logger *slog.Logger) (*Store, error) {
-	s := &Store{work: work, logger: logger, changed: make(chan struct{}, 1), results: map[siteapi.StayRef]*result{}}
+	s := &Store{
+		work: work, logger: logger, changed: make(chan struct{}, 1), results: map[siteapi.StayRef]*result{},
+		byJob: map[string][]siteapi.StayRef{}, news: map[string]bool{},
+	}
 	folders, err := os.ReadDir(filepath.Join(work, folderName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the results that stay: %w", err)
@@ -164,9 +172,16 @@ func (s *Store) setLocked(ref siteapi.StayRef, r *result) {
 	case r != nil && r.damaged && (old == nil || !old.damaged):
 		s.logger.Warn("a result that has stayed is lost", "job", ref.Job, "result", ref.Output, "reason", r.cause)
 	}
+	ofJob := slices.DeleteFunc(s.byJob[ref.Job], func(other siteapi.StayRef) bool { return other == ref })
 	if s.results[ref] = r; r == nil {
 		delete(s.results, ref)
+	} else {
+		ofJob = append(ofJob, ref)
 	}
+	if s.byJob[ref.Job] = ofJob; len(ofJob) == 0 {
+		delete(s.byJob, ref.Job)
+	}
+	s.news[ref.Job] = true
 	if r == nil || r.damaged {
 		s.byHash = nil
 	} else if s.byHash != nil {
@@ -270,16 +285,40 @@ func (s *Store) get(ref siteapi.StayRef) *result {
 }
 
 // list returns the state of all results, as far as the store knows it.
-func (s *Store) list() []siteapi.StayInfo {
+func (s *Store) list() []siteapi.StayInfo { return s.listOf(maps.Keys(s.byJob)) }
+
+// listOf is list for some jobs. It reads them while it holds mu.
+func (s *Store) listOf(jobs iter.Seq[string]) []siteapi.StayInfo {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]siteapi.StayInfo, 0, len(s.results))
-	for ref, r := range s.results {
-		if !r.storing {
-			all = append(all, siteapi.StayInfo{StayRef: ref, Due: r.Until.Before(time.Now()), Damaged: r.damaged})
+	all := []siteapi.StayInfo{}
+	for job := range jobs {
+		for _, ref := range s.byJob[job] {
+			if r := s.results[ref]; !r.storing {
+				all = append(all, siteapi.StayInfo{StayRef: ref, Due: r.Until.Before(time.Now()), Damaged: r.damaged})
+			}
 		}
 	}
 	return all
+}
+
+func (s *Store) isEmpty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.results) == 0
+}
+
+// takeNews returns the jobs whose results have changed since the last call.
+func (s *Store) takeNews() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.changed:
+	default:
+	}
+	news := s.news
+	s.news = map[string]bool{}
+	return news
 }
 
 // Usage returns how many results the store has, how many of them are lost, and the room that all of them take.

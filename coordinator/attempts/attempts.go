@@ -83,6 +83,7 @@ type Config struct {
 	Presence    *sites.Presence
 	Live        *LiveLogs
 	Progress    *Progress
+	StayChanges *StayChanges
 	Hub         *watch.Hub
 	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,7 +21,7 @@ import (
 // Stays compares the results that a site keeps with the state, and answers with what the site has to do. If there is
 // nothing, it waits for news, at most as long as the request allows.
 func (s *Service) Stays(ctx context.Context, site string, r siteapi.StaysRequest) (*siteapi.StaysResponse, error) {
-	if len(r.Stays) > siteapi.MaxStays {
+	if max(len(r.Stays), len(r.Jobs)) > siteapi.MaxStays {
 		return nil, fmt.Errorf("%w: a site keeps at most %d results", command.ErrTooLarge, siteapi.MaxStays)
 	}
 	sub := s.cfg.Hub.Subscribe(watch.Site(state.StayTopic(site)))
@@ -27,16 +29,30 @@ func (s *Service) Stays(ctx context.Context, site string, r siteapi.StaysRequest
 	timer := time.NewTimer(min(time.Duration(r.Wait)*time.Second, siteapi.MaxPollWait))
 	defer timer.Stop()
 
-	for isOld := false; ; isOld = true {
-		c := newStayComparison(&r, s.cfg.Now())
-		c.isOld = isOld
-		if err := s.read(ctx, func(v *state.View) error { return c.compare(v, site) }); err != nil {
+	list := newStayList(site, &r)
+	for cursor, isOld := r.Since, false; ; isOld = true {
+		changed, next, known := s.cfg.StayChanges.since(site, cursor)
+		if !known && list.covered != nil {
+			return new(siteapi.StaysResponse), nil
+		}
+		c := &stayComparison{
+			stayList: list, nowUs: s.cfg.Now().UnixMicro(), isOld: isOld,
+			awaited: map[string]map[string]bool{}, recorded: map[siteapi.StayRef]bool{},
+		}
+		cursor, c.answer.Next = next, next
+		err := s.read(ctx, func(v *state.View) error {
+			if known {
+				return c.compare(v, append(changed, r.Jobs...))
+			}
+			return c.compareAll(v)
+		})
+		if err != nil {
 			return nil, err
 		}
 		if err := errors.Join(ChangeStays(ctx, s.cfg.Log, c.changes), s.WantStays(ctx, c.needed)); err != nil {
 			return nil, err
 		}
-		if a := &c.answer; len(a.Send)+len(a.Remove)+len(a.Check) > 0 || s.cfg.Hub.Closed() {
+		if a := &c.answer; len(a.Send)+len(a.Remove)+len(a.Check)+len(a.Changed) > 0 || s.cfg.Hub.Closed() {
 			return a, nil
 		}
 		select {
@@ -108,70 +124,105 @@ func (s *Service) hasStays(site string) (has bool, err error) {
 	return has, err
 }
 
+// stayList is what a site says about its results in one request.
+type stayList struct {
+	site    string
+	listed  map[siteapi.StayRef]*siteapi.StayInfo
+	byJob   map[string][]siteapi.StayRef
+	missing map[siteapi.StayRef]bool
+	covered map[string]bool // the jobs that it is about; nil: all
+}
+
 // stayComparison is the difference between the results that a site lists and the state.
 type stayComparison struct {
-	listed  map[siteapi.StayRef]*siteapi.StayInfo
-	missing map[siteapi.StayRef]bool
-	nowUs   int64
-	isOld   bool // the request has waited, so it does not prove what the site has now
+	*stayList
+	nowUs int64
+	isOld bool // the request has waited, so it does not prove what the site has now
 
-	awaited map[string]map[string]bool // see state.View.AwaitedResults; by job or sweep
+	awaited  map[string]map[string]bool // see state.View.AwaitedResults; by job or sweep
+	recorded map[siteapi.StayRef]bool
 
 	answer  siteapi.StaysResponse
 	needed  []state.Staying       // results whose time is over, and that jobs still need
 	changes []*command.ChangeStay // they must be in the log before the site gets the answer
 }
 
-func newStayComparison(r *siteapi.StaysRequest, now time.Time) *stayComparison {
-	c := &stayComparison{
-		listed: map[siteapi.StayRef]*siteapi.StayInfo{}, missing: map[siteapi.StayRef]bool{}, nowUs: now.UnixMicro(),
-		awaited: map[string]map[string]bool{},
+func newStayList(site string, r *siteapi.StaysRequest) *stayList {
+	l := &stayList{
+		site: site, listed: map[siteapi.StayRef]*siteapi.StayInfo{}, byJob: map[string][]siteapi.StayRef{},
+		missing: map[siteapi.StayRef]bool{},
 	}
 	for i, info := range r.Stays {
-		c.listed[info.StayRef] = &r.Stays[i]
+		l.listed[info.StayRef], l.byJob[info.Job] = &r.Stays[i], append(l.byJob[info.Job], info.StayRef)
 	}
 	for _, ref := range r.Missing {
-		c.missing[ref] = true
+		l.missing[ref] = true
 	}
-	return c
+	if r.Since != nil {
+		l.covered = map[string]bool{}
+		for _, job := range r.Jobs {
+			l.covered[job] = true
+		}
+	}
+	return l
 }
 
-func (c *stayComparison) compare(v *state.View, site string) error {
-	jobs, err := v.JobsWithStays(site, 10*siteapi.MaxStays) // lost results do not count at the site
+func (c *stayComparison) compareAll(v *state.View) error {
+	jobs, err := v.JobsWithStays(c.site, 10*siteapi.MaxStays) // lost results do not count at the site
 	if err != nil {
 		return err
 	}
-	for _, id := range jobs {
-		j, jobErr := v.Job(id)
-		results, err := v.Results(id)
-		if errors.Is(jobErr, state.ErrNotFound) {
-			j, jobErr = &state.Job{Deleted: true}, nil
+	return c.compare(v, slices.AppendSeq(jobs, maps.Keys(c.byJob)))
+}
+
+func (c *stayComparison) compare(v *state.View, jobs []string) error {
+	slices.Sort(jobs)
+	for _, id := range slices.Compact(jobs) {
+		if c.covered != nil && !c.covered[id] {
+			c.answer.Changed = append(c.answer.Changed, id)
+			continue
 		}
-		if err := errors.Join(jobErr, err); err != nil {
+		if err := c.compareRecords(v, id); err != nil {
 			return err
 		}
-		for i, o := range results.Outputs {
-			if o.Stay == nil || o.Stay.Removed {
-				continue
+		for _, ref := range c.byJob[id] {
+			if !c.recorded[ref] && !c.listed[ref].Open {
+				c.answer.Remove = append(c.answer.Remove, ref)
 			}
-			ref := siteapi.StayRef{Job: id, Epoch: results.Epoch, Output: o.Id}
-			isDiscarded := j.Deleted || uws.Phase(j.Phase) == uws.Archived
-			isAwaited := false
-			if !isDiscarded && o.Stay.UntilUs <= c.nowUs {
-				if isAwaited, err = c.isAwaited(v, j, o.Id, i == 0); err != nil {
-					return err
-				}
-			}
-			if err := c.compareOne(v, ref, state.StayingOf(id, o), isDiscarded, isAwaited); err != nil {
-				return err
-			}
-			delete(c.listed, ref)
 		}
 	}
-	for ref, info := range c.listed { // these have no record
-		if !info.Open {
-			c.answer.Remove = append(c.answer.Remove, ref)
+	return nil
+}
+
+// compareRecords decides about the results of a job that the state has at the site.
+func (c *stayComparison) compareRecords(v *state.View, id string) error {
+	if has, err := v.HasStays(c.site, id); err != nil || !has {
+		return err
+	}
+	j, jobErr := v.Job(id)
+	results, err := v.Results(id)
+	if errors.Is(jobErr, state.ErrNotFound) {
+		j, jobErr = &state.Job{Deleted: true}, nil
+	}
+	if err := errors.Join(jobErr, err); err != nil {
+		return err
+	}
+	for i, o := range results.Outputs {
+		if o.Stay == nil || o.Stay.Removed {
+			continue
 		}
+		ref := siteapi.StayRef{Job: id, Epoch: results.Epoch, Output: o.Id}
+		isDiscarded := j.Deleted || uws.Phase(j.Phase) == uws.Archived
+		isAwaited := false
+		if !isDiscarded && o.Stay.UntilUs <= c.nowUs {
+			if isAwaited, err = c.isAwaited(v, j, o.Id, i == 0); err != nil {
+				return err
+			}
+		}
+		if err := c.compareOne(v, ref, state.StayingOf(id, o), isDiscarded, isAwaited); err != nil {
+			return err
+		}
+		c.recorded[ref] = true
 	}
 	return nil
 }

@@ -30,6 +30,8 @@ type Config struct {
 	Definitions *definitions.Service
 	Guard       *auth.Guard
 	Now         func() time.Time
+	// WhyUntested returns why a site refuses the tests of a code, or "".
+	WhyUntested func(*shape.Site, *definitions.Published) string
 }
 
 // Service is safe for concurrent use.
@@ -215,6 +217,9 @@ func (s *Service) codesAt(
 			HasTests: r != nil || len(published.Definition.Tests) > 0, Outcome: last.GetOutcome(),
 			Message: last.GetMessage(), Tested: state.Time(last.GetEndedUs()),
 			Running: state.Time(r.GetRunning().GetStartedUs()),
+		}
+		if last == nil && code.Running.IsZero() && site.Poll.Tests != "" {
+			code.Message = usertext.Clip(s.cfg.WhyUntested(site, published), maxText)
 		}
 		test := &state.Job{Owner: siteapi.TestOwner, Definition: d.Name, Site: site.Name}
 		if last != nil && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(test)) == nil {

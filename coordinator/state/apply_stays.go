@@ -22,7 +22,7 @@ func (t *tx) beginStays(a *Attempt, m *command.Manifest) *command.Manifest {
 		}
 	}
 	t.putIndex(keyStay(a.Site, a.Job))
-	t.events = append(t.events, Event{Kind: StayEvent, Site: a.Site})
+	t.events = append(t.events, Event{Kind: StayEvent, Site: a.Site, Job: a.Job})
 	return m
 }
 
@@ -76,7 +76,7 @@ func (t *tx) changeStay(c *command.ChangeStay) *command.Result {
 	if siteOfStays(results.Outputs) == "" {
 		t.delete(keyStay(s.Site, c.Job))
 	}
-	t.events = append(t.events, Event{Kind: StayEvent, Site: s.Site})
+	t.events = append(t.events, Event{Kind: StayEvent, Site: s.Site, Job: c.Job})
 	if !isListed(j) {
 		return jobResult(j)
 	}
@@ -110,6 +110,6 @@ func (t *tx) noteStored(sha string, size int64) {
 // reportEndOfStays wakes the site that has results of a job that is deleted or archived, so that it deletes them.
 func (t *tx) reportEndOfStays(j *Job) {
 	if results := new(Results); t.get(keyResults(j.Id), results) && siteOfStays(results.Outputs) != "" {
-		t.events = append(t.events, Event{Kind: StayEvent, Site: siteOfStays(results.Outputs)})
+		t.events = append(t.events, Event{Kind: StayEvent, Site: siteOfStays(results.Outputs), Job: j.Id})
 	}
 }

@@ -69,7 +69,7 @@ const (
 // Event reports that a record changed. It is published when the change can be read.
 type Event struct {
 	Kind       EventKind
-	Job        string // JobEvent; SweepEvent: the id of the sweep
+	Job        string // JobEvent, StayEvent; SweepEvent: the id of the sweep
 	Owner      string // JobEvent, SweepEvent, AttemptEvent
 	Definition string // JobEvent, DefinitionEvent, AttemptEvent
 	Site       string // SiteEvent; JobEvent: of the current attempt

@@ -86,6 +86,15 @@ func IsRevoked(view func(func(*View) error) error, site string) (revoked bool) {
 	return err == nil && revoked
 }
 
+// HasStays reports whether a job is among JobsWithStays.
+func (v *View) HasStays(site, job string) (bool, error) {
+	_, err := v.readText(keyStay(site, job))
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // JobsWithStays returns up to limit jobs of whose results a site has a copy, or has lost it.
 func (v *View) JobsWithStays(site string, limit int) (jobs []string, err error) {
 	prefix := keyStay(site, "")

@@ -165,7 +165,7 @@ func (t *Tester) start(ctx context.Context, site *shape.Site, published *definit
 	run := &command.StartTests{Site: site.Name, Policy: policyOf(site)}
 	for i := range published.Definition.Tests {
 		r := requestOf(published, &published.Definition.Tests[i])
-		if refusal := jobs.Plan(owner, published, r).Needs().WithCredentials(nil).Refusal(site); refusal != nil {
+		if refusal := refusalOf(site, published, r); refusal != nil {
 			if refusal.Rule == shape.RuleDowntime { // all tests run after it
 				return false, nil
 			}
@@ -191,6 +191,22 @@ func (t *Tester) start(ctx context.Context, site *shape.Site, published *definit
 		return false, nil
 	}
 	return true, command.DoIfCurrent(ctx, t.cfg.Log, run)
+}
+
+func refusalOf(site *shape.Site, published *definitions.Published, r jobs.Request) *shape.Reason {
+	return jobs.Plan(owner, published, r).Needs().WithCredentials(nil).Refusal(site)
+}
+
+// WhyUntested returns why a site refuses all tests of a code for a lasting reason, or "".
+func WhyUntested(site *shape.Site, published *definitions.Published) (why string) {
+	for _, test := range slices.Backward(published.Definition.Tests) {
+		refusal := refusalOf(site, published, requestOf(published, &test))
+		if refusal == nil || refusal.IsPassing() {
+			return ""
+		}
+		why = fmt.Sprintf("the site refuses the test %s: %s", test.Name, refusal.Text())
+	}
+	return why
 }
 
 // requestOf returns the request for the job of a test. Its files are in the store already.

@@ -7,6 +7,16 @@ package siteapi
 // each file as its path. The seal ends that; there is no manifest and no commit.
 const StaysPath = "/sites/v1/stays"
 
+// StayChangesPath is like StaysPath, but compares only the results of StaysRequest.Jobs. Older coordinators answer 404.
+// What changes by time alone is found only at StaysPath, so the agent sends the whole list once in MaxPollWait.
+const StayChangesPath = StaysPath + "/changes"
+
+// StayCursor shows which changes of its records a node has compared. It is valid only at that node.
+type StayCursor struct {
+	Source string `json:"source"`
+	Number int    `json:"number"`
+}
+
 // MaxStays is how many results one site keeps.
 const MaxStays = 10_000
 
@@ -31,6 +41,10 @@ type StaysRequest struct {
 	Stays   []StayInfo `json:"stays"`
 	Missing []StayRef  `json:"missing,omitempty"` // those of StaysResponse.Check that the site does not have
 	Wait    int        `json:"wait"`              // as in PollRequest
+
+	// Only for StayChangesPath.
+	Since *StayCursor `json:"since,omitempty"` // Next of the last answer
+	Jobs  []string    `json:"jobs,omitempty"`  // Stays has all results of these jobs, and no others
 }
 
 // StaysResponse lists what the agent has to do with results.
@@ -39,6 +53,10 @@ type StaysResponse struct {
 	Remove []StayRef  `json:"remove,omitempty"`
 	// Check has results about which the request may be out of date. The agent answers with a new request.
 	Check []StayRef `json:"check,omitempty"`
+	// Changed has jobs whose records have changed, and that the request does not cover. The next request lists them.
+	Changed []string `json:"changed,omitempty"`
+	// Next is nil if the next request must list all results.
+	Next *StayCursor `json:"next,omitempty"`
 }
 
 // SendStay is a result that the site is to send.

@@ -276,6 +276,8 @@ func newCell(code userapi.SiteCode, site *userapi.SiteStatus) cell {
 		return c
 	case isRunning:
 		return cell{IsRunning: true, Text: "for " + age(code.Running)}
+	case code.Message != "":
+		return cell{Text: "Not tested: " + code.Message}
 	case code.HasTests && site.RunsTests, !code.Running.IsZero():
 		return cell{Text: "Not tested yet"}
 	}

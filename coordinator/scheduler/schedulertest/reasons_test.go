@@ -1,0 +1,45 @@
+package schedulertest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"consort/coordinator/coordtest"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+func TestReasonNamesChosenSite(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newQuietWorld(t)
+		for _, name := range []string{"sa", "sb", "sc"} {
+			w.AddSite(name).Poll(1, 0)
+		}
+		chosen := w.AddSite("sd")
+		job := w.Run("trial", "RUNSITE", "sd")
+		want := func(reason string) {
+			t.Helper()
+			var got userapi.Job
+			w.JSON(coordtest.Operator, "/jobs/"+coordtest.JobID(job), &got)
+			if !strings.HasPrefix(got.Reason, "no online site can run it: sd: ") || !strings.HasSuffix(got.Reason, reason) {
+				t.Errorf("got the reason %q, want only that of sd: %s", got.Reason, reason)
+			}
+		}
+		want("it is offline")
+		chosen.ChangePoll = func(r *siteapi.PollRequest) { r.Drain, r.Problem = true, "its disk is full" }
+		chosen.Poll(1, 0)
+		want("its disk is full")
+	})
+}
+
+func TestReasonOfRefusedTest(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{Definition: "tested", MaxMemoryBytes: 1})
+		w.Site.Poll(1, 0)
+		time.Sleep(time.Minute)
+		w.WantWords(testedAtParis(w, coordtest.Alice).Message, "the site refuses the test sun", "memory")
+		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, "/sites").Text(), "the site refuses the test sun")
+	})
+}
