@@ -12,11 +12,25 @@ type Report struct {
 	Facts Facts  `json:"facts"`
 }
 
-// ProgressRequest has what the code of a running attempt reports about its progress; see package progress.
+// ProgressRequest has what the code of a running attempt reports about its progress, or how far a transfer is; see
+// package progress. An empty one takes the last one back.
 type ProgressRequest struct {
 	Fraction *float64 `json:"fraction,omitempty"` // 0 to 1; absent if the code has written only text
 	Text     string   `json:"text,omitempty"`
 }
+
+// ContentsRequest asks for at most MaxContents files at once. For each of them in turn, the answer has its size as a
+// big-endian int64, and its bytes if there are at most SmallContent. The size is -1 if the file cannot be sent; a
+// request for that file alone gets the reason.
+type ContentsRequest struct {
+	SHA256 []string `json:"sha256"`
+}
+
+// Limits of a ContentsRequest.
+const (
+	MaxContents  = 1000
+	SmallContent = 1 << 20
+)
 
 // Answer is the response to most requests about an attempt.
 type Answer struct {

@@ -40,6 +40,7 @@ const (
 // AttemptPath returns the base path of all requests about one attempt:
 //
 //	GET   …/content/<sha256>              -> content of an input or of a file of the definition; supports Range
+//	POST  …/contents  ContentsRequest     -> many small contents; older coordinators answer 404
 //	GET   …/secrets                       -> Secrets
 //	GET   …/credentials/<name>            -> Credential
 //	POST  …/report    Report              -> Answer
@@ -60,6 +61,17 @@ func AttemptPath(job string, epoch uint64) string {
 // SSHVersion begins the first line of an SFTP server. A space and the id of its node follow. So an agent knows which
 // coordinator has its files, also behind a proxy.
 const SSHVersion = "SSH-2.0-Consort"
+
+// The first lines of an agent's SSH connections. Such an agent keeps its connections, and continues a file cheaply, so
+// a server may close them to give other sites a turn. Older agents send neither line.
+const (
+	SSHFirstConnection = "SSH-2.0-ConsortAgent first" // waits until the server has room
+	SSHExtraConnection = "SSH-2.0-ConsortAgent extra" // only adds speed, and is refused if the server is busy
+)
+
+// SSHHandles is a global request. Its answer is how many files a connection may have open, as a decimal number. Older
+// servers refuse it, and allow 256.
+const SSHHandles = "handles@consort"
 
 // SFTPOverLimit is in the message of an SFTP server that refuses outputs for good, because they exceed a limit of the
 // attempt. SFTP has no status code for that.

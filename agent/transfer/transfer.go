@@ -1,0 +1,55 @@
+// Package transfer measures and limits the bytes that a site moves. Packages client and staging move them.
+package transfer
+
+import (
+	"context"
+	"io"
+
+	"golang.org/x/time/rate"
+)
+
+const (
+	// MinBandwidth is the lowest limit, in bytes a second. Below it, a transfer would look like a dead connection.
+	MinBandwidth = 64 << 10
+	// step is how many bytes pass at once. Transfers take turns after each step.
+	step = 64 << 10
+)
+
+// Limit is the bandwidth that all transfers in one direction share. A nil Limit allows everything.
+type Limit struct{ bucket *rate.Limiter }
+
+// NewLimit returns a limit in bytes a second, or nil for 0.
+func NewLimit(bandwidth int64) *Limit {
+	if bandwidth == 0 {
+		return nil
+	}
+	return &Limit{rate.NewLimiter(rate.Limit(bandwidth), max(step, int(bandwidth/20)))}
+}
+
+// Wait returns when n more bytes may be moved.
+func (l *Limit) Wait(ctx context.Context, n int) error {
+	for ; l != nil && n > 0; n -= step {
+		if err := l.bucket.WaitN(ctx, min(n, step)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Reader returns a reader that keeps the limit.
+func (l *Limit) Reader(ctx context.Context, r io.Reader) io.Reader {
+	if l == nil {
+		return r
+	}
+	return readerFunc(func(b []byte) (int, error) {
+		n, err := r.Read(b[:min(len(b), step)])
+		if ended := l.Wait(ctx, n); ended != nil {
+			return n, ended
+		}
+		return n, err
+	})
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
