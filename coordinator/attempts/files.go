@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -36,78 +35,6 @@ func (e *MissingFile) Error() string {
 }
 
 func (e *MissingFile) Unwrap() error { return e.Err }
-
-// Content opens a file that the attempt needs: an input, a file in one, or a file of its definition or checkpoint. Any
-// other file is ErrNotFound, so that a site sees only what its leases name.
-func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*content.Reader, error) {
-	j, _, err := s.openAttempt(ctx, a)
-	if err != nil {
-		return nil, err
-	}
-	var file *MissingFile
-	var spec *state.Spec
-	err = s.viewLocal(func(v *state.View) (err error) {
-		if spec, err = v.Spec(j.Id); err == nil {
-			file, err = describeFile(v, j, spec, sha256)
-		}
-		return err
-	})
-	var in *command.Input // that has the file as data
-	if i := slices.IndexFunc(spec.GetInputs(), func(in *command.Input) bool {
-		return in.Sha256 == sha256 && in.HasStayedFile()
-	}); i >= 0 {
-		in = spec.Inputs[i]
-	}
-	if errors.Is(err, command.ErrNotFound) {
-		var listErr error
-		if in, listErr = s.findInFolders(spec.GetInputs(), sha256); in != nil {
-			file, err = &MissingFile{Name: "a file of " + inputName(in.Name, in.FileName)}, listErr
-		}
-	}
-	if unsent, stayErr := s.refuseUnsent(j.Id, in); stayErr != nil {
-		return nil, stayErr
-	} else if unsent != nil {
-		return nil, s.returnForMissingFile(ctx, a, unsent)
-	}
-	var f *content.Reader
-	if err == nil {
-		f, err = s.cfg.Files.Open(sha256)
-	}
-	if file == nil || !content.IsUnreadable(err) {
-		return f, err
-	}
-	file.Err = err
-	return nil, s.returnForMissingFile(ctx, a, file)
-}
-
-// describeFile returns the error to report if a file of a job is missing. It fails with ErrNotFound
-// if the job does not need the file.
-func describeFile(v *state.View, j *state.Job, spec *state.Spec, sha256 string) (*MissingFile, error) {
-	for _, in := range spec.Inputs {
-		if in.Sha256 == sha256 {
-			return &MissingFile{Name: inputName(in.Name, in.FileName)}, nil
-		}
-	}
-	d, err := v.Definition(j.Definition, j.DefinitionVersion)
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range d.Files {
-		if f.Sha256 == sha256 {
-			return definitionFile(d, f), nil
-		}
-	}
-	saved, err := v.CheckpointFiles(j)
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range saved {
-		if f.Sha256 == sha256 && !f.IsFolder() {
-			return &MissingFile{Name: fmt.Sprintf("file %.100s of the checkpoint", f.Path)}, nil
-		}
-	}
-	return nil, fmt.Errorf("%w: the lease names no such content", command.ErrNotFound)
-}
 
 func inputName(name, file string) string {
 	if file == "" {

@@ -2,6 +2,8 @@ package attempts
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,6 +42,16 @@ type attemptProgress struct {
 	Attempt siteapi.AttemptRef
 	Owner   string
 	Report  progress.Report
+	// BeforeStart means that the report is about the inputs.
+	BeforeStart bool `json:",omitzero"`
+}
+
+// progressKey returns under which name the report of an attempt is kept. Each result that has stayed has its own.
+func progressKey(ref siteapi.AttemptRef) string {
+	if isStayUpload(ref.Epoch) {
+		return fmt.Sprint(ref.Job, "/", ref.Epoch)
+	}
+	return ref.Job
 }
 
 // progressNews are the reports that a follower does not have yet.
@@ -53,26 +65,39 @@ func NewProgress(hub *watch.Hub, active func(job string) *state.ActiveJob) *Prog
 	return &Progress{hub: hub, active: active, changes: watch.NewChanges(), byJob: map[string]attemptProgress{}}
 }
 
-// Of returns the last report of a job's code. It is zero if there is none, or if the code does not run.
+// Of returns the last report of a job's code or transfer. It is zero if there is none, or if no site has the job.
 func (p *Progress) Of(j *state.Job) progress.Report {
-	if phase := uws.Phase(j.GetPhase()); phase != uws.Executing && phase != uws.Suspended {
+	phase := uws.Phase(j.GetPhase())
+	beforeStart := phase == uws.Queued && j.AttemptOpen
+	if phase != uws.Executing && phase != uws.Suspended && !beforeStart {
 		return progress.Report{}
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if known := p.byJob[j.Id]; known.Attempt.Epoch == j.Epoch {
+	if known := p.byJob[j.Id]; known.Attempt.Epoch == j.Epoch && known.BeforeStart == beforeStart {
 		return known.Report
 	}
 	return progress.Report{}
 }
 
+// OfStay returns how far a result is on its way, as an addition to a sentence. It may be empty.
+func (p *Progress) OfStay(s state.Staying) string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if r := p.byJob[progressKey(siteapi.AttemptRef{Job: s.Job, Epoch: s.Upload})].Report; s.Wanted && r.Text != "" {
+		return " (" + r.Text + ")"
+	}
+	return ""
+}
+
 // store keeps a report, and wakes those who follow its job.
 func (p *Progress) store(news attemptProgress) {
-	job := news.Attempt.Job
+	job := progressKey(news.Attempt)
 	p.mu.Lock()
 	p.prune()
 	old := p.byJob[job]
-	isNew := old.Attempt.Epoch < news.Attempt.Epoch || old.Attempt == news.Attempt && !old.Report.Equal(news.Report)
+	isNew := old.Attempt.Epoch < news.Attempt.Epoch ||
+		old.Attempt == news.Attempt && (!old.Report.Equal(news.Report) || old.BeforeStart != news.BeforeStart)
 	if isNew {
 		p.byJob[job] = news
 		p.changes.Mark(job)
@@ -132,13 +157,23 @@ func (p *Progress) newsSince(ctx context.Context, after watch.Cursor) (progressN
 	return news, nil
 }
 
-// StoreProgress receives what the code of an attempt reports about its progress.
-func (s *Service) StoreProgress(ctx context.Context, a Attempt, r siteapi.ProgressRequest) (siteapi.Answer, error) {
-	j, _, err := s.openAttempt(ctx, a)
+// StoreProgress receives what the code of an attempt reports about its progress, or how far a transfer is.
+func (s *Service) StoreProgress(ctx context.Context, a Attempt, r siteapi.ProgressRequest) (_ siteapi.Answer, err error) {
+	var j *state.Job
+	if isStayUpload(a.Epoch) {
+		_, err = s.wantedStay(ctx, a)
+	} else {
+		j, _, err = s.openAttempt(ctx, a)
+	}
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
-	ref := siteapi.AttemptRef{Job: j.Id, Epoch: j.Epoch}
-	_, err = s.cfg.Progress.storeAtLeader(ctx, attemptProgress{ref, j.Owner, progress.Report(r).Clean()})
-	return siteapi.Answer{Phase: j.Phase}, err
+	_, err = s.cfg.Progress.storeAtLeader(ctx, attemptProgress{
+		Attempt: siteapi.AttemptRef{Job: strings.Clone(a.Job), Epoch: a.Epoch}, Owner: j.GetOwner(),
+		Report: progress.Report(r).Clean(), BeforeStart: uws.Phase(j.GetPhase()) == uws.Queued,
+	})
+	return siteapi.Answer{Phase: j.GetPhase()}, err
 }
+
+// StayProgress is Progress.OfStay.
+func (s *Service) StayProgress(stay state.Staying) string { return s.cfg.Progress.OfStay(stay) }

@@ -86,14 +86,19 @@ func (s *Site) Key() ed25519.PrivateKey { return s.key }
 // Call posts a message and decodes the answer. It returns any status without failing the test.
 func (s *Site) Call(path string, message, answer any) (int, *siteapi.Error) {
 	s.t.Helper()
+	return decode(s.t, s.Post(path, message), answer)
+}
+
+// Post posts a message.
+func (s *Site) Post(path string, message any) *Answer {
+	s.t.Helper()
 	body, err := json.Marshal(message)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	a := s.node.Do(Request{
+	return s.node.Do(Request{
 		Method: http.MethodPost, Path: path, Token: s.Token(), Type: "application/json", Body: bytes.NewReader(body),
 	})
-	return decode(s.t, a, answer)
 }
 
 func decode(t testing.TB, a *Answer, answer any) (int, *siteapi.Error) {

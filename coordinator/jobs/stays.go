@@ -38,12 +38,15 @@ func OnlyLooking(ctx context.Context) context.Context {
 const fetchWait = 10 * time.Second
 
 // StayError means that the coordinators do not have a result. Its text is for users.
-type StayError struct{ state.Staying }
+type StayError struct {
+	state.Staying
+	progress string // see attempts.Progress.OfStay
+}
 
 func (e *StayError) Error() string {
 	text := fmt.Sprintf("result %s of job %s %s", e.Output, e.Job, e.Text())
 	if e.Wanted {
-		text += "; try again later"
+		text += e.progress + "; try again later"
 	}
 	return text
 }
@@ -127,10 +130,10 @@ func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
 			return err
 		}
 		if gone := (state.Whereabouts{Unsent: results}).Gone(); gone != nil {
-			return &StayError{*gone}
+			return &StayError{Staying: *gone}
 		}
 		if ctx.Value(onlyLooking{}) != nil {
-			return &StayError{results[0]}
+			return &StayError{Staying: results[0]}
 		}
 		if requests, noRoom := attempts.SendRequests(s.cfg.State, s.cfg.Files, results); noRoom != nil {
 			return noRoom
@@ -141,13 +144,13 @@ func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
 			continue
 		}
 		if s.cfg.Hub.Closed() {
-			return &StayError{results[0]}
+			return &StayError{Staying: results[0]}
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
-			return &StayError{results[0]}
+			return &StayError{results[0], s.cfg.Progress.OfStay(results[0])}
 		case <-sub.C():
 		}
 	}
@@ -191,7 +194,7 @@ func (s *Service) checkSent(j *Job, o *command.Output) error {
 
 func firstUnsent(unsent []state.Staying, err error) error {
 	if err == nil && len(unsent) > 0 {
-		return &StayError{unsent[0]}
+		return &StayError{Staying: unsent[0]}
 	}
 	return err
 }

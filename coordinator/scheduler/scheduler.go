@@ -40,6 +40,8 @@ type Leases interface {
 	CheckDefinition(d *state.Definition) error
 	// AwaitedFile says for which file the open attempt of a job waits, or is "".
 	AwaitedFile(j *state.Job) string
+	// StayProgress says how far a result is on its way, as an addition to a sentence.
+	StayProgress(state.Staying) string
 	// WantStays has results sent by the sites at which they have stayed.
 	WantStays(ctx context.Context, results []state.Staying) error
 }

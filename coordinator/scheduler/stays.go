@@ -142,7 +142,7 @@ func (s *Scheduler) explainStays(online *survey, id string, needs *shape.Needs) 
 		return "its input is at the site " + first.Site + ", and the coordinator's disk has no room for it; " +
 			"the job waits until the operator makes room"
 	case home == nil || first.Wanted:
-		return "waiting for its input, which is on its way from the site " + first.Site
+		return "waiting for its input, which is on its way from the site " + first.Site + s.cfg.Leases.StayProgress(first)
 	}
 	return "its input is at the site " + where.Home + ", which cannot run it: " + refusal.Text()
 }

@@ -16,6 +16,7 @@ import (
 const (
 	maxAnswerMemory = 64 << 20         // bytes of all documents together
 	maxZipMemory    = 128 << 20        // bytes of all ZIP files that are being made
+	maxSiteMemory   = 256 << 20        // bytes of all lists of files that sites fetch
 	minSendTime     = 30 * time.Second // every client has this time, even if it is slow
 )
 
@@ -23,6 +24,7 @@ const (
 // their clients need a long time.
 var (
 	answerMemory = memoryLimiter{limit: maxAnswerMemory, now: time.Now, reservations: map[*Reservation]struct{}{}}
+	siteMemory   = memoryLimiter{limit: maxSiteMemory, now: time.Now, reservations: map[*Reservation]struct{}{}}
 	zipMemory    = memoryLimiter{limit: maxZipMemory, now: time.Now, reservations: map[*Reservation]struct{}{}}
 )
 
@@ -54,6 +56,11 @@ func ReserveMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
 // ReserveZipMemory is ReserveMemory for a ZIP file that is made while it is sent.
 func ReserveZipMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
 	return zipMemory.reserve(c.Context().Conn(), size)
+}
+
+// ReserveSiteMemory is ReserveMemory for the inputs of a job. Many sites must not take the memory of users' answers.
+func ReserveSiteMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
+	return siteMemory.reserve(c.Context().Conn(), size)
 }
 
 func (a *memoryLimiter) reserve(conn net.Conn, size int64) (*Reservation, error) {

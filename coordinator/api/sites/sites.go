@@ -58,6 +58,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post(siteapi.StayChangesPath, h.stays)
 	a := r.Group("/sites/v1/attempts/:job/:epoch")
 	a.Get("/content/:sha256", h.getContent)
+	a.Post("/contents", h.getContents)
 	a.Get("/secrets", h.getSecrets)
 	a.Get("/credentials/:name", h.getCredential)
 	a.Post("/report", h.report)
@@ -258,6 +259,26 @@ func (h *Handlers) getContent(c *fiber.Ctx) error {
 	return response.SendFile(c, &jobs.File{
 		Reader: f, Name: sum, ContentType: fiber.MIMEOctetStream, SHA256: sum, Size: f.Size(),
 	})
+}
+
+func (h *Handlers) getContents(c *fiber.Ctx) error {
+	a, err := h.authenticateAttempt(c)
+	if err != nil {
+		return err
+	}
+	var r siteapi.ContentsRequest
+	if err := request.JSON(c, maxMessage, &r); err != nil {
+		return err
+	}
+	write, err := h.Attempts.Contents(request.Context(c), a, r)
+	if err != nil {
+		return err
+	}
+	memory, err := response.ReserveSiteMemory(c, siteapi.SmallContent)
+	if err != nil {
+		return err
+	}
+	return memory.Stream(c, fiber.MIMEOctetStream, write)
 }
 
 func (h *Handlers) storeLog(c *fiber.Ctx) error {

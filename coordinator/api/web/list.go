@@ -49,6 +49,7 @@ var phaseGroups = []phaseGroup{
 type listPage struct {
 	Filters              filters
 	Codes, Sites         []string
+	ManySites            bool // the name is typed instead
 	AllOwners            bool
 	CanBeShared          bool // anonymous users cannot get shares
 	Tabs                 []tab
@@ -313,9 +314,8 @@ func (l *jobList) row(j *state.Job) row {
 	if uws.Phase(j.Phase) != uws.Completed {
 		r.Outcome = l.Scheduler.Explain(j)
 	}
-	if r.Outcome == "" {
-		r.Progress = l.Jobs.Progress(j)
-		r.Outcome = r.Progress.String()
+	if r.Progress = l.Jobs.Progress(j); !r.Progress.IsZero() {
+		r.Outcome = strings.TrimSuffix(r.Progress.String()+"; "+r.Outcome, "; ")
 	}
 	return r
 }
@@ -354,6 +354,9 @@ func (l *jobList) parts(p *listPage) ([]live.Part, error) {
 	return parts, nil
 }
 
+// maxSiteChoices is the length of a menu in which a site can still be found.
+const maxSiteChoices = 100
+
 // addChoices adds the codes and sites that the filters offer.
 func (h *Handlers) addChoices(c *fiber.Ctx, p *listPage) error {
 	published, err := h.Definitions.List(request.Principal(c))
@@ -369,6 +372,9 @@ func (h *Handlers) addChoices(c *fiber.Ctx, p *listPage) error {
 	sites, err := h.Sites.List(request.Context(c), request.Principal(c))
 	if err != nil {
 		return err
+	}
+	if p.ManySites = len(sites) > maxSiteChoices; p.ManySites {
+		return nil
 	}
 	for _, s := range sites {
 		p.Sites = append(p.Sites, s.Name)

@@ -1,6 +1,7 @@
 package schedulertest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -41,5 +42,21 @@ func TestReasonOfRefusedTest(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.WantWords(testedAtParis(w, coordtest.Alice).Message, "the site refuses the test sun", "memory")
 		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, "/sites").Text(), "the site refuses the test sun")
+	})
+}
+
+// TestListWithManySites: reasons follow the sites with a short delay, and the filter has no menu of all sites.
+func TestListWithManySites(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newQuietWorld(t)
+		for i := range 100 {
+			w.AddSite(fmt.Sprint("site-", i)).Poll(0, 0)
+		}
+		job := w.Run("trial")
+		w.WantReason(job, "no online site can run it", "more sites")
+		w.Site.Poll(1, 0)
+		time.Sleep(time.Second / 2)
+		w.WantReason(job, "waiting for a free slot")
+		coordtest.CheckHas(t, w.Get("/jobs").Text(), `<input name="site"`)
 	})
 }
