@@ -33,6 +33,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"consort/agent/transfer"
+
 	"golang.org/x/crypto/ssh"
 
 	"consort/agent/attempt"
@@ -170,10 +172,10 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	a.policy = openPolicy(a.cfg.Policy, a.cfg.State, batchSystems[a.cfg.Batch.System].checkPlacement, a.logger)
 	a.policy.capabilities, rt.Allow = a.capabilities, a.policy.allowLease
 
-	if err := a.connect(rt.Key); err != nil {
+	if err := a.connect(rt.Key, rt.Downloader.Limit); err != nil {
 		return nil, err
 	}
-	opened = append(opened, func() error { a.client.Close(); return nil })
+	opened = append(opened, func() error { a.pusher.Close(); a.client.Close(); return nil })
 	rt.Client, rt.Pusher, rt.Silence = a.client, a.pusher, a.client.Silence
 
 	answered := a.warnIfSilent()
@@ -203,7 +205,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 	return &attempt.Runtime{
 		Downtime: a.downtime.get,
 		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
-		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version},
+		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
 		Private:     a.cfg.PrivatePaths(),
 		IsLocal:     a.cfg.Batch.System == systemLocal,
 		Definitions: &attempt.Definitions{},
@@ -215,14 +217,14 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 }
 
 // connect makes the clients for the coordinators. It does not open connections yet.
-func (a *Agent) connect(key ed25519.PrivateKey) error {
+func (a *Agent) connect(key ed25519.PrivateKey, inputs *transfer.Limit) error {
 	conf, err := tlsconfig.Client(a.cfg.CAFile)
 	if err != nil {
 		return err
 	}
 	a.client, err = client.New(client.Config{
 		Servers: a.cfg.Servers, Site: a.cfg.Site, ClusterID: a.cfg.Cluster, Key: key, Version: a.cfg.Version, TLS: conf,
-		NodesFile: a.cfg.NodesFile(), Logger: a.logger,
+		NodesFile: a.cfg.NodesFile(), Limit: inputs, Logger: a.logger,
 	})
 	if err != nil {
 		return err
@@ -236,7 +238,7 @@ func (a *Agent) connect(key ed25519.PrivateKey) error {
 	if err != nil {
 		return err
 	}
-	a.pusher, err = newPusher(a.cfg.Site, signer, pinned, a.logger)
+	a.pusher, err = newPusher(a.cfg.Site, signer, pinned, transfer.NewLimit(a.cfg.Bandwidth), a.logger)
 	return err
 }
 

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/transfer"
+
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
@@ -41,6 +43,7 @@ type Config struct {
 	Logger  *slog.Logger   // nil: nothing is logged
 
 	MetricsFile string // for the textfile collector of the node exporter; empty: none
+	Bandwidth   int64  // bytes a second for files, in each direction; 0: no limit
 
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
 }
@@ -83,8 +86,11 @@ type configFile struct {
 	MinFree config.Size `toml:"min_free,omitempty" comment:"Free disk space below which no new job is accepted."`
 	Cache   config.Size `toml:"cache,omitempty" comment:"Size of the cache for inputs."`
 	Metrics string      `toml:"metrics_file,omitempty" comment:"File with metrics, for the node exporter of Prometheus."`
-	Batch   batchTable  `toml:"batch" comment:"The batch system, and what Consort may use of it (default: everything)."`
-	SFTP    []sftpTable `toml:"sftp" comment:"Servers for outputs, with the host keys pinned at enrolment."`
+
+	Bandwidth config.Size `toml:"bandwidth,omitempty" comment:"Bytes a second for files, in each direction."`
+
+	Batch batchTable  `toml:"batch" comment:"The batch system, and what Consort may use of it (default: everything)."`
+	SFTP  []sftpTable `toml:"sftp" comment:"Servers for outputs, with the host keys pinned at enrolment."`
 }
 
 type batchTable struct {
@@ -142,7 +148,7 @@ func LoadConfig(path string) (Config, error) {
 		Servers: f.Servers, Site: f.Site, Cluster: f.Cluster, State: f.State, Work: f.Work, KeyFile: f.Key,
 		Policy: f.Policy, Warnings: append(ignored.Warnings(), paths.Warnings...),
 		File: filepath.Join(dir, filepath.Base(path)), CAFile: f.CA, Keep: f.Keep,
-		MinFree: int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics,
+		MinFree: int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics, Bandwidth: int64(f.Bandwidth),
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
@@ -189,6 +195,9 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("batch.system: unknown batch system %q; supported: %s", c.Batch.System, systemNames())
 	case c.MetricsFile != "" && filepath.Ext(c.MetricsFile) != ".prom":
 		return errors.New("metrics_file: must end with .prom, because the node exporter reads no other files")
+	case c.Bandwidth != 0 && c.Bandwidth < transfer.MinBandwidth:
+		return fmt.Errorf(`bandwidth: must be at least %s; it is the bytes of one second, such as "20 MB"`,
+			config.Size(transfer.MinBandwidth).Text())
 	case c.MinFree < 0 || c.Cache < 0:
 		return errors.New("min_free and cache must not be negative")
 	case min(c.Batch.Slots, c.Batch.Cores, c.Batch.GPUs) < 0 || c.Batch.MemoryBytes < 0:

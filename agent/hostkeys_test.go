@@ -30,7 +30,7 @@ func TestReplacedHostKeyIsNeverAcceptedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := newPusher("paris", old, pinned, slog.New(slog.DiscardHandler))
+		p, err := newPusher("paris", old, pinned, nil, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

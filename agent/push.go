@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"consort/agent/transfer"
+
 	"golang.org/x/crypto/ssh"
 
 	"consort/agent/staging"
@@ -19,13 +21,15 @@ type pusher struct {
 	logger *slog.Logger
 }
 
-func newPusher(site string, signer ssh.Signer, pinned []siteapi.SFTP, logger *slog.Logger) (*pusher, error) {
+func newPusher(
+	site string, signer ssh.Signer, pinned []siteapi.SFTP, limit *transfer.Limit, logger *slog.Logger,
+) (*pusher, error) {
 	key, err := parseHostKey(pinned[0])
 	if err != nil {
 		return nil, fmt.Errorf("read the host key of the SFTP server %s: %w", pinned[0].Address, err)
 	}
 	uploader, err := staging.NewUploader(staging.Config{
-		Addr: pinned[0].Address, Site: site, Signer: signer, HostKey: key, Logger: logger,
+		Addr: pinned[0].Address, Site: site, Signer: signer, HostKey: key, Limit: limit, Logger: logger,
 	})
 	if err != nil {
 		return nil, err

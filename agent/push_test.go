@@ -31,10 +31,11 @@ func TestPusherSwitchesServer(t *testing.T) {
 	}
 	ref := c.Queue(c.Lease(agenttest.Code(agenttest.Hello)))
 	gone := siteapi.SFTP{Address: "127.0.0.1:1", HostKey: c.SFTP.HostKey}
-	p, err := newPusher(agenttest.Site, signer, []siteapi.SFTP{gone}, slog.New(slog.DiscardHandler))
+	p, err := newPusher(agenttest.Site, signer, []siteapi.SFTP{gone}, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer p.Close()
 	local := filepath.Join(t.TempDir(), "out")
 	if err := os.WriteFile(local, []byte("hello"), 0o600); err != nil {
 		t.Fatal(err)

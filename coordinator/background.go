@@ -78,7 +78,7 @@ func (s *Server) startBackground(context.Context) error {
 	b := &s.background
 	sftp, err := sftpserver.NewServer(sftpserver.ServerConfig{
 		Uploads: s.uploads, Sites: s.sites, HostKey: s.hostKey, Logger: s.cfg.Logger.With("part", "sftp"),
-		Node: s.identity.Node,
+		Node: s.identity.Node, MaxConns: int(s.cfg.SFTPConnections),
 	})
 	if err != nil {
 		return err

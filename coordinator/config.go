@@ -39,6 +39,8 @@ type Config struct {
 	Proxies config.Networks
 	// PublicSFTP is the host:port that agents push to. Default: the address of the SFTP listener.
 	PublicSFTP string
+	// SFTPConnections is how many SFTP connections are served at a time. Default: 256.
+	SFTPConnections uint16
 	// TLSCert and TLSKey are PEM files for HTTPS. Renewed files are loaded without a restart. Without them the listener
 	// is plain HTTP, for a proxy or for loopback.
 	TLSCert, TLSKey string
@@ -108,6 +110,8 @@ type File struct {
 	WebhookNetworks config.Networks `toml:"webhook_networks"` // not public, but webhooks may be sent there
 
 	Warnings []string `toml:"-"` // about mistakes in the file that do not stop a coordinator
+
+	SFTPConnections uint16 `toml:"sftp_connections"`
 }
 
 // FileToken is one [[token]] of coordinator.toml. Only the token's hash is kept there.

@@ -114,8 +114,10 @@ func (s *sftpServer) serve(conn net.Conn) {
 		})
 		h := handlers{c: s.c, dir: s.c.dir}
 		rs := sftp.NewRequestServer(channel, sftp.Handlers{FileGet: h, FilePut: h, FileCmd: h, FileList: h})
-		_ = rs.Serve()
-		channel.Close()
+		s.wg.Go(func() {
+			_ = rs.Serve()
+			channel.Close()
+		})
 	}
 }
 

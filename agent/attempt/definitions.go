@@ -1,9 +1,7 @@
 package attempt
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -81,6 +79,7 @@ func fetchFiles(
 ) (map[string]definition.File, error) {
 	ref, listed := siteapi.AttemptRef{Job: lease.Job, Epoch: lease.Epoch}, lease.Definition.Files
 	files, isSmall := make([]definition.File, len(listed)), isSmall(lease)
+	prefetch(ctx, c, cache, ref, listed)
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFetches)
 	for i, f := range listed {
@@ -131,19 +130,4 @@ func (b *Definitions) keep(bundle *definition.Bundle) {
 		b.kept = map[string]*definition.Bundle{}
 	}
 	b.kept[bundle.Digest] = bundle
-}
-
-// fetchContent fetches a content from the coordinators, unless the site's cache has it.
-func fetchContent(
-	ctx context.Context, c *client.Client, cache *staging.Cache, ref siteapi.AttemptRef, sha256 string, size int64,
-) error {
-	err := cache.Get(ctx, sha256, size, func(ctx context.Context, w io.Writer, offset int64) error {
-		return c.Content(ctx, ref, sha256, w, offset)
-	})
-	var refused *client.Error
-	if errors.As(err, &refused) && isRefusal(err) {
-		return failf(definition.ClassTransfer, "the coordinators refused to send the content %s: %s",
-			sha256, cmp.Or(refused.Message, refused.Error()))
-	}
-	return err
 }

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,6 +12,10 @@ import (
 	"os"
 	"path"
 	"strings"
+
+	"consort/agent/client"
+	"consort/agent/transfer"
+	"consort/shared/siteapi"
 
 	"golang.org/x/sync/errgroup"
 
@@ -57,35 +62,82 @@ func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
 	return err
 }
 
+// member is a content in a folder, with the names that have it.
+type member struct {
+	names    []string
+	size     int64 // 0: not known
+	isPlaced bool
+}
+
 // placeMembers writes the entries of a list into root, without a common part of their paths.
 func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, list filelist.List, left string) error {
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelMembers)
-	made := "."
+	members, made := map[string]*member{}, "."
 	for _, e := range list {
 		name := e.Path[len(left):]
-		if gctx.Err() != nil {
-			break
-		}
 		if dir := path.Dir(name); dir != made {
-			if err := root.MkdirAll(dir, 0o700); err != nil {
-				g.Go(func() error { return placeFailure(ctx, in, err) })
-				break
+			if err := cmp.Or(root.MkdirAll(dir, 0o700), ctx.Err()); err != nil {
+				return placeFailure(ctx, in, err)
 			}
 			made = dir
 		}
 		if !filelist.IsFolder(e.Path) {
-			g.Go(func() error { return a.placeMember(gctx, in, root, name, e.SHA256) })
+			m := cmp.Or(members[e.SHA256], new(member))
+			members[e.SHA256], m.names = m, append(m.names, name)
 		}
 	}
-	if err := g.Wait(); err != nil {
-		return err
+	if err := a.placeSmallMembers(ctx, in, root, members); err != nil {
+		return placeFailure(ctx, in, err)
 	}
-	return context.Cause(ctx)
+
+	g, gctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelMembers)
+	for sum, m := range members {
+		for _, name := range m.names {
+			if !m.isPlaced && gctx.Err() == nil {
+				g.Go(func() error {
+					return a.placeMember(gctx, in, root, siteapi.File{Path: name, SHA256: sum, Size: m.size})
+				})
+			}
+		}
+	}
+	return cmp.Or(g.Wait(), context.Cause(ctx))
 }
 
-func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, name, sum string) error {
-	dst, err := root.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, in.mode())
+// placeSmallMembers asks for all members that the site does not have. It places the small ones, and notes the sizes of
+// the others.
+func (a *Attempt) placeSmallMembers(ctx context.Context, in *input, root *os.Root, members map[string]*member) error {
+	var missing []string
+	for sum := range members {
+		if !a.rt.Stays.Has(sum) && !a.rt.Cache.Has(sum) {
+			missing = append(missing, sum)
+		}
+	}
+	return a.rt.Client.Contents(ctx, a.Ref(), missing, func(f client.Content) error {
+		m := members[f.SHA256]
+		if m.size, m.isPlaced = f.Size, f.Data != nil; !m.isPlaced {
+			return nil
+		}
+		for _, name := range m.names {
+			dst, err := createMember(in, root, name)
+			if err != nil {
+				return err
+			}
+			_, err = io.MultiWriter(dst, transfer.MeterOf(ctx)).Write(f.Data)
+			if err := errors.Join(err, dst.Close()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func createMember(in *input, root *os.Root, name string) (*os.File, error) {
+	return root.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, in.mode())
+}
+
+func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, f siteapi.File) error {
+	name, sum := f.Path, f.SHA256
+	dst, err := createMember(in, root, name)
 	if err != nil {
 		return placeFailure(ctx, in, err)
 	}
@@ -94,10 +146,13 @@ func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, nam
 	inCache := false
 	err = a.useFile(sum, func(src *os.File) error {
 		inCache = true
+		if info, err := src.Stat(); err == nil {
+			defer transfer.MeterOf(ctx).Add(info.Size())
+		}
 		return staging.CopyVerified(ctx, dst, src, sum)
 	})
 	if !inCache && errors.Is(err, staging.ErrNotCached) {
-		if err = a.fetchMember(ctx, dst, sum); err != nil {
+		if err = a.fetchMember(ctx, dst, sum, f.Size); err != nil {
 			return fmt.Errorf("fetch %s of input %s: %w", name, in.Name, err)
 		}
 	}
@@ -105,13 +160,18 @@ func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, nam
 }
 
 // fetchMember downloads a file of a folder, and keeps a large one for other jobs.
-func (a *Attempt) fetchMember(ctx context.Context, dst *os.File, sum string) error {
-	hash, disk := sha256.New(), &diskWriter{dst}
-	if err := a.rt.Client.Content(ctx, a.Ref(), sum, io.MultiWriter(disk, hash), 0); err != nil {
+// Without its size, the file comes in one piece.
+func (a *Attempt) fetchMember(ctx context.Context, dst *os.File, sum string, size int64) error {
+	hash, meter := sha256.New(), transfer.MeterOf(ctx)
+	if err := a.rt.Client.ContentInRanges(ctx, a.Ref(), sum, io.MultiWriter(&diskWriter{dst}, hash, meter), 0, size); err != nil {
 		return err
 	}
 	if hex.EncodeToString(hash.Sum(nil)) != sum {
-		return errors.New("the bytes that arrived have another SHA-256")
+		if _, err := dst.Seek(0, io.SeekStart); size == 0 || err != nil || dst.Truncate(0) != nil {
+			return errors.New("the bytes that arrived have another SHA-256")
+		}
+		meter.Add(-size)
+		return a.fetchMember(ctx, dst, sum, 0)
 	}
 	size, err := dst.Seek(0, io.SeekCurrent)
 	if err == nil && size >= minCachedMember && size <= a.rt.Cache.RoomForResults() {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/agent/transfer"
+
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent/jobfile"
@@ -76,6 +78,9 @@ func (a *Attempt) placeInputs(
 		})
 	}
 
+	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes())
+	defer stop()
+	a.prefetchInputs(ctx)
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFetches)
 	for _, in := range all {
@@ -115,6 +120,7 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 	}
 	if in.URL == "" && a.rt.Stays.Has(in.SHA256) {
 		in.transfer.Protocol = "file"
+		defer transfer.MeterOf(ctx).Add(in.Size)
 		return a.placeCached(ctx, in)
 	}
 	if in.URL == "" {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"consort/agent/journal"
 	"consort/shared/failpoint"
 	"consort/shared/filelist"
@@ -123,19 +125,30 @@ type manifest struct {
 	hash  string
 }
 
+// parallelParts is how many parts of a manifest are sent at a time.
+const parallelParts = 8
+
 // sendManifest sends the list of outputs in parts.
 func (a *Attempt) sendManifest(ctx context.Context, files []sentFile) (manifest, error) {
 	all := manifestParts(files)
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelParts)
 	for i, part := range all {
-		answer, err := a.rt.Client.Manifest(ctx, a.Ref(), siteapi.ManifestPart{Part: i, Files: part})
-		if err != nil {
-			return manifest{}, err
-		}
-		if answer.Cancel && a.stage() != journal.Cancelling {
-			a.Cancel()
-			return manifest{}, errEndRequested
-		}
-		failpoint.Here("agent-between-manifest-parts")
+		g.Go(func() error {
+			answer, err := a.rt.Client.Manifest(ctx, a.Ref(), siteapi.ManifestPart{Part: i, Files: part})
+			if err != nil {
+				return err
+			}
+			if answer.Cancel && a.stage() != journal.Cancelling {
+				a.Cancel()
+				return errEndRequested
+			}
+			failpoint.Here("agent-between-manifest-parts")
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return manifest{}, err
 	}
 	return manifest{parts: len(all), hash: siteapi.ManifestHash(all)}, nil
 }

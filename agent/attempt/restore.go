@@ -45,12 +45,7 @@ func (a *Attempt) placeCheckpoint(
 			return restored, preparationFailure(err)
 		}
 	}
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelMembers)
-	for _, f := range a.lease.Checkpoint {
-		g.Go(func() error { return a.placeSaved(gctx, work, f.File) })
-	}
-	if err := g.Wait(); err != nil {
+	if err := a.placeAllSaved(ctx, work); err != nil {
 		return restored, err
 	}
 	if err := a.restoreStates(work, restored); err != nil {
@@ -105,6 +100,24 @@ func removeCovered(work *os.Root, d *definition.Definition, endings map[string]s
 		return time.Time{}, err
 	}
 	return info.ModTime(), nil
+}
+
+func (a *Attempt) placeAllSaved(ctx context.Context, work *os.Root) error {
+	var files []siteapi.File
+	var total int64
+	for _, f := range a.lease.Checkpoint {
+		files, total = append(files, f.File), total+f.Size
+	}
+	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "checkpoint: fetched", total)
+	defer stop()
+	prefetch(ctx, a.rt.Client, a.rt.Cache, a.Ref(), files)
+
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelMembers)
+	for _, f := range files {
+		g.Go(func() error { return a.placeSaved(ctx, work, f) })
+	}
+	return g.Wait()
 }
 
 func (a *Attempt) placeSaved(ctx context.Context, work *os.Root, f siteapi.File) error {

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/agent/transfer"
+
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent/client"
@@ -263,12 +265,26 @@ func (dir folder) hash(ctx context.Context, path string) (string, error) {
 func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int) ([]staging.ManifestFile, error) {
 	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch, Node: a.uploadNode(), Avoid: a.awayNode}
 	a.awayNode = "" // only once: the site may reach no other node
+	var total, left int64
+	for _, o := range outputs {
+		total += o.Size
+	}
 	for _, i := range which {
 		o := outputs[i]
+		left += o.Size
 		up.Files = append(up.Files, staging.File{
 			Folder: string(a.dir), Local: filepath.Join(a.dir.work(), o.localPath()), Remote: o.Path, Size: o.Size,
 		})
 	}
+	verb := "sent"
+	if outputs[0].Output == definition.CheckpointOutput {
+		verb = "checkpoint: sent"
+	}
+	ctx, hide := a.rt.Client.ShowTransfer(ctx, a.Ref(), verb, total)
+	defer hide()
+	up.Progress = transfer.MeterOf(ctx).Add
+	up.Progress(total - left)
+
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	up.Accepted = a.uploadStall.reset

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"consort/agent/transfer"
+
 	"consort/shared/siteapi"
 )
 
@@ -96,6 +98,14 @@ func (c *Client) Progress(ctx context.Context, ref Ref, report siteapi.ProgressR
 		return err
 	}
 	return c.call(ctx, r, new(siteapi.Answer))
+}
+
+// ShowTransfer is transfer.Show for the users of an attempt's job. A report that fails is replaced by the next one.
+func (c *Client) ShowTransfer(ctx context.Context, ref Ref, verb string, total int64) (_ context.Context, stop func()) {
+	if c == nil { // a trial has no coordinators
+		return ctx, func() {}
+	}
+	return transfer.Show(ctx, verb, total, func(ctx context.Context, r siteapi.ProgressRequest) { _ = c.Progress(ctx, ref, r) })
 }
 
 // Offsets returns how much of each file a node has, and its hash. See also IsAway.

@@ -22,6 +22,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
+	"consort/agent/transfer"
+
 	"golang.org/x/net/http/httpproxy"
 
 	"consort/shared/failover"
@@ -50,6 +54,7 @@ type Config struct {
 	Key       ed25519.PrivateKey // the site's identity
 	Version   string             // of the agent, for the User-Agent header
 	TLS       *tls.Config        // nil: the system's roots
+	Limit     *transfer.Limit    // of the bandwidth for contents; may be nil
 	Logger    *slog.Logger       // nil: nothing is logged
 }
 
@@ -61,6 +66,9 @@ type Client struct {
 	http        *http.Client
 	servers     *failover.Servers
 	clockOffset atomic.Int64 // nanoseconds to add to the site's clock for the coordinators' time
+
+	ranges     *semaphore.Weighted // in memory or on their way
+	largeFiles atomic.Int64        // that share them
 
 	created    time.Time    // with its monotonic reading
 	lastAnswer atomic.Int64 // nanoseconds from created to the last answer of a coordinator
@@ -88,7 +96,10 @@ func New(cfg Config) (*Client, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	h := newHTTP(cfg.TLS)
-	return &Client{cfg: cfg, http: h, servers: failover.New(h, servers, cfg.NodesFile), created: time.Now()}, nil
+	return &Client{
+		cfg: cfg, http: h, servers: failover.New(h, servers, cfg.NodesFile), created: time.Now(),
+		ranges: semaphore.NewWeighted(maxRanges),
+	}, nil
 }
 
 // Close closes idle connections. Running calls end with their contexts.
@@ -132,8 +143,8 @@ func newHTTP(conf *tls.Config) *http.Client {
 			DialContext:           (&net.Dialer{Timeout: 15 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
 			TLSClientConfig:       conf,
 			TLSHandshakeTimeout:   15 * time.Second,
-			ForceAttemptHTTP2:     true,
-			MaxIdleConnsPerHost:   64, // for attempts that end at the same time
+			ForceAttemptHTTP2:     false, // it would put all ranges of a file into the window of one connection
+			MaxIdleConnsPerHost:   256,   // for attempts that end at the same time
 			IdleConnTimeout:       2 * time.Minute,
 			ExpectContinueTimeout: 2 * time.Second,
 		},
@@ -266,6 +277,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if err != nil {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			ctx = context.WithoutCancel(ctx) // Leave has its own time limit
+			c.http.CloseIdleConnections()    // after a cut of the line, each of them would cost another timeout
 		}
 		c.servers.Leave(ctx, server)
 		return nil, err

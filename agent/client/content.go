@@ -23,16 +23,11 @@ func (c *Client) Content(ctx context.Context, ref Ref, sha256 string, w io.Write
 
 // contentOnce copies the content from one response, and returns the number of bytes.
 func (c *Client) contentOnce(ctx context.Context, path string, w io.Writer, offset int64) (int64, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watchdog := time.AfterFunc(idleTimeout, cancel)
-	defer watchdog.Stop()
-
 	r := &request{method: http.MethodGet, path: path, header: http.Header{}}
 	if offset > 0 {
 		r.header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	resp, err := c.send(ctx, r)
+	resp, err := c.download(ctx, r)
 	if isAtEnd(err) {
 		return 0, nil
 	}
@@ -41,15 +36,14 @@ func (c *Client) contentOnce(ctx context.Context, path string, w io.Writer, offs
 	}
 	defer resp.Body.Close()
 
-	body := io.Reader(&progressReader{resp.Body, watchdog})
 	if offset > 0 && resp.StatusCode != http.StatusPartialContent {
-		if _, err := io.CopyN(io.Discard, body, offset); err != nil {
+		if _, err := io.CopyN(io.Discard, resp.Body, offset); err != nil {
 			return 0, fmt.Errorf("skip the part that was fetched before: %w", err)
 		}
 	}
 
 	out := &writer{w: w}
-	n, err := io.Copy(out, body)
+	n, err := io.Copy(out, resp.Body)
 	if out.err != nil {
 		return n, &localError{out.err}
 	}
@@ -62,10 +56,35 @@ func isAtEnd(err error) bool {
 	return errors.As(err, &e) && e.Status == http.StatusRequestedRangeNotSatisfiable
 }
 
+// download is send for files. The body keeps the site's limit, and fails after idleTimeout without data.
+func (c *Client) download(ctx context.Context, r *request) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	watchdog := time.AfterFunc(idleTimeout, func() {
+		cancel()
+		c.http.CloseIdleConnections() // as in send
+	})
+	resp, err := c.send(ctx, r)
+	if err != nil {
+		watchdog.Stop()
+		cancel()
+		return nil, err
+	}
+	resp.Body = &progressReader{c.cfg.Limit.Reader(ctx, resp.Body), resp.Body, watchdog, cancel}
+	return resp, nil
+}
+
 // progressReader resets a watchdog when data arrives.
 type progressReader struct {
 	r        io.Reader
+	body     io.Closer
 	watchdog *time.Timer
+	cancel   context.CancelFunc
+}
+
+func (p *progressReader) Close() error {
+	p.watchdog.Stop()
+	defer p.cancel()
+	return p.body.Close()
 }
 
 func (p *progressReader) Read(b []byte) (int, error) {

@@ -111,6 +111,20 @@ func (c *Cache) Get(ctx context.Context, sha string, size int64, fetch Fetch) er
 	return c.store(c.part(sha), sha, size)
 }
 
+// Has reports whether the cache has a file at the moment.
+func (c *Cache) Has(sha string) bool {
+	_, err := os.Lstat(c.file(sha))
+	return ids.ValidSHA256(sha) && err == nil
+}
+
+// Fetched returns how many bytes of a file have arrived while Get works on it.
+func (c *Cache) Fetched(sha string) int64 {
+	if info, err := os.Lstat(c.part(sha)); ids.ValidSHA256(sha) && err == nil {
+		return info.Size()
+	}
+	return 0
+}
+
 // touch reports whether the cache has a file, and marks it as used.
 func (c *Cache) touch(sha string, size int64) bool {
 	if !ids.ValidSHA256(sha) {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/transfer"
+
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
@@ -43,6 +45,8 @@ const (
 // Downloader fetches files by their URLs. It sends no Referer, and only the credential of the Rules. The zero value is
 // ready.
 type Downloader struct {
+	Limit *transfer.Limit // of the bandwidth; may be nil
+
 	Agent   string        // User-Agent header; empty: "consort-agent"
 	Idle    time.Duration // longest time without data; 0: a minute
 	MinRate int64         // bytes per second that the server must send on average; 0: 100
@@ -119,7 +123,8 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition
 		minRate: cmp.Or(d.MinRate, defaultMinRate), window: cmp.Or(d.Window, defaultWindow),
 	}
 
-	err = receive(resp, http.MaxBytesReader(nil, io.NopCloser(body), rules.MaxBytes))
+	counted := io.TeeReader(d.Limit.Reader(ctx, body), transfer.MeterOf(ctx))
+	err = receive(resp, http.MaxBytesReader(nil, io.NopCloser(counted), rules.MaxBytes))
 	var tooLarge *http.MaxBytesError
 	if errors.As(err, &tooLarge) {
 		return fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, rules.MaxBytes)

@@ -3,256 +3,205 @@ package staging
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
+	"sync"
+	"time"
 
-	"consort/agent/jobfile"
+	"github.com/pkg/sftp"
+	"golang.org/x/sync/errgroup"
+
 	"consort/shared/failpoint"
 )
 
-// resumeFrom is the size from which an interrupted file is resumed instead of sent again.
-const resumeFrom = 4 << 20
+// largeFile is the size from which a file is spread over all lanes, and is resumed after an interruption.
+const largeFile = 4 << 20
 
-// localFile is an output that is being read.
-type localFile struct {
-	f    *os.File
-	path string
-	want int64       // expected size in bytes
-	info fs.FileInfo // when it was opened
-	sum  hash.Hash   // of the bytes that have been read
-	n    int64       // bytes that have been read
+var errNoOffset = errors.New("ask for the offset")
+
+var packets = sync.Pool{New: func() any { return new([packet]byte) }}
+
+// sending is one try to send one file.
+type sending struct {
+	*push
+	file    File
+	state   *fileState
+	local   *localFile
+	first   *lane
+	handles map[*lane]func() (*sftp.File, error) // each opens the file once
+	writes  []write                              // without an answer that was read, in their order
 }
 
-func openLocal(f File) (*localFile, error) {
-	file, info, err := jobfile.Open(cmp.Or(f.Folder, filepath.Dir(f.Local)), f.Local)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s does not exist any more: %w", f.Local, ErrChanged)
-	case errors.Is(err, jobfile.ErrIrregular):
-		return nil, fmt.Errorf("%w: %w", ErrChanged, err)
-	case err != nil:
-		return nil, fmt.Errorf("%w: %w", errLocal, err)
-	case info.Size() != f.Size:
-		file.Close()
-		return nil, fmt.Errorf("%s has %d bytes instead of %d: %w", f.Local, info.Size(), f.Size, ErrChanged)
-	}
-	return &localFile{f: file, path: f.Local, want: f.Size, info: info, sum: sha256.New()}, nil
+type write struct {
+	end    mark
+	answer chan error
 }
 
-// Read reads and hashes exactly as many bytes as the file had when it was opened.
-func (l *localFile) Read(b []byte) (int, error) {
-	if l.n == l.want {
-		return 0, io.EOF
-	}
-	b = b[:min(int64(len(b)), l.want-l.n)]
-	n, err := l.f.Read(b)
-	l.sum.Write(b[:n])
-	l.n += int64(n)
-	if errors.Is(err, io.EOF) {
-		return n, fmt.Errorf("%s has become shorter: %w", l.path, ErrChanged)
-	}
-	if err != nil {
-		return n, fmt.Errorf("%w: %w", errLocal, err)
-	}
-	return n, nil
-}
-
-// rewind returns to the start of the file.
-func (l *localFile) rewind() error {
-	if _, err := l.f.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("%w: %w", errLocal, err)
-	}
-	l.sum.Reset()
-	l.n = 0
-	return nil
-}
-
-// skip reads and hashes n bytes without sending them. It reports whether their SHA-256 is sha.
-func (l *localFile) skip(ctx context.Context, n int64, sha string) (bool, error) {
-	buf := make([]byte, packet)
-	for l.n < n {
-		if err := ctx.Err(); err != nil {
-			return false, err
-		}
-		if _, err := l.Read(buf[:min(int64(len(buf)), n-l.n)]); err != nil {
-			return false, err
-		}
-	}
-	return l.hex() == sha, nil
-}
-
-func (l *localFile) hex() string { return hex.EncodeToString(l.sum.Sum(nil)) }
-
-// checkUnchanged returns the file's entry in the manifest, or an error if the file has changed since it was opened.
-func (l *localFile) checkUnchanged(remote string) (*ManifestFile, error) {
-	info, err := os.Lstat(l.path)
-	if err != nil || !os.SameFile(info, l.info) || info.Size() != l.want || !info.ModTime().Equal(l.info.ModTime()) {
-		return nil, fmt.Errorf("%s: %w", l.path, ErrChanged)
-	}
-	return &ManifestFile{Path: remote, Size: l.want, SHA256: l.hex()}, nil
-}
-
-// sendSmall sends a file of at most one packet in one write.
-func (p *push) sendSmall(s *session, i int) error {
-	s.small <- struct{}{}
-	defer func() { <-s.small }()
-	f := p.Files[i]
-	l, err := openLocal(f)
+// send sends a file, after the part that the coordinator has.
+func (p *push) send(ctx context.Context, f File, state *fileState) error {
+	local, err := openLocal(f)
 	if err != nil {
 		return err
 	}
-	defer l.f.Close()
-	b := make([]byte, f.Size)
-	if _, err := io.ReadFull(l, b); err != nil {
-		return err
+	defer local.f.Close()
+	s := &sending{
+		push: p, file: f, state: state, local: local, first: p.road.nextLane(),
+		handles: map[*lane]func() (*sftp.File, error){},
 	}
-	failpoint.Here("staging-mid-upload")
-	if err := writeWhole(s, p.remote(f.Remote), b); err != nil {
+
+	if err = s.open(ctx); err == nil {
+		p.setArrived(state, local.mark())
+		err = s.writeAll(ctx)
+	}
+	if err := cmp.Or(err, s.awaitWrites(0), s.closeAll()); err != nil {
 		return fmt.Errorf("send %q: %w", f.Remote, fromServer(err))
 	}
-	m, err := l.checkUnchanged(f.Remote)
-	if err != nil {
-		return err
+	if state.done, err = local.checkUnchanged(f.Remote); err == nil {
+		p.countAccepted()
 	}
-	p.countAccepted(f.Size)
-	p.done[i].Store(m)
-	return nil
+	return err
 }
 
-func writeWhole(s *session, remote string, b []byte) error {
-	w, err := s.OpenFile(remote, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return err
+// handle returns the function that opens the file on a lane. flags count at the first call for that lane.
+func (s *sending) handle(l *lane, flags int) func() (*sftp.File, error) {
+	if s.handles[l] == nil {
+		s.handles[l] = sync.OnceValues(func() (*sftp.File, error) {
+			return l.OpenFile(s.remote(s.file.Remote), os.O_WRONLY|os.O_CREATE|flags)
+		})
 	}
-	if len(b) > 0 {
-		if _, err := w.Write(b); err != nil {
-			w.Close()
+	return s.handles[l]
+}
+
+func (s *sending) closeAll() error {
+	var g errgroup.Group
+	for _, open := range s.handles {
+		if f, err := open(); err == nil {
+			g.Go(f.Close)
+		}
+	}
+	clear(s.handles)
+	return g.Wait()
+}
+
+// open opens the file at the server, and moves the local file to where the two continue.
+func (s *sending) open(ctx context.Context) error {
+	if s.Offsets != nil && s.file.Size >= largeFile {
+		if continues, err := s.resume(ctx); err != nil || continues {
+			return err
+		}
+		if err := cmp.Or(s.closeAll(), s.local.seek(mark{})); err != nil {
 			return err
 		}
 	}
-	return w.Close()
+	_, err := s.handle(s.first, os.O_TRUNC)()
+	return err
 }
 
-// sendLarge sends a file in many concurrent writes, starting after the part that the coordinator has.
-func (p *push) sendLarge(ctx context.Context, s *session, i int) error {
-	f := p.Files[i]
-	l, err := openLocal(f)
-	if err != nil {
-		return err
+// resume reports whether the coordinator's file is a beginning of the local file, which may be empty. The file is open
+// meanwhile, so that the server does not take the site for idle.
+func (s *sending) resume(ctx context.Context) (bool, error) {
+	if _, err := s.handle(s.first, 0)(); err != nil {
+		return false, err
 	}
-	defer l.f.Close()
-
-	offset, err := p.resume(ctx, s, l, f)
-	if err != nil {
-		return err
+	info, err := s.first.Stat(s.remote(s.file.Remote))
+	if err != nil || info.Size() > s.file.Size {
+		return false, err
 	}
-	p.reportProgress(offset)
+	if info.Size() == 0 {
+		return true, nil
+	}
 
-	if offset < f.Size || offset == 0 {
-		if err := p.stream(s, l, f, offset); err != nil {
+	offset, sha, err := s.Offsets(ctx, s.file.Remote)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errNoOffset, err)
+	}
+	if offset <= 0 || offset > s.file.Size {
+		return false, nil
+	}
+	if s.state.arrived.n <= offset { // reading a very large file again could take a whole turn
+		if err := s.local.seek(s.state.arrived); err != nil {
+			return false, err
+		}
+	}
+	return s.local.skip(ctx, offset, sha)
+}
+
+// writeAll starts the writes for the rest of the file. None is more than maxWindow after a gap.
+func (s *sending) writeAll(ctx context.Context) error {
+	if s.file.Size > packet {
+		if err := s.reads.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer s.reads.Release(1)
+	}
+	for half := (s.local.n + s.file.Size) / 2; s.local.n < s.file.Size; {
+		if s.local.n <= half && half < s.local.n+packet {
+			failpoint.Here("staging-mid-upload")
+		}
+		if err := s.awaitWrites(maxWindow/packet - 1); err != nil {
+			return err
+		}
+		if err := s.writeNext(ctx, min(packet, s.file.Size-s.local.n)); err != nil {
 			return err
 		}
 	}
+	return nil
+}
 
-	m, err := l.checkUnchanged(f.Remote)
-	if err != nil {
+func (s *sending) writeNext(ctx context.Context, size int64) error {
+	if err := s.road.reserve(ctx, s.u.cfg.Limit, size); err != nil {
 		return err
 	}
-	p.done[i].Store(m)
+	offset := s.local.n
+	data, recycle := newBuffer(size)
+	if _, err := io.ReadFull(s.local, data); err != nil {
+		s.road.release(size, 0)
+		return err
+	}
+	lane := s.first
+	if s.file.Size >= largeFile {
+		s.u.widen(s.link) // a server that was busy may have room now
+		lane = s.road.freestLane()
+	}
+	lane.inFlight.Add(size)
+
+	open, w := s.handle(lane, 0), write{s.local.mark(), make(chan error, 1)}
+	s.writes = append(s.writes, w)
+	go func() {
+		var took time.Duration
+		f, err := open()
+		if begun := time.Now(); err == nil {
+			if _, err = f.WriteAt(data, offset); err == nil {
+				took = time.Since(begun)
+				recycle()
+			}
+		}
+		lane.inFlight.Add(-size)
+		s.road.release(size, took)
+		w.answer <- err
+	}()
 	return nil
 }
 
-// resume returns the offset at which to continue, and reads and hashes the local file up to it. The offset is 0
-// unless the coordinator has the same beginning of the file.
-func (p *push) resume(ctx context.Context, s *session, l *localFile, f File) (int64, error) {
-	if p.Offsets == nil || f.Size < resumeFrom {
-		return 0, nil
+func newBuffer(size int64) (data []byte, recycle func()) {
+	if size < packet {
+		return make([]byte, size), func() {}
 	}
-
-	info, err := s.Stat(p.remote(f.Remote))
-	if err != nil || info.Size() == 0 || info.Size() > f.Size {
-		return 0, nil // there is nothing to resume; after a connection error, the next call fails, too
-	}
-
-	offset, sha, err := p.Offsets(ctx, f.Remote)
-	if err != nil {
-		return 0, fmt.Errorf("ask for the offset of %q: %w", f.Remote, err)
-	}
-	if offset <= 0 || offset > f.Size {
-		return 0, nil
-	}
-
-	same, err := l.skip(ctx, offset, sha)
-	if err != nil || same {
-		return offset, err
-	}
-	return 0, l.rewind()
+	b := packets.Get().(*[packet]byte)
+	return b[:], func() { packets.Put(b) }
 }
 
-// stream sends the rest of a file from offset.
-func (p *push) stream(s *session, l *localFile, f File, offset int64) error {
-	flags := os.O_WRONLY | os.O_CREATE
-	if offset == 0 {
-		flags |= os.O_TRUNC
+// awaitWrites reads the answers that have come, and waits until at most so many writes are left. After an error it
+// waits for all.
+func (s *sending) awaitWrites(left int) (err error) {
+	for len(s.writes) > 0 && (err != nil || len(s.writes) > left || len(s.writes[0].answer) > 0) {
+		if err = cmp.Or(err, <-s.writes[0].answer); err == nil {
+			s.setArrived(s.state, s.writes[0].end)
+			s.countAccepted()
+		}
+		s.writes = s.writes[1:]
 	}
-	w, err := s.OpenFile(p.remote(f.Remote), flags)
-
-	if err != nil {
-		return fmt.Errorf("send %q: %w", f.Remote, fromServer(err))
-	}
-	if _, err := w.Seek(offset, io.SeekStart); err != nil {
-		w.Close()
-		return fmt.Errorf("send %q: %w", f.Remote, err)
-	}
-
-	r := &progressReader{localFile: l, p: p}
-	_, err = w.ReadFromWithConcurrency(r, perFile)
-	if cerr := w.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		return fmt.Errorf("send %q: %w", f.Remote, fromServer(err))
-	}
-	r.reportRest()
-	return nil
-}
-
-// progressReader reports progress. A packet is acknowledged at most perFile packets after it was read. So before the
-// end of the file, only bytes further back are reported.
-type progressReader struct {
-	*localFile
-	p        *push
-	begun    bool
-	start    int64
-	reported int64
-	halved   bool
-}
-
-func (m *progressReader) Read(b []byte) (int, error) {
-	if !m.begun {
-		m.begun, m.start, m.reported = true, m.n, m.n
-	}
-	n, err := m.localFile.Read(b)
-	if !m.halved && m.n >= m.start+(m.want-m.start)/2 {
-		m.halved = true
-		failpoint.Here("staging-mid-upload")
-	}
-	m.report(m.n - perFile*packet)
-	return n, err
-}
-
-func (m *progressReader) reportRest() { m.report(m.n) }
-
-func (m *progressReader) report(upTo int64) {
-	if more := upTo - m.reported; more > 0 {
-		m.reported = upTo
-		m.p.countAccepted(more)
-	}
+	return err
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"consort/shared/siteapi"
+
 	"golang.org/x/crypto/ssh"
 )
 
@@ -31,12 +33,16 @@ func (u *Uploader) serversFrom(addr string) []Server {
 	return slices.Concat(u.servers[i:], u.servers[:i])
 }
 
-// avoid makes a server the last choice after it has refused data, for example with a full disk.
-func (u *Uploader) avoid(addr string) {
+// avoid makes the server of a link the last choice after it has refused data, for example with a full disk. The next
+// push logs in again, because one address can lead to several nodes.
+func (u *Uploader) avoid(l *link) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if servers := u.serversFrom(addr); u.preferred == addr && len(servers) > 1 {
-		u.preferred, u.shared = servers[1].Addr, nil
+	if u.link == l {
+		u.link = nil
+	}
+	if servers := u.serversFrom(l.server.Addr); u.preferred == l.server.Addr && len(servers) > 1 {
+		u.preferred = servers[1].Addr
 	}
 }
 
@@ -52,7 +58,7 @@ func (u *Uploader) connect(ctx context.Context) (*session, error) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.preferred = s.addr
+	u.preferred = s.server.Addr
 	return s, nil
 }
 
@@ -69,7 +75,7 @@ func (u *Uploader) connectFirst(ctx context.Context, servers []Server) (*session
 			stops = append(stops, stop)
 			running++
 			go func() {
-				sessions[i], errs[i] = u.connectTo(life, stop, servers[i])
+				sessions[i], errs[i] = u.connectTo(life, stop, servers[i], siteapi.SSHFirstConnection)
 				ended <- i
 			}()
 		}

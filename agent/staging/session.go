@@ -9,7 +9,12 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/shared/keepalive"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
@@ -18,67 +23,78 @@ import (
 )
 
 const (
-	// packet is the size of one write request in bytes. The server's limit for a message is 256 KiB, and large writes
-	// need fewer round trips.
+	// packet is the size of one write request in bytes. The server's limit for a message is 256 KiB.
 	packet = 255 << 10
-	// perFile is how many writes of one file are sent before the first is acknowledged, enough to fill the SSH window.
-	perFile = 64
+	// lanesPerSession fill what TCP usually has in flight, 4 MiB. An SSH channel has a window of 2 MiB.
+	lanesPerSession = 2
 )
 
-// session is one SFTP connection with a watchdog.
+// session is one SSH connection with a watchdog.
 type session struct {
-	*sftp.Client
-	addr string
-	node string // id of the coordinator
-	conn ssh.Conn
-	stop context.CancelFunc
-	wg   sync.WaitGroup
-
-	small chan struct{} // limits the small files that are sent at the same time, by all pushes
+	server Server
+	node   string // id of the coordinator
+	conn   *ssh.Client
+	stop   context.CancelFunc
+	wg     sync.WaitGroup
 }
 
-// connectTo opens a session, which ends with ctx. Closing it calls stop, which must end ctx.
-func (u *Uploader) connectTo(ctx context.Context, stop context.CancelFunc, server Server) (*session, error) {
+// lane is one SFTP channel of a session.
+type lane struct {
+	*sftp.Client
+	inFlight atomic.Int64 // bytes
+}
+
+// connectTo logs in, with version as its first line. The session ends with ctx. Closing it calls stop, which must end
+// ctx.
+func (u *Uploader) connectTo(
+	ctx context.Context, stop context.CancelFunc, server Server, version string,
+) (*session, error) {
 	nc, err := u.cfg.Dial(ctx, server.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the SFTP server: %w", err)
 	}
-	s := &session{addr: server.Addr, stop: stop, small: make(chan struct{}, u.cfg.InFlight)}
-	s.wg.Go(func() { // also during the login
-		<-ctx.Done()
-		nc.Close()
-	})
-	if err := s.open(ctx, u, nc, server.HostKey); err != nil {
-		s.close()
-		return nil, err
+	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	watched := &keepalive.Conn{Conn: nc}
+	_ = nc.SetDeadline(time.Now().Add(u.cfg.LoginTimeout)) // the login reports a closed connection
+	conn, chans, reqs, err := ssh.NewClientConn(watched, server.Addr, u.clientConfig(server.HostKey, version))
+	if err != nil {
+		return nil, fmt.Errorf("log in to the SFTP server: %w", err)
 	}
-	s.wg.Go(func() { s.keepAlive(ctx, u.cfg.KeepAlive) })
+	_ = nc.SetDeadline(time.Time{})
+
+	s := &session{server: server, stop: stop, conn: ssh.NewClient(conn, chans, reqs)}
+	_, s.node, _ = strings.Cut(string(conn.ServerVersion()), siteapi.SSHVersion+" ")
+	s.wg.Go(func() { watched.Watch(ctx, conn, u.cfg.KeepAlive) })
 	return s, nil
 }
 
-func (s *session) open(ctx context.Context, u *Uploader, nc net.Conn, hostKey ssh.PublicKey) error {
-	if err := nc.SetDeadline(time.Now().Add(u.cfg.LoginTimeout)); err != nil {
-		return fmt.Errorf("connect to the SFTP server: %w", err)
+// openLanes starts SFTP. A server that is busy with other sites answers when it is this site's turn.
+func (s *session) openLanes() ([]*lane, error) {
+	lanes := make([]*lane, lanesPerSession)
+	var g errgroup.Group
+	for i := range lanes {
+		g.Go(func() error {
+			channel, requests, err := s.conn.OpenChannel("session", nil)
+			if err != nil {
+				return err
+			}
+			s.wg.Go(func() { ssh.DiscardRequests(requests) })
+			// Waiting for the reply would cost a round trip.
+			if _, err := channel.SendRequest("subsystem", false, ssh.Marshal(struct{ Name string }{"sftp"})); err != nil {
+				return err
+			}
+			client, err := sftp.NewClientPipe(channel, channel, sftp.MaxPacketUnchecked(packet))
+			lanes[i] = &lane{Client: client}
+			return err
+		})
 	}
-	conn, chans, reqs, err := ssh.NewClientConn(nc, s.addr, u.clientConfig(hostKey))
-	if err != nil {
-		return fmt.Errorf("log in to the SFTP server: %w", err)
+	if err := g.Wait(); err != nil {
+		return nil, fmt.Errorf("start SFTP: %w", err)
 	}
-	s.conn = conn
-	_, s.node, _ = strings.Cut(string(conn.ServerVersion()), siteapi.SSHVersion+" ")
-	client, err := sftp.NewClient(ssh.NewClient(conn, chans, reqs),
-		sftp.UseConcurrentWrites(true), sftp.MaxPacketUnchecked(packet), sftp.MaxConcurrentRequestsPerFile(perFile))
-	if err != nil {
-		return fmt.Errorf("start SFTP: %w", err)
-	}
-	s.Client = client
-	if err := nc.SetDeadline(time.Time{}); err != nil {
-		return fmt.Errorf("start SFTP: %w", err)
-	}
-	return ctx.Err()
+	return lanes, nil
 }
 
-func (u *Uploader) clientConfig(hostKey ssh.PublicKey) *ssh.ClientConfig {
+func (u *Uploader) clientConfig(hostKey ssh.PublicKey, version string) *ssh.ClientConfig {
 	return &ssh.ClientConfig{
 		Config: ssh.Config{Ciphers: []string{
 			ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305, ssh.CipherAES128CTR, ssh.CipherAES256CTR,
@@ -93,27 +109,7 @@ func (u *Uploader) clientConfig(hostKey ssh.PublicKey) *ssh.ClientConfig {
 			}
 			return nil
 		},
-		ClientVersion: "SSH-2.0-ConsortAgent",
-	}
-}
-
-// keepAlive closes the connection if the server does not answer within an interval. Otherwise an upload would wait
-// many minutes for a server that a firewall has cut off.
-func (s *session) keepAlive(ctx context.Context, every time.Duration) {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		late := time.AfterFunc(every, s.stop)
-		_, _, err := s.conn.SendRequest("keepalive@openssh.com", true, nil)
-		late.Stop()
-		if err != nil {
-			return
-		}
+		ClientVersion: version,
 	}
 }
 
@@ -121,13 +117,7 @@ func (s *session) keepAlive(ctx context.Context, every time.Duration) {
 func (s *session) close() {
 	s.stop()
 	s.wg.Wait()
-	if s.Client != nil {
-		s.Client.Close()
-	}
-	if s.conn != nil {
-		s.conn.Close()
-		_ = s.conn.Wait() // the error is that of the closed connection
-	}
+	_ = s.conn.Wait() // the error is that of the closed connection
 }
 
 // fromServer converts the server's refusals to this package's errors. Any other error is one of the connection.

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"consort/agent/transfer"
+
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/shared/retry"
@@ -18,8 +20,11 @@ import (
 )
 
 const (
-	recheckEvery  = time.Hour
-	parallelSends = 2
+	recheckEvery = time.Hour
+	// Results up to smallResult bytes have their own turns, so that they do not wait for the end of large ones.
+	smallResult = 4 << 20
+	smallSends  = 256
+	largeSends  = 8
 	// gatherTime is the pause before each request, so that many changes of the store need few requests.
 	gatherTime = 200 * time.Millisecond
 )
@@ -42,7 +47,7 @@ type Server struct {
 func (s *Server) Run(ctx context.Context, isExpected bool) {
 	var sends sync.WaitGroup
 	defer sends.Wait()
-	turns := make(chan struct{}, parallelSends)
+	small, large := make(chan struct{}, smallSends), make(chan struct{}, largeSends)
 	pause, rechecked := retry.Backoff{Max: 30 * time.Second}, time.Now()
 	var last siteapi.StaysResponse
 
@@ -65,6 +70,10 @@ func (s *Server) Run(ctx context.Context, isExpected bool) {
 				err = errors.Join(err, s.Store.remove(ref))
 			}
 			for _, order := range answer.Send {
+				turns := small
+				if r := s.Store.get(order.StayRef); r != nil && r.bytes > smallResult {
+					turns = large
+				}
 				if _, isSending := s.sending.LoadOrStore(order.StayRef, true); !isSending {
 					sends.Go(func() { s.sendInTurn(ctx, order, turns) })
 				}
@@ -173,6 +182,9 @@ func (s *Server) send(ctx context.Context, ref siteapi.StayRef, r *result, up *s
 		up.Files = append(up.Files, staging.File{Folder: dir, Local: filepath.Join(dir, sum), Remote: sum, Size: r.Sizes[sum]})
 	}
 
+	ctx, hide := s.Client.ShowTransfer(ctx, as, "sent", r.bytes)
+	defer hide()
+	up.Progress = transfer.MeterOf(ctx).Add
 	there, err := s.Client.Offsets(ctx, as, up.Node, nil)
 	if err != nil {
 		return err

@@ -77,7 +77,8 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 	cfg := coordinator.Config{
 		Dir: file.Data, HTTP: file.HTTP, SFTP: file.SFTP, Metrics: file.Metrics, Cluster: file.Cluster, Join: join,
 		PublicURL: file.PublicURL, OpusURL: file.OpusURL, Proxies: file.Proxies, PublicSFTP: file.PublicSFTP,
-		TLSCert: file.TLSCert, TLSKey: file.TLSKey, Files: file.Files, Origins: file.Origins, Web: file.Web,
+		SFTPConnections: file.SFTPConnections,
+		TLSCert:         file.TLSCert, TLSKey: file.TLSKey, Files: file.Files, Origins: file.Origins, Web: file.Web,
 		Mail: file.MailConfig(), Webhooks: notify.Webhooks{Allowed: file.WebhookNetworks},
 		Authority: file.Authority, Auth: file.AuthConfig(), Version: telemetry.Version().Version, Logger: logger,
 	}

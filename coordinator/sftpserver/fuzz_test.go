@@ -176,7 +176,7 @@ func FuzzSFTP(f *testing.F) {
 		s := &session{server: srv, site: "here", ctx: t.Context(), log: log}
 		channel := newHandleFilter(&lockstep{rest: b, answered: make(chan struct{}, 1)})
 		handlers := sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}
-		_ = sftp.NewRequestServer(channel, handlers, sftp.WithRSAllocator()).Serve()
+		_ = sftp.NewRequestServer(channel, handlers).Serve()
 
 		inside := filepath.Join(dir, job)
 		var total int64

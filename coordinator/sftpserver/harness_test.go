@@ -155,6 +155,7 @@ func (w *world) uploader(site string, key ssh.Signer, change ...func(*staging.Co
 	}
 	u, err := staging.NewUploader(cfg)
 	check(w.t, err)
+	w.t.Cleanup(u.Close)
 	return u
 }
 

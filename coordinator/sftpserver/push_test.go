@@ -149,29 +149,25 @@ func TestSealAfterLostContent(t *testing.T) {
 	check(t, w.store.Verify(t.Context(), m[0].SHA256))
 }
 
-// cutter dials, and cuts each connection after some bytes were sent, a number of times.
+// cutter dials, and cuts a connection after some bytes were sent on all of them, a number of times.
 type cutter struct {
-	after int64
-	times atomic.Int64
-	hook  func()
+	after       int64
+	times, sent atomic.Int64
+	hook        func()
 }
 
 func (c *cutter) dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	if err != nil || c.times.Add(-1) < 0 {
-		return conn, err
-	}
-	return &cutConn{Conn: conn, c: c, left: c.after}, nil
+	return &cutConn{Conn: conn, c: c}, err
 }
 
 type cutConn struct {
 	net.Conn
-	c    *cutter
-	left int64
+	c *cutter
 }
 
 func (c *cutConn) Write(b []byte) (int, error) {
-	if c.left -= int64(len(b)); c.left < 0 {
+	if n := c.c.sent.Add(int64(len(b))); n/c.c.after != (n-int64(len(b)))/c.c.after && c.c.times.Add(-1) >= 0 {
 		c.Conn.Close()
 		if c.c.hook != nil {
 			c.c.hook()

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"consort/shared/keepalive"
 
 	"golang.org/x/crypto/ssh"
 
@@ -32,11 +35,11 @@ type ServerConfig struct {
 	Logger  *slog.Logger // required
 	Node    string       // id of this coordinator, for clients
 
-	MaxConns                     int           // connections of all sites, default 256
-	MaxConnsPerSite              int           // connections of one site, default 8
+	MaxConns                     int           // connections that are served at a time, default 256; see turns
+	MaxConnsPerSite              int           // connections of one site, default 16
 	MaxUnauthenticated           int           // connections without a login, default 512
 	MaxUnauthenticatedPerAddress int           // connections without a login from one address, default 256
-	MaxHandles                   int           // open files of one connection, default 256
+	MaxHandles                   int           // open files of one connection, default 1,280
 	LoginGrace                   time.Duration // time limit for the login, default 20 s
 	KeepAlive                    time.Duration // time between two checks whether the client answers, default 30 s
 	RecheckLease                 time.Duration // how often writes check their lease, default 1 s
@@ -49,8 +52,8 @@ func (c ServerConfig) withDefaults() (ServerConfig, error) {
 	setDefault(&c.MaxConns, 256)
 	setDefault(&c.MaxUnauthenticated, 512)
 	setDefault(&c.MaxUnauthenticatedPerAddress, 256)
-	setDefault(&c.MaxConnsPerSite, 8)
-	setDefault(&c.MaxHandles, 256)
+	setDefault(&c.MaxConnsPerSite, 16)
+	setDefault(&c.MaxHandles, 1280)
 	setDefault(&c.LoginGrace, 20*time.Second)
 	setDefault(&c.KeepAlive, 30*time.Second)
 	setDefault(&c.RecheckLease, time.Second)
@@ -76,6 +79,10 @@ type Server struct {
 	cfg         ServerConfig
 	ssh         *ssh.ServerConfig
 	connections connections
+	turns       *turns
+	// Older agents and other clients read a file again to continue it, so their turns never end. They have their own
+	// places, or they could keep all other sites waiting.
+	oldTurns *turns
 }
 
 // NewServer returns a server; Serve starts it.
@@ -86,10 +93,11 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	}
 
 	s := &Server{cfg: cfg, connections: connections{
-		max: cfg.MaxConns, maxUnauthenticated: cfg.MaxUnauthenticated, maxPerSite: cfg.MaxConnsPerSite,
+		max: cfg.MaxConns + maxWaiting, maxUnauthenticated: cfg.MaxUnauthenticated, maxPerSite: cfg.MaxConnsPerSite,
 		maxUnauthenticatedPerAddress: cfg.MaxUnauthenticatedPerAddress,
 		now:                          time.Now, open: map[net.Conn]*connection{}, knownAddresses: map[string]bool{},
 	}}
+	s.turns, s.oldTurns = newTurns(cfg.MaxConns), newTurns(cfg.MaxConns)
 	s.ssh = &ssh.ServerConfig{
 		Config: ssh.Config{Ciphers: []string{
 			ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305, ssh.CipherAES128CTR, ssh.CipherAES256CTR,
@@ -128,6 +136,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 		ln.Close()
 		s.connections.closeAll()
 	})()
+	wg.Go(func() { s.turns.rotate(ctx) })
 
 	for {
 		conn, err := ln.Accept()
@@ -179,7 +188,8 @@ func (s *Server) serveConn(ctx context.Context, nc net.Conn) {
 	conf.PublicKeyCallback = func(meta ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 		return s.checkKey(ctx, meta, key)
 	}
-	conn, chans, reqs, err := ssh.NewServerConn(nc, &conf)
+	watched := &keepalive.Conn{Conn: nc}
+	conn, chans, reqs, err := ssh.NewServerConn(watched, &conf)
 	if err != nil {
 		log.InfoContext(ctx, "SFTP login refused", "error", err)
 		return
@@ -201,9 +211,36 @@ func (s *Server) serveConn(ctx context.Context, nc net.Conn) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { ssh.DiscardRequests(reqs) }) // it refuses them; for a keep-alive that is a valid answer
-	wg.Go(func() { s.keepAlive(ctx, conn) })
-	serveChannels(&session{server: s, site: site, ctx: ctx, log: log}, chans, &wg)
+	wg.Go(func() {
+		defer cancel() // the connection has ended
+		s.answerRequests(reqs)
+	})
+	wg.Go(func() {
+		defer cancel()
+		watched.Watch(ctx, conn, s.cfg.KeepAlive)
+	})
+
+	session := &session{server: s, site: site, ctx: ctx, log: log, end: cancel}
+	turns, client := s.turns, string(conn.ClientVersion())
+	if client != siteapi.SSHFirstConnection && client != siteapi.SSHExtraConnection {
+		turns = s.oldTurns
+	}
+	defer turns.leave(session)
+	if !turns.enter(session, client == siteapi.SSHExtraConnection) {
+		conn.Close()
+	}
+	serveChannels(session, chans, &wg)
+}
+
+// answerRequests answers the global requests of a connection. For a keep-alive, a refusal is a valid answer.
+func (s *Server) answerRequests(requests <-chan *ssh.Request) {
+	for r := range requests {
+		if r.Type == siteapi.SSHHandles {
+			_ = r.Reply(true, []byte(strconv.Itoa(s.cfg.MaxHandles)))
+		} else {
+			_ = r.Reply(false, nil)
+		}
+	}
 }
 
 // serveChannels serves SFTP on the channels of a connection. It returns when the connection ends. The caller then
@@ -222,24 +259,5 @@ func serveChannels(s *session, channels <-chan ssh.NewChannel, wg *sync.WaitGrou
 			defer s.endChannel()
 			s.serve(channel)
 		})
-	}
-}
-
-// keepAlive closes the connection if the client does not answer within the KeepAlive time.
-func (s *Server) keepAlive(ctx context.Context, conn ssh.Conn) {
-	tick := time.NewTicker(s.cfg.KeepAlive)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		late := time.AfterFunc(s.cfg.KeepAlive, func() { conn.Close() })
-		_, _, err := conn.SendRequest("keepalive@openssh.com", true, nil)
-		late.Stop()
-		if err != nil {
-			return
-		}
 	}
 }

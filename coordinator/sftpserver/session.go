@@ -29,10 +29,13 @@ type session struct {
 	server *Server
 	site   string
 	ctx    context.Context // ends with the connection
+	end    func()          // closes the connection
 	log    *slog.Logger
 
 	channels atomic.Int32
 	handles  atomic.Int32
+	lastUse  atomic.Pointer[time.Time] // of a path or a file; nil: none yet
+	received atomic.Int64              // bytes of files
 }
 
 func (s *session) beginChannel() bool {
@@ -73,9 +76,8 @@ func (s *session) serve(nch ssh.NewChannel) {
 	})
 	<-start
 
-	srv := sftp.NewRequestServer(
-		newHandleFilter(ch), sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s}, sftp.WithRSAllocator(),
-	)
+	// Without the allocator of pkg/sftp, which would keep megabytes for each idle channel.
+	srv := sftp.NewRequestServer(newHandleFilter(ch), sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s})
 	err = srv.Serve()
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.log.DebugContext(s.ctx, "SFTP session ended", "error", err)
@@ -86,6 +88,7 @@ func (s *session) serve(nch ssh.NewChannel) {
 
 // lookup parses a path and returns the attempt's folder if the site has its lease.
 func (s *session) lookup(p string) (*attemptFolder, Lease, target, error) {
+	s.lastUse.Store(new(time.Now()))
 	t, err := parseTarget(p)
 	if err != nil {
 		return nil, Lease{}, t, err
@@ -278,6 +281,7 @@ func (h *handle) WriteAt(b []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, h.session.clientError(h.request, err)
 	}
+	h.session.received.Add(int64(len(b)))
 	failpoint.Here("content-mid-upload")
 	return len(b), nil
 }
@@ -301,6 +305,7 @@ func (h *handle) currentLease() (Lease, error) {
 
 // Close closes the file. It does not sync it; the seal does.
 func (h *handle) Close() error {
+	h.session.lastUse.Store(new(time.Now()))
 	h.session.handles.Add(-1)
 	return h.file.Close()
 }

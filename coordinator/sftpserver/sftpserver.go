@@ -2,6 +2,7 @@
 // sealed.
 //
 //	server.go       the SFTP server: login and connections; connections.go has their limits
+//	turns.go        which sites are served, if more of them want to send than there is room for
 //	session.go      SFTP requests. A site can write only below the folder of an attempt whose lease it has
 //	folder.go       the uploaded files of one attempt
 //	upload.go       one file. It is hashed while it arrives, so that a broken upload can resume (Uploads.Offset)
