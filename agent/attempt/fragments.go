@@ -2,6 +2,7 @@ package attempt
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -30,6 +31,7 @@ type link struct {
 	SHA256 string `json:"sha256"` // of the payload
 	Job    string `json:"job"`
 	Epoch  uint64 `json:"epoch"`
+	Series string `json:"series,omitempty"`
 }
 
 // maxChainLog is the length of the log in bytes above which the next start removes all lines but the last.
@@ -43,6 +45,9 @@ func OpenFragmentChain(path string) (*FragmentChain, error) {
 		return nil, fmt.Errorf("open the log of fragments: %w", err)
 	}
 	c.log = log
+	if c.last.Number == 0 {
+		c.last.Series = rand.Text()
+	}
 	if log.Size() > maxChainLog {
 		err = c.shorten()
 	}
@@ -79,13 +84,15 @@ func (c *FragmentChain) Sign(key ed25519.PrivateKey, payload siteapi.FragmentPay
 func (c *FragmentChain) add(key ed25519.PrivateKey, payload siteapi.FragmentPayload) (*siteapi.Fragment, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	payload.Number, payload.Previous = c.last.Number+1, c.last.SHA256
+	payload.Number, payload.Previous, payload.Series = c.last.Number+1, c.last.SHA256, c.last.Series
 	f, err := siteapi.SignFragment(key, payload)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(f.Payload)
-	next := link{Number: f.Number, SHA256: hex.EncodeToString(sum[:]), Job: payload.Job, Epoch: payload.Epoch}
+	next := link{
+		Number: f.Number, SHA256: hex.EncodeToString(sum[:]), Job: payload.Job, Epoch: payload.Epoch, Series: payload.Series,
+	}
 	line, err := json.Marshal(next)
 	if err != nil {
 		return nil, err

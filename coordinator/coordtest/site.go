@@ -35,6 +35,7 @@ type Site struct {
 	// Clock sets the times in the site's tokens.
 	Clock   func() time.Time
 	Energy  *siteapi.Energy // for its polls
+	Series  string          // for its fragments
 	boot    string
 	journal []siteapi.AttemptInfo // the attempts of TakeLease, until the coordinator asks to forget them
 	number  uint64                // of the last fragment that was signed
@@ -264,6 +265,7 @@ func (a *Attempt) SignFragment(outcome, manifestHash string, facts siteapi.Facts
 	p := siteapi.FragmentPayload{
 		Site: s.Site, ClusterID: s.ClusterID, Number: s.number + 1, Previous: s.last, Job: a.Job, Epoch: a.Epoch,
 		Digest: a.Definition.Digest, Outcome: outcome, ManifestHash: manifestHash, Facts: facts, Time: time.Now(),
+		Series: s.Series,
 	}
 	for _, in := range a.Inputs {
 		p.Inputs = append(p.Inputs, siteapi.File{Path: in.Name, SHA256: in.SHA256, Size: in.Size})

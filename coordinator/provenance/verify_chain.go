@@ -11,7 +11,8 @@ import (
 )
 
 // A site that has lost its state folder begins a new series of fragments with the number 1. So a number can have one
-// fragment in each series, and neighbours have to match only if no series began between them.
+// fragment in each series, and neighbours have to match only if no series began between them. Older agents do not
+// name their series, so there a repeated number shows the beginning.
 
 // maxSeries is how many fragments with the same number are compared.
 const maxSeries = 64
@@ -103,6 +104,9 @@ func (f *siteFragment) hash() string {
 
 // areApart reports whether a new series may have begun between two fragments. b may be nil.
 func (f *siteFragment) areApart(a, b *siteapi.FragmentPayload) bool {
+	if b != nil && a.Series+b.Series != "" {
+		return a.Series != b.Series
+	}
 	return b != nil && slices.ContainsFunc(f.beginnings, func(beginning *siteFragment) bool {
 		p := beginning.payload()
 		return beginning.isErased() || p != nil && a.Time.Before(p.Time) != b.Time.Before(p.Time)
@@ -113,8 +117,14 @@ func (f *siteFragment) areApart(a, b *siteapi.FragmentPayload) bool {
 // with the one in the next.
 func (f *siteFragment) checkChain(r *Report, name string, p *siteapi.FragmentPayload) {
 	isFork := func(twin *siteFragment) bool {
-		other := twin.payload()
-		return len(f.beginnings) == 0 || other != nil && p.Number > 1 && other.Previous == p.Previous
+		switch other := twin.payload(); {
+		case other == nil:
+			return p.Series == "" && len(f.beginnings) == 0
+		case p.Series+other.Series != "":
+			return p.Series == other.Series
+		default:
+			return len(f.beginnings) == 0 || p.Number > 1 && other.Previous == p.Previous
+		}
 	}
 	previous, previousDiffers := f.findPrevious(p)
 

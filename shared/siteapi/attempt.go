@@ -279,4 +279,6 @@ type FragmentPayload struct {
 	ManifestHash string    `json:"manifestHash,omitempty"`
 	Facts        Facts     `json:"facts"`
 	Time         time.Time `json:"time"`
+	// Series is a random text, new whenever a site counts from 1. It is empty in a chain that an older agent began.
+	Series string `json:"series,omitempty"`
 }

@@ -66,3 +66,19 @@ func TestVerifySeries(t *testing.T) {
 	w.site.SetLastFragment(number, hash)
 	w.wantFailedChecks("a fork", run(), "attempt 1: chain")
 }
+
+// TestVerifyNamedSeries: a restore has lost the beginning of the second series, so that no number is repeated.
+func TestVerifyNamedSeries(t *testing.T) {
+	w := newWorld(t)
+	run := func() string { return w.run(coordtest.Alice, "a", nil) }
+	first := run()
+	w.site.Series = "second"
+	w.site.SetLastFragment(1, "lost")
+	w.wantFailedChecks("the new series", run())
+	w.wantFailedChecks("the old series", first)
+
+	w.site.SetLastFragment(2, "another hash")
+	w.wantFailedChecks("a broken link", run(), "attempt 1: chain")
+	w.site.SetLastFragment(1, "a third hash")
+	w.wantFailedChecks("a number twice", run(), "attempt 1: chain")
+}
