@@ -130,9 +130,8 @@ func (a *Attempt) trySendCheckpoint(ctx context.Context) (manifest, error) {
 	if err != nil {
 		return manifest{}, failf(definition.ClassLost, "%v", err)
 	}
-	if files, err = a.sendOutputs(ctx, files); err != nil {
+	if files, err = a.sendAndKeep(ctx, files); err != nil { // the next part may run here
 		return manifest{}, err
 	}
-	a.keepResults(ctx, files) // the next part may run here
 	return a.sendManifest(ctx, files)
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"consort/agent/jobfile"
 	"consort/agent/policy"
 	"consort/agent/staging"
@@ -90,12 +92,28 @@ func (a *Attempt) readOnlyFolders(linked []string, site *Permission) []string {
 // maxKeptResults is how many outputs of one attempt are put into the cache.
 const maxKeptResults = 1000
 
+// sendAndKeep is sendOutputs with keepResults at the same time, so that the line is not idle during the copy.
+func (a *Attempt) sendAndKeep(ctx context.Context, lines []sentFile) ([]sentFile, error) {
+	g, ctx := errgroup.WithContext(ctx)
+	files := distinctFiles(lines)
+	g.Go(func() error {
+		a.keepResults(ctx, files)
+		return nil
+	})
+	g.Go(func() (err error) {
+		lines, err = a.sendOutputs(ctx, lines)
+		return err
+	})
+	err := g.Wait()
+	return lines, err
+}
+
 // keepResults copies outputs to the cache, for jobs that have them as inputs. It is called before the commit, because
 // such a job can arrive right after it. The attempt does not depend on its success.
 func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 	room := a.rt.Cache.RoomForResults()
 	for _, m := range files[:min(len(files), maxKeptResults)] {
-		if m.Size > room || m.SHA256 == "" || m.Stays {
+		if m.Size > room {
 			continue
 		}
 		room -= m.Size

@@ -39,7 +39,7 @@ func (a *Attempt) upload(ctx context.Context) error {
 	var logs []siteapi.Log
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		files, err = a.sendOutputs(gctx, outputs)
+		files, err = a.sendAndKeep(gctx, outputs)
 		return err
 	})
 	g.Go(func() (err error) {
@@ -51,8 +51,6 @@ func (a *Attempt) upload(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-
-	a.keepResults(ctx, files)
 
 	return a.saveSealed(files, logs)
 }

@@ -52,6 +52,12 @@ func (r *road) add(lanes []*lane) {
 // usedLanes returns the lanes for new writes. The caller holds mu.
 func (r *road) usedLanes() []*lane { return r.lanes[min(1, len(r.lanes)-1):] }
 
+func (r *road) allLanes() []*lane {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.usedLanes())
+}
+
 // nextLane returns each lane in turn.
 func (r *road) nextLane() *lane {
 	r.mu.Lock()
@@ -104,7 +110,7 @@ func (r *road) release(bytes int64, took time.Duration) {
 	if took > r.roundTrip*3/2+30*time.Millisecond {
 		r.window = max(r.window-bytes/4, minWindow)
 	} else if took > 0 {
-		r.window, r.roundTrip = min(r.window+bytes/2, maxWindow), min(r.roundTrip, took)
+		r.window, r.roundTrip = min(r.window+bytes, maxWindow), min(r.roundTrip, took)
 	}
 	select {
 	case r.freed <- struct{}{}:

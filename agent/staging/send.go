@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"sync"
 	"time"
@@ -102,15 +103,18 @@ func (s *sending) open(ctx context.Context) error {
 // resume reports whether the coordinator's file is a beginning of the local file, which may be empty. The file is open
 // meanwhile, so that the server does not take the site for idle.
 func (s *sending) resume(ctx context.Context) (bool, error) {
+	for _, l := range append(s.road.allLanes(), s.first) { // in the same round trip; closeAll waits for them
+		go s.handle(l, 0)()
+	}
+	info, err := s.first.Stat(s.remote(s.file.Remote))
 	if _, err := s.handle(s.first, 0)(); err != nil {
 		return false, err
 	}
-	info, err := s.first.Stat(s.remote(s.file.Remote))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return true, nil
+	}
 	if err != nil || info.Size() > s.file.Size {
 		return false, err
-	}
-	if info.Size() == 0 {
-		return true, nil
 	}
 
 	offset, sha, err := s.Offsets(ctx, s.file.Remote)
