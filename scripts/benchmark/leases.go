@@ -25,6 +25,9 @@ const (
 // simulatedAgent polls like an agent, and confirms its leases. It starts no code.
 type simulatedAgent struct {
 	client  *client.Client
+	site    *siteapi.Enrolment
+	key     ed25519.PrivateKey
+	only    string // the one code that it accepts; empty: all
 	boot    string
 	journal []siteapi.AttemptInfo
 }
@@ -102,7 +105,7 @@ func (s *server) addAgent(ctx context.Context, name string) (*simulatedAgent, er
 		return nil, err
 	}
 	c, err := client.New(client.Config{Servers: []string{s.url()}, Site: name, ClusterID: site.ClusterID, Key: private})
-	return &simulatedAgent{client: c, boot: ids.NewKey()}, err
+	return &simulatedAgent{client: c, site: site, key: private, boot: ids.NewKey()}, err
 }
 
 // takeJobs polls until the site has so many jobs.
@@ -140,6 +143,6 @@ func (a *simulatedAgent) pollRequest(free, total int) *siteapi.PollRequest {
 		Protocol: siteapi.Protocol, Boot: a.boot, Version: "benchmark", BatchSystem: "local", WorkFolderID: "work",
 		Free: room(free), Total: room(total),
 		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40, Features: siteapi.FeatureLevels(definition.KnownLevel)},
-		Accepts:      []siteapi.AcceptRule{{}}, Attempts: a.journal, Wait: 20,
+		Accepts:      []siteapi.AcceptRule{{Definition: a.only}}, Attempts: a.journal, Wait: 20,
 	}
 }

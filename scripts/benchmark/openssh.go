@@ -25,7 +25,7 @@ func uploadWithOpenSSH(ctx context.Context, b *bench, files string) (time.Durati
 		return 0, err
 	}
 	defer os.RemoveAll(dir)
-	client, stop, err := startSSHD(ctx, dir)
+	server, stop, err := startSSHD(ctx, dir)
 	if err != nil {
 		return 0, err
 	}
@@ -39,7 +39,7 @@ func uploadWithOpenSSH(ctx context.Context, b *bench, files string) (time.Durati
 	begin := time.Now()
 	for _, step := range []*exec.Cmd{
 		exec.CommandContext(ctx, "sh", "-c", "cd "+files+" && sha256sum * >"+filepath.Join(dir, "sums")),
-		exec.CommandContext(ctx, "sftp", client...),
+		exec.CommandContext(ctx, "sftp", server.sftpArguments()...),
 		exec.CommandContext(ctx, "sh", "-c", "cd "+to+" && sha256sum --quiet -c "+filepath.Join(dir, "sums")),
 	} {
 		step.Stdin = strings.NewReader(commands)
@@ -50,9 +50,18 @@ func uploadWithOpenSSH(ctx context.Context, b *bench, files string) (time.Durati
 	return time.Since(begin), nil
 }
 
-// startSSHD starts an OpenSSH server on this machine and returns the arguments for sftp to connect to it. It uses the
-// same cipher as Consort, which is faster than the default of OpenSSH.
-func startSSHD(ctx context.Context, dir string) (client []string, stop func(), err error) {
+// sshServer is an OpenSSH server on this machine.
+type sshServer struct{ login, port, key string }
+
+// options are for ssh and sftp. They choose the same cipher as Consort, which is faster than the default of OpenSSH.
+func (s *sshServer) options() []string {
+	return []string{"-q", "-o", "Port=" + s.port, "-i", s.key, "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
+		"-o", "UserKnownHostsFile=/dev/null", "-c", "aes128-gcm@openssh.com"}
+}
+
+func (s *sshServer) sftpArguments() []string { return append(s.options(), "-b", "-", s.login) }
+
+func startSSHD(ctx context.Context, dir string) (_ *sshServer, stop func(), err error) {
 	sshd, err := exec.LookPath("sshd")
 	if err != nil {
 		if sshd, err = exec.LookPath("/usr/sbin/sshd"); err != nil {
@@ -93,9 +102,7 @@ func startSSHD(ctx context.Context, dir string) (client []string, stop func(), e
 		stop()
 		return nil, nil, fmt.Errorf("start sshd: %w", err)
 	}
-	return []string{"-q", "-b", "-", "-P", port, "-i", at("user"), "-o", "IdentitiesOnly=yes",
-		"-o", "StrictHostKeyChecking=no",
-		"-o", "UserKnownHostsFile=/dev/null", "-c", "aes128-gcm@openssh.com", me.Username + "@127.0.0.1"}, stop, nil
+	return &sshServer{me.Username + "@127.0.0.1", port, at("user")}, stop, nil
 }
 
 func freePort() (string, error) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -142,7 +143,10 @@ func (b *bench) coordinator(dir, hash string, more ...string) (*server, error) {
 // configure writes the configuration of a coordinator, and returns the arguments that start it.
 func configure(dir, hash string, more ...string) ([]string, error) {
 	file := filepath.Join(dir, "coordinator.toml")
-	text := strings.Join(more, "\n") + fmt.Sprintf("\ndata = 'coordinator'\nhttp = '127.0.0.1:0'\nsftp = '127.0.0.1:0'\n"+
+	if !slices.ContainsFunc(more, func(line string) bool { return strings.HasPrefix(line, "sftp =") }) {
+		more = append(more, "sftp = '127.0.0.1:0'")
+	}
+	text := strings.Join(more, "\n") + fmt.Sprintf("\ndata = 'coordinator'\nhttp = '127.0.0.1:0'\n"+
 		"examples = true\nanonymous = true\n[[token]]\nname = 'bench'\nsha256 = '%s'\noperator = true\n", hash)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err
