@@ -92,13 +92,14 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
 	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race -cpu 1 $$(go list ./... | grep -E "$$WITHOUT_RACE")
-	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race ./cmd/consort/worldtest -skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|NFS' -soak
+	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race ./cmd/consort/worldtest -skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS' -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h ./scripts/release -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWarnings ./agent/batch/slurm -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults$$|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -parallel 1 -run 'TestHistory|TestManyAgents' ./cmd/consort/worldtest -soak -seed $(SEED)
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMemoryCap ./cmd/consort/worldtest -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWaysAgree -skip NFS ./cmd/consort/worldtest -soak -seed $(SEED)
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 2h -run NFS ./cmd/consort/worldtest -soak -seed $(SEED)

@@ -74,6 +74,7 @@ func allowFor(code string, longest time.Duration) policy.Policy {
 func (w *stayWorld) wantTrace(job userapi.Ref, want string) {
 	w.Helper()
 	w.wait(job, uws.Completed)
+	w.verify(job.ID)
 	if got := w.readResults(job)["trace"]; got != want {
 		w.Errorf("the trace is %q, want %q; attempts: %+v", got, want, w.job(job).Attempts)
 	}

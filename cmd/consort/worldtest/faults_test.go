@@ -308,6 +308,7 @@ func (u *user) checkJob(j *plannedJob, sites []*batchSite) {
 		return
 	}
 	job := u.job(j.ref)
+	u.verify(job.ID)
 	starts, fails := u.codeStarts(u, job.ID), j.fail
 	for i, a := range job.Attempts {
 		if slices.ContainsFunc(sites, func(site *batchSite) bool { return site.endedByCrash(a) }) {

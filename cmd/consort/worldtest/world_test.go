@@ -289,6 +289,14 @@ func (u *user) readProvenance(ref userapi.Ref) *prov.Graph {
 	return fromJSON
 }
 
+// verify does what "consort prov verify" does.
+func (u *user) verify(job string) {
+	u.Helper()
+	if report, err := u.client.Verify(u.Context(), job); err != nil || !report.OK {
+		u.Errorf("verify job %s: got %+v, %v; want no failed check", job, report, err)
+	}
+}
+
 // readLog reads the complete log of a job that has ended; stream is "stdout" or "stderr".
 func (u *user) readLog(ref userapi.Ref, stream string) string {
 	u.Helper()
@@ -371,6 +379,7 @@ func (u *user) waitForNoProcess(ref userapi.Ref) {
 // attempts in the state "returned": the agent was killed before it could start the code.
 func (u *user) checkStartedOnce(ref userapi.Ref) {
 	u.Helper()
+	u.verify(ref.ID)
 	j := u.job(ref)
 	last := len(j.Attempts) - 1
 	for i, a := range j.Attempts {
