@@ -39,7 +39,7 @@ func (a *Agent) sendLastPoll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastPollTimeout)
 	defer cancel()
 	last := a.pollRequest(a.offer())
-	last.Drain, last.Problem, last.Wait = true, "the agent was stopped", 0
+	last.Drain, last.Problem, last.Wait = true, siteapi.AgentStopped, 0
 	if problem := a.workProblem(); problem != "" { // a new agent cannot start either
 		last.Problem = problem + ", and " + last.Problem
 	}

@@ -52,7 +52,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 	defer timer.Stop()
 
 	var earlier *siteapi.PollResponse
-	for offered := false; ; {
+	for offered, hurried := false, false; ; {
 		grants := s.cfg.Presence.Grants(site)
 		answer, err := s.compare(ctx, site, &r)
 		if err != nil {
@@ -63,13 +63,17 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		}
 		s.cfg.Presence.MarkCompared(site)
 		// A revoked site gets the reason with its next call.
-		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) || s.cfg.Presence.AwaitsSign(site) {
+		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) {
 			return answer, nil
 		}
 		if earlier != nil && !earlier.Downtime.Equal(answer.Downtime) {
 			return answer, nil
 		}
 		earlier = answer
+		if !hurried && s.cfg.Presence.AwaitsSign(site) {
+			timer.Reset(sites.SignGap)
+			hurried = true
+		}
 
 		if !offered && s.cfg.Presence.Offer(site, r.Free, grants) {
 			defer s.cfg.Presence.Withdraw(site)

@@ -3,6 +3,7 @@ package sites
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/coordinator/peer"
@@ -25,12 +26,14 @@ const (
 	// maxFormerBoots is how many earlier agents of a site are remembered.
 	maxFormerBoots = 100
 
-	// An agent is alive after signsOfLife polls with signGap between them. Late polls arrive all at once.
+	// An agent is alive after signsOfLife polls with SignGap between them, if the last one is younger than signLife.
+	// Late polls arrive all at once.
 	signsOfLife = 4
-	signGap     = 500 * time.Millisecond
+	SignGap     = 500 * time.Millisecond
+	signLife    = 2 * time.Second
 	// maxSignWait is the silence after which an agent loses a dispute.
 	maxSignWait = 10 * time.Second
-	// disputeLife is how long a dispute is kept after the last sign. It is longer than agents pause between two tries.
+	// disputeLife is how long a dispute is kept for an agent that does not come again. Agents pause for less.
 	disputeLife = time.Minute
 )
 
@@ -38,26 +41,28 @@ const (
 type dispute struct {
 	signs int
 	last  time.Time // of the last sign, or of the beginning
+	asked time.Time // by the other agent, at last
 }
 
 // admit decides whether the sender of a poll works for the site from now on.
 func (st *sitePresence) admit(r *siteapi.PollRequest, arrived time.Time) error {
-	maps.DeleteFunc(st.disputes, func(_ string, d *dispute) bool { return time.Since(d.last) > disputeLife })
+	maps.DeleteFunc(st.disputes, func(_ string, d *dispute) bool { return time.Since(d.asked) > disputeLife })
 	if r.Boot == st.poll.Boot && r.Number < st.poll.Number {
 		return ErrDisputed // its sender has given up this poll
 	}
 	if r.Boot == st.boot {
-		st.countSign()
+		st.countSign(r)
 		return nil
 	}
 
-	if st.seemsOlder(r, arrived) {
+	isOlder := st.seemsOlder(r, arrived)
+	if isOlder {
 		if err := st.dispute(r.Boot); err != nil {
 			return err
 		}
 	}
 	st.former = slices.DeleteFunc(slices.Clone(st.former), func(boot string) bool { return boot == r.Boot })
-	if st.boot != "" {
+	if st.boot != "" && !isOlder { // an agent that was only silent takes over again when it is back
 		st.former = append(st.former[max(0, len(st.former)-maxFormerBoots+1):], st.boot)
 		st.ignored = 0
 	}
@@ -75,23 +80,31 @@ func (st *sitePresence) seemsOlder(r *siteapi.PollRequest, arrived time.Time) bo
 
 // dispute returns nil if an agent that seems older may take over.
 func (st *sitePresence) dispute(boot string) error {
-	switch d := st.disputes[boot]; {
-	case d == nil:
+	d := st.disputes[boot]
+	if d == nil {
 		if st.disputes == nil || len(st.disputes) >= maxFormerBoots {
 			st.disputes = map[string]*dispute{}
 		}
-		st.disputes[boot] = &dispute{last: time.Now()}
-	case d.signs >= signsOfLife:
-		return ErrReplaced
-	case time.Since(d.last) >= maxSignWait:
+		d = &dispute{last: time.Now()}
+		st.disputes[boot] = d
+	}
+	d.asked = time.Now()
+
+	switch silence := time.Since(d.last); {
+	case silence >= maxSignWait:
 		return nil
+	case d.signs >= signsOfLife && silence < signLife:
+		delete(st.disputes, boot)
+		return ErrReplaced
 	}
 	return ErrDisputed
 }
 
-func (st *sitePresence) countSign() {
+func (st *sitePresence) countSign(r *siteapi.PollRequest) {
 	for _, d := range st.disputes {
-		if d.signs < signsOfLife && time.Since(d.last) >= signGap {
+		if strings.HasSuffix(r.Problem, siteapi.AgentStopped) {
+			d.signs = 0
+		} else if time.Since(d.last) >= SignGap {
 			d.signs, d.last = d.signs+1, time.Now()
 		}
 	}
@@ -107,14 +120,9 @@ func (p *Presence) CheckAgent(name, boot string) error {
 	return nil
 }
 
-// AwaitsSign reports whether the agent of a site has to prove that it is alive. Then its polls must not be held.
+// AwaitsSign reports whether the agent of a site has to prove that it is alive. Then its polls are held for SignGap.
 func (p *Presence) AwaitsSign(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, d := range p.sites[name].disputes {
-		if d.signs < signsOfLife {
-			return true
-		}
-	}
-	return false
+	return len(p.sites[name].disputes) > 0
 }

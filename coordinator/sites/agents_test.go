@@ -34,7 +34,15 @@ func TestWhichAgentWorks(t *testing.T) {
 		"two agents that run": {
 			{0, "a", 1, 1, nil}, {1, "b", 2, 1, nil}, {0, "a", 1, 2, again},
 			{1, "b", 2, 2, nil}, {1, "b", 2, 3, nil}, {1, "b", 2, 4, nil}, {1, "b", 2, 5, nil},
-			{30, "a", 1, 3, sites.ErrReplaced},
+			{1, "a", 1, 3, sites.ErrReplaced},
+		},
+		"the later agent ends after its proof": {
+			{0, "a", 1, 1, nil}, {1, "b", 2, 1, nil}, {0, "a", 1, 2, again},
+			{1, "b", 2, 2, nil}, {1, "b", 2, 3, nil}, {1, "b", 2, 4, nil}, {1, "b", 2, 5, nil},
+			{3, "a", 1, 3, again}, {7, "a", 1, 4, nil},
+		},
+		"the line of both is cut": {
+			{0, "a", 0, 0, nil}, {1, "b", 0, 0, nil}, {0, "a", 0, 0, again}, {12, "a", 0, 0, nil}, {1, "b", 0, 0, nil},
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -98,7 +98,7 @@ func TestHeldPollWakes(t *testing.T) {
 
 // TestSilence: a site that does not poll is offline, and its jobs say since when.
 func TestSilence(t *testing.T) {
-	w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.OfflineAfter = time.Millisecond })
+	w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.OfflineAfter = time.Nanosecond })
 	job := w.Run("trial")
 	w.Site.TakeLease().Report("running")
 	var sites struct{ Sites []struct{ State string } }
