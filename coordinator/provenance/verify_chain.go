@@ -138,8 +138,10 @@ func (f *siteFragment) checkChain(r *Report, name string, p *siteapi.FragmentPay
 	case f.nextDiffers(p):
 		r.add(name, false, fmt.Sprintf("fragment %d has the hash of another fragment as the previous one", p.Number+1))
 	default:
-		series := choose(len(f.twins) > 0, "; the site has several series of numbers", "")
-		r.add(name, true, fmt.Sprintf("number %d of %s%s%s", p.Number, p.Site, previous, series))
+		r.add(name, true, fmt.Sprintf("number %d of %s%s", p.Number, p.Site, previous))
+		if len(f.twins) > 0 || previous != "" && slices.ContainsFunc(f.previous, func(o *siteFragment) bool { return !o.isErased() }) {
+			r.addRemark(name, p.Site+" has several series of numbers: it has lost its state folder, or its key was used elsewhere")
+		}
 	}
 }
 

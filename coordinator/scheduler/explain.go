@@ -155,10 +155,10 @@ func (s *Scheduler) explainRefusals(online *survey, needs *shape.Needs) string {
 	return "no online site can run it: " + strings.Join(texts, "; ")
 }
 
-// refusals returns nil if a site can run the jobs. Downtimes come first, then offline sites that the jobs wait for.
-// Sites that the jobs exclude count only if there is no other site.
+// refusals returns nil if a site can run the jobs. Sites that may run them later come first: downtimes, offline sites,
+// and other pauses. Sites that the jobs exclude count only if there is no other site.
 func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Shape) *refusals {
-	var downtimes, others, excluded []refusal
+	var downtimes, paused, others, excluded []refusal
 	for i := range online.sites {
 		site := &online.sites[i]
 		switch reason := jobs.Refusal(site); {
@@ -168,18 +168,20 @@ func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Sha
 			excluded = append(excluded, refusal{site: site})
 		case reason.Rule == shape.RuleDowntime:
 			downtimes = append(downtimes, refusal{site: site})
+		case reason.IsPassing():
+			paused = append(paused, refusal{site: site})
 		default:
 			others = append(others, refusal{site: site})
 		}
 	}
-	all := slices.Concat(downtimes, s.awaitedSites(online, needs, jobs), others)
+	all := slices.Concat(downtimes, s.awaitedSites(online, needs, jobs), paused, others)
 	if len(all) == 0 {
 		all = excluded
 	}
 	return &refusals{slices.Clone(all[:min(len(all), maxExplained)]), len(all)}
 }
 
-// awaitedSites returns the offline sites that the jobs ask for, and those that would run them after a downtime.
+// awaitedSites returns the offline sites that the jobs ask for, and those that would run them.
 func (s *Scheduler) awaitedSites(online *survey, needs *shape.Needs, jobs *shape.Shape) (found []refusal) {
 	all, err := s.cfg.Sites.All()
 	if err != nil {
@@ -187,7 +189,7 @@ func (s *Scheduler) awaitedSites(online *survey, needs *shape.Needs, jobs *shape
 	}
 	for _, record := range all {
 		d := record.DowntimeAt(s.cfg.Now().UnixMicro())
-		if d == nil && len(needs.Wanted) == 0 || record.RevokedUs > 0 || online.find(record.Name) != nil ||
+		if record.RevokedUs > 0 || online.find(record.Name) != nil ||
 			s.cfg.Guard.Allow(auth.OwnerOf(needs.Owner()), auth.UseSite, auth.Site(record.Name)) != nil {
 			continue
 		}
@@ -198,7 +200,7 @@ func (s *Scheduler) awaitedSites(online *survey, needs *shape.Needs, jobs *shape
 		case jobs.Excludes(site) && (poll != nil || d == nil): // without a poll, its tags are not known
 		case d != nil && (poll == nil || needs.Refusal(site) == nil):
 			found = append(found, refusal{text: site.Name + ": it is in a " + state.DowntimeText(d)})
-		case len(needs.Wanted) > 0:
+		case len(needs.Wanted) > 0, len(online.sites) > 0 && poll != nil && needs.Refusal(site) == nil:
 			found = append(found, refusal{text: site.Name + ": it is offline"})
 		}
 	}

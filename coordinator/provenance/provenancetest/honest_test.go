@@ -1,6 +1,7 @@
 package provenancetest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -74,7 +75,11 @@ func TestVerifyNamedSeries(t *testing.T) {
 	first := run()
 	w.site.Series = "second"
 	w.site.SetLastFragment(1, "lost")
-	w.wantFailedChecks("the new series", run())
+	second := run()
+	w.wantFailedChecks("the new series", second)
+	if r := w.verify(second); !strings.Contains(fmt.Sprint(r.Checks), "several series") {
+		t.Errorf("got %+v, want a remark about the series", r.Checks)
+	}
 	w.wantFailedChecks("the old series", first)
 
 	w.site.SetLastFragment(2, "another hash")

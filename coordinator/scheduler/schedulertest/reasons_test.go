@@ -60,3 +60,18 @@ func TestListWithManySites(t *testing.T) {
 		coordtest.CheckHas(t, w.Get("/jobs").Text(), `<input name="site"`)
 	})
 }
+
+func TestReasonBeginsWithSiteThatCouldRun(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory)
+		useless := w.AddSite("aachen")
+		w.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Drain, r.Problem = true, "its disk is full" }
+		w.Site.Poll(1, 0)
+		useless.Poll(0, 0)
+		job := w.Run("trial")
+		w.WantReason(job, "can run it: paris: ")
+		time.Sleep(10 * time.Minute)
+		useless.Poll(0, 0)
+		w.WantReason(job, "can run it: paris: it is offline")
+	})
+}
