@@ -64,7 +64,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	for {
 		seen := job.Verdict()
 		if seen.WaitsForRoom {
-			awaitRoom(expectedWait("waits for room in the work folder, whose disk or quota is full"))
+			awaitRoom(retry.Expected("waits for room in the work folder, whose disk or quota is full"))
 		} else {
 			awaitRoom(nil)
 		}

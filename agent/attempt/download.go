@@ -148,7 +148,7 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 		}
 
 		a.logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)
-		observe(expectedWait(fmt.Sprintf("waits for input %s, and tries again until %s UTC: %v",
+		observe(retry.Expected(fmt.Sprintf("waits for input %s, and tries again until %s UTC: %v",
 			input, end.UTC().Format("15:04"), err)))
 		if err := retry.Sleep(ctx, max(min(pause.Next(), left), asked)); err != nil {
 			return err

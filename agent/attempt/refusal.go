@@ -92,7 +92,7 @@ func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err er
 		a.logger.Error("the coordinators refused the last message about the attempt; trying again", "error", err)
 		observe := retry.Observe(ctx)
 		defer observe(nil)
-		observe(expectedWait("cannot report the end of the job: " + err.Error()))
+		observe(retry.Expected("cannot report the end of the job: " + err.Error()))
 		return errors.Join(err, retry.Sleep(ctx, bareReportPause))
 	case client.IsIncomplete(err) && a.incompleteTries < maxIncompleteTries:
 		a.incompleteTries++

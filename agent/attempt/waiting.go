@@ -25,7 +25,7 @@ const (
 type wait struct {
 	first, last time.Time // of its errors
 	reason      string
-	isExpected  bool // see expectedWait
+	isExpected  bool // see retry.Expected
 }
 
 // isDue reports whether the wait must be reported. A loop whose errors came only at its start, or long ago, is in a try
@@ -65,7 +65,7 @@ func (a *Attempt) WaitsFor(problem string) {
 	case problem == "":
 		ws.outside(nil)
 	default:
-		ws.outside(expectedWait(problem))
+		ws.outside(retry.Expected(problem))
 	}
 }
 
@@ -111,7 +111,7 @@ func (a *Attempt) observeWaits(ctx context.Context, send sendReport) context.Con
 				ws.all = append(ws.all, w)
 			}
 			w.last, w.reason = time.Now(), err.Error()
-			if _, w.isExpected = err.(expectedWait); !w.isExpected {
+			if _, w.isExpected = err.(retry.Expected); !w.isExpected {
 				w.reason = "tries again after an error: " + w.reason
 			}
 			if !ws.watching {
@@ -135,11 +135,6 @@ func printWaits(ctx context.Context, w io.Writer) context.Context {
 		}
 	})
 }
-
-// expectedWait is a reason to wait that is reported without the delay of lastingError.
-type expectedWait string
-
-func (w expectedWait) Error() string { return string(w) }
 
 // reportWaits makes what the attempt waits for the job's reason, and takes that back when the wait is over.
 func (a *Attempt) reportWaits(ctx context.Context, send sendReport) {

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"consort/agent/jobfile"
@@ -146,6 +147,11 @@ func ReadExit(dir string) (*Exit, error) {
 func readMarker(dir, name string) (data []byte, written time.Time, err error) {
 	path := filepath.Join(dir, name)
 	f, info, err := jobfile.Open(filepath.Dir(dir), path)
+	// A moment without file descriptors must not decide how a job has ended.
+	for tries := 0; tries < 300 && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)); tries++ {
+		time.Sleep(100 * time.Millisecond)
+		f, info, err = jobfile.Open(filepath.Dir(dir), path)
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, written, err

@@ -69,6 +69,8 @@ type Client struct {
 
 	ranges     *semaphore.Weighted // in memory or on their way
 	largeFiles atomic.Int64        // that share them
+	window     transfer.Window
+	lists      atomic.Int64 // calls of Contents
 
 	created    time.Time    // with its monotonic reading
 	lastAnswer atomic.Int64 // nanoseconds from created to the last answer of a coordinator
@@ -143,8 +145,8 @@ func newHTTP(conf *tls.Config) *http.Client {
 			DialContext:           (&net.Dialer{Timeout: 15 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
 			TLSClientConfig:       conf,
 			TLSHandshakeTimeout:   15 * time.Second,
-			ForceAttemptHTTP2:     false, // it would put all ranges of a file into the window of one connection
-			MaxIdleConnsPerHost:   256,   // for attempts that end at the same time
+			ForceAttemptHTTP2:     false,                            // it would put all ranges of a file into the window of one connection
+			MaxIdleConnsPerHost:   min(256, transfer.OpenFiles()/2), // for attempts that end at the same time
 			IdleConnTimeout:       2 * time.Minute,
 			ExpectContinueTimeout: 2 * time.Second,
 		},

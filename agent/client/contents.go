@@ -16,7 +16,7 @@ import (
 	"consort/shared/siteapi"
 )
 
-// parallelLists is how many requests share the files of one call of Contents.
+// parallelLists is how many requests the calls of Contents share. Each call has at least one.
 const parallelLists = 8
 
 // Content is a file in the answer to Contents.
@@ -30,9 +30,14 @@ type Content struct {
 // and fails only with an error of got. The caller fetches the files that it has not got one by one, which repeats
 // requests and names the cause of a failure.
 func (c *Client) Contents(ctx context.Context, ref Ref, hashes []string, got func(Content) error) error {
+	if len(hashes) == 0 {
+		return nil
+	}
+	lists := max(1, parallelLists/int(c.lists.Add(1)))
+	defer c.lists.Add(-1)
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelLists)
-	for some := range slices.Chunk(hashes, min(len(hashes)/parallelLists+1, siteapi.MaxContents)) {
+	g.SetLimit(lists)
+	for some := range slices.Chunk(hashes, min(len(hashes)/lists+1, siteapi.MaxContents)) {
 		g.Go(func() error {
 			err := c.contentsOnce(ctx, ref, some, got)
 			if local, ok := errors.AsType[*localError](err); ok {

@@ -12,13 +12,10 @@ import (
 )
 
 // One TCP connection has a few megabytes in flight, which do not fill a long line. So a large file comes in ranges, over
-// several connections. Ranges grow in size and number while they arrive within slowRange, and shrink otherwise.
+// several connections.
 const (
-	smallestRange = 256 << 10
-	largestRange  = 4 << 20
-	firstRanges   = 4
-	maxRanges     = 16 // of all files; this limits the memory
-	slowRange     = 3 * time.Second
+	largestRange = 2 << 20
+	maxRanges    = 16 // of all files; this limits the memory
 )
 
 var errNoRanges = errors.New("the server does not send ranges")
@@ -30,14 +27,13 @@ type byteRange struct {
 	buffer *[largestRange]byte
 	done   chan struct{} // closed when the following fields are set
 	n      int
-	took   time.Duration
 	err    error
 }
 
 // ContentInRanges is Content for a file whose size is known. A coordinator notices some damage only when it reads a file
 // in one piece, so the caller uses Content after a wrong hash.
 func (c *Client) ContentInRanges(ctx context.Context, ref Ref, sha256 string, w io.Writer, offset, size int64) error {
-	if size-offset <= largestRange {
+	if size-offset <= 2*largestRange {
 		return c.Content(ctx, ref, sha256, w, offset)
 	}
 	what := path(ref, "content/"+sha256)
@@ -50,7 +46,9 @@ func (c *Client) ContentInRanges(ctx context.Context, ref Ref, sha256 string, w 
 
 // rangesOnce writes the ranges in their order and advances offset, until one fails.
 func (c *Client) rangesOnce(ctx context.Context, path string, w io.Writer, offset *int64, size int64) error {
-	c.largeFiles.Add(1)
+	if c.largeFiles.Add(1) == 1 { // the line may be another one by now
+		c.window.Reset(time.Second)
+	}
 	defer c.largeFiles.Add(-1)
 	ctx, cancel := context.WithCancel(ctx)
 	var open []*byteRange
@@ -61,9 +59,9 @@ func (c *Client) rangesOnce(ctx context.Context, path string, w io.Writer, offse
 		}
 	}()
 
-	for next, length, count := *offset, int64(smallestRange), firstRanges; *offset < size; open = open[1:] {
-		share := min(count, max(1, maxRanges/int(c.largeFiles.Load())))
-		for ; next < size && len(open) < share; next += length {
+	for next := *offset; *offset < size; open = open[1:] {
+		files, length := c.largeFiles.Load(), c.window.Piece(largestRange)
+		for ; next < size && next-*offset <= c.window.Size()/files && int64(len(open))*files < maxRanges; next += length {
 			if len(open) == 0 { // a file that holds ranges must not wait for others
 				if err := c.ranges.Acquire(ctx, 1); err != nil {
 					return err
@@ -82,11 +80,6 @@ func (c *Client) rangesOnce(ctx context.Context, path string, w io.Writer, offse
 		if *offset += int64(r.n); r.err != nil {
 			return r.err
 		}
-		if r.took < slowRange {
-			length, count = min(2*length, largestRange), min(count+1, maxRanges)
-		} else {
-			length, count = max(length/2, smallestRange), max(count-1, 2)
-		}
 		c.releaseRange(r)
 	}
 	return nil
@@ -97,8 +90,9 @@ func (c *Client) startRange(ctx context.Context, path string, from, length int64
 	go func() {
 		defer close(r.done)
 		begun := time.Now()
-		r.n, r.err = c.readRange(ctx, path, from, r.buffer[:length])
-		r.took = time.Since(begun)
+		if r.n, r.err = c.readRange(ctx, path, from, r.buffer[:length]); r.err == nil {
+			c.window.Arrived(length, time.Since(begun))
+		}
 	}()
 	return r
 }

@@ -2,12 +2,14 @@ package staging
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"consort/agent/transfer"
+	"consort/shared/retry"
 
 	"consort/shared/siteapi"
 )
@@ -30,7 +32,7 @@ const (
 	maxHandles = 1280
 )
 
-var errAwaitsTurn = errors.New("the coordinator receives the outputs of many other sites; waiting for a turn")
+const awaitsTurn = retry.Expected("waits for its turn to send, because the coordinator serves many other sites")
 
 // link is the connections to one coordinator, which all pushes share. If one of them fails, all are closed.
 //
@@ -71,7 +73,7 @@ func (u *Uploader) join(ctx context.Context, waits func(error)) (*link, error) {
 			return nil, fmt.Errorf("connect to the SFTP server: %w", ctx.Err())
 		case <-tick:
 			if l.loggedIn.Load() {
-				waits(errAwaitsTurn)
+				waits(awaitsTurn)
 			}
 		}
 	}
@@ -144,11 +146,12 @@ func (l *link) start(s *session) error {
 		known, answer, _ := s.conn.SendRequest(siteapi.SSHHandles, true, nil)
 		l.roundTrip, l.isOld = time.Since(begun), !known
 		if n, err := strconv.Atoi(string(answer)); err == nil {
-			handles = min(max(n, 16), maxHandles)
+			handles = n
 		}
 	})
 	lanes, err := s.openLanes()
 	asking.Wait()
+	handles = max(16, min(handles, maxHandles, transfer.OpenFiles()))
 	if err == nil {
 		l.express, l.bulk = newRoad(lanes[0], handles/5, l.roundTrip), newRoad(lanes[1], handles-handles/5, l.roundTrip)
 	}

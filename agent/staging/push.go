@@ -36,9 +36,9 @@ type push struct {
 	observe retry.Observer
 
 	// Of the current try.
-	link  *link
-	road  *road
-	reads *semaphore.Weighted
+	link         *link
+	road         *road
+	reads, front *semaphore.Weighted
 }
 
 // fileState is what a push knows about a file from one try to the next.
@@ -92,7 +92,7 @@ func (p *push) sendRest(ctx context.Context) error {
 	}
 	// SFTP requests cannot be cancelled. They end with the link, unless other pushes need it.
 	isUncancelled := context.AfterFunc(ctx, func() { p.u.leave(l, false) })
-	p.link, p.road, p.reads = l, l.bulk, semaphore.NewWeighted(parallelReads)
+	p.link, p.road, p.reads, p.front = l, l.bulk, semaphore.NewWeighted(parallelReads), semaphore.NewWeighted(1)
 	if bytes <= expressBytes && len(left) <= expressFiles {
 		p.road = l.express
 	}

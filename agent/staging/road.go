@@ -13,34 +13,31 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Limits of the bytes in flight. The least is the window of one SSH channel. The most is below the 32 MiB that a server
-// takes for possibly incomplete after its restart.
-const (
-	minWindow = 2 << 20
-	maxWindow = maxExtras * lanesPerSession * minWindow
-)
+// laneWindow is what an SSH channel can have in flight, in bytes.
+const laneWindow = 2 << 20
 
-// road is some lanes with a common window. The window grows while writes are answered in little more than a round trip,
-// and shrinks when they queue up. So large files fill the line, and yet leave no long queue before other traffic.
+// road is some lanes with a common window.
 type road struct {
+	window   transfer.Window
 	maxFiles int64
 	files    *semaphore.Weighted // open at the server, on any one connection
 	wanted   atomic.Int64        // bytes of the pushes on it
 	front    *semaphore.Weighted // held by the write that is next; the others wait in their order
 	freed    chan struct{}       // a value after a write has ended
 
-	mu               sync.Mutex
-	lanes            []*lane // the first is used only if there are no others
-	next             int
-	roundTrip        time.Duration
-	window, inFlight int64
+	mu       sync.Mutex
+	lanes    []*lane // the first is used only if there are no others
+	next     int
+	inFlight int64
 }
 
 func newRoad(first *lane, files int, roundTrip time.Duration) *road {
-	return &road{
+	r := &road{
 		maxFiles: int64(files), files: semaphore.NewWeighted(int64(files)), front: semaphore.NewWeighted(1),
-		freed: make(chan struct{}, 1), lanes: []*lane{first}, roundTrip: roundTrip, window: minWindow,
+		freed: make(chan struct{}, 1), lanes: []*lane{first},
 	}
+	r.window.Reset(roundTrip)
+	return r
 }
 
 func (r *road) add(lanes []*lane) {
@@ -95,7 +92,7 @@ func (r *road) reserve(ctx context.Context, limit *transfer.Limit, bytes int64) 
 func (r *road) take(bytes int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	fits := r.inFlight+bytes <= min(r.window, int64(len(r.usedLanes()))*minWindow)
+	fits := r.inFlight == 0 || r.inFlight+bytes <= min(r.window.Size(), int64(len(r.usedLanes()))*laneWindow)
 	if fits {
 		r.inFlight += bytes
 	}
@@ -107,10 +104,8 @@ func (r *road) release(bytes int64, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.inFlight -= bytes
-	if took > r.roundTrip*3/2+30*time.Millisecond {
-		r.window = max(r.window-bytes/4, minWindow)
-	} else if took > 0 {
-		r.window, r.roundTrip = min(r.window+bytes, maxWindow), min(r.roundTrip, took)
+	if took > 0 {
+		r.window.Arrived(bytes, took)
 	}
 	select {
 	case r.freed <- struct{}{}:

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"consort/agent/transfer"
+
 	"github.com/pkg/sftp"
 	"golang.org/x/sync/errgroup"
 
@@ -132,7 +134,7 @@ func (s *sending) resume(ctx context.Context) (bool, error) {
 	return s.local.skip(ctx, offset, sha)
 }
 
-// writeAll starts the writes for the rest of the file. None is more than maxWindow after a gap.
+// writeAll starts the writes for the rest of the file. None is more than transfer.MaxWindow after a gap.
 func (s *sending) writeAll(ctx context.Context) error {
 	if s.file.Size > packet {
 		if err := s.reads.Acquire(ctx, 1); err != nil {
@@ -141,13 +143,14 @@ func (s *sending) writeAll(ctx context.Context) error {
 		defer s.reads.Release(1)
 	}
 	for half := (s.local.n + s.file.Size) / 2; s.local.n < s.file.Size; {
-		if s.local.n <= half && half < s.local.n+packet {
+		size := s.road.window.Piece(min(packet, s.file.Size-s.local.n))
+		if s.local.n <= half && half < s.local.n+size {
 			failpoint.Here("staging-mid-upload")
 		}
-		if err := s.awaitWrites(maxWindow/packet - 1); err != nil {
+		if err := s.awaitWrites(transfer.MaxWindow/packet - 1); err != nil {
 			return err
 		}
-		if err := s.writeNext(ctx, min(packet, s.file.Size-s.local.n)); err != nil {
+		if err := s.writeNext(ctx, size); err != nil {
 			return err
 		}
 	}
@@ -155,7 +158,7 @@ func (s *sending) writeAll(ctx context.Context) error {
 }
 
 func (s *sending) writeNext(ctx context.Context, size int64) error {
-	if err := s.road.reserve(ctx, s.u.cfg.Limit, size); err != nil {
+	if err := s.reserve(ctx, size); err != nil {
 		return err
 	}
 	offset := s.local.n
@@ -187,6 +190,15 @@ func (s *sending) writeNext(ctx context.Context, size int64) error {
 		w.answer <- err
 	}()
 	return nil
+}
+
+// reserve lets one write of the push at a time wait for the road, so that pushes take turns however many files they have.
+func (s *sending) reserve(ctx context.Context, size int64) error {
+	if err := s.front.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer s.front.Release(1)
+	return s.road.reserve(ctx, s.u.cfg.Limit, size)
 }
 
 func newBuffer(size int64) (data []byte, recycle func()) {

@@ -47,7 +47,7 @@ type Server struct {
 func (s *Server) Run(ctx context.Context, isExpected bool) {
 	var sends sync.WaitGroup
 	defer sends.Wait()
-	small, large := make(chan struct{}, smallSends), make(chan struct{}, largeSends)
+	small, large := make(chan struct{}, min(smallSends, transfer.OpenFiles()/2)), make(chan struct{}, largeSends)
 	pause, rechecked := retry.Backoff{Max: 30 * time.Second}, time.Now()
 	var last siteapi.StaysResponse
 

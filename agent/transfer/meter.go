@@ -69,7 +69,7 @@ func Show(
 	reports.Go(func() {
 		isShown := false
 		for retry.Sleep(running, reportEvery) == nil {
-			if done := m.read(); done > 0 || isShown {
+			if done := m.read(); done > 0 || total > 0 {
 				send(running, describe(verb, done, total))
 				isShown = true
 			}

@@ -4,6 +4,7 @@ package transfer
 import (
 	"context"
 	"io"
+	"syscall"
 
 	"golang.org/x/time/rate"
 )
@@ -53,3 +54,11 @@ func (l *Limit) Reader(ctx context.Context, r io.Reader) io.Reader {
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// OpenFiles returns how many files and connections one kind of transfer may keep open. Login nodes can have a low limit,
+// and the jobs need most of it.
+func OpenFiles() int {
+	limit := syscall.Rlimit{Cur: 1024}
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
+	return int(min(limit.Cur/4, 1<<20))
+}

@@ -47,3 +47,22 @@ func TestShow(t *testing.T) {
 		}
 	})
 }
+
+// TestWindow sends whole windows over lines with an endless queue.
+func TestWindow(t *testing.T) {
+	const roundTrip = 250 * time.Millisecond
+	for _, rate := range []int64{125_000, 1e6, 10e6, 50e6} {
+		var w Window
+		w.Reset(roundTrip)
+		for round := range 50 {
+			size, piece := w.Size(), w.Piece(256<<10)
+			onLine := time.Duration(size * int64(time.Second) / rate)
+			if round >= 10 && (onLine < roundTrip || onLine > 1200*time.Millisecond) {
+				t.Fatalf("%d bytes a second: a window lasts for %v, want a round trip to 1.2 s", rate, onLine)
+			}
+			for range size / piece {
+				w.Arrived(piece, max(roundTrip, onLine))
+			}
+		}
+	}
+}

@@ -238,6 +238,19 @@ func (a *attemptFolder) openFile(rel string, l Lease, exclusive bool) (*upload, 
 	return u, f, nil
 }
 
+// reopen opens an uploaded file under its present name.
+func (a *attemptFolder) reopen(u *upload) (*os.File, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.checkOpenAndWritable(); err != nil {
+		return nil, err
+	}
+	if u.removed.Load() {
+		return nil, fs.ErrNotExist
+	}
+	return a.root.OpenFile(u.rel, os.O_RDWR, 0)
+}
+
 func (a *attemptFolder) mkdir(rel string, l Lease) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -1,6 +1,7 @@
 package sftpserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,7 +150,7 @@ func (s *session) openFile(r *sftp.Request) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &handle{session: s, folder: a, upload: u, file: f, request: r, lease: l, checked: time.Now()}, nil
+	return &handle{session: s, folder: a, upload: u, request: r, lease: l, checked: time.Now()}, f.Close()
 }
 
 // Filecmd makes directories, and removes and renames files. It refuses links and attributes.
@@ -253,12 +254,12 @@ func (s *session) clientError(r *sftp.Request, err error) error {
 	return errors.New("internal error")
 }
 
-// handle is one open file.
+// handle is a file that the client has open. It has a file descriptor only during a write, because each of hundreds of
+// sites can have a thousand handles.
 type handle struct {
 	session *session
 	folder  *attemptFolder
 	upload  *upload
-	file    *os.File
 	request *sftp.Request
 
 	mu      sync.Mutex
@@ -276,7 +277,7 @@ func (h *handle) WriteAt(b []byte, off int64) (int, error) {
 		err = fmt.Errorf("offset %d: %w", off, fs.ErrInvalid)
 	}
 	if err == nil {
-		err = h.upload.writeAt(h.folder, l, h.file, b, off)
+		err = h.write(l, b, off)
 	}
 	if err != nil {
 		return 0, h.session.clientError(h.request, err)
@@ -284,6 +285,14 @@ func (h *handle) WriteAt(b []byte, off int64) (int, error) {
 	h.session.received.Add(int64(len(b)))
 	failpoint.Here("content-mid-upload")
 	return len(b), nil
+}
+
+func (h *handle) write(l Lease, b []byte, off int64) error {
+	f, err := h.folder.reopen(h.upload)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(h.upload.writeAt(h.folder, l, f, b, off), f.Close())
 }
 
 // currentLease returns the lease of the attempt. It fails if the lease has ended, up to RecheckLease later.
@@ -307,7 +316,7 @@ func (h *handle) currentLease() (Lease, error) {
 func (h *handle) Close() error {
 	h.session.lastUse.Store(new(time.Now()))
 	h.session.handles.Add(-1)
-	return h.file.Close()
+	return nil
 }
 
 // singleEntry is a list of one name, or an empty one.

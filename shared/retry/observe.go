@@ -21,3 +21,8 @@ func Observe(ctx context.Context) Observer {
 	}
 	return func(error) {}
 }
+
+// Expected is a reason to wait that is no fault. An observer shows it without delay.
+type Expected string
+
+func (e Expected) Error() string { return string(e) }

@@ -118,7 +118,10 @@ func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 	isOfAnother := func(j userapi.Summary) bool { return j.Owner != jobs[0].Owner }
 	showOwner = showOwner || slices.ContainsFunc(jobs, isOfAnother) // operators and auditors see the jobs of all users
 	for i, j := range jobs {
-		reason := strings.TrimSpace(progressBar(j.Progress) + " " + j.Reason)
+		reason := j.Reason
+		if bar := progressBar(j.Progress); bar != "" {
+			reason = strings.TrimSuffix(bar+"; "+reason, "; ")
+		}
 		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, reason}
 		if showOwner {
 			rows[i] = slices.Insert(rows[i], 1, j.Owner)
