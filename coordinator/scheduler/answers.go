@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,7 +38,54 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
 		return nil, nil
 	}
-	sites, needs := s.currentSurvey().sites, s.withCredentials(j.Needs())
+	answers, advice = s.answersOf(s.currentSurvey().sites, j)
+	s.addKeptRoom(j.Id, answers)
+	return answers, advice
+}
+
+// MaxShown is how many accepting sites, and how many refusing sites, a Summary has.
+const MaxShown = 50
+
+// Summary has the first answers of each kind, and counts all.
+type Summary struct {
+	Answers             []Answer
+	Accepting, Refusing int
+	Advice              []string // must not be changed
+}
+
+// Summary is Answers for a page, whose cost must not grow with the number of sites.
+func (s *Scheduler) Summary(p auth.Principal, j *jobs.Job) Summary {
+	if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
+		return Summary{}
+	}
+	online, needs := s.currentSurvey(), s.withCredentials(j.Needs())
+	// Answers and advice name values that a shape leaves out.
+	topic := sha256.New()
+	fmt.Fprintln(topic, needs.RunLimit, j.Spec.Resources)
+	for _, in := range j.Spec.Inputs {
+		fmt.Fprintln(topic, in.Url)
+	}
+	found := remember(online, string(topic.Sum(nil)), needs, func(*shape.Shape) (first Summary) {
+		var all []Answer
+		all, first.Advice = s.answersOf(online.sites, j)
+		for _, a := range all {
+			count := &first.Accepting
+			if a.Refusal != nil {
+				count = &first.Refusing
+			}
+			if *count++; *count <= MaxShown {
+				first.Answers = append(first.Answers, a)
+			}
+		}
+		return first
+	})
+	found.Answers = slices.Clone(found.Answers)
+	s.addKeptRoom(j.Id, found.Answers)
+	return found
+}
+
+func (s *Scheduler) answersOf(sites []shape.Site, j *jobs.Job) (answers []Answer, advice []string) {
+	needs := s.withCredentials(j.Needs())
 	answers = make([]Answer, len(sites))
 	for i, refusal := range needs.Refusals(sites) {
 		a, poll := &answers[i], sites[i].Poll
@@ -52,7 +100,6 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 			a.HasRoom = needs.Capacity().Fits(poll.Free, poll.Total)
 		}
 	}
-	s.addKeptRoom(j.Id, answers)
 	return answers, advise(j, s.credentialsOf(j.Owner), sites, answers)
 }
 

@@ -18,7 +18,7 @@ const (
 	// has always just polled.
 	surveyLag = 250 * time.Millisecond
 	// maxRemembered limits the answers in one survey.
-	maxRemembered = 10_000
+	maxRemembered = 1000
 )
 
 // survey is the online sites at one moment, with their answers to the jobs that users have looked at. So a list of

@@ -16,7 +16,7 @@ type SiteAnswers struct {
 	Advice              []string
 }
 
-// SiteList is a list of sites. It names at most maxSites of them.
+// SiteList is a list of sites. It names at most scheduler.MaxShown of them.
 type SiteList struct {
 	Sites []SiteAnswer
 	Count int // of all
@@ -28,22 +28,19 @@ type SiteAnswer struct {
 	Wait       string // how long such jobs usually wait there; "" if it is not known
 }
 
-const maxSites = 50
-
 // NewSiteAnswers returns for p what the sites answer to a job, which need not exist yet.
 func NewSiteAnswers(s *scheduler.Scheduler, all *jobs.Service, p auth.Principal, j *jobs.Job) *SiteAnswers {
-	answers, advice := s.Answers(p, j)
+	summary := s.Summary(p, j)
 	waits := all.UsualWaits(j.Job.Definition, shape.Resources(j.Spec.Resources))
-	found := &SiteAnswers{Advice: advice}
-	for i := range answers {
-		a := &answers[i]
+	found := &SiteAnswers{Advice: summary.Advice}
+	found.Accepting.Count, found.Refusing.Count = summary.Accepting, summary.Refusing
+	for i := range summary.Answers {
+		a := &summary.Answers[i]
 		list := &found.Accepting
 		if a.Refusal != nil {
 			list = &found.Refusing
 		}
-		if list.Count++; list.Count <= maxSites {
-			list.Sites = append(list.Sites, SiteAnswer{a.Site, Sentence(a.Text()), waitText(waits, a)})
-		}
+		list.Sites = append(list.Sites, SiteAnswer{a.Site, Sentence(a.Text()), waitText(waits, a)})
 	}
 	return found
 }
