@@ -88,8 +88,14 @@ func (s *Store) reserve(ref siteapi.StayRef, files []File, room Room) error {
 		r.bytes += f.Size
 	}
 
-	s.noticeDeleted()
+	if s.takeRoom(ref, r, room) == nil {
+		return nil
+	}
+	s.noticeDeleted() // only now, because it lists the folders of all results
+	return s.takeRoom(ref, r, room)
+}
 
+func (s *Store) takeRoom(ref siteapi.StayRef, r *result, room Room) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, others := room.Bytes, 0
