@@ -163,7 +163,8 @@ func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, f s
 // Without its size, the file comes in one piece.
 func (a *Attempt) fetchMember(ctx context.Context, dst *os.File, sum string, size int64) error {
 	hash, meter := sha256.New(), transfer.MeterOf(ctx)
-	if err := a.rt.Client.ContentInRanges(ctx, a.Ref(), sum, io.MultiWriter(&diskWriter{dst}, hash, meter), 0, size); err != nil {
+	w := io.MultiWriter(&diskWriter{dst}, hash, meter)
+	if err := a.rt.Client.ContentInRanges(ctx, a.Ref(), sum, w, 0, size); err != nil {
 		return err
 	}
 	if hex.EncodeToString(hash.Sum(nil)) != sum {

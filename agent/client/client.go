@@ -138,6 +138,7 @@ func proxies() func(*http.Request) (*url.URL, error) {
 	return func(r *http.Request) (*url.URL, error) { return choose(r.URL) }
 }
 
+// newHTTP returns a client without HTTP/2, which would put all ranges of a file into the window of one connection.
 func newHTTP(conf *tls.Config) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
@@ -145,7 +146,6 @@ func newHTTP(conf *tls.Config) *http.Client {
 			DialContext:           (&net.Dialer{Timeout: 15 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
 			TLSClientConfig:       conf,
 			TLSHandshakeTimeout:   15 * time.Second,
-			ForceAttemptHTTP2:     false,                            // it would put all ranges of a file into the window of one connection
 			MaxIdleConnsPerHost:   min(256, transfer.OpenFiles()/2), // for attempts that end at the same time
 			IdleConnTimeout:       2 * time.Minute,
 			ExpectContinueTimeout: 2 * time.Second,

@@ -139,7 +139,8 @@ func (f *siteFragment) checkChain(r *Report, name string, p *siteapi.FragmentPay
 		r.add(name, false, fmt.Sprintf("fragment %d has the hash of another fragment as the previous one", p.Number+1))
 	default:
 		r.add(name, true, fmt.Sprintf("number %d of %s%s", p.Number, p.Site, previous))
-		if len(f.twins) > 0 || previous != "" && slices.ContainsFunc(f.previous, func(o *siteFragment) bool { return !o.isErased() }) {
+		exists := func(o *siteFragment) bool { return !o.isErased() }
+		if len(f.twins) > 0 || previous != "" && slices.ContainsFunc(f.previous, exists) {
 			r.addRemark(name, p.Site+" has several series of numbers: it has lost its state folder, or its key was used elsewhere")
 		}
 	}

@@ -107,7 +107,8 @@ func (c *crowd) measureQuiet(ctx context.Context, b *bench) error {
 	}
 	after, err := c.client.Cluster(ctx)
 	if err == nil {
-		b.table.addFigure("entries in the log, 2,000 idle sites for "+ms(quiet), fmt.Sprint(after.Nodes[0].Applied-before.Nodes[0].Applied))
+		b.table.addFigure("entries in the log, 2,000 idle sites for "+ms(quiet),
+			fmt.Sprint(after.Nodes[0].Applied-before.Nodes[0].Applied))
 	}
 	return err
 }
