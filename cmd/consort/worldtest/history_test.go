@@ -83,7 +83,8 @@ func (w *clusterWorld) freezeLeader(site string) {
 	frozen := w.leader()
 	leader := w.nodes[frozen].cmd.Process
 	err := leader.Signal(syscall.SIGSTOP)
-	w.agents[site].stop()
+	err = errors.Join(err, w.agents[site].cmd.Process.Signal(os.Interrupt))
+	w.agents[site].wait() // longer than a usual stop, because it waits for the frozen node
 	w.startAgent(site)
 	other := *w.world
 	other.url = w.nodes[(frozen+1)%len(w.nodes)].farURL
