@@ -3,7 +3,11 @@ package attempt
 import (
 	"context"
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"strings"
+
+	"consort/agent/staging"
 
 	"consort/agent/client"
 	"consort/shared/definition"
@@ -23,25 +27,91 @@ func (a *Attempt) credentialOf(ctx context.Context, in *input) (*siteapi.Credent
 			"the coordinators refused to send the credential %s to site %s: %v", in.Credential, a.rt.Site, err)
 	case err != nil:
 		return nil, err
-	case c.Problem != "":
-		return nil, failf(definition.ClassCredential, "input %s: %s", in.Name, c.Problem)
 	}
+	c.Name = in.Credential
 	return c, nil
+}
+
+// linkedSource returns how to fetch a file that the DataLink answer of a source names.
+func (f *fetcher) linkedSource(ctx context.Context, answer source, link string) (source, error) {
+	f.secrets.AddKeys(link)
+	s := source{address: siteapi.FetchURL(link, "", ""), depth: answer.depth + 1}
+	s.afterLogin = answer.afterLogin || answer.credential != nil
+	c, err := f.rt.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutSignature(link))
+	switch {
+	case client.IsFinal(err) && !client.IsStale(err):
+		return s, failf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)
+	case err != nil:
+		return s, err
+	case c.Name != "":
+		if s.credential, s.isLinked = c, true; siteapi.IsS3(link) {
+			s.address = c.URL
+		}
+	case answer.credential != nil:
+		if u, err := siteapi.ParseURL(s.address); err == nil && answer.credential.Covers(u) {
+			s.credential, s.isLinked = answer.credential, answer.isLinked
+		}
+	}
+	return s, nil
+}
+
+// getWithLogin is get with the credential of a source. If that does not work, it tries without: archives have public
+// files below the same prefixes, and refuse even those to a login that has expired.
+func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err error) {
+	c := s.credential
+	if c == nil {
+		return f.get(ctx, s)
+	}
+	addSecrets(&f.secrets, c)
+	addSecrets(&f.logins, c)
+	held, why := failf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem), "it has expired or may not be used here"
+	if c.Problem == "" {
+		if got, err = f.get(ctx, s); !errors.Is(err, staging.ErrCredential) {
+			return got, err
+		}
+		held, why = credentialFailure(c.Name, err), "the archive has refused it"
+	}
+	if s.isLinked {
+		held.Credential = c.Name
+	}
+
+	s.credential, s.afterLogin = nil, false
+	public, err := f.get(ctx, s)
+	if mayLackLogin(err) {
+		return got, held
+	} else if err == nil {
+		f.notef("input %s was fetched as public data, without the credential %s: %s", f.in.Name, c.Name, why)
+	}
+	return public, err
+}
+
+// mayLackLogin reports whether a download may have failed for lack of a login. Archives also say that by 404, by a fault
+// in a DataLink answer, or by a redirect to a page.
+func mayLackLogin(err error) bool {
+	failure, ok := errors.AsType[*Failure](err)
+	return ok && !errors.Is(err, staging.ErrTooLarge) && (failure.Class == definition.ClassUser ||
+		failure.Class == definition.ClassCredential || errors.Is(err, staging.ErrNotAllowed))
 }
 
 // credentialFailure returns the Failure of an input whose server has not accepted the credential. The advice is first,
 // because the end of a long message is cut.
-func credentialFailure(in *input, problem string) error {
-	return failf(definition.ClassCredential, "the credential %s may have expired, or lack a right. Renew it on your "+
-		"account page, or with consort credential renew %[1]s. Input %s: %s", in.Credential, in.Name, problem)
+func credentialFailure(name string, err error) *Failure {
+	advice := "the credential %s may have expired, or lack a right. Renew it on your account page, or with consort " +
+		"credential renew %[1]s; %v"
+	if errors.Is(err, staging.ErrNotExpired) {
+		advice = "the credential %s does not give access to %v"
+	} else if errors.Is(err, errOtherLogin) {
+		advice = "the archive wants a login in a form at a second host, which a site cannot fill in. Check the kind and " +
+			"the header of the credential %s; if it has worked before, it needs a new secret; %v"
+	}
+	return failf(definition.ClassCredential, advice, name, err)
 }
 
-// secretsOf returns the parts of a credential, which may be nil, that a server can repeat.
-func secretsOf(c *siteapi.Credential) *redact.Secrets {
-	secrets := new(redact.Secrets)
-	if c == nil {
-		return secrets
-	}
+// errOtherLogin is the cause of a login page at another host than that of the file.
+var errOtherLogin = fmt.Errorf("%w at a second host", staging.ErrCredential)
+
+// addSecrets adds the parts of a credential that a server can repeat.
+func addSecrets(secrets *redact.Secrets, c *siteapi.Credential) {
 	secrets.Add(c.Secret, c.SessionToken, base64.StdEncoding.EncodeToString([]byte(c.User+":"+c.Secret)))
 	if c.Kind == siteapi.CredentialCookie {
 		for cookie := range strings.SplitSeq(c.Secret, ";") {
@@ -49,7 +119,6 @@ func secretsOf(c *siteapi.Credential) *redact.Secrets {
 			secrets.Add(strings.Trim(value, `" `))
 		}
 	}
-	return secrets
 }
 
 // redactedError is an error whose message lacks secrets.

@@ -1,17 +1,22 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"consort/shared/filelist"
 
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/prov"
-	"consort/shared/redact"
 	"consort/shared/siteapi"
 	"consort/shared/votable"
 )
@@ -19,39 +24,149 @@ import (
 // maxDataLinks is how many DataLink answers can lie between an input's URL and its file.
 const maxDataLinks = 3
 
-// dataLinkTarget returns the URL of the file if the download of an address is a DataLink answer, and otherwise "".
-func (a *Attempt) dataLinkTarget(
-	ctx context.Context, in *input, address string, got staging.Download, secrets *redact.Secrets,
-) (string, error) {
-	var link string
-	var problem error
-	err := a.rt.Cache.Use(got.SHA256, func(f *os.File) error {
-		link, problem = votable.DataLinkFile(f)
+var errTransientFault = errors.New("the DataLink service cannot name the file now")
+
+// linksOf returns the URLs of the files if the download of an address is a DataLink answer to follow, and otherwise nil.
+func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Download) ([]string, error) {
+	in := f.in
+	var links *votable.Links
+	err := f.rt.Cache.Use(got.SHA256, func(file *os.File) error {
+		links, _ = votable.ReadLinks(file) // nil for any other file
 		return nil
 	})
-	if err != nil || errors.Is(problem, votable.ErrNoDataLink) {
-		return "", placeFailure(ctx, in, err)
+	if err != nil || links == nil {
+		return nil, placeFailure(ctx, in, err)
 	}
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := f.loadDefinition(ctx)
 	if err != nil || readsDataLink(in.def) {
-		return "", err
+		return nil, err
 	}
+	resolveLinks(cmp.Or(got.Target, address), links)
 
-	if problem == nil {
-		link, problem = resolveLink(address, link)
-	}
-	if bundle.Definition.Format < 2 { // a published definition may be one that reads such tables
-		if problem == nil {
-			a.notef("input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
-				in.Name, secrets.Remove(prov.PublicURL(link)))
+	switch {
+	case bundle.Definition.Format < 2: // a published definition may be one that reads such tables
+		if len(links.Files) > 0 {
+			f.notef("input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
+				in.Name, f.shown(links.Files[0]))
 		}
-		return "", nil
+		return nil, nil
+	case links.Gap == "":
+	case len(links.Files) > 0 && !in.def.Multiplicity.Many():
+		f.notef("input %s: the DataLink answer names a file, but %s", in.Name, f.secrets.Remove(links.Gap))
+	case links.IsTransient:
+		return nil, fmt.Errorf("%w: %s", errTransientFault, links.Gap)
+	default:
+		return nil, failf(definition.ClassUser, "input %s: %s is a DataLink answer, but %s",
+			in.Name, prov.PublicURL(address), links.Gap)
 	}
-	if problem != nil {
-		return "", failf(definition.ClassUser, "input %s: %s is a DataLink answer, but %v",
-			in.Name, prov.PublicURL(address), problem)
+	return links.Files, nil
+}
+
+// followLinks fetches and places the files of a DataLink answer.
+func (f *fetcher) followLinks(ctx context.Context, answer source, links []string) error {
+	if answer.depth == maxDataLinks {
+		return failf(definition.ClassUser, "input %s: more than %d DataLink answers lead to each other", f.in.Name, maxDataLinks)
 	}
-	return link, nil
+	if err := checkLinkedFiles(f.in.def, len(f.files)+len(links)); err != nil {
+		return err
+	}
+	if f.isSeveral = f.isSeveral || len(links) > 1; !f.isSeveral {
+		f.secrets.AddKeys(links[0])
+		f.notef("input %s is the file #this of a DataLink answer: %.300s", f.in.Name, f.shown(links[0]))
+	}
+	for i := range links {
+		s, got, err := f.getLink(ctx, answer, links, i)
+		if err == nil {
+			err = f.place(ctx, s, got)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// getLink fetches one of the links of an answer. Signatures can expire during long downloads. So after a refusal, it
+// replaces all links with those of a new answer, for as long as that leads further.
+func (f *fetcher) getLink(ctx context.Context, answer source, links []string, i int) (s source, got fetched, err error) {
+	isSameFile := func(a, b string) bool {
+		return len(links) == 1 || staging.WithoutSignature(a) == staging.WithoutSignature(b)
+	}
+	for reached := int64(-1); ; reached = got.Size {
+		if s, err = f.linkedSource(ctx, answer, links[i]); err != nil {
+			return s, got, err
+		}
+		if len(links) == 1 {
+			s.via = answer.address
+		}
+		if got, err = f.getWithLogin(ctx, s); !mayLackLogin(err) || got.Size <= reached || got.SHA256 != "" {
+			return s, got, err
+		}
+		fresh, freshErr := f.getWithLogin(ctx, answer)
+		if freshErr != nil || !slices.EqualFunc(fresh.links, links, isSameFile) || fresh.links[i] == links[i] {
+			return s, got, cmp.Or(freshErr, err)
+		}
+		copy(links, fresh.links)
+	}
+}
+
+// checkLinkedFiles returns a Failure if DataLink answers give an input more files than it takes.
+func checkLinkedFiles(def *definition.Input, files int) error {
+	most := max(1, def.Multiplicity.Max)
+	if def.Multiplicity.Max == definition.Unbounded {
+		most = filelist.MaxFiles
+	}
+	if files > most {
+		return failf(definition.ClassUser, "input %s: a DataLink answer has several files with the semantics #this. That "+
+			"makes %d, and the input takes at most %d; give the access_url of each file that you want", def.Name, files, most)
+	}
+	return nil
+}
+
+// checkFileCounts is checkLinkedFiles for all sources of each input together.
+func checkFileCounts(all []*input) error {
+	files := map[*definition.Input]int{}
+	for _, in := range all {
+		files[in.def] += max(1, len(in.items), len(in.linkedNames))
+	}
+	for _, in := range all {
+		if err := checkLinkedFiles(in.def, files[in.def]); err != nil && in.linkedNames != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextFile returns the place for one of several files. Together, they have the site's limit for one URL.
+func (f *fetcher) nextFile(got staging.Download) (*input, error) {
+	in := f.in
+	if in.transfer.Bytes += got.Size; in.transfer.Bytes > in.permission.MaxInput {
+		return nil, failf(definition.ClassSiteConfig, "input %s: the files of its DataLink answer are too large together; "+
+			"the limit is %d bytes", in.Name, in.permission.MaxInput)
+	}
+	file, name := *in, baseName(got.Name, in.Name)
+	file.path = filepath.Join(in.path, strconv.Itoa(len(f.files)))
+	in.linkedNames = append(in.linkedNames, name)
+	f.files = append(f.files, filelist.Entry{Path: safePath(name, false), SHA256: got.SHA256, Size: got.Size})
+	return &file, nil
+}
+
+// recordFiles gives the transfer of several files the hash of their list, as that of a folder has it.
+func (f *fetcher) recordFiles() error {
+	taken, names := map[string]bool{}, []string{}
+	for i, file := range f.files {
+		for n := 2; taken[f.files[i].Path]; n++ {
+			f.files[i].Path = filelist.Numbered(file.Path, n)
+		}
+		taken[f.files[i].Path], names = true, append(names, strconv.Quote(file.Path))
+	}
+	list, err := filelist.New(f.files)
+	if err != nil {
+		return failf(definition.ClassUser, "input %s: the files of its DataLink answer: %v", f.in.Name, err)
+	}
+	f.in.transfer.SHA256, f.in.transfer.Files, f.in.transfer.End = list.Hash(), int64(len(list)), now()
+	f.noteList(fmt.Sprintf("input %s has the %d files #this of a DataLink answer", f.in.Name, len(list)), names, "")
+	return nil
 }
 
 // readsDataLink reports whether an input is for the table of links itself.
@@ -59,12 +174,18 @@ func readsDataLink(in *definition.Input) bool {
 	return slices.ContainsFunc(in.ContentType, func(t string) bool { return strings.Contains(strings.ToLower(t), "datalink") })
 }
 
-// resolveLink returns the URL of a link in the document at an address.
-func resolveLink(address, link string) (string, error) {
+// resolveLinks makes the links in the document at an address absolute.
+func resolveLinks(address string, links *votable.Links) {
 	base, baseErr := url.Parse(address)
-	target, err := url.Parse(siteapi.FetchURL(link, "", ""))
-	if baseErr != nil || err != nil { // they quote the URL
-		return "", errors.New("the address of its file is malformed")
+	for i, link := range links.Files {
+		target, err := url.Parse(link)
+		switch {
+		case siteapi.IsS3(link):
+		case baseErr != nil || err != nil: // they quote the URL
+			*links = votable.Links{Gap: "the address of its file is malformed"}
+			return
+		default:
+			links.Files[i] = base.ResolveReference(target).String()
+		}
 	}
-	return base.ResolveReference(target).String(), nil
 }

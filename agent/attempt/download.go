@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
-	"strings"
 	"time"
+
+	"consort/shared/filelist"
 
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -31,71 +30,112 @@ func fetchLimitsOf(def *definition.Input, permission *Permission) fetchLimits {
 	return l
 }
 
-// download fetches an input by its URL into the cache, and follows DataLink answers. It adds hash, size and protocol to
-// the input's transfer, and sets the name that its source gives it.
-func (a *Attempt) download(ctx context.Context, in *input) (err error) {
-	limits := fetchLimitsOf(in.def, in.permission)
-	if limits.Credential, err = a.credentialOf(ctx, in); err != nil {
-		return err
-	}
-	if limits.Credential != nil {
-		limits.Owner = a.lease.Owner
-	}
-	secrets := secretsOf(limits.Credential)
-	secrets.AddKeys(in.URL)
-	defer func() {
-		if failure, ok := errors.AsType[*Failure](err); ok {
-			redacted := *failure // other inputs may have the same error
-			redacted.Message, err = secrets.Remove(failure.Message), &redacted
-		}
-	}()
+// fetcher downloads the file of an input's URL, or the files that its DataLink answer names.
+type fetcher struct {
+	*Attempt
+	in *input
 
-	for address, links := in.URL, 0; links <= maxDataLinks; links++ {
-		got, err := a.downloadURL(ctx, in, address, limits, secrets)
-		if err != nil {
-			return err
-		}
-		next, err := a.dataLinkTarget(ctx, in, address, got, secrets)
-		if err != nil {
-			return err
-		}
-		if next == "" {
-			in.transfer.SHA256, in.transfer.Bytes, in.transfer.Protocol = got.SHA256, got.Size, got.Scheme
-			in.sourceName = got.Name
-			return a.checkPage(ctx, in, got)
-		}
-		address = next
-		secrets.AddKeys(address)
-		a.notef("input %s is the file #this of a DataLink answer: %.300s", in.Name, secrets.Remove(prov.PublicURL(address)))
-	}
-	return failf(definition.ClassUser, "input %s: more than %d DataLink answers lead to each other", in.Name, maxDataLinks)
+	secrets   redact.Secrets   // all that a message must lack
+	logins    redact.Secrets   // what the name of a file must lack. Keys stay: key=m31.fits may be that name
+	isSeveral bool             // a DataLink answer names more than one file
+	files     []filelist.Entry // of these, the ones that are placed
 }
 
-// downloadURL fetches one URL for an input into the cache.
-func (a *Attempt) downloadURL(
-	ctx context.Context, in *input, address string, limits fetchLimits, secrets *redact.Secrets,
-) (got staging.Download, err error) {
-	err = a.retryDownload(ctx, in.Name, func() (reached int64, err error) {
-		if got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, address, limits.Rules); err != nil {
-			err = redactedError{err, secrets} // the log and the reason for a wait have it
+// source is one URL on the way from an input to its files.
+type source struct {
+	address    string
+	credential *siteapi.Credential // may be nil, or have only a problem
+	isLinked   bool                // the lease does not name that credential
+	depth      int                 // DataLink answers before it
+	afterLogin bool                // see staging.Rules
+	via        string              // see staging.Rules
+}
+
+// fetched is what a source has sent.
+type fetched struct {
+	staging.Download
+	links []string // to follow; nil: it is a file for the code
+}
+
+// download fetches an input by its URL, and places it. It adds hash, size and protocol to the input's transfer, and
+// sets the name that its source gives it.
+func (a *Attempt) download(ctx context.Context, in *input) error {
+	credential, err := a.credentialOf(ctx, in)
+	if err != nil {
+		return err
+	}
+	f, s := &fetcher{Attempt: a, in: in}, source{address: in.URL, credential: credential}
+	f.secrets.AddKeys(in.URL)
+	got, err := f.getWithLogin(ctx, s)
+	if err == nil {
+		err = f.place(ctx, s, got)
+	}
+	if err == nil && f.isSeveral {
+		err = f.recordFiles()
+	}
+	if failure, ok := errors.AsType[*Failure](err); ok {
+		redacted := *failure // other inputs may have the same error
+		redacted.Message, err = f.secrets.Remove(failure.Message), &redacted
+	}
+	return err
+}
+
+// place gives the job a file, or the files of its links.
+func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) {
+	if got.links != nil {
+		return f.followLinks(ctx, s, got.links)
+	}
+	if got.Size == 0 {
+		f.notef("input %s is an empty file: %.300s has sent no bytes", f.in.Name, f.shown(s.address))
+	}
+	in := f.in
+	if in.transfer.Protocol = got.Scheme; f.isSeveral {
+		if in, err = f.nextFile(got.Download); err != nil {
+			return err
+		}
+	}
+	in.transfer.SHA256, in.transfer.Bytes, in.sourceName = got.SHA256, got.Size, got.Name
+	return f.placeCached(ctx, in)
+}
+
+// shown returns a URL for the readers of the job.
+func (f *fetcher) shown(address string) string { return f.secrets.Remove(prov.PublicURL(address)) }
+
+// get fetches one URL into the cache, and finds out what it is.
+func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
+	limits := fetchLimitsOf(f.in.def, f.in.permission)
+	limits.Credential, limits.Owner, limits.AfterLogin, limits.Via = s.credential, f.lease.Owner, s.afterLogin, s.via
+	var linksErr error
+	err = f.retryDownload(ctx, f.in.Name, func() (reached int64, err error) {
+		if got.Download, err = f.rt.Cache.Download(ctx, f.rt.Downloader, s.address, limits.Rules); err == nil {
+			if got.links, linksErr = f.linksOf(ctx, s.address, got.Download); errors.Is(linksErr, errTransientFault) {
+				err = linksErr
+			}
+		}
+		if err != nil {
+			err = redactedError{err, &f.secrets} // the log and the reason for a wait have it
 		}
 		return got.Size, err
 	})
-	got.Name = secretsOf(limits.Credential).Remove(got.Name) // keys stay: key=m31.fits may be the name of the file
+	got.Name = f.logins.Remove(got.Name)
 	switch {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)
 	case errors.Is(err, staging.ErrDisk):
 		return got, preparationFailure(err)
-	case errors.Is(err, staging.ErrCredential):
-		return got, credentialFailure(in, err.Error())
-	case errors.Is(err, staging.ErrNoLogin) && address != in.URL:
-		return got, failf(definition.ClassUser, "input %s: %v; one credential needs two prefixes: for this file, and for "+
-			"the DataLink answer %s that names it", in.Name, err, prov.PublicURL(in.URL))
 	case err != nil:
-		return got, failf(downloadClass(err, limits), "input %s: %v", in.Name, err)
+		failure := failf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)
+		failure.cause = err
+		return got, failure
+	case linksErr != nil || got.links != nil:
+		return got, linksErr
 	}
-	return got, nil
+
+	asked := *f.in
+	if asked.URL, asked.Credential = s.address, ""; s.credential != nil {
+		asked.Credential = s.credential.Name
+	}
+	return got, f.checkPage(ctx, &asked, got.Download)
 }
 
 const (
@@ -158,56 +198,6 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 
 // WaitsForServer reports whether the download of an input has failed and is being tried again.
 func (a *Attempt) WaitsForServer() bool { return a.awaitedServers.Load() > 0 }
-
-// checkPage returns a Failure if a download is a web page in place of data.
-func (a *Attempt) checkPage(ctx context.Context, in *input, got staging.Download) error {
-	if got.Page == staging.NoPage {
-		return nil
-	}
-	bundle, err := a.loadDefinition(ctx)
-	if err != nil {
-		return err
-	}
-	return a.pageFailure(in, got, bundle.Definition.Format)
-}
-
-func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error {
-	asked, err := siteapi.ParseURL(in.URL)
-	if err != nil {
-		return err
-	}
-	name, isLogin := path.Base(asked.Path), got.Page == staging.LoginPage
-	isMeant := isHTMLName(name) || isHTMLName(in.def.File) || got.Target == "" && isHTMLName(got.Name) ||
-		slices.ContainsFunc(in.def.ContentType, func(t string) bool { return strings.Contains(t, "html") })
-	// A published definition that names no type may be one that reads pages.
-	mayBeMeant := format < 2 && len(in.def.ContentType) == 0 && !in.def.Unpack && path.Ext(got.Name) == "" &&
-		got.Target == "" && !isLogin
-
-	switch {
-	case isMeant && (got.Target == "" || !isLogin):
-		return nil
-	case mayBeMeant:
-		a.notef("input %s is a web page; if you expected data, check its URL", in.Name)
-		return nil
-	}
-
-	what := "is a web page"
-	if isLogin {
-		what = "is a login page"
-	}
-	if got.Target != "" {
-		what = "redirects to " + got.Target + ", which " + what
-	}
-	if in.Credential != "" && (isLogin || got.Target != "") {
-		return credentialFailure(in, prov.PublicURL(in.URL)+" "+what)
-	}
-	return failf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or store a "+
-		"credential if it needs a login", in.Name, prov.PublicURL(in.URL), what)
-}
-
-func isHTMLName(name string) bool {
-	return slices.Contains([]string{".html", ".htm", ".xhtml", ".shtml"}, strings.ToLower(path.Ext(name)))
-}
 
 // downloadClass returns the class of a failed download: the site's policy, the user's URL or the transfer.
 func downloadClass(err error, limits fetchLimits) definition.Class {

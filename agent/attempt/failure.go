@@ -26,6 +26,8 @@ type Failure struct {
 	HasCheckpoint bool `json:"hasCheckpoint,omitempty"`
 	// The batch system has refused the job, or would never have started it.
 	Refused bool `json:"refused,omitempty"`
+	// Only with ClassCredential: see siteapi.FailRequest.
+	Credential string `json:"credential,omitempty"`
 
 	cause error // in this process only; may be nil
 }

@@ -135,7 +135,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	facts.Logs = logs
 	message := siteapi.FailRequest{
 		Class: failure.Class, Message: failure.Message, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
-		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts,
+		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts, Credential: failure.Credential,
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
 		message.Fragment, err = a.signFragment(outcome, incomplete.hash, facts)

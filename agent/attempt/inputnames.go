@@ -149,7 +149,10 @@ func chooseNames(bundle *definition.Bundle, all []*input, values definition.Valu
 		for _, item := range in.items {
 			add(path.Join(arrivalPath(number), item), item)
 		}
-		if in.items == nil {
+		for i, name := range in.linkedNames {
+			add(path.Join(arrivalPath(number), strconv.Itoa(i)), name)
+		}
+		if in.items == nil && in.linkedNames == nil {
 			add(arrivalPath(number), baseName(cmp.Or(in.sourceName, in.FileName), in.def.Name))
 		}
 	}

@@ -46,6 +46,8 @@ type input struct {
 	dataFile   string   // in that folder
 	sourceName string   // that the server of a URL gives the file; not safe as a path; may be empty
 	items      []string // of a folder whose items count one by one, relative to path
+
+	linkedNames []string // of the files of a DataLink answer that has several; they are at path/0, path/1 and so on
 }
 
 func (in *input) mode() os.FileMode {
@@ -87,6 +89,9 @@ func (a *Attempt) placeInputs(
 		g.Go(func() error { return a.placeInput(gctx, in) })
 	}
 	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	if err := checkFileCounts(all); err != nil {
 		return nil, err
 	}
 	if bundle.Definition.Format >= 2 {
@@ -139,10 +144,7 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 		return a.placeData(ctx, in, f, folder)
 	}
 
-	if err := a.download(ctx, in); err != nil {
-		return err
-	}
-	return a.placeCached(ctx, in)
+	return a.download(ctx, in)
 }
 
 // placeCached gives the job a file of the cache.

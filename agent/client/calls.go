@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -77,6 +78,22 @@ func (c *Client) Credential(ctx context.Context, ref Ref, name string) (*siteapi
 	r := &request{method: http.MethodGet, path: path(ref, "credentials/"+url.PathEscape(name)), timeout: smallTimeout}
 	answer := new(siteapi.Credential)
 	return answer, c.repeatCall(ctx, r, answer)
+}
+
+// CredentialOfLink returns the credential that covers a file which a DataLink answer names.
+func (c *Client) CredentialOfLink(ctx context.Context, ref Ref, address string) (*siteapi.Credential, error) {
+	r, err := jsonRequest(path(ref, "credentials"), siteapi.Link{URL: address}, smallTimeout)
+	if err != nil {
+		return nil, err
+	}
+	answer := new(siteapi.Credential)
+	return answer, c.repeat(ctx, r.path, func(ctx context.Context) error {
+		err := c.call(ctx, r, answer)
+		if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound {
+			return nil // an older coordinator names none
+		}
+		return err
+	})
 }
 
 // Report sends the progress of an attempt once. It is only for users who watch the job, so the caller may drop it.

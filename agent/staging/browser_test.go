@@ -88,10 +88,10 @@ func TestDigestIsChecked(t *testing.T) {
 		{"Content-Digest", "sha-256=:" + b64(strong[:]) + ":"},
 		{"Content-MD5", b64(weak[:])},
 	} {
-		o := newOrigin(t)
-		o.want("data", "[]", with(field[0], field[1], text("data")))
-		o.want("data", "[]", with(field[0], field[1], with("Content-Encoding", "gzip", text(encoded(t, "gzip", "data")))))
-		o.wantError(ErrMismatch, with(field[0], field[1], text("date")))
+		named := func(h http.HandlerFunc) http.HandlerFunc { return with(field[0], field[1], h) }
+		newOrigin(t).want("data", "[]", named(text("data")))
+		newOrigin(t).want("data", "[]", named(with("Content-Encoding", "gzip", text(encoded(t, "gzip", "data")))))
+		newOrigin(t).wantError(ErrMismatch, named(text("date")))
 	}
 	newOrigin(t).want("data", "[]", with("Digest", "md5=?", text("data")))
 }

@@ -2,6 +2,7 @@ package staging
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -20,7 +21,7 @@ func loginRules(c siteapi.Credential, urls ...string) Rules {
 
 // echoLogin answers with the login that it got.
 func echoLogin(w http.ResponseWriter, r *http.Request) {
-	text("got:"+r.Header.Get("Authorization")+r.Header.Get("Cookie"))(w, r)
+	text("got:"+r.Header.Get("Authorization")+r.Header.Get("Cookie")+r.Header.Get("X-Key"))(w, r)
 }
 
 func TestCredentialStaysBelowItsPrefixes(t *testing.T) {
@@ -34,12 +35,13 @@ func TestCredentialStaysBelowItsPrefixes(t *testing.T) {
 	})
 	for login, c := range map[string]siteapi.Credential{
 		"Bearer t0ken":       {Kind: siteapi.CredentialToken, Secret: "t0ken"},
+		"k3y":                {Kind: siteapi.CredentialToken, Secret: "k3y", Header: "X-Key"},
 		`CADC_SSO="a=b"`:     {Kind: siteapi.CredentialCookie, Secret: `CADC_SSO="a=b"`},
 		"Basic YWRhOnAgdw==": {Kind: siteapi.CredentialPassword, User: "ada", Secret: "p w"},
 	} {
-		c.Prefixes = []string{home + "/in", other + "/"} // not even a host of its own gets it after a redirect
+		c.Prefixes = []string{home + "/in"}
 		for address, sent := range map[string]string{
-			home + "/in/echo": login, home + "/in/within": login, other + "/echo": login,
+			home + "/in/echo": login, home + "/in/within": login, other + "/echo": "",
 			home + "/inside": "", home + "/in/out": "", home + "/in/away": "", home + "/in/round": "",
 		} {
 			got, err := newCache(t, 1<<20).Download(t.Context(), &Downloader{}, address, loginRules(c, home+"/", other+"/"))
@@ -59,7 +61,7 @@ func TestRefusedCredential(t *testing.T) {
 	rules := loginRules(siteapi.Credential{Kind: "token", Secret: "x", Prefixes: []string{home + "/in/"}},
 		home+"/", other+"/file")
 	for path, words := range map[string]string{
-		"/in/401": "401", "/in/403": "403", "/out": "no prefix", "/in/away": "follows no redirect", "/in/login": "/sso",
+		"/in/401": "401", "/in/403": "403", "/out": "no prefix", "/in/away": "both prefixes", "/in/login": "/sso",
 	} {
 		_, err := newCache(t, 1<<20).Download(t.Context(), &Downloader{}, home+path, rules)
 		if !errors.Is(err, ErrCredential) || IsTransient(err) || !strings.Contains(err.Error(), words) {
@@ -162,4 +164,55 @@ func TestDownloadFromS3(t *testing.T) {
 	if !errors.Is(err, ErrCredential) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") {
 		t.Errorf("with a wrong key: got %v, want ErrCredential with the server's code", err)
 	}
+}
+
+// TestLoginAtSecondHost: the login sends the client back with a code, for which the first host sets a cookie.
+func TestLoginAtSecondHost(t *testing.T) {
+	var home string
+	store := web(t, map[string]http.HandlerFunc{"/": echoLogin})
+	login := web(t, map[string]http.HandlerFunc{"/": func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "right" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		to(home+"/back")(w, r)
+	}})
+	home = web(t, map[string]http.HandlerFunc{
+		"/back": with("Set-Cookie", "session=1", to("/file")),
+		"/file": func(w http.ResponseWriter, r *http.Request) {
+			to(map[string]string{"": login, "session=1": store}[r.Header.Get("Cookie")])(w, r)
+		},
+	})
+	rules := loginRules(siteapi.Credential{Kind: "password", User: "ada", Secret: "right", Prefixes: []string{home}},
+		home+"/", login+"/", store+"/")
+	_, err := newCache(t, 99).Download(t.Context(), &Downloader{}, home+"/file", rules)
+	want(t, err, ErrNotExpired)
+
+	rules.Credential.Prefixes = []string{home, login}
+	if got, err := newCache(t, 99).Download(t.Context(), &Downloader{}, home+"/file", rules); got.SHA256 != sha([]byte("got:")) {
+		t.Errorf("got %+v and %v, want the file from a store that has got neither login nor cookie", got, err)
+	}
+}
+
+func TestRequesterPays(t *testing.T) {
+	bucket := web(t, map[string]http.HandlerFunc{"/": func(w http.ResponseWriter, r *http.Request) {
+		isSigned := strings.Contains(r.Header.Get("Authorization"), "x-amz-request-payer")
+		if r.URL.Path != "/there" || !isSigned || r.Header.Get("X-Amz-Request-Payer") != "requester" {
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+		}
+	}})
+	rules := loginRules(siteapi.Credential{Kind: "s3", User: "A", Secret: "B", Prefixes: []string{bucket}}, bucket+"/")
+	wantCause := func(path string, kind error, words string) {
+		t.Helper()
+		_, err := newCache(t, 99).Download(t.Context(), &Downloader{}, bucket+path, rules)
+		if !errors.Is(err, kind) || !strings.Contains(fmt.Sprint(err), words) {
+			t.Errorf("%s: got %v, want %v with %q", path, err, kind, words)
+		}
+	}
+	wantCause("/there", ErrNotExpired, "--requester-pays")
+	rules.Credential.RequesterPays = true
+	wantCause("/there", nil, "")
+	wantCause("/missing", ErrNotExpired, "no such key")
+	rules.Credential = nil
+	wantCause("/there", ErrNoFile, "it is private; then store its keys")
 }

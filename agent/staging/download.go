@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/http/cookiejar"
 	"net/url"
 	"strings"
 	"time"
@@ -60,7 +61,9 @@ type Rules struct {
 	MaxBytes int64    // bytes
 
 	Credential *siteapi.Credential // nil: none
-	Owner      string              // of the credential
+	Owner      string              // of the job; see isPersonal
+	AfterLogin bool                // a DataLink answer that was fetched with a credential names the file
+	Via        string              // URL of the DataLink answer that names this file and no other; may be empty
 }
 
 // receiver handles a response. It must read body instead of the response's own.
@@ -102,7 +105,8 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition
 	req.Header.Set("User-Agent", cmp.Or(d.Agent, "consort-agent"))
 	req.Header.Set("Accept-Encoding", "identity") // the file itself, not compressed
 
-	client := &http.Client{Transport: &guardedTransport{rules, d.TLS}, CheckRedirect: rules.follow}
+	jar, _ := cookiejar.New(nil) // it never fails
+	client := &http.Client{Transport: &guardedTransport{rules, d.TLS, jar}, CheckRedirect: rules.follow}
 	resp, err := client.Do(req)
 	if err != nil {
 		return withoutURL(ctx, err)
@@ -178,14 +182,14 @@ func withoutURL(ctx context.Context, err error) error {
 // checkResponse returns an error if a response does not have the file.
 func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 	switch code := resp.StatusCode; {
-	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code == http.StatusTooManyRequests, code >= 500:
+	case isTemporary(resp):
 		return newStatusError(resp)
 	case code != http.StatusOK && isConditional && code < http.StatusBadRequest:
 		return nil
 	case code != http.StatusOK && isConditional:
 		return errOtherVersion // a plain request shows whether the condition or the file is the cause
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		return fmt.Errorf("%w: the server answers %d %s; %w", ErrNoFile, code, http.StatusText(code), ErrNoLogin)
+		return missingLogin(resp)
 	case code != http.StatusOK:
 		return fmt.Errorf("%w: the server answers %d %s", ErrNoFile, code, http.StatusText(code))
 	case resp.ContentLength > most:

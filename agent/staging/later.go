@@ -20,6 +20,15 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("the server answers %d %s", e.status, http.StatusText(e.status))
 }
 
+// isTemporary reports whether a server says that it may have the file later. With 202, it is preparing the file.
+func isTemporary(resp *http.Response) bool {
+	switch resp.StatusCode {
+	case http.StatusAccepted, http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
+		return true
+	}
+	return resp.StatusCode >= 500 || resp.StatusCode > http.StatusUnauthorized && resp.Header.Get("Retry-After") != ""
+}
+
 // newStatusError reads Retry-After, which has seconds or a date by the server's clock (RFC 9110, 10.2.3).
 func newStatusError(resp *http.Response) *statusError {
 	e, field := &statusError{status: resp.StatusCode}, resp.Header.Get("Retry-After")

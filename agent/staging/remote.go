@@ -1,6 +1,7 @@
 package staging
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -12,7 +13,6 @@ import (
 	"net/http"
 	"os"
 	"reflect"
-	"strings"
 	"time"
 
 	"consort/shared/prov"
@@ -32,10 +32,11 @@ type Download struct {
 
 // outcome is how a download has ended.
 type outcome struct {
-	begun time.Time
-	rules Rules
-	file  Download
-	err   error
+	begun   time.Time
+	address string
+	rules   Rules
+	file    Download
+	err     error
 }
 
 // Download brings the present file at a URL into the cache. It always asks the server, but fetches only what the cache
@@ -44,17 +45,20 @@ type outcome struct {
 // It fails with ErrNotAllowed, ErrNoFile, ErrCredential, ErrTooLarge, ErrMismatch or ErrDisk. For other errors, see
 // IsTransient. Errors have no secret parts of the URL.
 func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rules Rules) (Download, error) {
+	if !rules.isPersonal(address) {
+		rules.Owner = ""
+	}
 	called, key := time.Now(), rules.cacheKey(address)
 	l, unlock, err := c.locks.lock(ctx, key)
 	if err != nil {
 		return Download{}, err
 	}
 	defer unlock()
-	if o := l.last; o != nil && o.begun.After(called) && reflect.DeepEqual(o.rules, rules) {
+	if o := l.last; o != nil && o.begun.After(called) && o.address == address && reflect.DeepEqual(o.rules, rules) {
 		return o.file, o.err
 	}
 
-	o := &outcome{begun: time.Now(), rules: rules}
+	o := &outcome{begun: time.Now(), address: address, rules: rules}
 	r := &remoteFile{cache: c, downloader: d, address: address, key: key, rules: rules}
 	if o.err = r.fetch(ctx); o.err == nil {
 		o.file, o.err = r.result(ctx)
@@ -120,7 +124,7 @@ func (r *remoteFile) fetch(ctx context.Context) error {
 	}
 
 	err = r.requestUntilComplete(ctx)
-	if r.canResume() && !endsDownload(err) {
+	if r.canResume() && (!endsDownload(err) || errors.Is(err, ErrNoFile)) { // a new signature may follow
 		r.cache.added(r.key, r.note.Bytes)
 	} else {
 		os.Remove(f.Name()) // a complete file has another name already
@@ -131,10 +135,10 @@ func (r *remoteFile) fetch(ctx context.Context) error {
 // load finds out what the cache has of the file, and verifies a partial file.
 func (r *remoteFile) load(ctx context.Context) error {
 	switch {
-	case !r.cache.readNote(r.key, &r.note) || r.note.Format != noteFormat || !r.note.Version.isIdentified():
+	case !r.cache.readNote(r.key, &r.note) || r.note.Format != noteFormat || !r.note.isIdentified():
 	case max(r.note.Bytes, r.note.Version.Size) > r.rules.MaxBytes:
 	case r.note.Complete:
-		if r.cache.touch(r.note.SHA256, r.note.Bytes) {
+		if !r.note.Version.Private && r.cache.touch(r.note.SHA256, r.note.Bytes) {
 			return nil
 		}
 	default:
@@ -157,7 +161,7 @@ func (r *remoteFile) reset() error {
 }
 
 func (r *remoteFile) canResume() bool {
-	return !r.note.Complete && r.note.Bytes > 0 && r.note.Version.isIdentified()
+	return !r.note.Complete && r.note.Bytes > 0 && r.note.isIdentified()
 }
 
 // endsDownload reports whether a download must not be resumed after an error.
@@ -181,13 +185,11 @@ func (r *remoteFile) requestUntilComplete(ctx context.Context) error {
 	}
 }
 
-// request asks for what is missing. If the file has changed, it asks for all of it.
+// request asks for what is missing. If the file has changed, it asks for all of it. What the cache has stays
+// until another version arrives, because the cause may be a login that has ended.
 func (r *remoteFile) request(ctx context.Context) error {
 	err := r.downloader.request(ctx, r.address, r.rules, r.header(), r.receive)
 	if !errors.Is(err, errOtherVersion) {
-		return err
-	}
-	if err := r.reset(); err != nil {
 		return err
 	}
 	return r.downloader.request(ctx, r.address, r.rules, nil, r.receive)
@@ -200,7 +202,8 @@ func (r *remoteFile) header() http.Header {
 		return http.Header{"Range": {fmt.Sprintf("bytes=%d-", r.note.Bytes)}}
 	case !r.note.Complete:
 		return nil
-	case r.note.Version.ETag != "" && !r.note.Version.AnyQuery: // the answer 304 has no size
+	case r.note.Version.ETag != "" && !r.note.Version.AnyQuery && r.note.Checksum == digest{}:
+		// The answer 304 has no size and no checksum.
 		return http.Header{"If-None-Match": {r.note.Version.ETag}}
 	}
 	// If-Modified-Since would miss a file that was replaced with an older one.
@@ -209,19 +212,30 @@ func (r *remoteFile) header() http.Header {
 
 func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
 	r.scheme, r.target = resp.Request.URL.Scheme, redirectTarget(resp)
-	version, offset := versionOf(resp)
-	known := r.note.Version
-	switch code := resp.StatusCode; {
-	case r.note.Complete && version == known:
+	version, offset := r.rules.versionOf(resp)
+	switch code, isSame := resp.StatusCode, r.note.isConfirmedBy(version, resp.Header); {
+	case r.note.Complete && isSame && !version.Private:
 		return nil
-	case r.note.Complete && code == http.StatusNotModified && version.Source == known.Source:
+	case r.note.Complete && code == http.StatusNotModified && version.Source == r.note.Version.Source:
 		return nil
-	case code == http.StatusPartialContent && version == known && offset == r.note.Bytes:
+	case code == http.StatusPartialContent && version.Size > r.rules.MaxBytes:
+		return fmt.Errorf("%w: it has %d bytes; the limit is %d", ErrTooLarge, version.Size, r.rules.MaxBytes)
+	case code == http.StatusPartialContent && isSame && r.canResume() && offset == r.note.Bytes:
+		r.note.Version.Size = version.Size
 		return r.store(body)
 	case code != http.StatusOK:
 		return errOtherVersion
 	}
 
+	if r.canResume() && r.rules.Credential != nil && r.note.MediaType != "text/html" {
+		var start bytes.Buffer
+		if page, err := pageOf(io.TeeReader(body, &start), ""); err != nil {
+			return err
+		} else if page != NoPage {
+			return fmt.Errorf("%w: the server sends a web page in place of the rest of the file", ErrCredential)
+		}
+		body = io.MultiReader(&start, body)
+	}
 	if err := r.reset(); err != nil {
 		return err
 	}
@@ -349,63 +363,4 @@ func diskError(err error) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrDisk, err)
-}
-
-// remoteVersion is what a server says about the version of a file.
-type remoteVersion struct {
-	Source         string // key of the URL after redirects; files at different URLs can have the same ETag
-	AnyQuery       bool   // Source is without the query; see ignoreQuery
-	ETag, Modified string // only if they are strong validators (RFC 9110, section 8.8)
-	Size           int64  // bytes; -1: not known
-	Private        bool   // the server forbids using the response for other requests
-}
-
-// isIdentified reports whether an equal version has the same bytes.
-func (v remoteVersion) isIdentified() bool { return !v.Private && (v.ETag != "" || v.Modified != "") }
-
-// maxValidator is the greatest length in bytes of a header field that is stored in a note.
-const maxValidator = 500
-
-// versionOf returns the version of the file in a response, and the offset of the body in it; -1 if that is not known.
-func versionOf(resp *http.Response) (v remoteVersion, offset int64) {
-	h := resp.Header
-	control := strings.ToLower(strings.Join(h.Values("Cache-Control"), ","))
-	v = remoteVersion{
-		Source: noteKey(resp.Request.URL.String()), Size: resp.ContentLength,
-		Private: strings.Contains(control, "no-store") || strings.Contains(control, "private"),
-	}
-	if tag := h.Get("ETag"); !strings.HasPrefix(tag, "W/") && len(tag) <= maxValidator {
-		v.ETag = tag
-	}
-
-	// A file that has just changed can change again within the same second. Many servers make the ETag from that time.
-	if modified, err := http.ParseTime(h.Get("Last-Modified")); err == nil {
-		date, err := http.ParseTime(h.Get("Date"))
-		switch age := date.Sub(modified); {
-		case err == nil && age > timeResolution:
-			v.Modified = modified.UTC().Format(time.RFC3339)
-		case err == nil && age == 0:
-			v.ETag = ""
-		}
-	}
-
-	if resp.StatusCode == http.StatusPartialContent {
-		var last int64
-		_, err := fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &offset, &last, &v.Size)
-		if err != nil || offset < 0 || offset >= v.Size {
-			v.Size, offset = -1, -1
-		}
-	}
-	v.ignoreQuery(resp)
-	return v, offset
-}
-
-// ignoreQuery removes the query from the source if a redirect has led there. Object stores and CDNs put a new signature
-// there for each request. A query can also select the file, so a strong ETag and the size must identify the version.
-func (v *remoteVersion) ignoreQuery(resp *http.Response) {
-	target, isRedirected := *resp.Request.URL, resp.Request.Response != nil
-	if isRedirected && target.RawQuery != "" && v.ETag != "" && v.Size > 0 && resp.StatusCode != http.StatusNotModified {
-		target.RawQuery = ""
-		v.Source, v.AnyQuery = noteKey(target.String()), true
-	}
 }

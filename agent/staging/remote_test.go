@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"consort/shared/siteapi"
 )
 
 // origin is a web server whose answers a test changes, and a cache for it.
@@ -236,11 +238,52 @@ func FuzzVersionOf(f *testing.F) {
 	f.Add("bytes 3-5/6", `"1"`, "sha-256=:x:")
 	f.Fuzz(func(t *testing.T, part, tag, digest string) {
 		h := http.Header{"Content-Range": {part}, "Etag": {tag}, "Repr-Digest": {digest}}
-		v, offset := versionOf(&http.Response{
+		v, offset := new(Rules).versionOf(&http.Response{
 			StatusCode: http.StatusPartialContent, Header: h, Request: httptest.NewRequest(http.MethodGet, "/", nil),
 		})
 		if offset != -1 && (offset < 0 || offset >= v.Size) || max(len(v.ETag), len(digestOf(h).Hex)) > maxValidator {
 			t.Errorf("%+v at %d", v, offset)
 		}
 	})
+}
+
+func TestEachValidatorResumes(t *testing.T) {
+	start, whole := with("Content-Length", "6", text("abc")), tagged("abcdef", `"1"`)
+	cut := with("ETag", `"1"`, start)
+	for _, rule := range []string{"private", "no-store"} {
+		newOrigin(t).want("abcdef", "[][bytes=3-]", with("Cache-Control", rule, cut), with("Cache-Control", rule, whole))
+	}
+	chunked := with("ETag", `"1"`, func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "abc")
+		w.(http.Flusher).Flush()
+		panic(http.ErrAbortHandler)
+	})
+	newOrigin(t).want("abcdef", "[][bytes=3-]", chunked, whole)
+	newOrigin(t).wantError(ErrTooLarge, chunked, tagged(strings.Repeat("a", 102), `"1"`))
+
+	sum := "sha-256=" + sha([]byte("abcdef"))
+	newOrigin(t).want("abcdef", "[][][bytes=3-][bytes=3-]",
+		to("/key1/f"), with("Digest", sum, start), to("/key2/f"), with("Digest", sum, dated("abcdef", time.Time{})))
+
+	for _, refusal := range []http.HandlerFunc{status(http.StatusForbidden), text(`<html><input type="password">`)} {
+		o := newOrigin(t)
+		o.rules.Credential = &siteapi.Credential{Kind: "token", Secret: "x", Prefixes: []string{o.url}}
+		o.wantError(ErrCredential, cut, refusal)
+		o.want("abcdef", "[bytes=3-]", whole)
+	}
+}
+
+func TestSignedURL(t *testing.T) {
+	o, file := newOrigin(t), with("Cache-Control", "private", tagged("one", `"1"`))
+	base := o.url
+	for _, c := range []struct{ owner, query, asked string }{
+		{"ada", "id=1&Expires=1&Signature=a", "[]"}, {"ada", "id=1&Expires=2&Signature=b", "[bytes=0-0]"},
+		{"ada", "id=2&Expires=2&Signature=c", "[]"}, {"bob", "id=1&Expires=2&Signature=b", "[]"},
+		{"ada", "sig=3", "[]"}, {"ada", "sig=5", "[]"},
+	} {
+		o.url, o.rules.Owner = base+"?"+c.query, c.owner
+		o.want("one", c.asked, file)
+	}
+	o.url = base + "?id=1&Expires=3&Signature=wrong"
+	o.wantError(ErrNoFile, status(http.StatusForbidden))
 }

@@ -19,6 +19,7 @@ import (
 type guardedTransport struct {
 	rules Rules
 	tls   *tls.Config
+	jar   http.CookieJar // of one request with its redirects
 }
 
 // RoundTrip refuses connections to private addresses. A proxy resolves host names itself, so only the proxy can check
@@ -47,7 +48,7 @@ func (r *guardedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 		t.Proxy = http.ProxyURL(via)
 		t.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
-	return r.rules.send(t, req)
+	return r.rules.send(t, r.jar, req)
 }
 
 const dialTimeout = 20 * time.Second

@@ -66,8 +66,12 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
+	linked, isWrongSite, err := s.linkedCredential(ctx, a, &r)
+	if err != nil {
+		return siteapi.Answer{}, err
+	}
 	delay := retryDelay(a.Epoch)
-	if elsewhere {
+	if elsewhere = elsewhere || isWrongSite; elsewhere {
 		delay = 0
 	}
 	return s.end(ctx, a, ending{r.Parts, r.Hash, r.Facts, r.Fragment},
@@ -76,7 +80,7 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 				Job: a.Job, Epoch: a.Epoch, Site: a.Site,
 				Class: usertext.Clip(string(r.Class), maxText), Message: usertext.Clip(r.Message, maxMessage),
 				Facts: f, Fragment: signed, Incomplete: incomplete, RaisedMemory: raised, TryElsewhere: elsewhere,
-				RetryAfterSeconds: delay, MayResume: r.Elsewhere && r.Class == definition.ClassLost,
+				RetryAfterSeconds: delay, MayResume: r.Elsewhere && r.Class == definition.ClassLost, LinkedCredential: linked,
 			}
 		})
 }

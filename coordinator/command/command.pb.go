@@ -4120,15 +4120,17 @@ func (x *Retry) GetLost() string {
 type Credential struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                             // token, cookie, password, s3
-	Prefixes      []string               `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`                     // of the addresses that it is for; see siteapi.ParsePrefix
-	Sites         []string               `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`                           // that may get it
-	Endpoint      string                 `protobuf:"bytes,5,opt,name=endpoint,proto3" json:"endpoint,omitempty"`                     // s3: address of the server; empty: Amazon S3
-	Region        string                 `protobuf:"bytes,6,opt,name=region,proto3" json:"region,omitempty"`                         // s3; may be empty
-	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0: not known
-	Secret        *Parameter             `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                         // an encrypted file with user, secret and session token
-	StoredUs      int64                  `protobuf:"varint,9,opt,name=stored_us,json=storedUs,proto3" json:"stored_us,omitempty"`    // when the secret was stored; the state sets it
-	Portals       []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                     // origins of the portals whose jobs may use it
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                                           // token, cookie, password, s3
+	Prefixes      []string               `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`                                   // of the addresses that it is for; see siteapi.ParsePrefix
+	Sites         []string               `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`                                         // that may get it
+	Endpoint      string                 `protobuf:"bytes,5,opt,name=endpoint,proto3" json:"endpoint,omitempty"`                                   // s3: address of the server; empty: Amazon S3
+	Region        string                 `protobuf:"bytes,6,opt,name=region,proto3" json:"region,omitempty"`                                       // s3; may be empty
+	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`               // 0: not known
+	Secret        *Parameter             `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                                       // an encrypted file with user, secret and session token
+	StoredUs      int64                  `protobuf:"varint,9,opt,name=stored_us,json=storedUs,proto3" json:"stored_us,omitempty"`                  // when the secret was stored; the state sets it
+	Portals       []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                   // origins of the portals whose jobs may use it
+	Header        string                 `protobuf:"bytes,640,opt,name=header,proto3" json:"header,omitempty"`                                     // token: see siteapi.Credential
+	RequesterPays bool                   `protobuf:"varint,641,opt,name=requester_pays,json=requesterPays,proto3" json:"requester_pays,omitempty"` // s3
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4231,6 +4233,20 @@ func (x *Credential) GetPortals() []string {
 		return x.Portals
 	}
 	return nil
+}
+
+func (x *Credential) GetHeader() string {
+	if x != nil {
+		return x.Header
+	}
+	return ""
+}
+
+func (x *Credential) GetRequesterPays() bool {
+	if x != nil {
+		return x.RequesterPays
+	}
+	return false
 }
 
 // SaveCredential adds a credential to a user, or replaces the one with its name.
@@ -6785,12 +6801,13 @@ type FailAttempt struct {
 	RetryAfterSeconds int64                  `protobuf:"varint,8,opt,name=retry_after_seconds,json=retryAfterSeconds,proto3" json:"retry_after_seconds,omitempty"`
 	Incomplete        *Manifest              `protobuf:"bytes,9,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // of the outputs that exist; absent if there are none
 	// Class lost: the site did not report. The attempt continues if the site reports before another one is opened.
-	MayResume     bool          `protobuf:"varint,10,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`
-	Stop          *Stop         `protobuf:"bytes,400,opt,name=stop,proto3" json:"stop,omitempty"`                                      // the attempt has not failed: it was a part of a job with checkpoints
-	RaisedMemory  *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`  // it was killed for memory, and the job is tried again with this
-	TryElsewhere  bool          `protobuf:"varint,440,opt,name=try_elsewhere,json=tryElsewhere,proto3" json:"try_elsewhere,omitempty"` // the site could not take the job, and another one accepts it
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MayResume        bool          `protobuf:"varint,10,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`
+	Stop             *Stop         `protobuf:"bytes,400,opt,name=stop,proto3" json:"stop,omitempty"`                                                 // the attempt has not failed: it was a part of a job with checkpoints
+	RaisedMemory     *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`             // it was killed for memory, and the job is tried again with this
+	TryElsewhere     bool          `protobuf:"varint,440,opt,name=try_elsewhere,json=tryElsewhere,proto3" json:"try_elsewhere,omitempty"`            // the site could not take the job, and another one accepts it
+	LinkedCredential string        `protobuf:"bytes,640,opt,name=linked_credential,json=linkedCredential,proto3" json:"linked_credential,omitempty"` // the file behind a DataLink answer needs it
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *FailAttempt) Reset() {
@@ -6912,6 +6929,13 @@ func (x *FailAttempt) GetTryElsewhere() bool {
 		return x.TryElsewhere
 	}
 	return false
+}
+
+func (x *FailAttempt) GetLinkedCredential() string {
+	if x != nil {
+		return x.LinkedCredential
+	}
+	return ""
 }
 
 // Stop is the end of a part. Both fields are absent if it has left no checkpoint.
@@ -11570,7 +11594,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05Retry\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x05R\x03max\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\tR\x04lost\"\xae\x02\n" +
+	"\x04lost\x18\x03 \x01(\tR\x04lost\"\xfb\x02\n" +
 	"\n" +
 	"Credential\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -11583,7 +11607,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"expires_us\x18\a \x01(\x03R\texpiresUs\x125\n" +
 	"\x06secret\x18\b \x01(\v2\x1d.consort.command.v1.ParameterR\x06secret\x12\x1b\n" +
 	"\tstored_us\x18\t \x01(\x03R\bstoredUs\x12\x1f\n" +
-	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\"\x81\x01\n" +
+	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\x12\x1d\n" +
+	"\x06header\x18\x80\x05 \x01(\tB\x04\x80\xb5\x18\fR\x06header\x12,\n" +
+	"\x0erequester_pays\x18\x81\x05 \x01(\bB\x04\x80\xb5\x18\fR\rrequesterPays\"\x81\x01\n" +
 	"\x0eSaveCredential\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12>\n" +
 	"\n" +
@@ -11834,7 +11860,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x128\n" +
 	"\bmanifest\x18\x04 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12/\n" +
 	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\x128\n" +
-	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xa0\x04\n" +
+	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xd4\x04\n" +
 	"\vFailAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -11852,7 +11878,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	" \x01(\bR\tmayResume\x123\n" +
 	"\x04stop\x18\x90\x03 \x01(\v2\x18.consort.command.v1.StopB\x04\x80\xb5\x18\vR\x04stop\x12L\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryB\x04\x80\xb5\x18\vR\fraisedMemory\x12*\n" +
-	"\rtry_elsewhere\x18\xb8\x03 \x01(\bB\x04\x80\xb5\x18\fR\ftryElsewhere\"\x80\x01\n" +
+	"\rtry_elsewhere\x18\xb8\x03 \x01(\bB\x04\x80\xb5\x18\fR\ftryElsewhere\x122\n" +
+	"\x11linked_credential\x18\x80\x05 \x01(\tB\x04\x80\xb5\x18\fR\x10linkedCredential\"\x80\x01\n" +
 	"\x04Stop\x128\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12>\n" +
 	"\n" +

@@ -29,7 +29,7 @@ func invalid(format string, args ...any) error {
 
 // newCredential checks and normalizes all but the secret.
 func newCredential(name string, r userapi.SaveCredential) (*command.Credential, error) {
-	c := &command.Credential{Name: name, Kind: strings.ToLower(usertext.Trim(r.Kind))}
+	c := &command.Credential{Name: name, Kind: strings.ToLower(usertext.Trim(r.Kind)), RequesterPays: r.RequesterPays}
 	switch {
 	case !ids.ValidName(name):
 		return nil, invalid("the name of a credential has up to 48 lower-case letters, digits and hyphens, as in eso-2026")
@@ -60,6 +60,9 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 	if c.Sites, err = siteNames(r.Sites); err != nil {
 		return nil, err
 	}
+	if err := setHeader(c, usertext.Trim(r.Header)); err != nil {
+		return nil, err
+	}
 	return c, setServer(c, usertext.Trim(r.Endpoint), usertext.Trim(r.Region))
 }
 
@@ -73,6 +76,8 @@ func setServer(c *command.Credential, endpoint, region string) error {
 	switch {
 	case c.Kind != siteapi.CredentialS3 && endpoint+region != "":
 		return invalid("only keys for S3 have an endpoint and a region")
+	case c.Kind != siteapi.CredentialS3 && c.RequesterPays:
+		return invalid("only keys for S3 can pay for downloads")
 	case !regionName.MatchString(region):
 		return invalid("the region must be a name such as eu-west-1")
 	}
@@ -119,7 +124,9 @@ var (
 // cleanSecret checks the secret of a credential, and removes what was copied with it. A password stays as it is.
 func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.CredentialSecret, error) {
 	s.User, s.SessionToken = usertext.Trim(s.User), usertext.Trim(s.SessionToken)
-	if c.Kind != siteapi.CredentialPassword {
+	if c.Header != "" {
+		s.Secret = withoutHeader(usertext.Trim(s.Secret), c.Header)
+	} else if c.Kind != siteapi.CredentialPassword {
 		s.Secret = headerName.ReplaceAllString(usertext.Trim(s.Secret), "")
 	}
 	all := s.User + s.Secret + s.SessionToken
@@ -135,6 +142,9 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 		problem = "the secret must be one line, without control characters"
 	case c.Kind != siteapi.CredentialPassword && strings.ContainsFunc(all, isNoWord):
 		problem = "the secret has a blank or a character that is not ASCII; copy it again"
+		if c.Kind == siteapi.CredentialToken {
+			problem += `. A word in front of a token belongs to its header, as in "Authorization: Token"`
+		}
 	case hasUser(c.Kind) && s.User == "":
 		problem = "a password needs a user name, and keys for S3 need the access key as the user"
 	case !hasUser(c.Kind) && s.User != "":

@@ -77,6 +77,7 @@ func (s *Service) view(c *command.Credential) userapi.Credential {
 	view := userapi.Credential{
 		Name: c.Name, Kind: c.Kind, Prefixes: c.Prefixes, Sites: c.Sites, Endpoint: c.Endpoint, Region: c.Region,
 		Stored: time.UnixMicro(c.StoredUs).UTC(), Expired: c.HasExpired(s.WallClock()),
+		Header: c.Header, RequesterPays: c.RequesterPays,
 	}
 	if c.ExpiresUs > 0 {
 		view.Expires = time.UnixMicro(c.ExpiresUs).UTC()
@@ -203,12 +204,14 @@ func (s *Service) restartJobs(ctx context.Context, p auth.Principal, name string
 		return 0, 0, err
 	}
 
-	all := s.Accounts.User(p.Owner()).GetCredentials()
+	owner := s.Accounts.User(p.Owner())
+	isCovered := func(in *command.Input) bool {
+		c, _ := command.CredentialFor(owner.GetCredentials(), in.Url)
+		return c.GetName() == name
+	}
 	mayGetIt := func(j *jobs.Job) bool {
-		return slices.ContainsFunc(j.Spec.Inputs, func(in *command.Input) bool {
-			c, _ := command.CredentialFor(all, in.Url)
-			return c.GetName() == name && c.RefusedPortal(j.Spec.Portals) == ""
-		})
+		return (slices.Contains(j.LinkedCredentials, name) || slices.ContainsFunc(j.Spec.Inputs, isCovered)) &&
+			owner.Credential(name).RefusedPortal(j.Spec.Portals) == ""
 	}
 	for _, id := range slices.Backward(held) { // the oldest first
 		j, err := s.Jobs.Get(ctx, p, "", id)

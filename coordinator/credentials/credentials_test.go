@@ -240,6 +240,10 @@ func TestRefusals(t *testing.T) {
 		`"kind":"cookie"`:                           "NAME=VALUE",
 		`"kind":"password"`:                         "user name",
 		`"kind":"s3","user":"KEY"`:                  "s3://BUCKET/",
+		`"header":"Range"`:                          "another meaning",
+		`"header":"Authorization: Token hidden"`:    "leave the token itself out",
+		`"header":"X\r\nHost: hidden"`:              "must be a name",
+		`"requesterPays":true`:                      "only keys for S3",
 		`"user":"ada"`:                              "kind password",
 		`"region":"x"`:                              "only keys for S3",
 		`"secret":" "`:                              "missing",
@@ -295,4 +299,57 @@ func TestAccountPage(t *testing.T) {
 	if page := post(200, "do", "remove", "name", "eso"); strings.Contains(page, private) {
 		t.Errorf("the removed credential is on the page: %s", page)
 	}
+}
+
+// TestCredentialOfLink: a job learns only at a site that it needs a credential, and then goes where that may be.
+func TestCredentialOfLink(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := world{coordtest.NewWorld(t, coordtest.InMemory)}
+		nice := w.AddSite("nice")
+		w.send(coordtest.Alice, 200, "PUT", "archive",
+			`{"prefixes":["`+private+`"],"sites":["nice"],"header":"X-Key: Key","secret":"X-Key: Key `+secret+`"}`)
+		ask := func(a *coordtest.Attempt) (c siteapi.Credential) {
+			answer := w.Want(200, w.Do(coordtest.Request{
+				Method: "POST", Path: a.Path() + "/credentials", Token: a.Site.Token(), Type: "application/json",
+				Body: strings.NewReader(`{"url":"` + private + `a.fits"}`),
+			}))
+			if err := json.Unmarshal(answer.Body, &c); err != nil {
+				t.Fatal(err)
+			}
+			return c
+		}
+		fail := func(a *coordtest.Attempt) {
+			w.Want(200, w.Do(coordtest.Request{
+				Method: "POST", Path: a.Path() + "/fail", Token: a.Site.Token(), Type: "application/json",
+				Body: strings.NewReader(`{"class":"credential","message":"401","credential":"archive"}`),
+			}))
+		}
+		const links = "https://archive.example/links"
+		job := w.CreateAs(coordtest.Alice, "trial", "data", links, "PHASE", "RUN")
+		a := w.TakeLeaseOf(job)
+		if c := ask(a); c.Secret != "" || c.Name != "archive" || c.Problem == "" {
+			t.Errorf("a site that was not chosen got %+v, want the name and a refusal", c)
+		}
+		fail(a)
+		w.wantRefusal(w.Site, job, "paris: it may not have the credential archive")
+		nice.ChangePoll = func(r *siteapi.PollRequest) {
+			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelSecondRelease)
+		}
+		w.wantRefusal(nice, job, "it needs a newer consort-agent")
+
+		w.Site, nice.ChangePoll = nice, nil
+		a = w.TakeLeaseOf(job)
+		if c := ask(a); c.Secret != secret || c.Header != "X-Key: Key" {
+			t.Errorf("the chosen site got %+v, want the token with its header", c)
+		}
+		fail(a)
+		w.WantPhase(job, "HELD")
+		if c := ask(w.TakeLeaseOf(w.CreateAs(coordtest.Bob, "trial", "data", links, "PHASE", "RUN"))); c.Name+c.Secret != "" {
+			t.Errorf("for a job of another user, the site got %+v", c)
+		}
+		if c := ask(w.TakeLeaseOf(w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN"))); c.Name+c.Secret != "" {
+			t.Errorf("for a job without a URL, the site got %+v", c)
+		}
+		w.WantWords(w.send(coordtest.Alice, 200, "PATCH", "archive", `{"secret":"new"}`), `"restarted":1`)
+	})
 }

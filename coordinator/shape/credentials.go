@@ -2,6 +2,7 @@ package shape
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"consort/coordinator/command"
@@ -21,16 +22,35 @@ func (n *Needs) WithCredentials(all []*command.Credential) *Needs {
 	for i, address := range n.urls {
 		var c *command.Credential
 		if c, with.urls[i] = command.CredentialFor(all, address); c != nil {
-			lines = append(lines, c.Name+"\t"+strings.Join(c.Sites, "\t"))
+			lines = append(lines, credentialLine(c))
+		}
+	}
+	for _, c := range all {
+		if slices.Contains(n.linked, c.Name) {
+			lines = append(lines, credentialLine(c))
 		}
 	}
 	with.credentials = joinLines(lines)
 	return &with
 }
 
-// CredentialRefusal returns why a site gets no credential with this name and these sites, or nil.
-func (s *Site) CredentialRefusal(name string, sites []string) *Reason {
-	knowsThem := siteapi.FeatureLevels(definition.LevelSecondRelease)
+// credentialLine has all of a credential that decides which sites get it.
+func credentialLine(c *command.Credential) string {
+	return c.GetName() + "\t" + strconv.FormatBool(c.NeedsNewAgent()) + "\t" + strings.Join(c.GetSites(), "\t")
+}
+
+// CredentialRefusal returns why a site does not get a credential, or nil. No site gets a credential that is nil.
+func (s *Site) CredentialRefusal(c *command.Credential) *Reason {
+	return s.refusalOfLine(credentialLine(c))
+}
+
+func (s *Site) refusalOfLine(line string) *Reason {
+	fields := strings.Split(line, "\t")
+	name, level, sites := fields[0], definition.LevelSecondRelease, fields[2:]
+	if fields[1] == "true" {
+		level = definition.LevelThirdRelease
+	}
+	knowsThem := siteapi.FeatureLevels(level)
 	switch {
 	case !slices.Contains(sites, s.Name):
 		return &Reason{Rule: RuleCredential, what: name}
@@ -42,14 +62,13 @@ func (s *Site) CredentialRefusal(name string, sites []string) *Reason {
 	return nil
 }
 
-// featureCredentials names what an agent of definition.LevelFirstRelease lacks.
-const featureCredentials = "jobs that need a credential; it needs a newer consort-agent"
+// featureCredentials names what an older agent lacks.
+const featureCredentials = "jobs that need such a credential; it needs a newer consort-agent"
 
 // checkCredentials returns why a site does not get one of the credentials of the jobs, or nil.
 func (s *Shape) checkCredentials(site *Site) *Reason {
 	for line := range eachLine(s.credentials) {
-		name, sites, _ := strings.Cut(line, "\t")
-		if r := site.CredentialRefusal(name, strings.Split(sites, "\t")); r != nil {
+		if r := site.refusalOfLine(line); r != nil {
 			return r
 		}
 	}

@@ -30,6 +30,7 @@ type Needs struct {
 	resources unique.Handle[resources]
 	owner     unique.Handle[string]
 	urls      []string // inputs that the site fetches
+	linked    []string // names of the credentials that files behind them have turned out to need
 
 	credentials string      // see Shape
 	spec        *state.Spec // until AddDefinition
@@ -72,6 +73,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		code:     unique.Make(Code{Definition: j.Definition, Version: j.DefinitionVersion, Digest: j.Digest}),
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
+		linked:   j.LinkedCredentials,
 		spec:     spec,
 		resources: unique.Make(resources{
 			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),

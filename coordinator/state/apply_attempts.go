@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -260,6 +261,10 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	triesElsewhere := c.TryElsewhere && IsFaultOfSite(class) && j.MayTryElsewhere(c.Site)
 	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)
+	}
+	if name := c.LinkedCredential; ids.ValidName(name) && !slices.Contains(j.LinkedCredentials, name) &&
+		len(j.LinkedCredentials) < maxCredentials {
+		j.LinkedCredentials, triesElsewhere = append(j.LinkedCredentials, name), c.TryElsewhere
 	}
 	needsUser := class == definition.ClassQuota || class == definition.ClassCredential ||
 		class == definition.ClassLost && retry.GetLost() != "stop"

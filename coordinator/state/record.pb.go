@@ -494,15 +494,16 @@ type Job struct {
 	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
 	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 11
 	// These are from level 11, for a job with checkpoints.
-	Checkpoint       *command.Checkpoint   `protobuf:"bytes,400,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // from which the next attempt continues; absent when the job has ended
-	StoppedParts     int32                 `protobuf:"varint,401,opt,name=stopped_parts,json=stoppedParts,proto3" json:"stopped_parts,omitempty"`
-	StoppedPartsMs   int64                 `protobuf:"varint,402,opt,name=stopped_parts_ms,json=stoppedPartsMs,proto3" json:"stopped_parts_ms,omitempty"`       // for how long their code ran
-	FruitlessParts   int32                 `protobuf:"varint,403,opt,name=fruitless_parts,json=fruitlessParts,proto3" json:"fruitless_parts,omitempty"`         // in a row that left no new checkpoint
-	RaisedMemory     *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`                // for its next attempts; from level 11
-	EndedFromLevel12 bool                  `protobuf:"varint,520,opt,name=ended_from_level12,json=endedFromLevel12,proto3" json:"ended_from_level12,omitempty"` // its provenance says more; that of older jobs must not change
-	PartLogBytes     int64                 `protobuf:"varint,620,opt,name=part_log_bytes,json=partLogBytes,proto3" json:"part_log_bytes,omitempty"`             // of the logs of its parts, for the limit of its owner; from level 12
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	Checkpoint        *command.Checkpoint   `protobuf:"bytes,400,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // from which the next attempt continues; absent when the job has ended
+	StoppedParts      int32                 `protobuf:"varint,401,opt,name=stopped_parts,json=stoppedParts,proto3" json:"stopped_parts,omitempty"`
+	StoppedPartsMs    int64                 `protobuf:"varint,402,opt,name=stopped_parts_ms,json=stoppedPartsMs,proto3" json:"stopped_parts_ms,omitempty"`       // for how long their code ran
+	FruitlessParts    int32                 `protobuf:"varint,403,opt,name=fruitless_parts,json=fruitlessParts,proto3" json:"fruitless_parts,omitempty"`         // in a row that left no new checkpoint
+	RaisedMemory      *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`                // for its next attempts; from level 11
+	EndedFromLevel12  bool                  `protobuf:"varint,520,opt,name=ended_from_level12,json=endedFromLevel12,proto3" json:"ended_from_level12,omitempty"` // its provenance says more; that of older jobs must not change
+	PartLogBytes      int64                 `protobuf:"varint,620,opt,name=part_log_bytes,json=partLogBytes,proto3" json:"part_log_bytes,omitempty"`             // of the logs of its parts, for the limit of its owner; from level 12
+	LinkedCredentials []string              `protobuf:"bytes,640,rep,name=linked_credentials,json=linkedCredentials,proto3" json:"linked_credentials,omitempty"` // see FailAttempt; from level 12
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -995,6 +996,13 @@ func (x *Job) GetPartLogBytes() int64 {
 		return x.PartLogBytes
 	}
 	return 0
+}
+
+func (x *Job) GetLinkedCredentials() []string {
+	if x != nil {
+		return x.LinkedCredentials
+	}
+	return nil
 }
 
 // Former is what a job was in the system from which it was imported.
@@ -5377,7 +5385,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xdd\x11\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x8d\x12\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5461,7 +5469,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x0ffruitless_parts\x18\x93\x03 \x01(\x05R\x0efruitlessParts\x12F\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x12-\n" +
 	"\x12ended_from_level12\x18\x88\x04 \x01(\bR\x10endedFromLevel12\x12%\n" +
-	"\x0epart_log_bytes\x18\xec\x04 \x01(\x03R\fpartLogBytesJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\x0epart_log_bytes\x18\xec\x04 \x01(\x03R\fpartLogBytes\x12.\n" +
+	"\x12linked_credentials\x18\x80\x05 \x03(\tR\x11linkedCredentialsJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +

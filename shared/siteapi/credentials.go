@@ -1,6 +1,7 @@
 package siteapi
 
 import (
+	"cmp"
 	"errors"
 	"net/url"
 	"slices"
@@ -9,7 +10,7 @@ import (
 
 // Kinds of credentials.
 const (
-	CredentialToken    = "token"    // Authorization: Bearer
+	CredentialToken    = "token"    // Authorization: Bearer, or see Credential.Header
 	CredentialCookie   = "cookie"   // the value of the header Cookie
 	CredentialPassword = "password" // HTTP Basic
 	CredentialS3       = "s3"       // AWS Signature Version 4
@@ -21,8 +22,12 @@ var CredentialKinds = []string{CredentialToken, CredentialCookie, CredentialPass
 // Credential lets an agent fetch an input from an archive that needs a login. The agent requests it right before the
 // download, and keeps it only in memory.
 type Credential struct {
-	// Problem is why the site does not get the credential, and what its user can do. The other fields are empty then.
+	// Problem is why the site does not get the credential, and what its user can do. Of the rest, it has only Name
+	// and URL then.
 	Problem string `json:"problem,omitempty"`
+
+	Name string `json:"name,omitempty"` // empty in the answer to a Link that no credential covers
+	URL  string `json:"url,omitempty"`  // for a Link: what the site fetches; see FetchURL
 
 	Kind         string   `json:"kind,omitempty"`
 	Prefixes     []string `json:"prefixes,omitempty"` // of the http and https URLs to which it may be sent
@@ -30,6 +35,29 @@ type Credential struct {
 	Secret       string   `json:"secret,omitempty"`
 	SessionToken string   `json:"sessionToken,omitempty"` // of temporary keys for S3
 	Region       string   `json:"region,omitempty"`       // for S3
+
+	// Only agents from definition.LevelThirdRelease on get a credential with one of these.
+	Header        string `json:"header,omitempty"`        // for a token: "NAME" or "NAME: SCHEME"; empty: "Authorization: Bearer"
+	RequesterPays bool   `json:"requesterPays,omitempty"` // for S3
+}
+
+// Link asks for the credential that covers a file which a DataLink answer names.
+type Link struct {
+	URL string `json:"url"`
+}
+
+// TokenHeader splits a Credential.Header. The scheme may be empty.
+func TokenHeader(header string) (name, scheme string) {
+	name, scheme, _ = strings.Cut(cmp.Or(header, "Authorization: Bearer"), ":")
+	return strings.TrimSpace(name), strings.TrimSpace(scheme)
+}
+
+// HasServer reports whether u, which must come from ParseURL, has the scheme, host and port of one of the prefixes.
+func (c *Credential) HasServer(u *url.URL) bool {
+	return slices.ContainsFunc(c.Prefixes, func(prefix string) bool {
+		p, err := ParsePrefix(prefix)
+		return err == nil && p.Scheme == u.Scheme && p.Host == u.Host
+	})
 }
 
 // Covers reports whether the credential is for u, which must come from ParseURL.

@@ -22,6 +22,9 @@ type Credential struct {
 	Stored   time.Time `json:"stored"`           // when it got its secret
 	Expires  time.Time `json:"expires,omitzero"` // absent: not known
 	Expired  bool      `json:"expired"`
+
+	Header        string `json:"header,omitempty"`
+	RequesterPays bool   `json:"requesterPays,omitempty"`
 }
 
 // CredentialList is the response of GET /api/v1/credentials.
@@ -45,6 +48,9 @@ type SaveCredential struct {
 	Endpoint string   `json:"endpoint,omitempty"` // address of the S3 server; default: Amazon S3
 	Region   string   `json:"region,omitempty"`   // of the bucket
 	CredentialSecret
+
+	Header        string `json:"header,omitempty"`        // for a token: NAME or NAME: SCHEME; default: Authorization: Bearer
+	RequesterPays bool   `json:"requesterPays,omitempty"` // for S3: the owner of the keys pays for downloads
 }
 
 // ChangeCredential is the body of PATCH /api/v1/credentials/<name>: a new secret, other sites, or both. With a new

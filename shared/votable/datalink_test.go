@@ -25,12 +25,19 @@ func TestDataLinkFile(t *testing.T) {
 	const file = "https://a/f?a=1&b=2"
 	whole := linkTable(this, preview)
 	for name, c := range map[string]struct{ document, want, problem string }{
-		"among others":     {linkTable(preview, this, preview), file, ""},
-		"with a mark":      {"\ufeff" + linkTable(this), file, ""},
-		"twice":            {linkTable(this, this), file, ""},
-		"after a service":  {linkTable([3]string{"", "", "#this"}, this), file, ""},
-		"full term":        {linkTable([3]string{"x", "", "http://www.ivoa.net/rdf/datalink/core#this"}), "x", ""},
-		"two files":        {linkTable(this, [3]string{"https://a/g", "", "#this"}), "", "several files"},
+		"among others":    {linkTable(preview, this, preview), file, ""},
+		"with a mark":     {"\ufeff" + linkTable(this), file, ""},
+		"twice":           {linkTable(this, this), file, ""},
+		"after a service": {linkTable([3]string{"", "", "#this"}, this), file, ""},
+		"full term":       {linkTable([3]string{"x", "", "http://www.ivoa.net/rdf/datalink/core#this"}), "x", ""},
+		"two files":       {linkTable(this, [3]string{"https://a/g", "", "#this"}), file + " https://a/g", ""},
+		"two parts":       {linkTable([3]string{"x#1", "", "#this"}, [3]string{"x#2", "", "#this"}), "x", ""},
+		"one of two":      {linkTable(this, [3]string{"", "FatalFault: lost", "#this"}), file, "lost"},
+		"busy":            {linkTable([3]string{"", "TransientFault: tape", "#this"}), "", "TransientFault"},
+		"fault of the id": {linkTable([3]string{"", "UsageFault: bad id", ""}), "", "bad id"},
+		"overflow": {
+			strings.Replace(whole, "</TABLE>", `</TABLE><INFO name="QUERY_STATUS" value="OVERFLOW"/>`, 1), file, "not complete",
+		},
 		"no file":          {linkTable(preview), "", "no row with the semantics #this"},
 		"fault":            {linkTable([3]string{"", "NotFoundFault: no such id", "#this"}), "", "NotFoundFault: no such id"},
 		"cut":              {whole[:strings.Index(whole, "#preview")], "", "cannot be read"},
@@ -38,9 +45,13 @@ func TestDataLinkFile(t *testing.T) {
 		"FITS with a word": {"SIMPLE  = T / no VOTABLE", "", votable.ErrNoDataLink.Error()},
 		"empty":            {"", "", votable.ErrNoDataLink.Error()},
 	} {
-		got, err := votable.DataLinkFile(strings.NewReader(c.document))
-		if got != c.want || (err == nil) != (c.problem == "") || err != nil && !strings.Contains(err.Error(), c.problem) {
-			t.Errorf("%s: got %q and %v, want %q and %q", name, got, err, c.want, c.problem)
+		got, err := votable.ReadLinks(strings.NewReader(c.document))
+		if err != nil {
+			got = &votable.Links{Gap: err.Error()}
+		}
+		if strings.Join(got.Files, " ") != c.want || (got.Gap == "") != (c.problem == "") ||
+			!strings.Contains(got.Gap, c.problem) || got.IsTransient != (name == "busy") {
+			t.Errorf("%s: got %+v, want %q and %q", name, got, c.want, c.problem)
 		}
 	}
 }
@@ -50,8 +61,8 @@ func FuzzDataLinkFile(f *testing.F) {
 	f.Add(linkTable([3]string{"", "NotFoundFault", "#this"}))
 	f.Fuzz(func(t *testing.T, document string) {
 		testenv.CheckAllocations(t, 8<<20+1000*len(document), func() { // a binary cell can claim 4 MiB
-			if link, err := votable.DataLinkFile(strings.NewReader(document)); (link == "") == (err == nil) {
-				t.Errorf("got %q and %v, want a link or an error", link, err)
+			if got, err := votable.ReadLinks(strings.NewReader(document)); err == nil && got.Files == nil && got.Gap == "" {
+				t.Error("got nothing, want a link or a reason")
 			}
 		})
 	})

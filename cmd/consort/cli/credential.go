@@ -48,6 +48,11 @@ func (a *App) credentialListCommand() *cobra.Command {
 				if c.Endpoint != "" {
 					prefixes += " at " + c.Endpoint
 				}
+				if c.Header != "" {
+					prefixes += " (" + c.Header + ")"
+				} else if c.RequesterPays {
+					prefixes += " (requester pays)"
+				}
 				rows[i] = []string{c.Name, c.Kind, strings.Join(c.Sites, ","), timeText(c.Stored), expires, prefixes}
 			}
 			return a.printTable([]string{"NAME", "KIND", "SITES", "STORED (UTC)", "EXPIRES (UTC)", "PREFIXES"}, rows)
@@ -64,7 +69,7 @@ func (a *App) credentialAddCommand() *cobra.Command {
 	cmd := command("add NAME", "Store a credential",
 		`Store a credential, or replace the one with this name. The command asks for the secret, or reads it from standard
 input or --secret-file. The kinds, with their secrets:
-  token     a bearer token
+  token     a token, sent as "Authorization: Bearer TOKEN" unless --header names something else
   cookie    NAME=VALUE, or several with semicolons between them
   password  the password of --user, for HTTP Basic
   s3        the secret key of the access key in --user, for inputs such as s3://BUCKET/KEY
@@ -89,6 +94,8 @@ Such a job runs only at the sites of the credential. Their administrators could 
 	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may have the credential; repeatable")
 	cmd.Flags().StringVar(&r.Endpoint, "endpoint", "", "`URL` of the S3 server (default: Amazon S3)")
 	cmd.Flags().StringVar(&r.Region, "region", "", "`region` of the bucket")
+	cmd.Flags().StringVar(&r.Header, "header", "", "`header` for a token, such as X-Api-Key or 'Authorization: Token'")
+	cmd.Flags().BoolVar(&r.RequesterPays, "requester-pays", false, "pay for downloads from an S3 bucket that demands it")
 	secret.addTo(cmd)
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

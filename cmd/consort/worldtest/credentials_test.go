@@ -125,7 +125,7 @@ func TestDataBehindLogin(t *testing.T) {
 	}
 	s3Key := strings.TrimSpace(string(key))
 	writeFile(t, filepath.Join(objects.Folder, "J12+34.fits"), "content of an object")
-	s.publishSpy(t)
+	s.publishText(t, spyDefinition)
 	allowed := allowAll()
 	allowed.Allow = append(allowed.Allow, policy.Rule{Definition: "spy", Versions: []string{policy.AnyVersion}})
 	allowed.Fetch.URLs = []string{a.url + "/", a.store + "/store/", objects.URL + "/"}
@@ -164,14 +164,11 @@ func TestDataBehindLogin(t *testing.T) {
 	}
 	for address, want := range map[string]string{
 		a.url + "/token/cube": "/token/cube", a.url + "/password/cube": "/password/cube", "s3://files/J12+34.fits": "an object",
-		a.url + "/token/links": "/token/cube", a.url + "/token/moved": "/store/cube",
+		a.url + "/token/links": "/token/cube", a.url + "/token/moved": "/store/cube", a.url + "/public/links": "/token/cube",
 	} {
 		wantContent(run("probe", "input", address), want)
 	}
 	wantHeld(run("probe", "input", a.url+"/token/echo"), "/echo/…")
-	if doc := u.wait(run("probe", "input", a.url+"/public/links"), uws.Error); !strings.Contains(doc.Error.Message, "two") {
-		t.Errorf("public links to a closed file: got %q, want the advice to add a prefix", doc.Error.Message)
-	}
 
 	// A refused cookie and a token that has ended hold their jobs, until the user renews them.
 	a.token.Store(secondToken)
@@ -220,10 +217,10 @@ func TestDataBehindLogin(t *testing.T) {
 	s.searchEverywhere(t, string(dump)+s.readLogs(), secrets, a.url+"/password/")
 }
 
-func (s *standalone) publishSpy(t *testing.T) {
+func (s *standalone) publishText(t *testing.T, definition string) {
 	t.Helper()
 	folder := t.TempDir()
-	writeFile(t, filepath.Join(folder, "definition.toml"), spyDefinition)
+	writeFile(t, filepath.Join(folder, "definition.toml"), definition)
 	cmd := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "--token", operatorToken,
 		"definition", "publish", folder)
 	if out, err := cmd.CombinedOutput(); err != nil {

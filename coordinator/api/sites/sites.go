@@ -61,6 +61,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	a.Post("/contents", h.getContents)
 	a.Get("/secrets", h.getSecrets)
 	a.Get("/credentials/:name", h.getCredential)
+	a.Post("/credentials", h.getCredentialOfLink)
 	a.Post("/report", h.report)
 	a.Post("/progress", h.storeProgress)
 	a.Post("/return", h.returnLease)
@@ -228,6 +229,11 @@ func (h *Handlers) getSecrets(c *fiber.Ctx) error {
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	return c.JSON(answer)
+}
+
+func (h *Handlers) getCredentialOfLink(c *fiber.Ctx) error {
+	c.Set(fiber.HeaderCacheControl, "no-store")
+	return handleMessage(h, c, maxMessage, h.Attempts.CredentialOfLink)
 }
 
 func (h *Handlers) getCredential(c *fiber.Ctx) error {

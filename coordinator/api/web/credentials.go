@@ -43,6 +43,7 @@ type credentialForm struct {
 	ID                                              string // begins the ids of its fields
 	IsOpen                                          bool
 	Name, Kind, Prefixes, Endpoint, Region, Expires string
+	Header, Pays                                    string
 	Chosen                                          []string
 	Sites                                           []siteChoice
 }
@@ -56,7 +57,7 @@ type siteChoice struct {
 type credentialKind struct{ Value, Title string }
 
 var credentialKinds = []credentialKind{
-	{siteapi.CredentialToken, "Bearer token"}, {siteapi.CredentialCookie, "Cookie"},
+	{siteapi.CredentialToken, "Token"}, {siteapi.CredentialCookie, "Cookie"},
 	{siteapi.CredentialPassword, "Name and password"}, {siteapi.CredentialS3, "Keys for S3"},
 }
 
@@ -104,7 +105,7 @@ func (h *Handlers) siteChoices(p auth.Principal, chosen []string) (choices []sit
 			continue
 		}
 		at := shape.Site{Name: site.Name, Poll: h.Sites.LastPoll(site.Name), KeyExposed: site.IsKeyExposed()}
-		if at.Poll != nil && at.CredentialRefusal("", []string{site.Name}) != nil {
+		if at.Poll != nil && at.CredentialRefusal(&command.Credential{Sites: []string{site.Name}}) != nil {
 			choice.Note = "not set up for credentials at present"
 		}
 		choices = append(choices, choice)
@@ -129,7 +130,7 @@ func (h *Handlers) postCredential(c *fiber.Ctx) error {
 	for name, into := range map[string]*string{
 		"do": &action, "name": &f.Name, "kind": &f.Kind, "prefixes": &f.Prefixes, "endpoint": &f.Endpoint,
 		"region": &f.Region, "expires": &f.Expires, "user": &secret.User, "secret": &secret.Secret,
-		"session": &secret.SessionToken,
+		"session": &secret.SessionToken, "header": &f.Header, "pays": &f.Pays,
 	} {
 		if *into, _, err = form.Take(name); err != nil {
 			return err
@@ -164,14 +165,17 @@ func (h *Handlers) changeCredential(
 	case "add":
 		// The form hides the fields of other kinds, but still sends them.
 		if f.Kind != siteapi.CredentialS3 {
-			f.Endpoint, f.Region, secret.SessionToken = "", "", ""
+			f.Endpoint, f.Region, f.Pays, secret.SessionToken = "", "", "", ""
+		}
+		if f.Kind != siteapi.CredentialToken {
+			f.Header = ""
 		}
 		if f.Kind == siteapi.CredentialToken || f.Kind == siteapi.CredentialCookie {
 			secret.User = ""
 		}
 		saved, err = h.Credentials.Save(ctx, p, name, userapi.SaveCredential{
 			Kind: f.Kind, Prefixes: prefixLines(f.Prefixes), Sites: f.Chosen, Endpoint: f.Endpoint, Region: f.Region,
-			CredentialSecret: secret,
+			CredentialSecret: secret, Header: f.Header, RequesterPays: f.Pays != "",
 		})
 	case "change":
 		saved, err = h.Credentials.Change(ctx, p, name, userapi.ChangeCredential{Sites: f.Chosen, CredentialSecret: secret})

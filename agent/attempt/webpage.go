@@ -1,0 +1,67 @@
+package attempt
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/prov"
+	"consort/shared/siteapi"
+)
+
+// checkPage returns a Failure if a download is a web page in place of data.
+func (a *Attempt) checkPage(ctx context.Context, in *input, got staging.Download) error {
+	if got.Page == staging.NoPage {
+		return nil
+	}
+	bundle, err := a.loadDefinition(ctx)
+	if err != nil {
+		return err
+	}
+	return a.pageFailure(in, got, bundle.Definition.Format)
+}
+
+func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error {
+	asked, err := siteapi.ParseURL(in.URL)
+	if err != nil {
+		return err
+	}
+	name, isLogin := path.Base(asked.Path), got.Page == staging.LoginPage
+	isMeant := isHTMLName(name) || isHTMLName(in.def.File) || got.Target == "" && isHTMLName(got.Name) ||
+		slices.ContainsFunc(in.def.ContentType, func(t string) bool { return strings.Contains(t, "html") })
+	// A published definition that names no type may be one that reads pages.
+	mayBeMeant := format < 2 && len(in.def.ContentType) == 0 && !in.def.Unpack && path.Ext(got.Name) == "" &&
+		got.Target == "" && !isLogin
+
+	switch {
+	case isMeant && (got.Target == "" || !isLogin):
+		return nil
+	case mayBeMeant:
+		a.notef("input %s is a web page; if you expected data, check its URL", in.Name)
+		return nil
+	}
+
+	what := "is a web page"
+	if isLogin {
+		what = "is a login page"
+	}
+	if got.Target != "" {
+		what = "redirects to " + got.Target + ", which " + what
+	}
+	if in.Credential != "" && (isLogin || got.Target != "") {
+		failure := failf(definition.ClassCredential, "input %s: %s %s", in.Name, prov.PublicURL(in.URL), what)
+		if failure.cause = staging.ErrCredential; isLogin && got.Target != "" && !strings.Contains(got.Target, "//"+asked.Host+"/") {
+			failure.cause = errOtherLogin
+		}
+		return failure
+	}
+	return failf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or store a "+
+		"credential if it needs a login", in.Name, prov.PublicURL(in.URL), what)
+}
+
+func isHTMLName(name string) bool {
+	return slices.Contains([]string{".html", ".htm", ".xhtml", ".shtml"}, strings.ToLower(path.Ext(name)))
+}
