@@ -108,9 +108,13 @@ func TestOtherOrigins(t *testing.T) {
 		}
 	}
 
-	a := sendWith(w, http.Header{"Origin": {portalOrigin}}, "OPTIONS", "/api/v1/jobs", "")
-	w.WantWords(a.Header.Get("Access-Control-Allow-Headers"), "Authorization", "Content-Type", "X-Requested-With",
-		"X-CSRFToken", "Idempotency-Key", "Last-Event-ID", "Range")
+	const asked = "authorization,traceparent,x-xsrf-token"
+	for origin, want := range map[string]string{portalOrigin: asked, "https://other.example": ""} {
+		a := sendWith(w, http.Header{"Origin": {origin}, "Access-Control-Request-Headers": {asked}}, "OPTIONS", "/api/v1/jobs", "")
+		if got := a.Header.Get("Access-Control-Allow-Headers"); got != want {
+			t.Errorf("%s may send the headers %q, want %q", origin, got, want)
+		}
+	}
 }
 
 // TestPortalOfDev: without a token, the page of a portal can run jobs at consort dev, but is not its operator.

@@ -24,9 +24,6 @@ const embedScript = "/embed.js"
 
 const (
 	allowedMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
-	allowedHeaders = "Authorization, Content-Type, X-Requested-With, X-CSRFToken, Idempotency-Key, Last-Event-ID, " +
-		"Range, If-Range, If-None-Match, Cache-Control, " + requestIDHeader +
-		", Tus-Resumable, Upload-Length, Upload-Offset, Upload-Metadata, Upload-Checksum, X-HTTP-Method-Override"
 	// exposedHeaders ends with "*" for all others, such as those of logs. It is valid because cookies are not allowed.
 	exposedHeaders = "Location, Content-Disposition, Content-Range, ETag, Link, Retry-After, *"
 	// preflightLife is how many seconds a browser keeps the answer to OPTIONS.
@@ -67,7 +64,8 @@ func (s *Server) allowPortals(c *fiber.Ctx) error {
 	c.Set(fiber.HeaderAccessControlAllowOrigin, c.Get(fiber.HeaderOrigin))
 	if c.Method() == fiber.MethodOptions {
 		c.Set(fiber.HeaderAccessControlAllowMethods, allowedMethods)
-		c.Set(fiber.HeaderAccessControlAllowHeaders, allowedHeaders)
+		c.Set(fiber.HeaderAccessControlAllowHeaders, c.Get(fiber.HeaderAccessControlRequestHeaders))
+		c.Vary(fiber.HeaderAccessControlRequestHeaders)
 		c.Set(fiber.HeaderAccessControlMaxAge, preflightLife)
 		return c.SendStatus(http.StatusNoContent)
 	}
