@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { violations } from "./axe.mjs";
 import { play } from "./browser.mjs";
 import { run, servers, sunspots, tokens } from "./jobs.mjs";
+import { sendThroughStrictProxy } from "./proxy.mjs";
 
 const consort = servers.guarded;
 const alice = { server: consort, user: "alice" };
@@ -338,4 +339,14 @@ play("an origin that is not listed gets nothing", async (open) => {
   assert.equal(await reads({ credentials: "include" }), "nothing");
   assert.equal(await reads(withToken), 200);
   assert.equal(await count(), before, "a page of another origin has created a job with the cookie");
+});
+
+play("a portal passes a proxy whose refusals it cannot read", async (open) => {
+  const page = await open({ ...portal, expected: new RegExp(expected.source + "|ERR_FAILED") });
+  await show(page, `<consort-form code="probe"></consort-form>`);
+  const popup = await press(page, "Log in and run probe");
+  await logInByToken(popup, "alice");
+  await allow(popup);
+  await page.locator("consort-job").waitFor();
+  await sendThroughStrictProxy(page, (route) => route.abort());
 });

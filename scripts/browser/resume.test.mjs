@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { play } from "./browser.mjs";
 import { servers, tokens } from "./jobs.mjs";
+import { sendThroughStrictProxy } from "./proxy.mjs";
 
 play("an upload continues after a lost connection and a reload", async (open) => {
   const folder = await mkdtemp(join(tmpdir(), "consort-cube-"));
@@ -57,4 +58,10 @@ play("the account page deletes an unfinished upload", async (open) => {
   await row.getByRole("button", { name: "Delete" }).click();
   await row.waitFor({ state: "detached" });
   assert.equal((await fetch(begun.headers.get("Location"), { headers })).status, 404);
+});
+
+play("the form passes a proxy that refuses PATCH and large requests", async (open) => {
+  const page = await open({ server: servers.guarded, user: "alice", path: "/codes/probe", expected: /status of 4/ });
+  await page.getByLabel("Upload a file").check();
+  await sendThroughStrictProxy(page, (route, status) => route.fulfill({ status, body: "<html>no</html>" }));
 });

@@ -6,7 +6,8 @@ import { LiveElement } from "./element";
 import { type Field, inputField, parameterField } from "./fields";
 import { parseJSON } from "./json";
 import { type CodeInfo, type Input, readCodeInfo, readExample } from "./codeinfo";
-import { call, logIn, logOut, Problem, upload, user } from "./session";
+import { call, logIn, logOut, Problem, user } from "./session";
+import { submitJob } from "./submit";
 
 /** The server is asked before files of this size are sent: a browser may not read a refusal while it sends. */
 const largeFiles = 2 ** 20;
@@ -175,7 +176,7 @@ export class FormElement extends LiveElement {
     }
     this.#key ||= crypto.getRandomValues(new Uint32Array(4)).join("-");
     const key = isExample ? `${this.#key}-example` : this.#key;
-    const answer = await upload("/api/v1/jobs", body, key, signal, (value, max) => {
+    const answer = await submitJob(body, key, signal, (text) => fill(amount, text), (value, max) => {
       Object.assign(bar, { max, value });
       fill(amount, `${size(value)} of ${size(max)}`);
     });

@@ -29,6 +29,10 @@ function setPortalToken(next: PortalToken | null): void {
   document.dispatchEvent(new CustomEvent(loginEvent, { detail: { user: user() } }));
 }
 
+/** loginHeaders returns the headers for a request that this module does not send. */
+export const loginHeaders = (): Record<string, string> =>
+  portalToken ? { Authorization: `Bearer ${portalToken.token}` } : {};
+
 /** user returns the name of the user who is logged in, or null. */
 export const user = (): string | null => portalToken?.user ?? null;
 
@@ -72,7 +76,7 @@ export async function logOut(): Promise<void> {
 /** Problem is a refusal by the server. Its status is 0 if there was no answer. */
 export class Problem extends Error {
   constructor(
-    message: string, readonly status = 0, readonly errors: { name: string; message: string }[] = [],
+    message: string, readonly status = 0, readonly errors: { name: string; message: string }[] = [], readonly code = "",
   ) {
     super(message);
   }
@@ -103,8 +107,8 @@ function forgetIfEnded(used: PortalToken | null, status: number): void {
 /** check returns an answer, or throws its Problem. */
 async function check(answer: Response): Promise<Response> {
   if (answer.ok) return answer;
-  const { detail, errors } = await answer.json().catch(() => ({})); // a proxy sends no JSON
-  throw new Problem(detail ?? `the server answered with status ${answer.status}`, answer.status, errors ?? []);
+  const { detail, errors, code } = await answer.json().catch(() => ({})); // a proxy sends no JSON
+  throw new Problem(detail ?? `the server answered with status ${answer.status}`, answer.status, errors ?? [], code);
 }
 
 const accept = "application/json, application/problem+json, */*";

@@ -6,6 +6,7 @@ import { size } from "./size";
 /** resumableFrom is the size in bytes from which a file is sent as a resumable upload. */
 export const resumableFrom = 32 * 2 ** 20;
 
+const uploadType = "application/vnd.consort.upload";
 const firstPiece = 2 ** 20;
 const smallestPiece = 2 ** 16;
 const largestPiece = 2 ** 28;
@@ -24,6 +25,8 @@ interface Upload {
 /** Watcher shows how an upload advances. A note stays until the next one. */
 export interface Watcher {
   signal: AbortSignal;
+  /** For each request, such as the token of a portal. */
+  headers?: Record<string, string>;
   progress(sent: number): void;
   activity(text: string): void;
   note(text: string): void;
@@ -55,10 +58,24 @@ export async function sendResumably(address: string, file: File, watcher: Watche
     return file;
   }
   try {
-    return new File([await sender.run()], file.name, { type: "application/vnd.consort.upload" });
+    return new File([await sender.run()], file.name, { type: uploadType });
   } finally {
-    if (watcher.signal.aborted) await fetch(sender.url, { method: "DELETE" }).catch(() => null); // or it expires
+    const { signal, headers } = watcher;
+    if (signal.aborted) await fetch(sender.url, { method: "DELETE", headers }).catch(() => null); // or it expires
   }
+}
+
+/** needsPieces says whether a proxy may have refused a request for its size. Often a page cannot read that answer. */
+export const needsPieces = (status: number, bytes: number): boolean => [0, 413].includes(status) && bytes > smallestPiece;
+
+/** withUploads returns a form whose files from a size on are replaced by what send makes of them. */
+export async function withUploads(form: FormData, from: number, send: (file: File) => Promise<File>): Promise<FormData> {
+  const rest = new FormData();
+  for (const [name, value] of form) {
+    const stays = typeof value === "string" || value.size < from || value.type === uploadType;
+    rest.append(name, stays ? value : await send(value));
+  }
+  return rest;
 }
 
 class Sender {
@@ -69,6 +86,7 @@ class Sender {
   private pieceLimit = largestPiece;
   private awaySince = 0;
   private hasSent = false;
+  private method = "PATCH";
 
   constructor(
     private readonly address: string,
@@ -136,18 +154,36 @@ class Sender {
 
   private async sendPiece(upload: Upload): Promise<void> {
     const piece = this.file.slice(upload.offset, upload.offset + this.piece);
-    const headers = { "Content-Type": "application/offset+octet-stream", "Upload-Offset": String(upload.offset) };
+    const headers = {
+      "Content-Type": "application/offset+octet-stream",
+      "Upload-Offset": String(upload.offset),
+      ...(this.method === "POST" && { "X-HTTP-Method-Override": "PATCH" }),
+    };
     this.hasSent = true;
     try {
-      await this.request("PATCH", this.url, headers, piece, (sent) => this.watcher.progress(upload.offset + sent));
+      await this.request(this.method, this.url, headers, piece, (sent) => this.watcher.progress(upload.offset + sent));
     } catch (error) {
-      if (error instanceof Problem && error.status === 413) this.pieceLimit = piece.size >> 1; // the limit of a proxy
       this.piece = Math.min(firstPiece, this.pieceLimit);
       await piece.slice(0, 1).arrayBuffer(); // a file that has changed looks like a lost connection
-      throw error;
+      if (!(error instanceof Problem) || error.code || !this.adaptToProxy(error.status, piece.size)) throw error;
+      this.upload = undefined;
+      return;
     }
     upload.offset += piece.size;
+    this.pieceLimit = Math.min(Math.ceil(1.1 * this.pieceLimit), largestPiece); // its cause may have been an outage
     this.piece = Math.min(4 * this.piece, this.pieceLimit);
+  }
+
+  /** adaptToProxy changes the next piece after an answer that is not Consort's. It says whether that is sure to help. */
+  private adaptToProxy(status: number, bytes: number): boolean {
+    const isMethod = this.method === "PATCH" && [0, 400, 403, 405, 501].includes(status);
+    if (isMethod) this.method = "POST";
+    const isSize = needsPieces(status, bytes);
+    if (isSize) {
+      this.pieceLimit = Math.max(smallestPiece, bytes >> 1);
+      this.piece = Math.min(this.piece, this.pieceLimit);
+    }
+    return status > 0 && (isMethod || isSize);
   }
 
   /** recover returns if the upload can go on after a problem. */
@@ -160,7 +196,7 @@ class Sender {
       return this.beginAgain("the coordinator with its first part stays away");
     }
     const mayPass = [0, 408, 409, 423, 429, 502, 503, 504].includes(problem.status);
-    if (!mayPass && (problem.status !== 413 || this.pieceLimit < smallestPiece)) throw problem;
+    if (!mayPass) throw problem;
     this.watcher.activity(`${problem.message}; trying again`);
   }
 
@@ -198,8 +234,8 @@ class Sender {
         else reject(problemOf(request));
       };
       request.open(method, url);
-      request.setRequestHeader("Tus-Resumable", "1.0.0");
-      for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
+      const all = { "Tus-Resumable": "1.0.0", ...this.watcher.headers, ...headers };
+      for (const [name, value] of Object.entries(all)) request.setRequestHeader(name, value);
       request.send(body);
     });
   }

@@ -1,6 +1,6 @@
 // Uploads with progress. Without this script, the browser sends the form itself.
 
-import { resumableFrom, sendResumably } from "./resume";
+import { needsPieces, resumableFrom, sendResumably, withUploads } from "./resume";
 import { size } from "./size";
 import { duration } from "./times";
 
@@ -9,7 +9,7 @@ import { duration } from "./times";
  * gets the form of the answer, and ready is called.
  */
 export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => void): void {
-  const body = new FormData(form, event.submitter);
+  let body = new FormData(form, event.submitter);
   const files = [...body.values()].filter((value): value is File => value instanceof File && value.size > 0);
   if (!files.length) return;
   event.preventDefault();
@@ -22,10 +22,30 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
   const request = new XMLHttpRequest();
   const cancelled = new AbortController();
   request.upload.onprogress = (e) => status.update("", e.loaded, e.total);
-  request.onerror = () => status.fail("The connection failed. Nothing was created. Try again.");
+  const fail = (error: Error) => status.fail(`Nothing was created: ${error.message}.`);
+  let from = resumableFrom;
+  let isSent = false;
+  const send = async () => {
+    body = await withUploads(body, from, (file) => sendFile(form, file, status, cancelled.signal));
+    if (cancelled.signal.aborted) return;
+    request.open("POST", form.action);
+    request.setRequestHeader("Accept", "text/html");
+    request.send(body);
+  };
+  const triesPieces = () => {
+    if (from === 1 || !needsPieces(request.status, files.reduce((sum, file) => sum + file.size, 0))) return false;
+    from = 1;
+    send().catch(fail);
+    return true;
+  };
+  request.upload.onload = () => (isSent = true);
+  request.onerror = () => {
+    if (isSent || !triesPieces()) status.fail("The connection failed. Nothing was created. Try again.");
+  };
   request.onload = () => {
     const page = new DOMParser().parseFromString(request.responseText, "text/html");
     const main = page.getElementById("main");
+    if (!main && triesPieces()) return;
     if (main?.querySelector("form[data-preview]")) {
       document.getElementById("main")!.replaceWith(main);
       ready();
@@ -40,40 +60,25 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
     request.abort();
     status.remove();
   };
-  request.open("POST", form.action);
-  request.setRequestHeader("Accept", "text/html");
   refusal(form, body)
-    .then(async (message) => {
-      if (message) return status.fail(message);
-      const rest = await sendLargeFiles(form, body, status, cancelled.signal);
-      if (!cancelled.signal.aborted) request.send(rest);
-    })
-    .catch((error: Error) => status.fail(`Nothing was created: ${error.message}.`));
+    .then((message) => (message ? status.fail(message) : send()))
+    .catch(fail);
 }
 
-/** sendLargeFiles sends the large files of a form, and returns its fields with their ids in place of these files. */
-async function sendLargeFiles(
+/** sendFile sends a file of a form as a resumable upload, and returns what stands for it. */
+async function sendFile(
   form: HTMLFormElement,
-  body: FormData,
+  file: File,
   status: ReturnType<typeof showProgress>,
   signal: AbortSignal,
-): Promise<FormData> {
-  const rest = new FormData();
-  for (const [name, value] of body) {
-    if (typeof value === "string" || value.size < resumableFrom) {
-      rest.append(name, value);
-      continue;
-    }
-    const progress = (sent: number) => status.update(value.name, sent, value.size);
-    const address = form.dataset.check!.replace(/\/check$/, "");
-    rememberUnfinished(form, value.name);
-    try {
-      rest.append(name, await sendResumably(address, value, { ...status, signal, progress }));
-    } finally {
-      rememberUnfinished(form, "");
-    }
+): Promise<File> {
+  const progress = (sent: number) => status.update(file.name, sent, file.size);
+  rememberUnfinished(form, file.name);
+  try {
+    return await sendResumably(form.dataset.check!.replace(/\/check$/, ""), file, { ...status, signal, progress });
+  } finally {
+    rememberUnfinished(form, "");
   }
-  return rest;
 }
 
 /** rememberUnfinished keeps the name of the file that is being sent, for a reload of the page. */
