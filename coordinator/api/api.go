@@ -175,7 +175,7 @@ func New(cfg Config) (*Server, error) {
 	})
 	s.app.Server().Logger = debugLogger{cfg.Logger}
 	s.app.Server().NoDefaultServerHeader = true
-	s.app.Server().Handler = withBusyMark(allowUnknownMethods(s.app.Server().Handler))
+	s.app.Server().Handler = withBusyMark(allowUnknownMethods(overrideMethod(s.app.Server().Handler)))
 	s.app.Server().ExpectHandler = answerExpect(s.app.Server().Handler, cfg.Former.Uploads)
 	s.app.Server().ConnState = markIdle
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"slices"
@@ -32,6 +34,19 @@ func (u *Uploads) Take(ctx context.Context, id string) (Upload, error) {
 		ContentType: MediaType(finished.Described.ContentType),
 		Content:     content.File{SHA256: finished.Sha256, Size: finished.Size},
 	}, nil
+}
+
+// OpenUpload opens the file of a finished resumable upload of p.
+func (s *Service) OpenUpload(ctx context.Context, p auth.Principal, id string) (io.ReadCloser, error) {
+	finished, err := s.cfg.Resumable.Finished(ctx, p, id)
+	if err != nil {
+		return nil, err
+	}
+	f, err := s.cfg.Files.Open(finished.Sha256)
+	if err != nil {
+		return nil, fmt.Errorf("open the upload %s: %w", id, err)
+	}
+	return f, nil
 }
 
 // takeUploads returns a request in which the resumable uploads that inputs name have become its Uploads.

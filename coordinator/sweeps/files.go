@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"consort/coordinator/jobs"
+
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -40,7 +42,7 @@ func (s *Service) sortFiles(
 			return err
 		}
 		for _, f := range files {
-			isHeld, isOwned, err := hasFile(v, id, owner, f)
+			isHeld, isOwned, err := jobs.HasFile(v, id, owner, f)
 			switch {
 			case err != nil:
 				return err
@@ -56,24 +58,6 @@ func (s *Service) sortFiles(
 	return id, owned, missing, err
 }
 
-func hasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwned bool, err error) {
-	if !ids.ValidSHA256(f.SHA256) {
-		return false, false, fmt.Errorf("%w: %.80q is not a SHA-256", command.ErrInvalid, f.SHA256)
-	}
-	stored, err := v.Content(f.SHA256)
-	if errors.Is(err, state.ErrNotFound) || err == nil && (stored.Size != f.Size || stored.AtSite) {
-		return false, false, nil
-	}
-	if err != nil {
-		return false, false, err
-	}
-	if isHeld, err = v.SweepHolds(sweep, f.SHA256); err != nil {
-		return false, false, err
-	}
-	isOwned, err = v.OwnsInput(owner, f.Size, f.SHA256)
-	return isHeld, isOwned || f.Size == 0 && stored.Refs > 0, err // empty files do not count for anybody
-}
-
 // Hold keeps files that p has just uploaded for the sweep with a name, which need not exist yet. They count for p's
 // limit. Without a submit, they are released after a day.
 func (s *Service) Hold(ctx context.Context, p auth.Principal, name string, files []content.File) error {
@@ -84,6 +68,26 @@ func (s *Service) Hold(ctx context.Context, p auth.Principal, name string, files
 		to := &command.HoldSweepFiles{Id: ids.NewSweep(s.cfg.WallClock()), Owner: p.Owner(), Name: name}
 		return s.hold(ctx, p, to, files)
 	})
+	return err
+}
+
+// Release ends Hold for a name under which no sweep was submitted. It is no error if nothing is held.
+func (s *Service) Release(ctx context.Context, p auth.Principal, name string) error {
+	if err := s.AllowSubmit(p); err != nil {
+		return err
+	}
+	var r *state.Sweep
+	err := s.view(ctx, func(v *state.View) (err error) { r, err = v.SweepNamed(p.Owner(), name); return err })
+	switch {
+	case errors.Is(err, state.ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	case r.Generation > 0:
+		return fmt.Errorf("%w: the sweep %s was submitted, and needs its files", command.ErrInvalid, name)
+	}
+	// An expiry, unlike a deletion, takes no jobs of a sweep that was submitted just now.
+	_, err = command.Do(ctx, s.cfg.Log, p.Command(&command.ChangeSweep{Id: r.Id, ExpireUs: r.ExpiresUs}))
 	return err
 }
 

@@ -65,6 +65,7 @@ type Client struct {
 	retryFor   time.Duration
 	onItsWay   func(string)
 	http       *http.Client
+	proxy      proxyLimits
 }
 
 // New returns a client. It does not connect yet. Its errors wrap ErrConfig.
@@ -211,6 +212,14 @@ func (c *Client) do(ctx context.Context, r *request) error {
 
 // sendOnce sends a request without retries. It gives up when no data moves for too long.
 func (c *Client) sendOnce(ctx context.Context, server string, r *request) error {
+	err := c.exchange(ctx, server, r)
+	if c.proxy.learn(r, err) {
+		return c.exchange(ctx, server, r)
+	}
+	return err
+}
+
+func (c *Client) exchange(ctx context.Context, server string, r *request) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	req, err := c.newHTTPRequest(ctx, server, r)
@@ -280,6 +289,10 @@ func (c *Client) newHTTPRequest(ctx context.Context, server string, r *request) 
 	req.Header.Set("Accept", "*/*, "+ProblemType) // errors of UWS have a code then
 	for k, v := range r.header {
 		req.Header[k] = v
+	}
+	if r.method == http.MethodPatch && c.proxy.refusesPatch.Load() {
+		req.Method = http.MethodPost
+		req.Header.Set(MethodHeader, r.method)
 	}
 	req.Header.Set("User-Agent", c.userAgent)
 	if c.learnNodes {

@@ -57,7 +57,7 @@ func (c *Client) ImportFiles(ctx context.Context, files []ImportFile) error {
 	defer writers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return c.do(ctx, &request{
+	return c.doAnySize(ctx, &request{
 		method: http.MethodPost, path: APIPrefix + "/imports/files", length: length, repeatable: true,
 		header: http.Header{"Content-Type": {filelist.TarType}}, stallAfter: importPause,
 		body: func() io.Reader {
@@ -66,7 +66,7 @@ func (c *Client) ImportFiles(ctx context.Context, files []ImportFile) error {
 			writers.Go(func() { w.CloseWithError(writeImportFiles(w, missing)) })
 			return r
 		},
-	})
+	}, 0)
 }
 
 const tarBlock = 512 // bytes

@@ -56,11 +56,11 @@ func (c *Client) Publish(ctx context.Context, b *definition.Bundle, draft bool) 
 		return nil, err
 	}
 	p := new(Publication)
-	return p, c.do(ctx, &request{
+	return p, c.doAnySize(ctx, &request{
 		method: http.MethodPost, path: APIPrefix + "/definitions", query: url.Values{"draft": {strconv.FormatBool(draft)}},
 		header: http.Header{"Content-Type": {form.contentType}, "Accept": {"application/json, " + ProblemType}},
 		body:   form.reader, length: form.length, repeatable: true, consume: c.decodeInto(p),
-	})
+	}, 0)
 }
 
 // SetDefinitionStatus changes name@version, or all versions of a name.

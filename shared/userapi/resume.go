@@ -61,6 +61,12 @@ func (t UploadOptions) note(format string, args ...any) {
 	}
 }
 
+func (t UploadOptions) progress(name string, sent, size int64) {
+	if t.Progress != nil {
+		t.Progress(name, sent, size)
+	}
+}
+
 // sender sends one file.
 type sender struct {
 	client *Client
@@ -73,7 +79,7 @@ type sender struct {
 	upload              *ResumableUpload // nil: it must be begun, or found by its key
 	isCurrent           bool             // its offset is that of the server
 	sent, reached       int64            // the greatest offsets: of this process, and of any
-	piece, pieceLimit   int64
+	piece               int64
 	beginnings          int
 	failedAt, awaySince time.Time // zero while it advances
 	problem             string    // of the server, as the user was told
@@ -119,7 +125,7 @@ func (c *Client) newSender(u Upload, key string, t UploadOptions) *sender {
 	const anyType = "application/octet-stream"
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 	return &sender{
-		client: c, UploadOptions: t, name: u.FileName, key: key, piece: firstPiece, pieceLimit: largestPiece,
+		client: c, UploadOptions: t, name: u.FileName, key: key, piece: firstPiece,
 		file:     &hashedFile{content: u.Content, size: u.Size, hash: sha256.New()},
 		metadata: "filename " + encode(strings.ToValidUTF8(u.FileName, "\uFFFD")) + ",filetype " + encode(anyType),
 	}
@@ -227,11 +233,7 @@ func (s *sender) advance(offset int64) {
 	s.showProgress(offset)
 }
 
-func (s *sender) showProgress(sent int64) {
-	if s.Progress != nil {
-		s.Progress(s.name, sent, s.file.size)
-	}
-}
+func (s *sender) showProgress(sent int64) { s.progress(s.name, sent, s.file.size) }
 
 // sendPiece does not use Client.do, because the offset must be read again before a retry.
 func (s *sender) sendPiece(ctx context.Context) error {
@@ -239,7 +241,8 @@ func (s *sender) sendPiece(ctx context.Context) error {
 	if err := s.hashUpTo(ctx, offset); err != nil {
 		return err
 	}
-	length, server := min(s.piece, s.file.size-offset), s.client.servers.Current()
+	length := min(s.piece, max(smallestPiece, s.client.proxy.pieceLimit()), s.file.size-offset)
+	server := s.client.servers.Current()
 	s.sent = max(s.sent, offset+length)
 	err := s.client.sendOnce(ctx, server, &request{
 		method: http.MethodPatch, path: APIPrefix + uploadPath(s.upload.ID), repeatable: true, length: length,
@@ -249,14 +252,17 @@ func (s *sender) sendPiece(ctx context.Context) error {
 		body: func() io.Reader { return &pieceReader{s, offset, offset + length} },
 	})
 	if err == nil {
-		s.piece = min(4*s.piece, s.pieceLimit)
+		s.piece = min(4*length, largestPiece)
 		s.advance(offset + length)
 		return nil
 	}
-	if isStatus(err, http.StatusRequestEntityTooLarge) { // a proxy limits the size of requests
-		s.pieceLimit = length / 2
+	if s.piece = firstPiece; needsPieces(err, length) {
+		s.piece = min(firstPiece, max(smallestPiece, length/2))
+		if isStatus(err, http.StatusRequestEntityTooLarge) {
+			s.isCurrent = false
+			return nil // the next piece is smaller
+		}
 	}
-	s.piece = min(firstPiece, s.pieceLimit)
 	return err
 }
 
@@ -321,8 +327,7 @@ func (s *sender) recoverFrom(ctx context.Context, err error) error {
 		err = s.beginAgain(ctx, "the coordinator with its first part stays away")
 	}
 	_, isUnreachable := errors.AsType[*Unreachable](err) // also an unknown name: a laptop that wakes up has no network yet
-	mayPass := isUnreachable || IsTemporary(err) || isStatus(err, http.StatusConflict) || isStatus(err, http.StatusLocked) ||
-		isStatus(err, http.StatusRequestEntityTooLarge) && s.pieceLimit >= smallestPiece
+	mayPass := isUnreachable || IsTemporary(err) || isStatus(err, http.StatusConflict) || isStatus(err, http.StatusLocked)
 	if mayPass && time.Since(s.failedAt) < cmp.Or(s.Outage, DefaultOutage) {
 		return nil
 	}
@@ -400,14 +405,14 @@ func (f *hashedFile) reset() {
 	f.offset = 0
 }
 
-// uploadID is the Content of an Upload that has been sent: only its id.
+// uploadID is the Content of an Upload that has been sent: only its id, or see HeldFolderMark.
 type uploadID struct{ *strings.Reader }
 
-// sendLargeFiles sends the large ones among files, and returns all files with their ids in place of their content.
-func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, t UploadOptions) ([]Upload, error) {
+// sendLargeFiles sends the files from a size on, and returns all files with their ids in place of their content.
+func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64, t UploadOptions) ([]Upload, error) {
 	files = slices.Clone(files)
 	for i, u := range files {
-		if u.Size < ResumableFrom || u.IsFolder() {
+		if _, isSent := u.Content.(uploadID); isSent || u.Size < from || u.IsFolder() {
 			continue
 		}
 		done, err := c.Upload(ctx, u, t)
@@ -435,7 +440,9 @@ func (c *Client) SendSweepFile(
 	ctx context.Context, sweep, name string, f SweepFile, content io.ReaderAt, t UploadOptions,
 ) error {
 	if f.Size < ResumableFrom {
-		return c.UploadSweepFile(ctx, sweep, f, content)
+		if err := c.UploadSweepFile(ctx, sweep, f, content); !needsPieces(err, f.Size) {
+			return err
+		}
 	}
 	done, err := c.Upload(ctx, Upload{FileName: name, Content: content, Size: f.Size}, t)
 	if errors.Is(err, errNotResumable) && !hasCode(err, "over-limit") {

@@ -2,6 +2,7 @@ package userapi
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"iter"
 	"net/http"
@@ -38,6 +39,16 @@ func (c *Client) postRepeatably(ctx context.Context, path, key string, body, int
 	r.stallAfter = 10 * time.Minute // a busy server needs minutes to check 100,000 rows, and is silent meanwhile
 	if r.repeatable = true; key != "" {
 		r.header.Set(KeyHeader, key)
+	}
+	switch s := body.(type) {
+	case SubmitSweep:
+		start, err := json.Marshal(SubmitSweep{Name: s.Name, Definition: s.Definition, Values: s.Values})
+		if err != nil {
+			return err
+		}
+		return c.doAnySize(ctx, r, int64(len(start))) // only Values can have secrets
+	case SweepFiles:
+		return c.doAnySize(ctx, r, 0)
 	}
 	return c.do(ctx, r)
 }

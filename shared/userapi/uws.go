@@ -1,22 +1,17 @@
 package userapi
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"mime/multipart"
 	"net/http"
-	"net/textproto"
 	"net/url"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/retry"
 	"consort/shared/setting"
@@ -92,15 +87,32 @@ func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 	if err != nil {
 		return Submitted{}, err
 	}
-	if s.Uploads, err = c.sendLargeFiles(ctx, s.Uploads, s.Transfer); err != nil {
+	if s.Uploads, err = c.sendLargeFiles(ctx, s.Uploads, ResumableFrom, s.Transfer); err != nil {
 		return Submitted{}, err
 	}
+	return c.submitWithFolders(ctx, s)
+}
+
+// submitForm sends a submission in one request. If a proxy refuses that, all its files go as resumable uploads.
+func (c *Client) submitForm(ctx context.Context, s Submission) (submitted Submitted, err error) {
 	form, err := newForm(&s)
 	if err != nil {
-		return Submitted{}, err
+		return submitted, err
 	}
-	var submitted Submitted
-	err = c.do(ctx, &request{
+	if err = c.do(ctx, c.submitRequest(&s, form, &submitted)); !needsPieces(err, form.length) || len(s.Uploads) == 0 {
+		return submitted, err
+	}
+	if s.Uploads, err = c.sendLargeFiles(ctx, s.Uploads, 1, s.Transfer); err == nil {
+		form, err = newForm(&s)
+	}
+	if err == nil {
+		err = c.doAnySize(ctx, c.submitRequest(&s, form, &submitted), form.fieldBytes)
+	}
+	return submitted, err
+}
+
+func (c *Client) submitRequest(s *Submission, form *form, submitted *Submitted) *request {
+	return &request{
 		method: http.MethodPost, path: "/rest/" + url.PathEscape(s.Definition), repeatable: true,
 		header: http.Header{"Content-Type": {form.contentType}, KeyHeader: {s.Key}},
 		body:   form.reader, length: form.length,
@@ -118,8 +130,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 			submitted.Warnings = headerTexts(resp.Header, WarningHeader)
 			return nil
 		},
-	})
-	return submitted, err
+	}
 }
 
 func headerTexts(header http.Header, name string) []string {
@@ -163,91 +174,6 @@ func links(header http.Header, relation string) []string {
 		}
 	}
 	return targets
-}
-
-// form is the body of a POST request. It consists of parts, texts and files, which can be read again for each try.
-type form struct {
-	contentType string
-	length      int64
-	parts       []func() io.Reader
-}
-
-func (f *form) add(open func() io.Reader, size int64) {
-	f.parts = append(f.parts, open)
-	f.length += size
-}
-
-func (f *form) reader() io.Reader {
-	readers := make([]io.Reader, len(f.parts))
-	for i, open := range f.parts {
-		readers[i] = open()
-	}
-	return io.MultiReader(readers...)
-}
-
-func newForm(s *Submission) (*form, error) {
-	fields := slices.Concat(s.Fields, settingFields(s.allSettings()))
-	if !s.Draft {
-		fields = append(fields, Field{"PHASE", "RUN"})
-	}
-	if s.Reuse {
-		fields = append(fields, Field{"REUSE", "true"})
-	}
-	if len(s.Uploads) > 0 {
-		return multipartForm(fields, s.Uploads)
-	}
-
-	values := url.Values{}
-	for _, f := range fields {
-		values.Add(f.Name, f.Value)
-	}
-	return textForm(values), nil
-}
-
-func textForm(values url.Values) *form {
-	f := &form{contentType: "application/x-www-form-urlencoded"}
-	text := values.Encode()
-	f.add(func() io.Reader { return strings.NewReader(text) }, int64(len(text)))
-	return f
-}
-
-func multipartForm(fields []Field, uploads []Upload) (*form, error) {
-	var buf bytes.Buffer
-	w := multipart.NewWriter(&buf)
-	f := &form{contentType: w.FormDataContentType()}
-	flush := func() {
-		text := bytes.Clone(buf.Bytes())
-		buf.Reset()
-		f.add(func() io.Reader { return bytes.NewReader(text) }, int64(len(text)))
-	}
-
-	for _, field := range fields {
-		if err := w.WriteField(field.Name, field.Value); err != nil {
-			return nil, fmt.Errorf("write field %s: %w", field.Name, err)
-		}
-	}
-
-	for _, u := range uploads {
-		header := textproto.MIMEHeader{}
-		header.Set("Content-Disposition", multipart.FileContentDisposition(u.Input, u.FileName))
-		header.Set("Content-Type", "application/octet-stream")
-		if u.IsFolder() {
-			header.Set("Content-Type", filelist.TarType)
-		} else if _, isSent := u.Content.(uploadID); isSent {
-			header.Set("Content-Type", UploadType)
-		}
-		if _, err := w.CreatePart(header); err != nil {
-			return nil, fmt.Errorf("write file %s: %w", u.FileName, err)
-		}
-		flush()
-		f.add(func() io.Reader { return io.NewSectionReader(u.Content, 0, u.Size) }, u.Size)
-	}
-
-	if err := w.Close(); err != nil {
-		return nil, fmt.Errorf("end the form: %w", err)
-	}
-	flush()
-	return f, nil
 }
 
 // Ref identifies a job by the two parts of its UWS URL.

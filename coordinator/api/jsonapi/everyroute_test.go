@@ -115,6 +115,10 @@ func (c *contract) useSweeps() {
 	c.Want(204, c.send(coordtest.Request{
 		Method: "PUT", Path: "/sweeps/scan/files/" + file.SHA256(), Body: strings.NewReader("a file"),
 	}))
+	c.Want(204, c.send(coordtest.Request{
+		Method: "PUT", Path: "/sweeps/scan/files", Body: strings.NewReader(string(make([]byte, 1024))),
+	}))
+	c.call(204, "DELETE /sweeps/unused/files", "")
 	const scan = `{"name":"scan","definition":"fit","values":{"guess":2.5},"each":[{"name":"target","text":"Sun,Vega"}]}`
 	c.call(201, "POST /sweeps", scan)
 	c.call(200, "POST /sweeps", scan)

@@ -9,11 +9,9 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
 	"consort/coordinator/auth"
-	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
@@ -41,6 +39,11 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 			"Upload a file, before the sweep is submitted").
 			With(route.Text("upload", "id of a complete upload that has the file; the body is then empty")).
 			TakesFiles(route.OneFile).GivesNothing(),
+		route.New("PUT /sweeps/:name/files", "putSweepFiles", onSweep(h.putSweepFiles), "Upload several small files").
+			Note("The body is a tar archive. The names in it must differ, and do not count otherwise.").
+			TakesFiles(route.OneFile).GivesNothing(),
+		route.New("DELETE /sweeps/:name/files", "releaseSweepFiles", onSweep(h.releaseSweepFiles),
+			"Delete the files of a sweep that was not submitted").Note("Jobs keep their files.").GivesNothing(),
 		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, the newest first").
 			With(byCursor, byLimit).Gives(userapi.SweepList{}),
 		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
@@ -271,56 +274,6 @@ func sizeOfRow(row *userapi.SweepRow) int {
 		}
 	}
 	return bytes
-}
-
-func (h *Handlers) findMissingFiles(c *fiber.Ctx, p auth.Principal, name string) error {
-	var r userapi.SweepFiles
-	if err := request.JSON(c, maxBody, &r); err != nil {
-		return err
-	}
-	var files []content.File
-	for _, f := range r.Files {
-		files = append(files, content.File{SHA256: f.SHA256, Size: f.Size})
-	}
-	missing, err := h.Sweeps.Missing(request.Context(c), p, name, files)
-	if err != nil {
-		return err
-	}
-
-	answer := userapi.SweepFiles{Files: []userapi.SweepFile{}}
-	for _, f := range missing {
-		answer.Files = append(answer.Files, userapi.SweepFile{SHA256: f.SHA256, Size: f.Size})
-	}
-	return c.JSON(answer)
-}
-
-func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) error {
-	if err := h.Sweeps.Hold(request.Context(c), p, name, nil); err != nil { // before the file is read
-		return err
-	}
-	uploads := h.Jobs.Uploads(p)
-	defer uploads.Release()
-	stored, err := readSweepFile(c, uploads)
-	if err != nil {
-		return err
-	}
-	if stored.SHA256 != c.Params("sha256") {
-		return httperror.BadRequest("the file has the SHA-256 " + stored.SHA256 + "; did it change while it was sent?")
-	}
-	return sendSaved(c, false, h.Sweeps.Hold(request.Context(c), p, name, []content.File{stored}))
-}
-
-// readSweepFile returns the file of the upload that the query names, or else stores the body.
-func readSweepFile(c *fiber.Ctx, uploads *jobs.Uploads) (content.File, error) {
-	if id := c.Query("upload"); id != "" {
-		taken, err := uploads.Take(request.Context(c), id)
-		return taken.Content, err
-	}
-	body, err := request.Body(c, uploads.MaxSize())
-	if err != nil {
-		return content.File{}, err
-	}
-	return uploads.Put(request.Context(c), body, uploads.MaxSize())
 }
 
 func (h *Handlers) retrySweep(c *fiber.Ctx, p auth.Principal, name string) error {

@@ -19,10 +19,7 @@ import (
 
 // The routes of this file are a server of tus 1.0.0, https://tus.io/protocols/resumable-upload.
 
-const (
-	tusExtensions  = "creation,creation-with-upload,expiration,checksum,termination"
-	methodOverride = "X-HTTP-Method-Override"
-)
+const tusExtensions = "creation,creation-with-upload,expiration,checksum,termination"
 
 func (h *Handlers) uploadRoutes() []*route.Route {
 	offset := route.Integer(userapi.UploadOffsetHeader, "bytes that have arrived")
@@ -53,7 +50,7 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 			TakesFiles(route.PieceOfFile).Answer(route.Answer{Status: http.StatusNoContent, Headers: progress}),
 		route.New("POST /uploads/:id", "overrideUploadMethod", tus(h.overrideUploadMethod),
 			"Continue or delete an upload, for clients without PATCH or DELETE").
-			Header(route.Text(methodOverride, "PATCH or DELETE").Required()).GivesNothing(),
+			Header(route.Text(userapi.MethodHeader, "PATCH or DELETE").Required()).GivesNothing(),
 		route.New("DELETE /uploads/:id", "deleteUpload", tus(h.deleteUpload), "Delete an upload").
 			Note("Jobs keep their file.").GivesNothing(),
 	}
@@ -95,6 +92,9 @@ func hasPiece(c *fiber.Ctx) bool {
 }
 
 func (h *Handlers) beginUpload(c *fiber.Ctx) error {
+	if c.Get("Upload-Concat") != "" {
+		return httperror.BadRequest("Upload-Concat is not supported; send the file as one upload, without parallel parts")
+	}
 	size, err := byteCount(c, userapi.UploadLengthHeader)
 	if err != nil {
 		return err
@@ -178,14 +178,12 @@ func (h *Handlers) deleteUpload(c *fiber.Ctx) error {
 	return sendSaved(c, false, h.Uploads.Delete(request.Context(c), request.Principal(c), c.Params("id")))
 }
 
+// overrideUploadMethod gets no PATCH, which package api has made of the request already.
 func (h *Handlers) overrideUploadMethod(c *fiber.Ctx) error {
-	switch strings.ToUpper(c.Get(methodOverride)) {
-	case fiber.MethodPatch:
-		return h.continueUpload(c)
-	case fiber.MethodDelete:
+	if strings.EqualFold(c.Get(userapi.MethodHeader), fiber.MethodDelete) {
 		return h.deleteUpload(c)
 	}
-	return httperror.BadRequest("a POST to an upload needs " + methodOverride + " with PATCH or DELETE")
+	return httperror.BadRequest("a POST to an upload needs " + userapi.MethodHeader + " with PATCH or DELETE")
 }
 
 func (h *Handlers) listUploads(c *fiber.Ctx) error {

@@ -53,14 +53,24 @@ func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	if stream == nil {
 		return http.NoBody, nil
 	}
+	if rest, ok := c.Locals(restKey{}).(io.Reader); ok {
+		stream = io.MultiReader(stream, rest)
+	}
 	if isArriving(c) {
 		return stream, Meter(c).TakeShared(arrivalMemory)
 	}
 	return stream, nil
 }
 
+type restKey struct{}
+
+// ContinueBody adds more bytes to the end of the body. They count for its limit.
+func ContinueBody(c *fiber.Ctx, rest io.Reader) { c.Locals(restKey{}, rest) }
+
 // isArriving reports whether a part of the body can still be on its way.
-func isArriving(c *fiber.Ctx) bool { return isChunked(c) || Length(c) > receivedBody }
+func isArriving(c *fiber.Ctx) bool {
+	return isChunked(c) || Length(c) > receivedBody || c.Locals(restKey{}) != nil
+}
 
 // arrivalMemory is the memory in bytes of the buffers for a body that has not arrived yet.
 const arrivalMemory = 320 << 10
@@ -141,7 +151,7 @@ func ReadBody(c *fiber.Ctx, limit int64) ([]byte, error) {
 	if isArriving(c) {
 		defer Meter(c).Release(arrivalMemory)
 	}
-	if n <= 0 || n > receivedBody {
+	if n <= 0 || isArriving(c) {
 		return ReadAll(c, newBodyReader(c, stream, limit))
 	}
 	data := make([]byte, n)

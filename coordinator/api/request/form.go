@@ -47,6 +47,7 @@ type Store interface {
 // FolderStore is a Store that also takes folders.
 type FolderStore interface {
 	PutFolder(ctx context.Context, name string, archive io.Reader, fileLimit, totalLimit int64) (filelist.List, error)
+	TakeFolder(ctx context.Context, holder string, list filelist.List) error
 }
 
 // InputStore is a Store for the inputs of jobs. It has the operator's limit, and knows resumable uploads.

@@ -181,7 +181,11 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 		return p.storeFolder(ctx, upload, source)
 	}
 	if upload.ContentType == userapi.UploadType {
-		return p.takeUpload(ctx, upload, source)
+		text := bufio.NewReader(source)
+		if start, _ := text.Peek(len(userapi.HeldFolderMark)); string(start) == userapi.HeldFolderMark {
+			return p.takeFolder(ctx, upload, text)
+		}
+		return p.takeUpload(ctx, upload, text)
 	}
 	stored, err := p.store.Put(ctx, source, p.limits.File)
 	switch {

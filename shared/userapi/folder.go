@@ -1,0 +1,210 @@
+package userapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/shared/filelist"
+	"consort/shared/retry"
+)
+
+// HeldFolderMark begins a part of the type UploadType that stands for a folder. The name under which its files were sent
+// as those of a sweep follows. Each further line is "SHA256 SIZE PATH", or "- 0 PATH/" for an empty folder.
+const HeldFolderMark = "folder:"
+
+const (
+	// Small files are sent together, until one of these is reached.
+	batchBytes, batchFiles = 8 << 20, 1000
+	// maxFolderTries is for files that another submit releases meanwhile.
+	maxFolderTries = 3
+)
+
+// submitWithFolders sends large folders by the hashes of their files, so that no file that has arrived is sent again.
+func (c *Client) submitWithFolders(ctx context.Context, s Submission) (Submitted, error) {
+	given := s.Uploads
+	for try := 1; ; try++ {
+		var holders []string
+		s.Uploads = slices.Clone(given)
+		for i, u := range given {
+			if !u.IsFolder() || u.Size < ResumableFrom {
+				continue
+			}
+			f, err := hashFolder(ctx, u, s.Transfer)
+			if err == nil {
+				err = c.sendFolder(ctx, &s, f, given)
+			}
+			if errors.Is(err, errNotResumable) {
+				s.Transfer.note("%s is sent in one request, which cannot be resumed: %v.", u.FileName, err)
+				continue
+			} else if err != nil {
+				return Submitted{}, err
+			}
+			text := strings.NewReader(f.text())
+			s.Uploads[i].Content, s.Uploads[i].Size, holders = uploadID{text}, text.Size(), append(holders, f.holder)
+		}
+
+		submitted, err := c.submitForm(ctx, s)
+		if err == nil {
+			for _, holder := range holders {
+				c.releaseFiles(ctx, holder)
+			}
+		}
+		if holders == nil || !isStatus(err, http.StatusConflict) || try == maxFolderTries {
+			return submitted, err
+		}
+	}
+}
+
+// hashedFolder is an Upload that is a folder, with what is in it.
+type hashedFolder struct {
+	Upload
+	list    filelist.List
+	holder  string           // the same for the same content
+	offsets map[string]int64 // in the tar file, by SHA-256
+	files   []SweepFile      // each content once
+}
+
+// folderRoot stands for the name of a folder, which the server cleans and checks.
+const folderRoot = "_"
+
+func hashFolder(ctx context.Context, u Upload, t UploadOptions) (_ *hashedFolder, err error) {
+	f, archive := &hashedFolder{Upload: u, offsets: map[string]int64{}}, io.NewSectionReader(u.Content, 0, u.Size)
+	f.list, err = filelist.ReadTar(ctx, archive, folderRoot, func(e *filelist.Entry, r io.Reader) error {
+		offset, _ := archive.Seek(0, io.SeekCurrent) // it cannot fail
+		sum := sha256.New()
+		for done := int64(0); done < e.Size; done += batchBytes {
+			t.progress("checking "+u.FileName, offset+done, u.Size)
+			if _, err := io.CopyN(sum, r, min(batchBytes, e.Size-done)); cmp.Or(err, ctx.Err()) != nil {
+				return cmp.Or(err, ctx.Err())
+			}
+		}
+		if e.SHA256 = hex.EncodeToString(sum.Sum(nil)); f.offsets[e.SHA256] == 0 {
+			f.offsets[e.SHA256], f.files = offset, append(f.files, SweepFile{SHA256: e.SHA256, Size: e.Size})
+		}
+		return nil
+	}, func() error { return nil })
+	if err != nil {
+		return nil, fmt.Errorf("read the folder %s: %w", u.FileName, err)
+	}
+	f.holder = "folder-" + f.list.Hash()[:32]
+	return f, nil
+}
+
+func (f *hashedFolder) text() string {
+	var b strings.Builder
+	fmt.Fprintln(&b, HeldFolderMark+f.holder)
+	for _, e := range f.list[1:] {
+		fmt.Fprintln(&b, cmp.Or(e.SHA256, "-"), e.Size, strings.TrimPrefix(e.Path, folderRoot+"/"))
+	}
+	return b.String()
+}
+
+// member is a file in the tar file of a folder.
+type member struct{ *io.SectionReader }
+
+func (member) Close() error { return nil }
+
+func (f *hashedFolder) open(sum string, size int64) member {
+	return member{io.NewSectionReader(f.Content, f.offsets[sum], size)}
+}
+
+// sendFolder sends the files that the server lacks. all are the uploads of the job.
+func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder, all []Upload) error {
+	err := c.sendBatch(ctx, f, nil)
+	if IsNotFound(err) || isStatus(err, http.StatusMethodNotAllowed) || hasCode(err, "feature-level") {
+		return notResumable{errors.New("the server is too old")}
+	} else if err != nil {
+		return err
+	}
+	missing, err := c.MissingFiles(ctx, f.holder, f.files)
+	if err != nil {
+		return err
+	}
+	var bytes, needed int64
+	for _, m := range missing {
+		bytes += m.Size
+	}
+	for _, u := range all {
+		needed += u.Size
+	}
+	if !c.hasRoom(ctx, s.Definition, needed+bytes) { // the files count until the job has the folder
+		c.releaseFiles(ctx, f.holder)
+		return notResumable{errors.New("that would need its size twice in your space")}
+	}
+	if len(missing) < len(f.files) {
+		s.Transfer.note("Sending %d of the %d files of %s; the server has the others.", len(missing), len(f.files), f.FileName)
+	}
+
+	err = c.sendMembers(ctx, f, missing, f.list.Size()-bytes, s.Transfer)
+	if (IsTemporary(err) || err != nil && ctx.Err() != nil) && !errors.Is(err, ErrInterrupted) {
+		return fmt.Errorf("%s: %w: %w", f.FileName, ErrInterrupted, err)
+	}
+	return err
+}
+
+func (c *Client) hasRoom(ctx context.Context, definition string, bytes int64) bool {
+	check := UploadCheck{Definition: definition, Files: []PlannedFile{{Size: bytes}}}
+	return !hasCode(c.checkUpload(ctx, check), "over-limit")
+}
+
+func (c *Client) sendMembers(ctx context.Context, f *hashedFolder, missing []SweepFile, sent int64, t UploadOptions) error {
+	var batch filelist.List
+	total := f.list.Size()
+	for i, m := range missing {
+		if m.Size < ResumableFrom {
+			batch = append(batch, filelist.Entry{Path: m.SHA256, SHA256: m.SHA256, Size: m.Size})
+		} else {
+			own, before := t, sent
+			own.Progress = func(_ string, n, _ int64) { t.progress(f.FileName, before+n, total) }
+			if err := c.SendSweepFile(ctx, f.holder, f.FileName+"-"+m.SHA256[:12], m, f.open(m.SHA256, m.Size), own); err != nil {
+				return err
+			}
+			sent += m.Size
+		}
+		if len(batch) == batchFiles || batch.Size() >= batchBytes || i == len(missing)-1 {
+			if err := c.sendBatchPatiently(ctx, f, batch, t); err != nil {
+				return err
+			}
+			sent, batch = sent+batch.Size(), nil
+			t.progress(f.FileName, sent, total)
+		}
+	}
+	return nil
+}
+
+func (c *Client) sendBatchPatiently(ctx context.Context, f *hashedFolder, batch filelist.List, t UploadOptions) error {
+	pause := retry.Backoff{First: 200 * time.Millisecond, Max: 5 * time.Second}
+	for end := time.Now().Add(cmp.Or(t.Outage, DefaultOutage)); ; {
+		if err := c.sendBatch(ctx, f, batch); !IsTemporary(err) || time.Now().After(end) || pause.Wait(ctx, 0) != nil {
+			return err
+		}
+	}
+}
+
+func (c *Client) sendBatch(ctx context.Context, f *hashedFolder, batch filelist.List) error {
+	archive, err := filelist.NewTar(batch, "", func(e filelist.Entry) (filelist.File, error) {
+		return f.open(e.SHA256, e.Size), nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.doAnySize(ctx, &request{
+		method: http.MethodPut, path: APIPrefix + sweepPath(f.holder) + "/files", repeatable: true,
+		header: http.Header{"Content-Type": {"application/octet-stream"}}, length: archive.Size(),
+		body: func() io.Reader { return io.NewSectionReader(archive, 0, archive.Size()) },
+	}, 0)
+}
+
+// releaseFiles ignores errors, because the files expire by themselves.
+func (c *Client) releaseFiles(ctx context.Context, holder string) {
+	_ = c.do(ctx, &request{method: http.MethodDelete, path: APIPrefix + sweepPath(holder) + "/files", repeatable: true})
+}
