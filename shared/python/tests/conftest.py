@@ -68,6 +68,7 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.requests = []  # method, path and headers
         self.change = lambda answer: None
+        self.refusal = lambda method, size: None  # the status with which the proxy itself answers
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def stop(self):
@@ -81,10 +82,12 @@ class Proxy(http.server.ThreadingHTTPServer):
 class Forward(http.server.BaseHTTPRequestHandler):
     def forward(self):
         self.server.requests.append((self.command, self.path, self.headers))
+        body = self.rfile.read(int(self.headers["Content-Length"] or 0))
+        if status := self.server.refusal(self.command, len(body)):
+            self.send_error(status)
+            return
         upstream = http.client.HTTPConnection(urlsplit(SERVER).netloc)
-        upstream.request(
-            self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)), self.headers
-        )
+        upstream.request(self.command, self.path, body, self.headers)
         answer = upstream.getresponse()
         self.status, self.body, self.answer_headers = answer.status, answer.read(), answer.headers
         upstream.close()

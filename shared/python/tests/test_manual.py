@@ -117,7 +117,8 @@ def test_address_of_a_released_wheel_and_upgrade():
 
 def test_pyvo():
     shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
-    done = run(sys.executable, "-c", recipe("pyvo"))
+    Path("netrc").write_text("default login anonymous password guest\n")
+    done = run(sys.executable, "-c", recipe("pyvo"), NETRC="netrc")
     assert "frequency" in done.stdout and done.stderr == ""
 
 

@@ -28,7 +28,7 @@ def test_classes_and_functions():
 
 @pytest.mark.parametrize("name", [name for name in SECTIONS if name != "connect"])
 def test_members(name):
-    section = SECTIONS[name]
+    section = SECTIONS[name].replace("\n", " ")
     for member, value in inspect.getmembers(getattr(consort, name)):
         future = getattr(concurrent.futures.Future, member, None)
         if member.startswith("_") or value is future:

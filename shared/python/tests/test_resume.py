@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import consort
-from consort import _resume
+from consort import _held, _resume
 
 
 @pytest.fixture
@@ -55,3 +55,39 @@ def test_file_of_a_sweep(proxy, cube, name):
     sweep = consort.connect(proxy.url)["probe"].sweep(name=name, each={"input": [cube]})
     sweep.wait()
     assert offsets(proxy) == [0, 1 << 20]
+
+
+def write_folder(*sizes):
+    Path("night/empty").mkdir(parents=True)
+    for number, size in enumerate(sizes):
+        Path(f"night/frame {number}").write_bytes(os.urandom(size))
+    return Path("night")
+
+
+def input_of(c, job):
+    return c._connection.get(f"/api/v1/jobs/{job.id}")["inputs"][0]
+
+
+def test_strict_proxy(c, proxy, name):
+    proxy.refusal = lambda method, size: 413 if size > 100_000 else 405 if method == "PATCH" else None
+    probe, folder = consort.connect(proxy.url)["probe"], write_folder(300_000, 200_000, *[0] * 1000)
+    check_answer(probe(input=folder / "frame 0"), folder / "frame 0")
+    assert input_of(c, probe(input=folder))["files"] == 1002
+    probe.sweep(name=name, each={"input": [folder]}, text="in the request").abort()
+    assert {target for _, target, headers in proxy.requests if headers["Consort-Rest-Of-Body"]} == {
+        "/api/v1/jobs",
+        "/api/v1/sweeps",
+    }
+
+
+def test_folder_continues(c, proxy, monkeypatch):
+    folder = write_folder(1 << 20, 300_000, 0, 200_000)
+    whole = input_of(c, c["probe"](input=folder))
+    monkeypatch.setattr(_resume, "RESUMABLE_FROM", 1 << 20)
+    monkeypatch.setattr(_held, "_BATCH_BYTES", 100_000)
+    proxy.refusal = lambda method, size: 500 if 200_000 < size < 300_000 else None
+    with pytest.raises(consort.Refused):
+        consort.connect(proxy.url)["probe"](input=folder)
+
+    proxy.refusal = lambda method, size: 500 if size > 300_000 else None
+    assert input_of(c, consort.connect(proxy.url)["probe"](input=folder))["sha256"] == whole["sha256"]

@@ -29,6 +29,8 @@ class Credentials:
         expires: datetime.date | None = None,
         endpoint: str | None = None,
         region: str | None = None,
+        header: str | None = None,
+        requester_pays: bool = False,
     ) -> Json:
         """Store a credential, or replace the one with this name.
 
@@ -41,9 +43,12 @@ class Credentials:
         session: the session token of temporary keys for S3.
         expires: when the secret ends; without a time zone, in UTC. Default: what a JSON Web Token says.
         endpoint, region: of the S3 server. Default: Amazon S3.
+        header: for a token, such as "X-Api-Key" or "Authorization: Token". Default: "Authorization: Bearer".
+        requester_pays: pay for downloads from an S3 bucket that demands it.
         """
         body = _secret(name, secret, user, session, expires)
         body.update(prefixes=_texts(prefix), sites=_texts(sites), kind=kind, endpoint=endpoint, region=region)
+        body.update(header=header, requesterPays=requester_pays or None)
         return self._save("PUT", name, body)
 
     def renew(

@@ -63,7 +63,7 @@ class Upload:
     path: str  # as the user has named it; rows of sweeps are named after it
     content: Content | None = None  # None: it is a folder
     members: dict[str, Content] = field(default_factory=dict)  # by their paths; empty folders end with "/"
-    sent_as: str = ""  # the id of the resumable upload that has the content
+    sent_as: str = ""  # the id of the resumable upload that has the content; for a folder, the list of its files
 
     @property
     def name(self) -> str:

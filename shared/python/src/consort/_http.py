@@ -70,6 +70,7 @@ class Connection:
         self.id = known_as or uuid.uuid4().hex
         self._lacks_token = False  # it had one before it was pickled
         self._nodes = Nodes(server)
+        self._overrides_patch = False  # a proxy refuses that method
         self._open_session()
         _connections[self.id] = self
         _fork.register(self)
@@ -166,12 +167,19 @@ class Connection:
         self, method: str, node: str, target: str, read: Callable[[requests.Response], T], options: Json
     ) -> T:
         options = {"timeout": (_STALL_SECONDS if "data" in options else _CONNECT_SECONDS, _STALL_SECONDS), **options}
+        if method == "PATCH" and self._overrides_patch:
+            method, options["headers"] = "POST", {**options.get("headers", {}), "X-HTTP-Method-Override": method}
         try:
             with self._session.request(method, node + target, stream=True, allow_redirects=False, **options) as answer:
                 if answer.status_code >= 300:
                     raise _problem(node, answer)
                 self._nodes.learn(answer.headers)
                 return read(answer)
+        except Refused as error:
+            if method != "PATCH" or error.code or error.status not in (400, 403, 405, 501):
+                raise
+            self._overrides_patch = True
+            return self._send_once(method, node, target, read, options)
         except requests.RequestException as error:
             cause = _root_cause(error)
             if "CERTIFICATE_VERIFY_FAILED" in cause and not self._nodes.leave(node):

@@ -23,6 +23,7 @@ class Multipart:
         self._pieces: list[bytes | Content] = [
             f'{start}"request"\r\nContent-Type: application/json\r\n\r\n{json.dumps(request)}\r\n'.encode()
         ]
+        self.request_size = len(self._pieces[0])
         for name, upload in uploads:
             file_name = upload.name.replace("\\", "\\\\").replace('"', '\\"')
             head = f'{start}"{name}"; filename="{file_name}"\r\nContent-Type: {content_type(upload)}\r\n\r\n'
@@ -40,7 +41,7 @@ class Multipart:
 def _body(upload: Upload) -> Iterable[bytes | Content]:
     if upload.sent_as:
         return [upload.sent_as.encode()]
-    return _tar(upload) if upload.content is None else [upload.content]
+    return tar(upload.members) if upload.content is None else [upload.content]
 
 
 def content_type(upload: Upload) -> str:
@@ -52,8 +53,8 @@ def content_type(upload: Upload) -> str:
     return kind if kind and not compression else "application/octet-stream"
 
 
-def _tar(folder: Upload) -> Iterator[bytes | Content]:
-    for path, content in folder.members.items():
+def tar(members: dict[str, Content]) -> Iterator[bytes | Content]:
+    for path, content in members.items():
         header = tarfile.TarInfo(path)
         header.size, header.type = content.size, tarfile.DIRTYPE if path.endswith("/") else tarfile.REGTYPE
         yield header.tobuf(encoding="utf-8")

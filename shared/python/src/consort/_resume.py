@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import hashlib
+import json
+import tempfile
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Protocol
 
 from ._errors import ConsortError, Refused, Unreachable, warn
 from ._files import Content
-from ._http import Connection, Json, path, read_body, read_json
+from ._http import Connection, Json, new_key, path, read_body, read_json
 
 RESUMABLE_FROM = 32 << 20  # bytes
 
@@ -36,6 +41,58 @@ def send(connection: Connection, name: str, kind: str, content: Content, advance
         warn([f"{name} is sent in one request, which cannot be resumed: {why}"])
         return None
     return sender.run()
+
+
+def needs_pieces(error: Refused | Unreachable, length: int) -> bool:
+    """Return whether a proxy may have refused a request for its size. Some close the connection without an answer."""
+    return length > _SMALLEST_PIECE and not error.code and (isinstance(error, Unreachable) or error.status == 413)
+
+
+def send_any_size(
+    connection: Connection, method: str, target: str, body: Body, private: int = 1, **options: Any
+) -> Json:
+    """Send a request that can be too large for a proxy. Its body then goes as an upload.
+
+    The first `private` bytes stay in the request: they may have secrets, and uploads are stored without encryption.
+    """
+    try:
+        return connection.send(method, target, read_json, data=body, **options)
+    except (Refused, Unreachable) as error:
+        if not needs_pieces(error, len(body)):
+            raise
+    with tempfile.TemporaryDirectory(prefix="consort-request-") as folder:
+        start, rest = b"", Path(folder, "body")
+        with rest.open("wb") as file:
+            for chunk in body:
+                kept = private - len(start)
+                start += chunk[:kept]
+                file.write(chunk[kept:])
+        sender = _Sender(connection, rest.parent.name, "", Content(rest, len(body) - len(start)), lambda _: None)
+        sender.begin()
+        sent_as = sender.run()
+    options["headers"] = {**options.get("headers", {}), "Consort-Rest-Of-Body": sent_as}
+    try:
+        return connection.send(method, target, read_json, data=start, **options)
+    finally:
+        with contextlib.suppress(ConsortError):  # or it expires
+            connection.delete(path("uploads", sent_as))
+
+
+def post_any_size(connection: Connection, target: str, request: Json, **options: Any) -> Json:
+    """Like send_any_size, for JSON. Only its values can have secrets."""
+    start = {key: request[key] for key in request.keys() & {"values"}}
+    text = json.dumps(start | request).encode()
+    headers = {**new_key(), "Content-Type": "application/json"}
+    body = Content(text, len(text))
+    return send_any_size(connection, "POST", target, body, len(json.dumps(start)), headers=headers, **options)
+
+
+class Body(Protocol):
+    """Bytes with a length, which can be read again."""
+
+    def __len__(self) -> int: ...
+
+    def __iter__(self) -> Iterator[bytes]: ...
 
 
 class _Sender:
@@ -128,11 +185,15 @@ class _Sender:
         try:
             target, body = path("uploads", self._id), _Piece(length, chunks)
             self._connection.send("PATCH", target, read_body, retry_for=0, data=body, headers=headers)
-        except Refused as error:
-            if error.status == 413:  # a proxy limits the size of requests
-                self._piece_limit = length // 2
-                self._piece = min(self._piece, self._piece_limit)
-            raise
+        except (Refused, Unreachable) as error:
+            if not needs_pieces(error, length):
+                raise
+            half = max(_SMALLEST_PIECE, length // 2)
+            self._piece = min(self._piece, half)
+            if isinstance(error, Unreachable):
+                raise
+            self._piece_limit, self._upload = half, {}
+            return
         self._piece = min(4 * length, self._piece_limit)
         self._reach(offset + length)
 
@@ -165,7 +226,7 @@ class _Sender:
         if isinstance(error, Refused):
             if error.status == 404 and self._id:
                 return self._begin_again("the server does not have its first part any more")
-            if error.status not in (409, 423) and (error.status != 413 or self._piece_limit < _SMALLEST_PIECE):
+            if error.status not in (409, 423):
                 raise error
         if now - self._failed_at >= _OUTAGE_SECONDS:
             raise Unreachable(f"{error}; submit again within a week to continue the upload of {self._name}") from None

@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
+import itertools
 from collections.abc import Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import PurePosixPath
 
-from . import _resume
-from ._errors import Refused, warn
+from . import _held, _resume
+from ._errors import Refused, Unreachable, warn
 from ._files import Content, Upload
-from ._http import Connection, Json, new_key, path, read_body, read_json
+from ._http import Connection, Json, new_key, path, read_json
 from ._multipart import Multipart, content_type
 from ._progress import Meter
 from ._request import Item
 
 _CHECKED_SIZE = 1 << 20  # bytes from which asking first is cheaper than sending in vain
-_FILES_AT_ONCE = 5000  # in one question
-_PARALLEL_UPLOADS = 8
+_FOLDER_TRIES = 3
 
 
 def submit_job(connection: Connection, request: Json, values: dict[str, list[Item]]) -> Json:
@@ -28,18 +26,47 @@ def submit_job(connection: Connection, request: Json, values: dict[str, list[Ite
     if uploads:
         if len(Multipart(request, uploads)) >= _CHECKED_SIZE:
             _check_sizes(connection, request["definition"], uploads)
-        body = Multipart(request, [(name, _send_if_large(connection, upload)) for name, upload in uploads])
-        headers = {**new_key(), "Content-Type": body.content_type}
-        with Meter("upload", len(body)) as meter:
-            job = connection.send("POST", path("jobs"), read_json, data=_Metered(body, meter), headers=headers)
+        uploads = [(name, _send_from(_resume.RESUMABLE_FROM, connection, upload)) for name, upload in uploads]
+        job = _post_with_folders(connection, request, uploads)
     else:
         job = connection.post(path("jobs"), request, headers=new_key())
     warn(job.get("warnings") or [])
     return job
 
 
-def _send_if_large(connection: Connection, upload: Upload) -> Upload:
-    if upload.content is None or upload.size < _resume.RESUMABLE_FROM:
+def _post_with_folders(connection: Connection, request: Json, uploads: list[tuple[str, Upload]]) -> Json:
+    key, needed = new_key(), len(Multipart(request, uploads))
+    for tries in itertools.count(1):
+        sent = [(name, _held.send_folder(connection, request["definition"], u, needed)) for name, u in uploads]
+        folders = [upload for _, upload in sent if upload.content is None and upload.sent_as]
+        try:
+            job = _post_form(connection, request, sent, key)
+            break
+        except Refused as error:  # another submit may have released some of the files meanwhile
+            if not folders or error.status != 409 or tries == _FOLDER_TRIES:
+                raise
+    for folder in folders:
+        _held.release_folder(connection, folder)
+    return job
+
+
+def _post_form(connection: Connection, request: Json, uploads: list[tuple[str, Upload]], key: dict[str, str]) -> Json:
+    """If a proxy refuses the request, all its files go as resumable uploads."""
+    body = Multipart(request, uploads)
+    try:
+        with Meter("upload", len(body)) as meter:
+            headers = {**key, "Content-Type": body.content_type}
+            return connection.send("POST", path("jobs"), read_json, data=_Metered(body, meter), headers=headers)
+    except (Refused, Unreachable) as error:
+        if not _resume.needs_pieces(error, len(body)):
+            raise
+    body = Multipart(request, [(name, _send_from(1, connection, upload)) for name, upload in uploads])
+    headers = {**key, "Content-Type": body.content_type}
+    return _resume.send_any_size(connection, "POST", path("jobs"), body, body.request_size, headers=headers)
+
+
+def _send_from(size: int, connection: Connection, upload: Upload) -> Upload:
+    if upload.content is None or upload.sent_as or upload.size < size:
         return upload
     with Meter(upload.name, upload.size) as meter:
         sent_as = _resume.send(connection, upload.name, content_type(upload), upload.content, meter.add)
@@ -107,32 +134,7 @@ class SweepFiles:
         return {"sha256": sha256, "size": content.size}
 
     def send(self, connection: Connection, sweep: str) -> None:
-        files = [{"sha256": sha256, "size": content.size} for sha256, content in self._contents.items()]
-        missing: list[Json] = []
-        for first in range(0, len(files), _FILES_AT_ONCE):
-            some = {"files": files[first : first + _FILES_AT_ONCE]}
-            missing += connection.post(path("sweeps", sweep, "missing"), some)["files"] or []
-
-        kind = "application/octet-stream"
-        large = [file for file in missing if file["size"] >= _resume.RESUMABLE_FROM]
-
-        def put(file: Json) -> int:
-            content, target = self._contents[file["sha256"]], path("sweeps", sweep, "files", file["sha256"])
-            connection.send("PUT", target, read_body, data=content, headers={"Content-Type": kind})
-            return content.size
-
-        with Meter("upload", sum(file["size"] for file in missing)) as meter, contextlib.ExitStack() as stack:
-            for file in large:  # in this thread, so that Ctrl-C ends them
-                content = self._contents[file["sha256"]]
-                name = file["sha256"] if isinstance(content.source, bytes) else content.source.name
-                if sent_as := _resume.send(connection, name, kind, content, meter.add):
-                    target = path("sweeps", sweep, "files", file["sha256"])
-                    connection.send("PUT", target, read_body, params={"upload": sent_as})
-                    missing.remove(file)
-            senders = ThreadPoolExecutor(_PARALLEL_UPLOADS)
-            stack.callback(senders.shutdown, wait=False, cancel_futures=True)  # Ctrl-C must not wait for all files
-            for size in senders.map(put, missing):
-                meter.add(size)
+        _held.send_for_sweep(connection, sweep, _held.missing(connection, sweep, self._contents))
 
 
 def submit_sweep(connection: Connection, request: Json, files: SweepFiles) -> Json:
@@ -147,7 +149,7 @@ def submit_sweep(connection: Connection, request: Json, files: SweepFiles) -> Js
 
 def _post_sweep(connection: Connection, request: Json) -> Json:
     try:  # a busy server needs minutes to check 100,000 rows, and is silent meanwhile
-        return connection.post(path("sweeps"), request, headers=new_key(), timeout=(75, 600))
+        return _resume.post_any_size(connection, path("sweeps"), request, timeout=(75, 600))
     except Refused as error:
         error.args = (str(error).replace("Use --replace ", "Use replace=True "),)
         raise
