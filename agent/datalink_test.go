@@ -3,7 +3,6 @@ package agent
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,10 +88,10 @@ func TestDataLinkWithSeveralFiles(t *testing.T) {
 		case path == "/links" && answers.Add(1) == 1:
 			fmt.Fprint(rw, linkTable("one/a", "TransientFault: busy"))
 		case path == "/links":
-			fmt.Fprint(rw, linkTable("one/a", fmt.Sprint("two/a?Signature=", answers.Load()), "empty"))
+			fmt.Fprint(rw, linkTable("one/a", fmt.Sprint("two/a?token=", answers.Load()), "empty"))
 		case path == "/gap":
 			fmt.Fprint(rw, linkTable("one/a", "NotFoundFault: lost"))
-		case path == "/two/a" && r.URL.RawQuery == "Signature=2": // it has expired
+		case path == "/two/a" && r.URL.RawQuery == "token=2": // it has expired
 			rw.WriteHeader(http.StatusForbidden)
 		case path == "/one/a" && tape.Add(1) == 1:
 			rw.WriteHeader(http.StatusAccepted)
@@ -102,9 +101,8 @@ func TestDataLinkWithSeveralFiles(t *testing.T) {
 	})
 	w.start()
 	code := agenttest.Code("grep '' in/a in/2-a in/empty >answer.txt")
-	text := regexp.MustCompile(`(?s)\[\[input]].*?\n\n`).ReplaceAllString(code["definition.toml"],
-		"[[input]]\nname = 'data'\nfile = 'in/'\nfrom = ['url']\nmultiplicity = '1..3'\n\n")
-	code["definition.toml"] = strings.Replace(text, "format = 1", "format = 2", 1)
+	code["definition.toml"] = strings.NewReplacer("format = 1", "format = 2", "data.txt", "in/",
+		`from = ["upload"]`, "from = ['url']\nmultiplicity = '0..3'").Replace(code["definition.toml"])
 	queue := func(paths ...string) siteapi.AttemptRef {
 		lease := w.c.Lease(code)
 		for _, path := range paths {

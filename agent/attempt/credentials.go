@@ -64,12 +64,14 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 	}
 	addSecrets(&f.secrets, c)
 	addSecrets(&f.logins, c)
-	held, why := failf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem), "it has expired or may not be used here"
+	held := failf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem)
+	why, _, _ := strings.Cut(c.Problem, ";") // advice follows
 	if c.Problem == "" {
+		f.noteLinkedLogin(s)
 		if got, err = f.get(ctx, s); !errors.Is(err, staging.ErrCredential) {
 			return got, err
 		}
-		held, why = credentialFailure(c.Name, err), "the archive has refused it"
+		held, why, s.isLastTry = credentialFailure(c.Name, err), "the archive has refused it", true
 	}
 	if s.isLinked {
 		held.Credential = c.Name
@@ -77,12 +79,25 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 
 	s.credential, s.afterLogin = nil, false
 	public, err := f.get(ctx, s)
-	if mayLackLogin(err) {
+	if failure, ok := errors.AsType[*Failure](err); mayLackLogin(err) ||
+		ok && s.isLastTry && failure.Class == definition.ClassTransfer {
 		return got, held
 	} else if err == nil {
-		f.notef("input %s was fetched as public data, without the credential %s: %s", f.in.Name, c.Name, why)
+		f.notef("input %s was fetched without the credential %s, so it lacks any rows or files that only a login shows: %s",
+			f.in.Name, c.Name, why)
 	}
 	return public, err
+}
+
+// noteLinkedLogin names a credential that the user could not foresee from the input's URL.
+func (f *fetcher) noteLinkedLogin(s source) {
+	if c := s.credential; c.Name != f.in.Credential {
+		cost := ""
+		if c.RequesterPays {
+			cost = ", which pays for the download"
+		}
+		f.notef("input %s: its DataLink answer leads to an address of the credential %s%s", f.in.Name, c.Name, cost)
+	}
 }
 
 // mayLackLogin reports whether a download may have failed for lack of a login. Archives also say that by 404, by a fault

@@ -51,10 +51,10 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 		}
 		return nil, nil
 	case links.Gap == "":
-	case len(links.Files) > 0 && !in.def.Multiplicity.Many():
-		f.notef("input %s: the DataLink answer names a file, but %s", in.Name, f.secrets.Remove(links.Gap))
 	case links.IsTransient:
 		return nil, fmt.Errorf("%w: %s", errTransientFault, links.Gap)
+	case len(links.Files) > 0 && !in.def.Multiplicity.Many():
+		f.notef("input %s: the DataLink answer names a file, but %s", in.Name, f.secrets.Remove(links.Gap))
 	default:
 		return nil, failf(definition.ClassUser, "input %s: %s is a DataLink answer, but %s",
 			in.Name, prov.PublicURL(address), links.Gap)
@@ -70,12 +70,12 @@ func (f *fetcher) followLinks(ctx context.Context, answer source, links []string
 	if err := checkLinkedFiles(f.in.def, len(f.files)+len(links)); err != nil {
 		return err
 	}
-	if f.isSeveral = f.isSeveral || len(links) > 1; !f.isSeveral {
-		f.secrets.AddKeys(links[0])
-		f.notef("input %s is the file #this of a DataLink answer: %.300s", f.in.Name, f.shown(links[0]))
-	}
+	f.isSeveral = f.isSeveral || len(links) > 1
 	for i := range links {
 		s, got, err := f.getLink(ctx, answer, links, i)
+		if !f.isSeveral {
+			f.notef("input %s is the file #this of a DataLink answer: %.300s", f.in.Name, f.shown(links[i]))
+		}
 		if err == nil {
 			err = f.place(ctx, s, got)
 		}
@@ -89,9 +89,6 @@ func (f *fetcher) followLinks(ctx context.Context, answer source, links []string
 // getLink fetches one of the links of an answer. Signatures can expire during long downloads. So after a refusal, it
 // replaces all links with those of a new answer, for as long as that leads further.
 func (f *fetcher) getLink(ctx context.Context, answer source, links []string, i int) (s source, got fetched, err error) {
-	isSameFile := func(a, b string) bool {
-		return len(links) == 1 || staging.WithoutSignature(a) == staging.WithoutSignature(b)
-	}
 	for reached := int64(-1); ; reached = got.Size {
 		if s, err = f.linkedSource(ctx, answer, links[i]); err != nil {
 			return s, got, err
@@ -103,11 +100,22 @@ func (f *fetcher) getLink(ctx context.Context, answer source, links []string, i 
 			return s, got, err
 		}
 		fresh, freshErr := f.getWithLogin(ctx, answer)
-		if freshErr != nil || !slices.EqualFunc(fresh.links, links, isSameFile) || fresh.links[i] == links[i] {
+		if freshErr != nil || !areSameFiles(fresh.links, links) || fresh.links[i] == links[i] {
 			return s, got, cmp.Or(freshErr, err)
 		}
 		copy(links, fresh.links)
 	}
+}
+
+// areSameFiles reports whether two answers are sure to have the same files in the same order.
+func areSameFiles(fresh, links []string) bool {
+	seen := map[string]bool{}
+	return slices.EqualFunc(fresh, links, func(a, b string) bool {
+		file := staging.WithoutAccess(a)
+		isSame := !seen[file] && file == staging.WithoutAccess(b)
+		seen[file] = true
+		return isSame || len(links) == 1
+	})
 }
 
 // checkLinkedFiles returns a Failure if DataLink answers give an input more files than it takes.

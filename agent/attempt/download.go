@@ -48,6 +48,7 @@ type source struct {
 	isLinked   bool                // the lease does not name that credential
 	depth      int                 // DataLink answers before it
 	afterLogin bool                // see staging.Rules
+	isLastTry  bool                // an error that may pass ends the download, too
 	via        string              // see staging.Rules
 }
 
@@ -101,12 +102,17 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 // shown returns a URL for the readers of the job.
 func (f *fetcher) shown(address string) string { return f.secrets.Remove(prov.PublicURL(address)) }
 
+// roomForLinks is how many bytes a DataLink answer may have for an input whose files must be smaller.
+const roomForLinks = 1 << 20
+
 // get fetches one URL into the cache, and finds out what it is.
 func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	limits := fetchLimitsOf(f.in.def, f.in.permission)
 	limits.Credential, limits.Owner, limits.AfterLogin, limits.Via = s.credential, f.lease.Owner, s.afterLogin, s.via
+	most := limits.MaxBytes
+	limits.MaxBytes = min(max(most, roomForLinks), f.in.permission.MaxInput)
 	var linksErr error
-	err = f.retryDownload(ctx, f.in.Name, func() (reached int64, err error) {
+	try := func() (reached int64, err error) {
 		if got.Download, err = f.rt.Cache.Download(ctx, f.rt.Downloader, s.address, limits.Rules); err == nil {
 			if got.links, linksErr = f.linksOf(ctx, s.address, got.Download); errors.Is(linksErr, errTransientFault) {
 				err = linksErr
@@ -116,7 +122,16 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 			err = redactedError{err, &f.secrets} // the log and the reason for a wait have it
 		}
 		return got.Size, err
-	})
+	}
+	if s.isLastTry {
+		_, err = try()
+	} else {
+		err = f.retryDownload(ctx, f.in.Name, try)
+	}
+	if most < limits.MaxBytes && errors.Is(err, staging.ErrTooLarge) ||
+		err == nil && linksErr == nil && got.links == nil && got.Size > most {
+		err = fmt.Errorf("fetch %s: %w: the limit is %d bytes", f.shown(s.address), staging.ErrTooLarge, most)
+	}
 	got.Name = f.logins.Remove(got.Name)
 	switch {
 	case ctx.Err() != nil:

@@ -53,7 +53,8 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 	}
 	if in.Credential != "" && (isLogin || got.Target != "") {
 		failure := failf(definition.ClassCredential, "input %s: %s %s", in.Name, prov.PublicURL(in.URL), what)
-		if failure.cause = staging.ErrCredential; isLogin && got.Target != "" && !strings.Contains(got.Target, "//"+asked.Host+"/") {
+		failure.cause = staging.ErrCredential
+		if isLogin && got.Target != "" && !strings.Contains(got.Target, "//"+asked.Host+"/") {
 			failure.cause = errOtherLogin
 		}
 		return failure

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
@@ -43,9 +44,7 @@ func (r *Rules) send(t http.RoundTripper, jar http.CookieJar, req *http.Request)
 	c := r.Credential
 	region := cmp.Or(c.Region, "us-east-1")
 	login := withCredential(req, c, region)
-	for _, cookie := range jar.Cookies(req.URL) {
-		login.AddCookie(cookie)
-	}
+	setCookies(login, jar.Cookies(req.URL))
 	resp, err = t.RoundTrip(login)
 	if err == nil && c.Kind == siteapi.CredentialS3 && resp.StatusCode == http.StatusBadRequest {
 		if _, wanted := s3Error(resp); wanted != "" && wanted != region {
@@ -78,4 +77,15 @@ func withCredential(req *http.Request, c *siteapi.Credential, region string) *ht
 		return signer.SignV4(*req, c.User, c.Secret, c.SessionToken, region)
 	}
 	return req
+}
+
+// setCookies adds cookies to a request, in place of those with their names.
+func setCookies(req *http.Request, cookies []*http.Cookie) {
+	for _, cookie := range cookies {
+		others := slices.DeleteFunc(strings.Split(req.Header.Get("Cookie"), ";"), func(pair string) bool {
+			return strings.HasPrefix(strings.TrimSpace(pair), cookie.Name+"=")
+		})
+		req.Header.Set("Cookie", strings.TrimSpace(strings.Join(others, ";")))
+		req.AddCookie(cookie)
+	}
 }

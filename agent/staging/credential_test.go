@@ -216,3 +216,11 @@ func TestRequesterPays(t *testing.T) {
 	rules.Credential = nil
 	wantCause("/there", ErrNoFile, "it is private; then store its keys")
 }
+
+func TestNewCookieReplacesTheStoredOne(t *testing.T) {
+	home := web(t, map[string]http.HandlerFunc{"/echo": echoLogin, "/": with("Set-Cookie", "a=new", to("/echo"))})
+	rules := loginRules(siteapi.Credential{Kind: "cookie", Secret: "a=old; b=1", Prefixes: []string{home}}, home+"/")
+	if got, err := newCache(t, 99).Download(t.Context(), &Downloader{}, home, rules); got.SHA256 != sha([]byte("got:b=1; a=new")) {
+		t.Errorf("the server did not get the cookies b=1; a=new: %v", err)
+	}
+}

@@ -94,6 +94,8 @@ func (r *Rules) checkLogin(resp *http.Response, isConditional bool) error {
 		return missingError(missing + ": the server answers " + answer)
 	case !isRefused:
 		return nil
+	case status == http.StatusForbidden && isSigned(resp.Request.URL.String()):
+		return setupError(withoutQuery(resp.Request.URL) + " answers " + answer + "; " + oldSignature)
 	case isSent:
 		return fmt.Errorf("%w: the server answers %s", ErrCredential, answer)
 	case resp.Request.Response != nil:
@@ -111,10 +113,14 @@ func (r *Rules) whyNotSent(req *http.Request) string {
 	case isUnencrypted(req.URL):
 		return neverByHTTP
 	}
-	return "the credential has no prefix for that address. If the archive's login is there, store it again with both prefixes"
+	return "the credential has no prefix for that address. Only if that is the archive's own login or mirror, " +
+		"store it again with both prefixes"
 }
 
-const neverByHTTP = "no credential is sent to an address with http://, so give the file's address with https://"
+const (
+	neverByHTTP  = "no credential is sent to an address with http://, so give the file's address with https://"
+	oldSignature = "the signature in the address may have expired"
+)
 
 func isUnencrypted(u *url.URL) bool { return u.Scheme == "http" && !failover.IsLoopback(u.Hostname()) }
 
@@ -135,14 +141,14 @@ func missingLogin(resp *http.Response) error {
 	advice := "if it needs a login, store one with consort credential add, or upload the file"
 	switch code, _ := s3Error(resp); {
 	case isSigned(resp.Request.URL.String()):
-		advice = "the signature in the address may have expired"
+		advice = oldSignature
 	case code == s3Denied:
 		advice = "the bucket has no such key, or it is private; then store its keys with consort credential add, and " +
 			"give the input as s3://BUCKET/KEY"
 	case isUnencrypted(resp.Request.URL):
 		advice += "; " + neverByHTTP
 	case resp.Request.Response != nil:
-		advice += "; the credential needs a prefix for each of the two addresses"
+		advice += "; no credential follows a redirect from outside its prefixes, so give the target as the input"
 	}
 	return fmt.Errorf("%w: the server answers %d %s; %s", ErrNoFile, resp.StatusCode, http.StatusText(resp.StatusCode), advice)
 }

@@ -287,3 +287,25 @@ func TestSignedURL(t *testing.T) {
 	o.url = base + "?id=1&Expires=3&Signature=wrong"
 	o.wantError(ErrNoFile, status(http.StatusForbidden))
 }
+
+// TestOtherFileWithTheSameValidator: an ETag belongs to one URL, and a checksum knows better than a time.
+func TestOtherFileWithTheSameValidator(t *testing.T) {
+	for tag, want := range map[string][2]string{
+		`"1"`: {"two", "[bytes=0-0][]"}, `"` + sha([]byte("one")) + `"`: {"one", "[bytes=0-0]"},
+	} {
+		o := newOrigin(t)
+		o.rules.Via, o.url = o.url+"links", o.url+"?key=night1&token=a"
+		o.want("one", "[]", tagged("one", tag))
+		o.url += "b"
+		o.want("one", "[bytes=0-0]", tagged("one", tag))
+		o.url = strings.Replace(o.url, "night1", "night2", 1)
+		o.want(want[0], want[1], tagged(want[0], tag))
+	}
+
+	o := newOrigin(t)
+	summed := func(s string) http.HandlerFunc {
+		return with("Digest", "sha-256="+sha([]byte(s)), dated(s, time.Unix(1e9, 0)))
+	}
+	o.want("one", "[]", summed("one"))
+	o.want("two", "[bytes=0-0][]", summed("two"))
+}

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"consort/shared/prov"
 )
 
 // remoteVersion is what a server says about the version of a file.
 type remoteVersion struct {
 	Source         string // key of the URL after redirects; files at different URLs can have the same ETag
-	AnyQuery       bool   // Source is without the query; see ignoreQuery
+	AnyQuery       bool   // Source lacks a part of the query; see ignoreQuery
 	ETag, Modified string // only if they are strong validators (RFC 9110, section 8.8)
 	Size           int64  // bytes; -1: not known
 	Private        bool   // the server forbids using the complete file for other requests
@@ -30,11 +32,14 @@ func (n *remoteNote) isConfirmedBy(v remoteVersion, h http.Header) bool {
 	if n.Complete && v.Size >= 0 {
 		known.Size = n.Bytes
 	}
+	ofWhole := digestOf(http.Header{"Repr-Digest": h.Values("Repr-Digest"), "Digest": h.Values("Digest")})
 	switch encodings, err := encodingsOf(h); {
 	case err != nil || !slices.Equal(encodings, n.Encodings) || known.Size >= 0 && v.Size != known.Size:
 		return false
 	case n.Checksum != digest{} && n.Checksum == digestOf(h):
 		return true
+	case ofWhole.Algorithm == n.Checksum.Algorithm && ofWhole != n.Checksum:
+		return false
 	case v.Source != known.Source || n.Complete && v.AnyQuery && v.Size < 0:
 		return false
 	case known.ETag != "":
@@ -82,15 +87,19 @@ func (r *Rules) versionOf(resp *http.Response) (v remoteVersion, offset int64) {
 	return v, offset
 }
 
-// ignoreQuery removes the query from the source. Object stores and CDNs put a new signature there for each request. A
-// query can also select the file, so a strong ETag and the size must identify the version.
+// ignoreQuery removes from the source what object stores and CDNs change for each request. The rest of a query can select
+// the file, and two files can have one ETag, unless that is a hash of their content.
 func (v *remoteVersion) ignoreQuery(resp *http.Response) {
 	target := *resp.Request.URL
 	if target.RawQuery != "" && v.ETag != "" && v.Size != 0 && resp.StatusCode != http.StatusNotModified {
-		target.RawQuery = ""
-		v.Source, v.AnyQuery = noteKey(target.String()), true
+		if hashTag.MatchString(v.ETag) {
+			target.RawQuery = ""
+		}
+		v.Source, v.AnyQuery = noteKey(WithoutAccess(target.String())), true
 	}
 }
+
+var hashTag = regexp.MustCompile(`[0-9a-fA-F]{32}`)
 
 // isPersonal reports whether the file at an address may be for its owner alone.
 func (r *Rules) isPersonal(address string) bool {
@@ -126,6 +135,16 @@ func WithoutSignature(address string) string {
 	}
 	pairs = slices.DeleteFunc(pairs, func(p string) bool { return signature.MatchString(p) || signingTerm.MatchString(p) })
 	return path + "?" + strings.Join(pairs, "&")
+}
+
+// WithoutAccess is WithoutSignature for two links from the same place. It also removes tokens and the like.
+func WithoutAccess(address string) string {
+	path, query, _ := strings.Cut(address, "?")
+	pairs := slices.DeleteFunc(strings.Split(query, "&"), func(p string) bool {
+		isObject := strings.HasPrefix(strings.ToLower(p), "key=")
+		return signature.MatchString(p) || signingTerm.MatchString(p) || !isObject && prov.PublicURL("?"+p) != "?"+p
+	})
+	return strings.TrimSuffix(path+"?"+strings.Join(pairs, "&"), "?")
 }
 
 func isSigned(address string) bool { return WithoutSignature(address) != address }
