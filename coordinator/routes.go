@@ -64,7 +64,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 	}
 	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates})
 	return []api.RouteGroup{
-		api.RestOfBody(s.jobs.OpenUpload),
+		api.RestOfBody(s.jobs.ConsumeUpload),
 		uws.New(lists),
 		opus.New(opus.Config{UWS: lists, ProvSAP: provSAP, URL: s.cfg.OpusURL}),
 		jsonapi.New(jsonapi.Config{

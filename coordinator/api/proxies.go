@@ -27,26 +27,23 @@ func overrideMethod(next fasthttp.RequestHandler) fasthttp.RequestHandler {
 	}
 }
 
-// RestOfBody opens a complete upload of a user. As the first RouteGroup, it continues the body of each request that has
+// RestOfBody consumes a complete upload of a user. As the first RouteGroup, it continues the body of each request that has
 // userapi.RestHeader.
-type RestOfBody func(ctx context.Context, p auth.Principal, id string) (io.ReadCloser, error)
+type RestOfBody func(ctx context.Context, p auth.Principal, id string, use func(io.Reader) error) error
 
 // AddRoutes implements RouteGroup.
-func (open RestOfBody) AddRoutes(r fiber.Router) {
+func (consume RestOfBody) AddRoutes(r fiber.Router) {
 	r.Use(func(c *fiber.Ctx) error {
 		id := c.Get(userapi.RestHeader)
-		if id == "" {
+		if id == "" || c.Context().UserValue(request.TrialKey{}) != nil { // a trial reads no body
 			return c.Next()
 		}
 		if request.Length(c) == 0 {
 			return httperror.BadRequest("a request with " + userapi.RestHeader + " needs a Content-Length of at least 1")
 		}
-		rest, err := open(request.Context(c), request.Principal(c), id)
-		if err != nil {
-			return err
-		}
-		defer rest.Close()
-		request.ContinueBody(c, rest)
-		return c.Next()
+		return consume(request.Context(c), request.Principal(c), id, func(rest io.Reader) error {
+			request.ContinueBody(c, rest)
+			return c.Next()
+		})
 	})
 }

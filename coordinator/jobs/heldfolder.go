@@ -12,8 +12,8 @@ import (
 	"consort/shared/ids"
 )
 
-// ErrFilesGone means that a folder names files that its user has not sent, or that have been released since.
-var ErrFilesGone = errors.New("the server does not have all its files; they were not sent, have changed, or have expired")
+// ErrFilesGone means that a request names files that its user has not sent, or that have been released since.
+var ErrFilesGone = errors.New("the server does not have all that the request names: it was not sent, or has changed or expired")
 
 // HasFile reports whether the sweep with an id holds a file, and whether the file is an input of an owner.
 func HasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwned bool, err error) {

@@ -36,17 +36,25 @@ func (u *Uploads) Take(ctx context.Context, id string) (Upload, error) {
 	}, nil
 }
 
-// OpenUpload opens the file of a finished resumable upload of p.
-func (s *Service) OpenUpload(ctx context.Context, p auth.Principal, id string) (io.ReadCloser, error) {
+// ConsumeUpload deletes a finished resumable upload of p, and calls use with its bytes. So they do not count for p's
+// limit together with the files that are made of them. It fails with ErrFilesGone.
+func (s *Service) ConsumeUpload(ctx context.Context, p auth.Principal, id string, use func(io.Reader) error) error {
 	finished, err := s.cfg.Resumable.Finished(ctx, p, id)
-	if err != nil {
-		return nil, err
+	if errors.Is(err, uploads.ErrNotFound) {
+		return fmt.Errorf("the upload %.40q: %w", id, ErrFilesGone)
+	} else if err != nil {
+		return err
 	}
+	defer s.cfg.Files.Hold(finished.Sha256)()
 	f, err := s.cfg.Files.Open(finished.Sha256)
 	if err != nil {
-		return nil, fmt.Errorf("open the upload %s: %w", id, err)
+		return fmt.Errorf("open the upload %s: %w", id, err)
 	}
-	return f, nil
+	defer f.Close()
+	if err := s.cfg.Resumable.Delete(ctx, p, id); err != nil {
+		return err
+	}
+	return use(f)
 }
 
 // takeUploads returns a request in which the resumable uploads that inputs name have become its Uploads.

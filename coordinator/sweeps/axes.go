@@ -42,7 +42,7 @@ type choice struct {
 func (e *expansion) varyingName(place, typed string) string {
 	name := e.name(place, typed)
 	if p := e.definition.Parameter(name); p != nil && p.Secret {
-		e.add(cmp.Or(place, name), "", "a secret cannot vary, because the table would show it")
+		e.add(cmp.Or(place, name), "", userapi.SecretCannotVary)
 		return ""
 	}
 	if name != "" && (e.plan.Fixed[name] != nil || e.varies[name]) {

@@ -59,7 +59,7 @@ var contents = map[string]string{
 	"1.0": "536c646934be71f2",
 	"1.1": "1c58cd9dce23dfe4",
 	"1.2": "a520a2c9937ff9ea",
-	"1.3": "df0aca3bcc8f9745",
+	"1.3": "b61f9abb15aed851",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }

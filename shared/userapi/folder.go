@@ -21,54 +21,65 @@ import (
 // as those of a sweep follows. Each further line is "SHA256 SIZE PATH", or "- 0 PATH/" for an empty folder.
 const HeldFolderMark = "folder:"
 
-const (
-	// Small files are sent together, until one of these is reached.
-	batchBytes, batchFiles = 8 << 20, 1000
-	// maxFolderTries is for files that another submit releases meanwhile.
-	maxFolderTries = 3
-)
+// FolderPrefix begins the name under which the files of a folder are held. It can be deleted like an upload.
+const FolderPrefix = "folder-"
+
+// Small files are sent together, until one of these is reached.
+const batchBytes, batchFiles = 8 << 20, 1000
 
 // submitWithFolders sends large folders by the hashes of their files, so that no file that has arrived is sent again.
-func (c *Client) submitWithFolders(ctx context.Context, s Submission) (Submitted, error) {
-	given := s.Uploads
-	for try := 1; ; try++ {
-		var holders []string
-		s.Uploads = slices.Clone(given)
-		for i, u := range given {
-			if !u.IsFolder() || u.Size < ResumableFrom {
-				continue
-			}
-			f, err := hashFolder(ctx, u, s.Transfer)
-			if err == nil {
-				err = c.sendFolder(ctx, &s, f, given)
-			}
-			if errors.Is(err, errNotResumable) {
-				s.Transfer.note("%s is sent in one request, which cannot be resumed: %v.", u.FileName, err)
-				continue
-			} else if err != nil {
-				return Submitted{}, err
-			}
-			text := strings.NewReader(f.text())
-			s.Uploads[i].Content, s.Uploads[i].Size, holders = uploadID{text}, text.Size(), append(holders, f.holder)
+func (c *Client) submitWithFolders(ctx context.Context, s Submission) (submitted Submitted, err error) {
+	holders := map[string]bool{}
+	// After the first try, the names are this call's own: another submit may have released the files.
+	for try, salt := 1, ""; ; try, salt = try+1, s.Key {
+		sent := s
+		if sent.Uploads, err = c.sendFolders(ctx, &s, salt, holders); err == nil {
+			submitted, err = c.submitForm(ctx, sent)
 		}
-
-		submitted, err := c.submitForm(ctx, s)
-		if err == nil {
-			for _, holder := range holders {
-				c.releaseFiles(ctx, holder)
-			}
-		}
-		if holders == nil || !isStatus(err, http.StatusConflict) || try == maxFolderTries {
-			return submitted, err
+		if len(holders) == 0 || !hasCode(err, codeFilesGone) || try == maxSendings {
+			break
 		}
 	}
+	for holder := range holders {
+		if err == nil || hasCode(err, codeFilesGone) {
+			c.releaseFiles(ctx, holder)
+		} else {
+			s.Transfer.note("What has arrived of the folder is kept for a day. To free its space now: consort upload rm %s", holder)
+		}
+	}
+	return submitted, err
+}
+
+// sendFolders returns the uploads with lists in place of the large folders, and adds the names that hold their files.
+func (c *Client) sendFolders(ctx context.Context, s *Submission, salt string, holders map[string]bool) ([]Upload, error) {
+	uploads := slices.Clone(s.Uploads)
+	for i, u := range uploads {
+		if !u.IsFolder() || u.Size < ResumableFrom {
+			continue
+		}
+		f, err := hashFolder(ctx, u, s.Transfer)
+		if err != nil {
+			return nil, err
+		}
+		f.holder = FolderPrefix + filelist.Hash([]byte(fmt.Sprint(u.FileName, " ", i, salt)))[:16]
+		if err = c.sendFolder(ctx, s, f); errors.Is(err, errNotResumable) {
+			s.Transfer.note("%s is sent as a whole, which cannot be resumed: %v.", u.FileName, err)
+			continue
+		}
+		if holders[f.holder] = true; err != nil {
+			return nil, err
+		}
+		text := strings.NewReader(f.text())
+		uploads[i].Content, uploads[i].Size = uploadID{text}, text.Size()
+	}
+	return uploads, nil
 }
 
 // hashedFolder is an Upload that is a folder, with what is in it.
 type hashedFolder struct {
 	Upload
 	list    filelist.List
-	holder  string           // the same for the same content
+	holder  string           // the same for the same command, also after a change of the folder
 	offsets map[string]int64 // in the tar file, by SHA-256
 	files   []SweepFile      // each content once
 }
@@ -95,7 +106,6 @@ func hashFolder(ctx context.Context, u Upload, t UploadOptions) (_ *hashedFolder
 	if err != nil {
 		return nil, fmt.Errorf("read the folder %s: %w", u.FileName, err)
 	}
-	f.holder = "folder-" + f.list.Hash()[:32]
 	return f, nil
 }
 
@@ -117,8 +127,8 @@ func (f *hashedFolder) open(sum string, size int64) member {
 	return member{io.NewSectionReader(f.Content, f.offsets[sum], size)}
 }
 
-// sendFolder sends the files that the server lacks. all are the uploads of the job.
-func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder, all []Upload) error {
+// sendFolder sends the files that the server lacks.
+func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder) error {
 	err := c.sendBatch(ctx, f, nil)
 	if IsNotFound(err) || isStatus(err, http.StatusMethodNotAllowed) || hasCode(err, "feature-level") {
 		return notResumable{errors.New("the server is too old")}
@@ -133,7 +143,7 @@ func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder,
 	for _, m := range missing {
 		bytes += m.Size
 	}
-	for _, u := range all {
+	for _, u := range s.Uploads {
 		needed += u.Size
 	}
 	if !c.hasRoom(ctx, s.Definition, needed+bytes) { // the files count until the job has the folder

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 )
 
@@ -18,6 +20,7 @@ const (
 	// MethodHeader makes a POST to the JSON API count as a PATCH, for proxies that refuse that method.
 	MethodHeader = "X-HTTP-Method-Override"
 	// RestHeader has the id of a complete upload with the rest of a request's body, for proxies that limit its size.
+	// The request deletes the upload.
 	RestHeader = "Consort-Rest-Of-Body"
 )
 
@@ -66,6 +69,20 @@ func (c *Client) doAnySize(ctx context.Context, r *request, private int64) error
 			return err
 		}
 	}
+	for try := 1; ; try++ {
+		if err := c.doWithUpload(ctx, *r, private); !hasCode(err, codeFilesGone) || try == maxSendings {
+			return err
+		}
+	}
+}
+
+const (
+	// codeFilesGone means that another request has used or released what was sent for this one.
+	codeFilesGone = "files-gone"
+	maxSendings   = 3
+)
+
+func (c *Client) doWithUpload(ctx context.Context, r request, private int64) error {
 	start, body := make([]byte, private), r.body()
 	if _, err := io.ReadFull(body, start); err != nil {
 		return err
@@ -74,11 +91,13 @@ func (c *Client) doAnySize(ctx context.Context, r *request, private int64) error
 	if err != nil {
 		return fmt.Errorf("send the request in pieces, because it did not pass as a whole: %w", err)
 	}
-	defer func() { _ = c.DeleteUpload(ctx, rest.ID) }() // or it expires
 
 	r.body, r.length = func() io.Reader { return bytes.NewReader(start) }, private
 	r.header.Set(RestHeader, rest.ID)
-	return c.do(ctx, r)
+	if err = c.do(ctx, &r); err != nil {
+		_ = c.DeleteUpload(ctx, rest.ID) // it may not have arrived
+	}
+	return err
 }
 
 func (c *Client) uploadStream(ctx context.Context, r io.Reader) (*ResumableUpload, error) {
@@ -94,3 +113,32 @@ func (c *Client) uploadStream(ctx context.Context, r io.Reader) (*ResumableUploa
 	}
 	return c.Upload(ctx, Upload{FileName: filepath.Base(f.Name()), Content: f, Size: size}, UploadOptions{})
 }
+
+// checkNoSecretVaries refuses what the server would refuse only after an upload has stored the secrets.
+func (c *Client) checkNoSecretVaries(ctx context.Context, s *SubmitSweep) error {
+	var d struct {
+		Content struct {
+			Parameters []struct {
+				Name   string
+				Secret bool
+			}
+		}
+	}
+	if err := c.getJSON(ctx, "/definitions/"+url.PathEscape(s.Definition), nil, &d); err != nil {
+		return err
+	}
+	varied := slices.Clone(cmp.Or(s.Rows, new(RowsTable)).Columns)
+	for _, each := range s.Each {
+		varied = append(varied, each.Name)
+	}
+	for _, p := range d.Content.Parameters {
+		isNamed := func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), p.Name) }
+		if p.Secret && slices.ContainsFunc(varied, isNamed) {
+			return &Problem{Status: http.StatusBadRequest, Code: "invalid", Detail: p.Name + ": " + SecretCannotVary}
+		}
+	}
+	return nil
+}
+
+// SecretCannotVary is why a sweep is refused that has a secret parameter in its rows.
+const SecretCannotVary = "a secret cannot vary, because the table would show it"

@@ -314,7 +314,9 @@ func (s *sender) recoverFrom(ctx context.Context, err error) error {
 	s.isCurrent = false
 	if s.failedAt.IsZero() {
 		s.failedAt = time.Now()
-		s.note("The upload of %s waits: %v.", s.name, err)
+		if !isStatus(err, http.StatusConflict) { // another process has sent these bytes
+			s.note("The upload of %s waits: %v.", s.name, err)
+		}
 	}
 	if hasCode(err, "upload-away") && s.awaySince.IsZero() {
 		s.awaySince = time.Now()

@@ -42,11 +42,16 @@ func (c *Client) postRepeatably(ctx context.Context, path, key string, body, int
 	}
 	switch s := body.(type) {
 	case SubmitSweep:
+		if r.length > smallestPiece {
+			if err := c.checkNoSecretVaries(ctx, &s); err != nil {
+				return err
+			}
+		}
 		start, err := json.Marshal(SubmitSweep{Name: s.Name, Definition: s.Definition, Values: s.Values})
 		if err != nil {
 			return err
 		}
-		return c.doAnySize(ctx, r, int64(len(start))) // only Values can have secrets
+		return c.doAnySize(ctx, r, int64(len(start))) // only Values may have secrets
 	case SweepFiles:
 		return c.doAnySize(ctx, r, 0)
 	}

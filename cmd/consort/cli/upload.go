@@ -95,7 +95,8 @@ func adviseResuming(err error) error {
 	if !errors.Is(err, userapi.ErrInterrupted) {
 		return err
 	}
-	return &advice{err, "Run the same command again within a week, for a folder within a day: the upload continues where it stopped."}
+	return &advice{err, "Run the same command again within a week, for a folder within a day: " +
+		"the upload continues where it stopped."}
 }
 
 // uploadOptions returns the options with which large files get a progress bar. The caller must call endBar.

@@ -190,7 +190,8 @@ func archiveOptions(t *testing.T) map[string][]string {
 		t.Fatal(err)
 	}
 	options := map[string][]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| ([^|]+) \\| (`https[^|]+)\\|(.*)\\|$").FindAllStringSubmatch(string(manual), -1) {
+	rows := regexp.MustCompile("(?m)^\\| ([^|]+) \\| (`https[^|]+)\\|(.*)\\|$")
+	for _, row := range rows.FindAllStringSubmatch(string(manual), -1) {
 		for _, prefix := range regexp.MustCompile("https://[^`]+").FindAllString(row[2], -1) {
 			options[row[1]] = append(options[row[1]], "--prefix", prefix)
 		}
@@ -233,7 +234,7 @@ func TestArchives(t *testing.T) {
 	u := s.userIn(t)
 	s.credentialCommand(t, "refused", "renew", "eso")
 	m.wantOnlyPublicFiles(t, s, "may have expired")
-	s.credentialCommand(t, "expiring", "renew", "eso", "--expires", "8s")
+	s.credentialCommand(t, "expiring", "renew", "eso", "--expires", "15s")
 	testenv.WaitFor(t, "the token expires", func() bool {
 		return strings.Contains(u.mustGet("/api/v1/credentials"), `"expired":true`)
 	})

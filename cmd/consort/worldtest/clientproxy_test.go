@@ -118,6 +118,11 @@ func TestClientBehindStrictProxy(t *testing.T) {
 	}
 	w.write("many", append(slices.Repeat([]int{0}, 3000), 300<<10)...) // their list is too large, too
 	w.must(front, "sweep submit sums --name scan -p key=planted-secret --each data=@many")
+	writeFile(t, filepath.Join(w.home, "rows.csv"), "key\n"+strings.Repeat("planted-secret\n", 20_000))
+	_, err := w.try(front, "sweep submit sums --name keys -f data=@one/0000 --rows rows.csv")
+	if !strings.Contains(fmt.Sprint(err), userapi.SecretCannotVary) {
+		t.Errorf("secrets in rows: got %v, want a refusal", err)
+	}
 	w.write("code", 500<<10)
 	writeFile(t, filepath.Join(w.home, "code", "definition.toml"),
 		strings.Replace(sumsDefinition, `version = "1"`, "version = '2'\nfiles = ['0000']", 1))

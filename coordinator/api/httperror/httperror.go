@@ -102,7 +102,7 @@ var rules = []rule{
 	{sftpserver.ErrNoLease, http.StatusConflict, siteapi.CodeStale},
 	{attempts.ErrUploadAway, http.StatusServiceUnavailable, siteapi.CodeAway},
 	{jobs.ErrOnItsWay, http.StatusServiceUnavailable, userapi.CodeOnItsWay},
-	{jobs.ErrFilesGone, http.StatusConflict, "conflict"},
+	{jobs.ErrFilesGone, http.StatusConflict, "files-gone"},
 	{jobs.ErrAtSite, http.StatusConflict, "conflict"},
 	{jobs.ErrLost, http.StatusGone, "lost"},
 	{uploads.ErrNotFound, http.StatusNotFound, "not-found"},

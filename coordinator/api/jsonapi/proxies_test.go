@@ -38,11 +38,15 @@ func TestPiecesBelongToTheirUser(t *testing.T) {
 	const rest = `"definition":"probe"}`
 	length := http.Header{userapi.UploadLengthHeader: {fmt.Sprint(len(rest))}}
 	var upload userapi.ResumableUpload
-	if err := json.Unmarshal([]byte(send(coordtest.Alice, 201, "POST /uploads", userapi.PieceType, rest, length)), &upload); err != nil {
+	begun := send(coordtest.Alice, 201, "POST /uploads", userapi.PieceType, rest, length)
+	if err := json.Unmarshal([]byte(begun), &upload); err != nil {
 		t.Fatal(err)
 	}
-	send(coordtest.Bob, 404, "POST /jobs", "application/json", "{", http.Header{userapi.RestHeader: {upload.ID}})
+	send(coordtest.Bob, 409, "POST /jobs", "application/json", "{", http.Header{userapi.RestHeader: {upload.ID}})
 	send(coordtest.Alice, 201, "POST /jobs", "application/json", "{", http.Header{userapi.RestHeader: {upload.ID}})
+	send(coordtest.Alice, 404, "GET /uploads/"+upload.ID, "", "", nil)
+	send(coordtest.Alice, 204, "DELETE /uploads/folder-1", "", "", nil)
+	submit(coordtest.Alice, 400, "no hash")
 
 	length.Set("Upload-Concat", "partial")
 	w.WantWords(send(coordtest.Alice, 400, "POST /uploads", "", "", length), "Upload-Concat is not supported")

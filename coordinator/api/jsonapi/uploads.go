@@ -175,6 +175,9 @@ func (h *Handlers) getUpload(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) deleteUpload(c *fiber.Ctx) error {
+	if strings.HasPrefix(c.Params("id"), userapi.FolderPrefix) {
+		return h.releaseSweepFiles(c, request.Principal(c), c.Params("id"))
+	}
 	return sendSaved(c, false, h.Uploads.Delete(request.Context(c), request.Principal(c), c.Params("id")))
 }
 

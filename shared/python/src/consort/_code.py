@@ -110,6 +110,7 @@ class Code:
             columns, lines = self._fields.rows(rows)
             request["rows"] = {"columns": columns, "rows": [{"cells": files.texts(line)} for line in lines]}
 
+        self._check_no_secret_varies([*each, *request.get("rows", {}).get("columns", [])])
         change = submit_sweep(self._client._connection, request, files)
         info = change["sweep"]
         if info["definitionVersion"] != self.version:
@@ -119,6 +120,14 @@ class Code:
         if change["new"] + change["again"] + change["kept"] < info["counts"]["rows"]:  # it may have other rows
             sweep._refresh()
         return sweep
+
+    def _check_no_secret_varies(self, names: list[str]) -> None:
+        """Behind a proxy, the server would refuse that only after an upload has stored the secrets."""
+        secrets = {p["name"].lower() for p in self.definition.get("parameters") or [] if p.get("secret")}
+        why = "a secret cannot vary, because the table would show it"
+        for name in names:
+            if name.strip().lower() in secrets:
+                raise Refused(f"{name}: {why}", 400, "invalid", {name: why})
 
     def _version_for(self, request: Json) -> str:
         """Return the version of this object, unless a sweep with the name exists and is to keep its own."""

@@ -19,7 +19,6 @@ _FILES_AT_ONCE = 5000  # in one question
 _PARALLEL_UPLOADS = 8
 _BATCH_BYTES, _BATCH_FILES = 8 << 20, 1000  # small files of a folder are sent together, until one of these is reached
 _KIND = "application/octet-stream"
-_MARK = "folder:"
 
 Files = dict[str, Content]  # by SHA-256
 _Advance = Callable[[int], None]
@@ -77,14 +76,12 @@ def send_for_sweep(connection: Connection, sweep: str, files: Files) -> None:
             meter.add(size)
 
 
-def send_folder(connection: Connection, definition: str, folder: Upload, needed: int) -> Upload:
+def send_folder(connection: Connection, definition: str, folder: Upload, holder: str, needed: int) -> Upload:
     """Send the files of a large folder, by the rules of shared/userapi/folder.go. The job needs `needed` bytes."""
     if folder.content is not None or folder.size + 512 * len(folder.members) < _resume.RESUMABLE_FROM:
         return folder
     sums = {name: content.sha256() for name, content in folder.members.items() if not name.endswith("/")}
     lines = "".join(f"{sums.get(name, '-')} {content.size} {name}\n" for name, content in folder.members.items())
-    holder = "folder-" + hashlib.sha256(lines.encode()).hexdigest()[:32]
-    sent = dataclasses.replace(folder, sent_as=f"{_MARK}{holder}\n{lines}")
     try:
         _send_batch(connection, holder, {})  # an older server lacks the route
         files = missing(connection, holder, {sha256: folder.members[name] for name, sha256 in sums.items()})
@@ -93,9 +90,9 @@ def send_folder(connection: Connection, definition: str, folder: Upload, needed:
     except Refused as error:
         if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
             raise
-        release_folder(connection, sent)
+        release(connection, holder)
         why = "that would need its size twice in your space" if error.code == "over-limit" else "the server is too old"
-        warn([f"{folder.name} is sent in one request, which cannot be resumed: {why}"])
+        warn([f"{folder.name} is sent as a whole, which cannot be resumed: {why}"])
         return folder
 
     with Meter(folder.name, size) as meter:
@@ -106,7 +103,7 @@ def send_folder(connection: Connection, definition: str, folder: Upload, needed:
                 meter.add(_send_batch(connection, holder, batch))
                 batch = {}
         meter.add(_send_batch(connection, holder, batch))
-    return sent
+    return dataclasses.replace(folder, sent_as=f"folder:{holder}\n{lines}")
 
 
 def _check_room(connection: Connection, definition: str, size: int) -> None:
@@ -124,7 +121,11 @@ def _send_batch(connection: Connection, holder: str, files: Files) -> int:
     return sum(map(len, files.values()))
 
 
-def release_folder(connection: Connection, folder: Upload) -> None:
-    holder = folder.sent_as.partition("\n")[0].removeprefix(_MARK)
+def holder_of(folder: Upload, place: int, salt: str) -> str:
+    """Return a name that is the same for the same call, also after a change of the folder."""
+    return "folder-" + hashlib.sha256(f"{folder.path} {place}{salt}".encode()).hexdigest()[:16]
+
+
+def release(connection: Connection, holder: str) -> None:
     with contextlib.suppress(ConsortError):  # or the files expire
         connection.delete(path("sweeps", holder, "files"))

@@ -17,6 +17,7 @@ from ._files import Content
 from ._http import Connection, Json, new_key, path, read_body, read_json
 
 RESUMABLE_FROM = 32 << 20  # bytes
+MAX_SENDINGS = 3  # of what another request has used or released meanwhile
 
 _FIRST_PIECE, _SMALLEST_PIECE, _LARGEST_PIECE = 1 << 20, 64 << 10, 256 << 20
 _OUTAGE_SECONDS = 300.0  # for which an upload is retried while it does not advance
@@ -60,6 +61,18 @@ def send_any_size(
     except (Refused, Unreachable) as error:
         if not needs_pieces(error, len(body)):
             raise
+    for _ in range(MAX_SENDINGS - 1):
+        try:
+            return _send_with_upload(connection, method, target, body, private, options)
+        except Refused as error:
+            if error.code != "files-gone":
+                raise
+    return _send_with_upload(connection, method, target, body, private, options)
+
+
+def _send_with_upload(
+    connection: Connection, method: str, target: str, body: Body, private: int, options: Json
+) -> Json:
     with tempfile.TemporaryDirectory(prefix="consort-request-") as folder:
         start, rest = b"", Path(folder, "body")
         with rest.open("wb") as file:
@@ -73,13 +86,14 @@ def send_any_size(
     options["headers"] = {**options.get("headers", {}), "Consort-Rest-Of-Body": sent_as}
     try:
         return connection.send(method, target, read_json, data=start, **options)
-    finally:
-        with contextlib.suppress(ConsortError):  # or it expires
+    except Refused:
+        with contextlib.suppress(ConsortError):  # the request may not have got far enough to delete it
             connection.delete(path("uploads", sent_as))
+        raise
 
 
 def post_any_size(connection: Connection, target: str, request: Json, **options: Any) -> Json:
-    """Like send_any_size, for JSON. Only its values can have secrets."""
+    """Like send_any_size, for JSON. Only its values may have secrets."""
     start = {key: request[key] for key in request.keys() & {"values"}}
     text = json.dumps(start | request).encode()
     headers = {**new_key(), "Content-Type": "application/json"}

@@ -16,7 +16,6 @@ from ._progress import Meter
 from ._request import Item
 
 _CHECKED_SIZE = 1 << 20  # bytes from which asking first is cheaper than sending in vain
-_FOLDER_TRIES = 3
 
 
 def submit_job(connection: Connection, request: Json, values: dict[str, list[Item]]) -> Json:
@@ -36,17 +35,25 @@ def submit_job(connection: Connection, request: Json, values: dict[str, list[Ite
 
 def _post_with_folders(connection: Connection, request: Json, uploads: list[tuple[str, Upload]]) -> Json:
     key, needed = new_key(), len(Multipart(request, uploads))
+    holders: set[str] = set()
     for tries in itertools.count(1):
-        sent = [(name, _held.send_folder(connection, request["definition"], u, needed)) for name, u in uploads]
-        folders = [upload for _, upload in sent if upload.content is None and upload.sent_as]
+        sent = []
+        for place, (name, upload) in enumerate(uploads):
+            # After the first try, the names are this call's own: another submit may have released the files.
+            holder = _held.holder_of(upload, place, "" if tries == 1 else str(key))
+            sent.append((name, _held.send_folder(connection, request["definition"], upload, holder, needed)))
+            if sent[-1][1] is not upload:
+                holders.add(holder)
         try:
             job = _post_form(connection, request, sent, key)
             break
-        except Refused as error:  # another submit may have released some of the files meanwhile
-            if not folders or error.status != 409 or tries == _FOLDER_TRIES:
-                raise
-    for folder in folders:
-        _held.release_folder(connection, folder)
+        except Refused as error:
+            if holders and error.code == "files-gone" and tries < _resume.MAX_SENDINGS:
+                continue
+            warn(f"the folder is kept for a day; to free its space now: consort upload rm {h}" for h in holders)
+            raise
+    for holder in holders:
+        _held.release(connection, holder)
     return job
 
 
