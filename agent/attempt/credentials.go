@@ -37,7 +37,7 @@ func (f *fetcher) linkedSource(ctx context.Context, answer source, link string) 
 	f.secrets.AddKeys(link)
 	s := source{address: siteapi.FetchURL(link, "", ""), depth: answer.depth + 1}
 	s.afterLogin = answer.afterLogin || answer.credential != nil
-	c, err := f.rt.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutSignature(link))
+	c, err := f.rt.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutAccess(link))
 	switch {
 	case client.IsFinal(err) && !client.IsStale(err):
 		return s, failf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)

@@ -109,9 +109,9 @@ func (r *Rules) isPersonal(address string) bool {
 // cacheKey returns the key of what the cache knows about a URL. Personal downloads have other keys for each owner, so
 // that nobody gets them by naming the same URL. The only file of a DataLink answer is like the target of a redirect.
 func (r *Rules) cacheKey(address string) string {
-	key := WithoutSignature(address)
+	key := withoutSignature(address)
 	if path, _, hasQuery := strings.Cut(address, "?"); hasQuery && r.Via != "" {
-		key = WithoutSignature(r.Via) + "\n" + path
+		key = withoutSignature(r.Via) + "\n" + path
 	}
 	if r.isPersonal(address) {
 		key = r.Owner + "\n" + key
@@ -126,8 +126,8 @@ var (
 		`(expires|awsaccesskeyid|googleaccessid|key-pair-id|policy|s[et]|sk[et])=)`)
 )
 
-// WithoutSignature returns a URL without the parameters that change each time it is signed.
-func WithoutSignature(address string) string {
+// withoutSignature returns a URL without the parameters that change each time it is signed.
+func withoutSignature(address string) string {
 	path, query, _ := strings.Cut(address, "?")
 	pairs := strings.Split(query, "&")
 	if !slices.ContainsFunc(pairs, signature.MatchString) {
@@ -137,7 +137,7 @@ func WithoutSignature(address string) string {
 	return path + "?" + strings.Join(pairs, "&")
 }
 
-// WithoutAccess is WithoutSignature for two links from the same place. It also removes tokens and the like.
+// WithoutAccess is withoutSignature for two links from the same place. It also removes tokens and the like.
 func WithoutAccess(address string) string {
 	path, query, _ := strings.Cut(address, "?")
 	pairs := slices.DeleteFunc(strings.Split(query, "&"), func(p string) bool {
@@ -147,4 +147,4 @@ func WithoutAccess(address string) string {
 	return strings.TrimSuffix(path+"?"+strings.Join(pairs, "&"), "?")
 }
 
-func isSigned(address string) bool { return WithoutSignature(address) != address }
+func isSigned(address string) bool { return withoutSignature(address) != address }
