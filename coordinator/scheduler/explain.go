@@ -156,7 +156,7 @@ func (s *Scheduler) explainRefusals(online *survey, needs *shape.Needs) string {
 }
 
 // refusals returns nil if a site can run the jobs. Sites that may run them later come first: downtimes, offline sites,
-// and other pauses. Sites that the jobs exclude count only if there is no other site.
+// and other pauses. Sites that the jobs exclude count only if they hide no other site; the online ones then go by name.
 func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Shape) *refusals {
 	var downtimes, paused, others, excluded []refusal
 	for i := range online.sites {
@@ -174,9 +174,11 @@ func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Sha
 			others = append(others, refusal{site: site})
 		}
 	}
-	all := slices.Concat(downtimes, s.awaitedSites(online, needs, jobs), paused, others)
-	if len(all) == 0 {
-		all = excluded
+	first := slices.Concat(downtimes, s.awaitedSites(online, needs, jobs))
+	all := slices.Concat(first, paused, others)
+	if len(all) == 0 || len(excluded) > 0 && len(all)+len(excluded) <= maxExplained {
+		all = append(all, excluded...)
+		slices.SortFunc(all[len(first):], func(a, b refusal) int { return strings.Compare(a.site.Name, b.site.Name) })
 	}
 	return &refusals{slices.Clone(all[:min(len(all), maxExplained)]), len(all)}
 }
