@@ -82,7 +82,7 @@ func (c *Client) Credential(ctx context.Context, ref Ref, name string) (*siteapi
 
 // CredentialOfLink returns the credential that covers a file which a DataLink answer names.
 func (c *Client) CredentialOfLink(ctx context.Context, ref Ref, address string) (*siteapi.Credential, error) {
-	r, err := jsonRequest(path(ref, "credentials"), siteapi.Link{URL: address}, smallTimeout)
+	r, err := jsonRequest(path(ref, "credentials"), siteapi.LinkRequest{URL: address}, smallTimeout)
 	if err != nil {
 		return nil, err
 	}

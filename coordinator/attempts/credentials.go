@@ -58,7 +58,7 @@ func (s *Service) Credential(ctx context.Context, a Attempt, name string) (*site
 
 // CredentialOfLink is Credential for a file that a DataLink answer names. Only the site has seen that answer, so the
 // owner's choice of sites and portals is what protects the credential.
-func (s *Service) CredentialOfLink(ctx context.Context, a Attempt, link siteapi.Link) (*siteapi.Credential, error) {
+func (s *Service) CredentialOfLink(ctx context.Context, a Attempt, link siteapi.LinkRequest) (*siteapi.Credential, error) {
 	return s.giveCredential(ctx, a, func(owner *state.User, spec *state.Spec) (*command.Credential, siteapi.Credential) {
 		if !slices.ContainsFunc(spec.Inputs, func(in *command.Input) bool { return in.Source == command.Input_URL }) {
 			return nil, siteapi.Credential{}

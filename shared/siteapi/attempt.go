@@ -239,7 +239,7 @@ type FailRequest struct {
 	Fragment  *Fragment `json:"fragment,omitempty"`
 	// Refused is set if the batch system has refused the job, or would never have started it. Another site may take it.
 	Refused bool `json:"refused,omitempty"`
-	// Credential is set with definition.ClassCredential: the name of the one that the file of a Link needs.
+	// Credential is set with definition.ClassCredential: the name of the one that the file of a LinkRequest needs.
 	Credential string `json:"credential,omitempty"`
 }
 

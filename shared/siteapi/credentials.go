@@ -26,8 +26,8 @@ type Credential struct {
 	// and URL then.
 	Problem string `json:"problem,omitempty"`
 
-	Name string `json:"name,omitempty"` // empty in the answer to a Link that no credential covers
-	URL  string `json:"url,omitempty"`  // for a Link: what the site fetches; see FetchURL
+	Name string `json:"name,omitempty"` // empty in the answer to a LinkRequest that no credential covers
+	URL  string `json:"url,omitempty"`  // for a LinkRequest: what the site fetches; see FetchURL
 
 	Kind         string   `json:"kind,omitempty"`
 	Prefixes     []string `json:"prefixes,omitempty"` // of the http and https URLs to which it may be sent
@@ -41,8 +41,8 @@ type Credential struct {
 	RequesterPays bool   `json:"requesterPays,omitempty"` // for S3
 }
 
-// Link asks for the credential that covers a file which a DataLink answer names.
-type Link struct {
+// LinkRequest asks for the credential that covers a file which a DataLink answer names.
+type LinkRequest struct {
 	URL string `json:"url"`
 }
 

@@ -43,7 +43,7 @@ const (
 //	POST  …/contents  ContentsRequest     -> many small contents; older coordinators answer 404
 //	GET   …/secrets                       -> Secrets
 //	GET   …/credentials/<name>            -> Credential
-//	POST  …/credentials Link              -> Credential; older coordinators answer 404
+//	POST  …/credentials LinkRequest       -> Credential; older coordinators answer 404
 //	POST  …/report    Report              -> Answer
 //	POST  …/progress  ProgressRequest     -> Answer; older coordinators answer 404
 //	POST  …/return    ReturnRequest       -> Answer
