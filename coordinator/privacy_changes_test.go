@@ -100,6 +100,8 @@ var changes = map[route][]string{
 	},
 	{"POST", "/api/v1/sweeps/:name/missing"}:      {`{"files":[]}`},
 	{"PUT", "/api/v1/sweeps/:name/files/:sha256"}: {"stolen"},
+	{"PUT", "/api/v1/sweeps/:name/files"}:         {"stolen"},
+	{"DELETE", "/api/v1/sweeps/:name/files"}:      {""},
 	{"POST", "/api/v1/sweeps/:name/retry"}:        {"{}"},
 	{"POST", "/api/v1/sweeps/:name/abort"}:        {"{}"},
 	{"PUT", "/api/v1/sweeps/:name/destruction"}:   {"{}"},

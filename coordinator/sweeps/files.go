@@ -76,6 +76,9 @@ func (s *Service) Release(ctx context.Context, p auth.Principal, name string) er
 	if err := s.AllowSubmit(p); err != nil {
 		return err
 	}
+	if !ids.ValidSweepName(name) {
+		return errNoSweep(name)
+	}
 	var r *state.Sweep
 	err := s.view(ctx, func(v *state.View) (err error) { r, err = v.SweepNamed(p.Owner(), name); return err })
 	switch {
