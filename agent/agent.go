@@ -33,8 +33,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/crypto/ssh"
 
 	"consort/agent/attempt"
@@ -44,6 +42,7 @@ import (
 	"consort/agent/journal"
 	"consort/agent/staging"
 	"consort/agent/stay"
+	"consort/agent/transfer"
 	"consort/shared/atomicfile"
 	"consort/shared/siteapi"
 	"consort/shared/tlsconfig"

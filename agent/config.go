@@ -11,12 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch/slurm"
+	"consort/agent/transfer"
 	"consort/shared/config"
 	"consort/shared/ids"
 	"consort/shared/siteapi"

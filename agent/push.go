@@ -5,11 +5,10 @@ import (
 	"log/slog"
 	"slices"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/crypto/ssh"
 
 	"consort/agent/staging"
+	"consort/agent/transfer"
 	"consort/shared/siteapi"
 )
 

@@ -7,9 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"consort/agent/staging"
-
 	"consort/agent/client"
+	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/redact"
 	"consort/shared/siteapi"

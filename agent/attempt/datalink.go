@@ -12,10 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/shared/filelist"
-
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 	"consort/shared/votable"

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"consort/shared/filelist"
-
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/prov"
 	"consort/shared/redact"
 	"consort/shared/retry"

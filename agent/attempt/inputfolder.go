@@ -13,16 +13,15 @@ import (
 	"path"
 	"strings"
 
-	"consort/agent/client"
-	"consort/agent/transfer"
-	"consort/shared/siteapi"
-
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/client"
 	"consort/agent/jobfile"
 	"consort/agent/staging"
+	"consort/agent/transfer"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/siteapi"
 )
 
 const (

@@ -9,12 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent/jobfile"
 	"consort/agent/staging"
+	"consort/agent/transfer"
 	"consort/agent/unpack"
 	"consort/shared/definition"
 	"consort/shared/siteapi"

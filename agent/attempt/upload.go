@@ -10,12 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent/client"
 	"consort/agent/staging"
+	"consort/agent/transfer"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
 	"consort/shared/retry"

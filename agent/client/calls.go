@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"consort/agent/transfer"
-
 	"consort/shared/siteapi"
 )
 

@@ -22,12 +22,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/net/http/httpproxy"
 	"golang.org/x/sync/semaphore"
 
 	"consort/agent/transfer"
-
-	"golang.org/x/net/http/httpproxy"
-
 	"consort/shared/failover"
 	"consort/shared/retry"
 	"consort/shared/siteapi"

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"consort/agent/transfer"
-
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 )

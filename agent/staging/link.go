@@ -10,7 +10,6 @@ import (
 
 	"consort/agent/transfer"
 	"consort/shared/retry"
-
 	"consort/shared/siteapi"
 )
 

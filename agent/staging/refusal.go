@@ -7,12 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 
 	"consort/shared/failover"
-
 	"consort/shared/siteapi"
 )
 
@@ -110,7 +108,7 @@ func (r *Rules) whyNotSent(req *http.Request) string {
 	case r.Credential.Covers(req.URL):
 		return "the credential was not sent there, because it has no prefix for " + withoutQuery(r.strangerBefore(req)) +
 			", which is on the way"
-	case isUnencrypted(req.URL):
+	case failover.IsUnencrypted(req.URL):
 		return neverByHTTP
 	}
 	return "the credential has no prefix for that address. Only if that is the archive's own login or mirror, " +
@@ -121,8 +119,6 @@ const (
 	neverByHTTP  = "no credential is sent to an address with http://, so give the file's address with https://"
 	oldSignature = "the signature in the address may have expired"
 )
-
-func isUnencrypted(u *url.URL) bool { return u.Scheme == "http" && !failover.IsLoopback(u.Hostname()) }
 
 // s3Denied is also the code for a missing object, unless the caller may list the bucket.
 const s3Denied = "AccessDenied"
@@ -145,7 +141,7 @@ func missingLogin(resp *http.Response) error {
 	case code == s3Denied:
 		advice = "the bucket has no such key, or it is private; then store its keys with consort credential add, and " +
 			"give the input as s3://BUCKET/KEY"
-	case isUnencrypted(resp.Request.URL):
+	case failover.IsUnencrypted(resp.Request.URL):
 		advice += "; " + neverByHTTP
 	case resp.Request.Response != nil:
 		advice += "; no credential follows a redirect from outside its prefixes, so give the target as the input"

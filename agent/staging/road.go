@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/sync/semaphore"
+
+	"consort/agent/transfer"
 )
 
 // laneWindow is what an SSH channel can have in flight, in bytes.

@@ -11,11 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"consort/agent/transfer"
-
 	"github.com/pkg/sftp"
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/transfer"
 	"consort/shared/failpoint"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"consort/shared/siteapi"
-
 	"golang.org/x/crypto/ssh"
+
+	"consort/shared/siteapi"
 )
 
 // headStart is how long a server has for the login before the next one is tried as well.

@@ -12,13 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pkg/sftp"
+	"golang.org/x/crypto/ssh"
 	"golang.org/x/sync/errgroup"
 
 	"consort/shared/keepalive"
-
-	"github.com/pkg/sftp"
-	"golang.org/x/crypto/ssh"
-
 	"consort/shared/siteapi"
 )
 

@@ -11,10 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"consort/agent/transfer"
-
 	"golang.org/x/crypto/ssh"
 
+	"consort/agent/transfer"
 	"consort/shared/retry"
 )
 

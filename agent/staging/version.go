@@ -107,7 +107,7 @@ func (r *Rules) isPersonal(address string) bool {
 }
 
 // cacheKey returns the key of what the cache knows about a URL. Personal downloads have other keys for each owner, so
-// that nobody gets them by naming the same URL. The only file of a DataLink answer is like the target of a redirect.
+// that other users cannot read them by the URL. The only file of a DataLink answer is like the target of a redirect.
 func (r *Rules) cacheKey(address string) string {
 	key := withoutSignature(address)
 	if path, _, hasQuery := strings.Cut(address, "?"); hasQuery && r.Via != "" {

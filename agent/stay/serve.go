@@ -11,10 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"consort/agent/transfer"
-
 	"consort/agent/client"
 	"consort/agent/staging"
+	"consort/agent/transfer"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )

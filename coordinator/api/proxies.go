@@ -16,7 +16,7 @@ import (
 
 // This file lets clients pass a proxy that refuses PATCH, or large requests.
 
-// overrideMethod turns a POST to the JSON API into the PATCH that it stands for.
+// overrideMethod turns a POST to the JSON API into a PATCH if userapi.MethodHeader asks for that.
 func overrideMethod(next fasthttp.RequestHandler) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		if ctx.IsPost() && bytes.EqualFold(ctx.Request.Header.Peek(userapi.MethodHeader), []byte(fiber.MethodPatch)) &&

@@ -50,7 +50,7 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 			return nil, invalid("prefix %d: %v", i+1, err)
 		case (prefix.Scheme == "s3") != (c.Kind == siteapi.CredentialS3):
 			return nil, invalid("prefix %d: the kind s3 is for prefixes such as s3://BUCKET/, and the others for https://", i+1)
-		case isUnencrypted(prefix):
+		case failover.IsUnencrypted(prefix):
 			return nil, invalid("prefix %d must begin with https://, because others can read what is sent by http", i+1)
 		case !slices.Contains(c.Prefixes, prefix.String()):
 			c.Prefixes = append(c.Prefixes, prefix.String())
@@ -65,9 +65,6 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 	}
 	return c, setServer(c, usertext.Trim(r.Endpoint), usertext.Trim(r.Region))
 }
-
-// isUnencrypted reports whether requests to a URL cross a network without encryption.
-func isUnencrypted(u *url.URL) bool { return u.Scheme == "http" && !failover.IsLoopback(u.Hostname()) }
 
 var regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{0,64}$`)
 
@@ -165,7 +162,7 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 
 func hasUnencryptedEndpoint(c *command.Credential) bool {
 	u, err := url.Parse(c.Endpoint)
-	return err != nil || isUnencrypted(u)
+	return err != nil || failover.IsUnencrypted(u)
 }
 
 // expiryOfToken returns when a JSON Web Token ends, and zero for any other secret.

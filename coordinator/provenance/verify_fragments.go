@@ -9,11 +9,10 @@ import (
 	"fmt"
 	"slices"
 
-	"consort/shared/usertext"
-
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // checkFragments checks the fragment of each attempt.

@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
-	"consort/shared/siteapi"
-
 	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/config"
+	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
 

@@ -60,7 +60,7 @@ func (s *Scheduler) currentSurvey() *survey {
 	return s.survey
 }
 
-// remember calls answer once for a topic and all jobs that the sites cannot tell apart.
+// remember calls answer once for a topic and all jobs with the same shape.
 func remember[T any](online *survey, topic string, needs *shape.Needs, answer func(jobs *shape.Shape) T) T {
 	online.mu.Lock()
 	defer online.mu.Unlock()

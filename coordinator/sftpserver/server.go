@@ -11,10 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"consort/shared/keepalive"
-
 	"golang.org/x/crypto/ssh"
 
+	"consort/shared/keepalive"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )

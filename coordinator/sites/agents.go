@@ -12,7 +12,7 @@ import (
 
 // One agent works for a site: the one that was started last. Clocks cannot decide that, and neither can one poll,
 // because it may have lain in the socket of a stopped node while its process ended. So an agent that seems to be the
-// older one is only asked to come again. It ends when the other agent has proved to be alive, and takes over when the
+// older one is only asked to poll again. It ends when the other agent has proved to be alive, and replaces it when the
 // other agent stays silent.
 
 var (
@@ -62,7 +62,7 @@ func (st *sitePresence) admit(r *siteapi.PollRequest, arrived time.Time) error {
 		}
 	}
 	st.former = slices.DeleteFunc(slices.Clone(st.former), func(boot string) bool { return boot == r.Boot })
-	if st.boot != "" && !isOlder { // an agent that was only silent takes over again when it is back
+	if st.boot != "" && !isOlder { // an agent that was only silent becomes the active agent again when it polls
 		st.former = append(st.former[max(0, len(st.former)-maxFormerBoots+1):], st.boot)
 		st.ignored = 0
 	}
@@ -78,7 +78,7 @@ func (st *sitePresence) seemsOlder(r *siteapi.PollRequest, arrived time.Time) bo
 		st.boot != "" && arrived.Before(st.arrived)
 }
 
-// dispute returns nil if an agent that seems older may take over.
+// dispute returns nil if an agent that seems older may replace the active agent.
 func (st *sitePresence) dispute(boot string) error {
 	d := st.disputes[boot]
 	if d == nil {

@@ -7,11 +7,10 @@ import (
 	"maps"
 	"slices"
 
-	"consort/coordinator/jobs"
-
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 )

@@ -158,11 +158,11 @@ func (f *farSite) smallBesideLarge(ctx context.Context, b *bench, line string) e
 	if err := allAreSending(); err != nil {
 		return err
 	}
-	beside, err := f.sendPlots(ctx)
+	underLoad, err := f.sendPlots(ctx)
 	if err := errors.Join(err, allAreSending()); err != nil {
 		return err
 	}
-	addMultiple(&b.table, line+", 300 kB beside four large results; against alone", beside, alone, seconds)
+	addMultiple(&b.table, line+", 300 kB during four large transfers; against alone", underLoad, alone, seconds)
 	return nil
 }
 

@@ -9,17 +9,15 @@ import (
 	"path/filepath"
 	"time"
 
-	"consort/shared/definition"
-
-	"consort/shared/uws"
-
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent"
 	"consort/coordinator/auth"
+	"consort/shared/definition"
 	"consort/shared/retry"
 	"consort/shared/testenv/relay"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 const (

@@ -131,3 +131,6 @@ func (s *Servers) save() {
 		_ = atomicfile.Write(s.file, data, 0o600)
 	}
 }
+
+// IsUnencrypted reports whether requests to a URL cross a network without encryption.
+func IsUnencrypted(u *url.URL) bool { return u.Scheme == "http" && !IsLoopback(u.Hostname()) }

@@ -17,7 +17,7 @@ import (
 	"consort/shared/retry"
 )
 
-// HeldFolderMark begins a part of the type UploadType that stands for a folder. The name under which its files were sent
+// HeldFolderMark begins a part of the type UploadType that describes a folder. The name under which its files were sent
 // as those of a sweep follows. Each further line is "SHA256 SIZE PATH", or "- 0 PATH/" for an empty folder.
 const HeldFolderMark = "folder:"
 
@@ -84,7 +84,7 @@ type hashedFolder struct {
 	files   []SweepFile      // each content once
 }
 
-// folderRoot stands for the name of a folder, which the server cleans and checks.
+// folderRoot is a placeholder for the name of a folder, which the server cleans and checks.
 const folderRoot = "_"
 
 func hashFolder(ctx context.Context, u Upload, t UploadOptions) (_ *hashedFolder, err error) {

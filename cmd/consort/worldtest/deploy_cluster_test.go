@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"consort/shared/uws"
-
 	"consort/agent"
 	"consort/agent/policy"
 	"consort/coordinator/auth"
@@ -20,6 +18,7 @@ import (
 	"consort/shared/testenv"
 	"consort/shared/testenv/relay"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 // clusterWorld has three coordinators and any number of agents, as programs. The agents are behind a long line.

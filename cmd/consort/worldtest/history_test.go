@@ -12,10 +12,9 @@ import (
 	"time"
 
 	"consort/shared/siteapi"
-	"consort/shared/uws"
-
 	"consort/shared/testenv"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 // TestHistory runs studies with uploads, sweeps, chains, checkpoints and results that stay, on three coordinators and

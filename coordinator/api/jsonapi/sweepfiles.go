@@ -3,8 +3,6 @@ package jsonapi
 import (
 	"errors"
 
-	"consort/shared/filelist"
-
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
@@ -12,6 +10,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/shared/filelist"
 	"consort/shared/userapi"
 )
 

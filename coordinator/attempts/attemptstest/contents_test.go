@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"consort/coordinator/command"
-
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
 )

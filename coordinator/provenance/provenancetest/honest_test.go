@@ -6,11 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"consort/shared/userapi"
-
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 )
 
 func (w *world) wantFailedChecks(what, job string, want ...string) {

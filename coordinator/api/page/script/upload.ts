@@ -65,7 +65,7 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
     .catch(fail);
 }
 
-/** sendFile sends a file of a form as a resumable upload, and returns what stands for it. */
+/** sendFile sends a file of a form as a resumable upload, and returns the part with its id. */
 async function sendFile(
   form: HTMLFormElement,
   file: File,
