@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,14 +28,9 @@ const (
 // round brings the queue up to date and gives jobs to the sites. It returns when the next round is due, 0 if only an
 // event makes one necessary.
 func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs int64) {
-	jobs, others, stays := s.cfg.Changes.take()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waiting := s.update(jobs)
-	everything, wait := s.review(others)
-	moved, staysWait := s.reviewStays(stays)
-	waiting, wait = append(waiting, moved...), sooner(wait, staysWait)
-	s.wantStays(ctx, grants)
+	waiting, everything, wait := s.applyChanges(ctx, grants)
 
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		s.paused = true // there is no room for results
@@ -46,6 +42,14 @@ func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs i
 	}
 	offers := s.readOffers(everything || s.paused)
 	s.paused = false
+
+	// An offer can be newer than the changes above. It must not get a job ahead of one that was queued before the offer.
+	if len(offers) > 0 {
+		late, everything, lateWait := s.applyChanges(ctx, grants)
+		if waiting, wait = append(waiting, late...), sooner(wait, lateWait); everything {
+			offers = s.readOffers(true)
+		}
+	}
 	if s.staying.changed {
 		wait = sooner(wait, reviewPause)
 	}
@@ -61,6 +65,19 @@ func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs i
 	}
 	s.placeJobs(ctx, grants, waiting)
 	return s.after(wait)
+}
+
+// applyChanges brings the queue up to date. It returns the changed jobs that wait for a site, whether all offers must be
+// read again, and when it is due again.
+func (s *Scheduler) applyChanges(
+	ctx context.Context, grants *sync.WaitGroup,
+) (waiting []string, everything bool, wait time.Duration) {
+	jobs, others, stays := s.cfg.Changes.take()
+	waiting = s.update(jobs)
+	everything, wait = s.review(others)
+	moved, staysWait := s.reviewStays(stays)
+	s.wantStays(ctx, grants)
+	return append(waiting, moved...), everything, sooner(wait, staysWait)
 }
 
 // sooner returns the shorter of two waits. 0 means that there is none.
@@ -256,7 +273,7 @@ func (s *Scheduler) grant(
 	}
 	grants.Go(func() {
 		defer s.cfg.Presence.GrantDone(site) // this wakes the scheduler too
-		defer s.endGrant(ids)
+		defer s.endGrant(ids, refs)
 		refused, err := s.cfg.Leases.Grant(ctx, site, refs)
 		if err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("grant leases", "site", site, "jobs", len(refs), "refused", len(refused), "error", err)
@@ -313,14 +330,15 @@ func (s *Scheduler) checkLeases(site string, leases []queue.Lease) (good []queue
 }
 
 // endGrant compares jobs with the state after their leases were written to the log, or refused. A refused one is tried
-// again after a pause.
-func (s *Scheduler) endGrant(ids []string) {
+// again after a pause. The epoch shows the refusal, because a granted attempt can have ended already.
+func (s *Scheduler) endGrant(ids []string, asked []siteapi.AttemptRef) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var refused []string
 	for _, id := range ids {
 		delete(s.granted, id)
-		if j := s.cfg.State.Active(id); j != nil && !j.AttemptOpen {
+		j := s.cfg.State.Active(id)
+		if j != nil && !j.AttemptOpen && !slices.Contains(asked, siteapi.AttemptRef{Job: id, Epoch: j.Epoch}) {
 			refused = append(refused, id)
 			continue
 		}
