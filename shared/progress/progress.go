@@ -102,6 +102,9 @@ var (
 	percentForm  = regexp.MustCompile(wordStart + `(` + number + `)[\s\p{Zs}]*%`)
 	ratioForm    = regexp.MustCompile(wordStart + count + `(?:\s*/\s*|\s+of\s+)` + count + wordEnd)
 	fractionForm = regexp.MustCompile(`^(` + number + `)(?:$|[\s\p{Zs}:,;])`)
+	countedForm  = regexp.MustCompile(`^1\s+\pL`) // "1 file read"
+	doneForm     = regexp.MustCompile(`(?i)^1\s+(?:all |done|finished|complete|end\b|ready|ok\b)`)
+	dateForm     = regexp.MustCompile(`^[\[(]?(?:0?[1-9]|[12]\d|3[01])/(?:0?[1-9]|[12]\d|3[01]),? +\d\d?:\d\d`)
 	groupedForm  = regexp.MustCompile(`^` + grouped + `$`)
 
 	numberSpelling = strings.NewReplacer(",", ".", "d", "e", "D", "e") // Fortran writes 0.4D+00
@@ -110,10 +113,13 @@ var (
 // parseLine reads one line. An amount at its start wins, and is not a part of the text. Percentages and ratios can also
 // be within the text, as in "step 3/10". Then the first one counts.
 func parseLine(line string) Report {
+	if date := dateForm.FindString(line); date != "" {
+		return Report{parseLine(line[len(date):]).Fraction, line}
+	}
 	within, withinAt := Report{Text: line}, len(line)
 	for _, form := range []*regexp.Regexp{percentForm, ratioForm, fractionForm} {
 		found := form.FindStringSubmatch(line)
-		if found == nil {
+		if found == nil || form == fractionForm && countedForm.MatchString(line) && !doneForm.MatchString(line) {
 			continue
 		}
 		done, total := readNumber(found[1]), 1.0
