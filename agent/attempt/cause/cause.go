@@ -29,7 +29,7 @@ type Exit struct {
 func (e Exit) Message() string {
 	log := split(terminal.Lines(e.Stderr))
 	signal := syscall.Signal(e.Status - 128)
-	if unix.SignalName(signal) == "" {
+	if unix.SignalName(signal) == "" || slices.Contains(harmless, signal) {
 		signal = log.signal
 	}
 
@@ -54,13 +54,19 @@ func (e Exit) Message() string {
 // ofSignal is Message for a code that a signal may have ended. said is from its error file, words from its log.
 func (e Exit) ofSignal(signal syscall.Signal, log parts, said, words string) string {
 	name := unix.SignalName(signal)
-	if said == "" && log.signal == 0 && log.stopped == 0 { // the code may have chosen its status
-		either := fmt.Sprintf(" (exit code %d or signal %s)", e.Status, name)
-		if log.endsWithProblem {
-			return log.problem + either
-		}
-		if m := namedStatus.FindStringSubmatch(words); m != nil && m[1] == strconv.Itoa(e.Status) {
-			return words + either
+	if log.signal == 0 && log.stopped == 0 { // the code may have chosen its status
+		either := fmt.Sprintf("exit code %d or signal %s", e.Status, name)
+		named := namedStatus.FindStringSubmatch(words)
+		isChosen := e.IsListed || !slices.Contains(usual, signal) || named != nil && named[1] == strconv.Itoa(e.Status)
+		switch {
+		case said != "":
+			return said + " (" + either + ")"
+		case log.endsWithProblem:
+			return log.problem + " (" + either + ")"
+		case isChosen && words != "":
+			return words + " (" + either + ")"
+		case isChosen:
+			return "the code ended with " + either
 		}
 	}
 	if said == "" && e.mayExplain(signal, words) {
@@ -68,6 +74,18 @@ func (e Exit) ofSignal(signal syscall.Signal, log parts, said, words string) str
 	}
 	return join("the code was ended by signal "+name, said)
 }
+
+var (
+	// harmless are the signals that end no process.
+	harmless = []syscall.Signal{
+		unix.SIGCHLD, unix.SIGCONT, unix.SIGSTOP, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG, unix.SIGWINCH,
+	}
+	// usual are the signals that are far more likely than a code which chooses the same status.
+	usual = []syscall.Signal{
+		unix.SIGSEGV, unix.SIGBUS, unix.SIGILL, unix.SIGFPE, unix.SIGABRT, unix.SIGKILL, unix.SIGTERM, unix.SIGPIPE,
+		unix.SIGXCPU, unix.SIGXFSZ,
+	}
+)
 
 // namedStatus matches a number that a code gives its error.
 var namedStatus = regexp.MustCompile(`(?i)\b(?:status|code|error|errno|stop)[ =:#]+(\d+)\b`)

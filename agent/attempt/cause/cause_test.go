@@ -23,6 +23,9 @@ func TestMessage(t *testing.T) {
 		{3, "", "the code ended with exit code 3"},
 		{1, "one\ntwo\n\n  \n", "two"},
 		{1, "\r98% done\r99% done\r\x1b[31mERROR: no WCS\x1b[0m\n", "ERROR: no WCS"},
+		{150, "no stars", "no stars"},
+		{129, "no stars", "no stars (exit code 129 or signal SIGHUP)"},
+		{140, "", "the code ended with exit code 140 or signal SIGUSR2"},
 		{170, "no stars", "no stars"},
 		{255, "no stars", "no stars"},
 		{139, "WARNING: default configuration\n", bySignal + "SIGSEGV"},
@@ -67,11 +70,11 @@ func TestMessage(t *testing.T) {
 	}
 
 	for want, e := range map[string]Exit{
-		"the file":                     {Status: 1, ErrorFile: []byte("the\nfile\n"), Stderr: []byte("log")},
-		"log":                          {Status: 1, ErrorFile: []byte(" \n"), Stderr: []byte("log")},
-		bySignal + "SIGSEGV: the file": {Status: 139, ErrorFile: []byte("the file")},
-		bySignal + "SIGBUS: chosen":    {Status: 135, IsListed: true, Stderr: []byte("chosen")},
-		bySignal + "SIGKILL: of task":  {Status: 137, IsMPI: true, Stderr: []byte("of task")},
+		"the file": {Status: 1, ErrorFile: []byte("the\nfile\n"), Stderr: []byte("log")},
+		"log":      {Status: 1, ErrorFile: []byte(" \n"), Stderr: []byte("log")},
+		"the file (exit code 139 or signal SIGSEGV)": {Status: 139, ErrorFile: []byte("the file")},
+		"chosen (exit code 135 or signal SIGBUS)":    {Status: 135, IsListed: true, Stderr: []byte("chosen")},
+		bySignal + "SIGKILL: of task":                {Status: 137, IsMPI: true, Stderr: []byte("of task")},
 	} {
 		if got := e.Message(); got != want {
 			t.Errorf("got %q, want %q", got, want)
