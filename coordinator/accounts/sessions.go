@@ -34,7 +34,7 @@ func (s *Service) LoginByPassword(ctx context.Context, user, password, client st
 
 // LoginByToken starts a session with the rights of an access token. It ends when the token ends.
 func (s *Service) LoginByToken(ctx context.Context, token, client string) (string, error) {
-	p, err := s.cfg.Guard.CheckToken(token, s.cfg.WallClock())
+	p, err := s.cfg.Guard.CheckToken(token, client, s.cfg.WallClock())
 	if err == nil && s.cfg.Accounts.Token(p.Token).GetSession() != nil {
 		err = fmt.Errorf("%w: this is a session, not an access token", auth.ErrBadCredentials)
 	}

@@ -123,11 +123,13 @@ type Guard struct {
 	passwords *passwords
 	doubtful  *passwords // for AuthenticateDoubtful
 	tokenLike *passwords // for passwords that have the form of a token
+	short     *shortTokens
 }
 
 // New returns a Guard.
 func New(cfg Config, accounts *state.Accounts) *Guard {
-	g := &Guard{cfg, accounts, newPasswords(), newPasswords(), newPasswords()}
+	g := &Guard{cfg, accounts, newPasswords(), newPasswords(), newPasswords(), nil}
+	g.short = &shortTokens{newLoginLimit(), map[string]bool{}}
 	for _, other := range []*passwords{g.doubtful, g.tokenLike} {
 		other.familiar, other.others = g.passwords.familiar, g.passwords.others // one limit for the memory
 	}
@@ -153,7 +155,7 @@ func (g *Guard) Authenticate(ctx context.Context, authorization, client string, 
 	case authorization == "":
 		return g.anonymous(), nil
 	case IsBearer(authorization):
-		return g.CheckToken(rest, now)
+		return g.CheckToken(rest, client, now)
 	case strings.EqualFold(scheme, "basic"):
 		user, password, ok := parseBasic(rest)
 		if !ok {
@@ -165,7 +167,11 @@ func (g *Guard) Authenticate(ctx context.Context, authorization, client string, 
 }
 
 func (g *Guard) checkBasic(ctx context.Context, user, password, client string, now time.Time) (Principal, error) {
-	switch token := g.findToken(password); {
+	token, pause := g.findToken(password), g.short.pause(password, client, now)
+	if pause != nil {
+		token = nil
+	}
+	switch {
 	case user == password && (user == "" || user == "anonymous"):
 		return g.anonymous(), nil
 	case token.Application() != "":
@@ -175,9 +181,16 @@ func (g *Guard) checkBasic(ctx context.Context, user, password, client string, n
 	case tokenForm.MatchString(password):
 		// An application sends the names of its own users, which can be those of other people here. So its unknown token
 		// has counters of its own, and does not delay their logins.
-		g = &Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.tokenLike}
+		g = &Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.tokenLike, short: g.short}
 	}
-	return g.CheckPassword(ctx, user, password, client, now)
+	p, err := g.CheckPassword(ctx, user, password, client, now)
+	if err == nil {
+		return p, nil
+	}
+	if pause == nil {
+		g.short.countWrong(password, client, now)
+	}
+	return p, cmp.Or(pause, err)
 }
 
 // tokenForm matches the tokens that Consort makes, the UUIDs of OPUS, and other long random texts in hexadecimal or
@@ -189,7 +202,7 @@ var tokenForm = regexp.MustCompile(`^[\w+/=-]{26,}\s*$`)
 func (g *Guard) AuthenticateDoubtful(
 	ctx context.Context, authorization, client string, now time.Time,
 ) (Principal, error) {
-	other := Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.doubtful, tokenLike: g.tokenLike}
+	other := Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.doubtful, tokenLike: g.tokenLike, short: g.short}
 	return other.Authenticate(ctx, authorization, client, now)
 }
 
@@ -248,10 +261,14 @@ func (g *Guard) anonymous() Principal {
 	return Principal{Anonymous: true, Unrestricted: g.cfg.AnonymousOperator}
 }
 
-// CheckToken returns the user of a token. It fails with ErrBadCredentials.
-func (g *Guard) CheckToken(token string, now time.Time) (Principal, error) {
+// CheckToken returns the user of a token. It fails with ErrBadCredentials or a *RetryError.
+func (g *Guard) CheckToken(token, client string, now time.Time) (Principal, error) {
+	if err := g.short.pause(token, client, now); err != nil {
+		return Principal{}, err
+	}
 	found := g.findToken(token)
 	if found == nil {
+		g.short.countWrong(token, client, now)
 		return Principal{}, ErrBadCredentials
 	}
 	return g.principalOf(found, now)

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,4 +102,26 @@ func BenchmarkAuthenticate(b *testing.B) {
 			}
 		}
 	})
+}
+
+func TestGuessesOfShortTokensAreDelayed(t *testing.T) {
+	long := strings.Repeat("x", 32)
+	for _, header := range []func(string) string{
+		func(token string) string { return "Bearer " + token }, func(token string) string { return basic(":" + token) },
+	} {
+		g := auth.New(auth.Config{}, state.NewAccounts(&state.User{Name: "ann"}, token("ann", "short"), token("ann", long)))
+		try := func(token, client string) error {
+			_, err := g.Authenticate(t.Context(), header(token), client, now)
+			return err
+		}
+		for i := range 60 {
+			_, _ = try("stale", "192.0.2.1"), try(fmt.Sprint("guess", i), "192.0.2.2")
+		}
+		if err := errors.Join(try("short", "192.0.2.1"), try(long, "192.0.2.2")); err != nil {
+			t.Errorf("%v; want no pause after one stale token, and none for a long token", err)
+		}
+		if err := try("short", "192.0.2.2"); !errors.As(err, new(*auth.RetryError)) {
+			t.Errorf("the right guess after 60 wrong ones: %v; want a pause", err)
+		}
+	}
 }

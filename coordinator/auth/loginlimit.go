@@ -86,14 +86,22 @@ func (l *loginLimit) begin(user, client string, isFamiliar func() bool, now time
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range started.sources {
-		if f := l.failed[s]; f != nil && now.Before(f.next) {
-			return nil, &RetryError{f.next.Sub(now).Truncate(time.Second) + time.Second}
+		if err := l.pauseOf(s, now); err != nil {
+			return nil, err
 		}
 	}
 	for _, s := range started.sources {
 		l.add(s, now)
 	}
 	return started, nil
+}
+
+// pauseOf returns a *RetryError if a source must wait. The caller holds the lock.
+func (l *loginLimit) pauseOf(s source, now time.Time) error {
+	if f := l.failed[s]; f != nil && now.Before(f.next) {
+		return &RetryError{f.next.Sub(now).Truncate(time.Second) + time.Second}
+	}
+	return nil
 }
 
 func (l *loginLimit) isFamiliar(s source) bool {
