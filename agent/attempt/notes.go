@@ -76,6 +76,9 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 		for _, l := range m.LeftOut {
 			add("not delivered, because "+l.Why, strconv.Quote(l.Path))
 		}
+		for _, folder := range m.Hidden {
+			add("the pattern ** has also delivered files from hidden folders", strconv.Quote(folder))
+		}
 		for _, f := range m.Files {
 			if f.Name != "" {
 				add("delivered under an escaped name", fmt.Sprintf("%q as %q", f.Name, f.Path))

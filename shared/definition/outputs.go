@@ -29,6 +29,7 @@ type Match struct {
 	Output  string // its name
 	Files   []MatchedFile
 	LeftOut []LeftOut
+	Hidden  []string // folders with such files that "**" has entered, although a shell does not
 }
 
 // MatchedFile is a file or a folder of a result. A folder is listed if it matches itself, or if it is empty.
@@ -150,6 +151,7 @@ func (m *matcher) match(o *Output, patterns []string, isGlob bool, found *Match)
 		m.addItem(c, strings.HasSuffix(pattern, "**"), found)
 		if len(found.Files) > before {
 			items, m.assigned[c.path] = append(items, c.path), true
+			found.noteHidden(c.path, pattern)
 			if filelist.IsFolder(found.Files[before].Path) {
 				whole = c.path + "/"
 			}
@@ -369,4 +371,18 @@ func (d *Definition) NotKept(work WorkFolder, matches []Match) []string {
 	}
 	walk(top)
 	return paths
+}
+
+// noteHidden notes the first hidden folder on the way to a match, unless the pattern names it.
+func (found *Match) noteHidden(matched, pattern string) {
+	if !strings.Contains(pattern, "**") {
+		return
+	}
+	folders := strings.Split(matched, "/")
+	for i, name := range folders[:len(folders)-1] {
+		if strings.HasPrefix(name, ".") && !strings.Contains(pattern, name+"/") {
+			found.Hidden = append(found.Hidden, strings.Join(folders[:i+1], "/"))
+			return
+		}
+	}
 }

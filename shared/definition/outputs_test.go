@@ -124,3 +124,13 @@ func TestLinksThatMultiplyFolders(t *testing.T) {
 		t.Errorf("got %v and %d paths that are left out, want each link once", err, len(matches[0].LeftOut))
 	}
 }
+
+func TestHiddenFoldersThatAPatternEnters(t *testing.T) {
+	work := WorkFolder{FS: fstest.MapFS{"deep/a/x.fits": {}, "deep/.cache/b/x.fits": {}}}
+	for pattern, want := range map[string]string{"deep/**/*.fits": "deep/.cache", "deep/.cache/**/*.fits": ""} {
+		d := withOutputs(t, "2", "output = [{ name = 'a', main = true, multiplicity = '*', file = '"+pattern+"' }]")
+		if matches, err := d.MatchOutputs(work, Values{}); err != nil || strings.Join(matches[0].Hidden, " ") != want {
+			t.Errorf("%s: got %+v, %v; want the hidden folders %q", pattern, matches, err, want)
+		}
+	}
+}
