@@ -1,4 +1,4 @@
-// Package units writes the units of quantities as the formats of tables allow them.
+// Package units compares the units of quantities, and writes them as the formats of tables allow them.
 package units
 
 import (
@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"consort/shared/value"
 )
 
 // Authors write units freely, but astropy warns about each one that is not in the standard of its file's format. These
@@ -96,10 +94,10 @@ func standardSymbol(symbol string, more []string) (replacement, bool) {
 	if slices.Contains(known, symbol) || slices.ContainsFunc(prefixes, isPrefixed) {
 		return replacement{symbol: symbol}, true
 	}
-	if i := slices.IndexFunc(known, func(other string) bool { return value.SameUnit(symbol, other) }); i >= 0 {
+	if i := slices.IndexFunc(known, func(other string) bool { return sameSymbol(symbol, other) }); i >= 0 {
 		return replacement{symbol: known[i]}, true
 	}
-	if value.SameUnit(symbol, "Angstrom") {
+	if sameSymbol(symbol, "Angstrom") {
 		symbol = "Angstrom"
 	}
 	r, found := replacements[symbol]
