@@ -481,7 +481,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -2552,6 +2552,7 @@ type RecordBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CompletedUs   int64                  `protobuf:"varint,300,opt,name=completed_us,json=completedUs,proto3" json:"completed_us,omitempty"`    // the time of the state in a backup that is complete
 	MissingFiles  int64                  `protobuf:"varint,301,opt,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"` // of that backup
+	RunningUs     int64                  `protobuf:"varint,670,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`          // the time of the state in a backup that still copies its files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2596,6 +2597,13 @@ func (x *RecordBackup) GetCompletedUs() int64 {
 func (x *RecordBackup) GetMissingFiles() int64 {
 	if x != nil {
 		return x.MissingFiles
+	}
+	return 0
+}
+
+func (x *RecordBackup) GetRunningUs() int64 {
+	if x != nil {
+		return x.RunningUs
 	}
 	return 0
 }
@@ -2795,6 +2803,7 @@ type PublishDefinition struct {
 	ExactNumbers  bool         `protobuf:"varint,20,opt,name=exact_numbers,json=exactNumbers,proto3" json:"exact_numbers,omitempty"` // its defaults, limits and options keep their digits
 	ByOperator    bool         `protobuf:"varint,140,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`
 	ReturnsValues bool         `protobuf:"varint,160,opt,name=returns_values,json=returnsValues,proto3" json:"returns_values,omitempty"` // not set any more: needs_folders says the same
+	WaitsFor      []string     `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                 // sites; it is published when one of them has allowed it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2918,6 +2927,13 @@ func (x *PublishDefinition) GetReturnsValues() bool {
 		return x.ReturnsValues
 	}
 	return false
+}
+
+func (x *PublishDefinition) GetWaitsFor() []string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return nil
 }
 
 // SetDefinitionStatus deprecates or withdraws one version of a definition, or undoes that.
@@ -3494,11 +3510,13 @@ func (x *Input) GetFormerUrl() string {
 // Gathering describes an input that takes a result of all rows of a sweep.
 type Gathering struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`      // its id
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`        // of the sweep, for messages
-	Result        string                 `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`    // also with the path in a collection
-	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"` // rows may be missing
-	Missing       string                 `protobuf:"bytes,5,opt,name=missing,proto3" json:"missing,omitempty"`  // which rows are missing, for users; only in the first file
+	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`                                // its id
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                  // of the sweep, for messages
+	Result        string                 `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`                              // also with the path in a collection
+	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`                           // rows may be missing
+	Missing       string                 `protobuf:"bytes,5,opt,name=missing,proto3" json:"missing,omitempty"`                            // which rows are missing, for users; only in the first file
+	RowChanges    uint64                 `protobuf:"varint,660,opt,name=row_changes,json=rowChanges,proto3" json:"row_changes,omitempty"` // of the sweep, when it was gathered
+	TableRows     uint32                 `protobuf:"varint,661,opt,name=table_rows,json=tableRows,proto3" json:"table_rows,omitempty"`    // set if the file is the table of the sweep; result is empty then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3566,6 +3584,20 @@ func (x *Gathering) GetMissing() string {
 		return x.Missing
 	}
 	return ""
+}
+
+func (x *Gathering) GetRowChanges() uint64 {
+	if x != nil {
+		return x.RowChanges
+	}
+	return 0
+}
+
+func (x *Gathering) GetTableRows() uint32 {
+	if x != nil {
+		return x.TableRows
+	}
+	return 0
 }
 
 // ResolveJob changes a job that waits for its inputs. With a failure, it ends. If some inputs are still AWAITED, it
@@ -5012,6 +5044,7 @@ type ArchiveJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`                   // at most MaxJobs
 	DueUs         int64                  `protobuf:"varint,2,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // a time that has passed; jobs that now have a later destruction time do not change
+	Needed        bool                   `protobuf:"varint,660,opt,name=needed,proto3" json:"needed,omitempty"`          // rows without a job will use them, so they get a later time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5058,6 +5091,13 @@ func (x *ArchiveJobs) GetDueUs() int64 {
 		return x.DueUs
 	}
 	return 0
+}
+
+func (x *ArchiveJobs) GetNeeded() bool {
+	if x != nil {
+		return x.Needed
+	}
+	return false
 }
 
 // Purge removes data that jobs do not need any more, up to limit keys at a time. A job leaves the queue of purges when
@@ -9167,7 +9207,8 @@ type MarkNotified struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Notify        string                 `protobuf:"bytes,1,opt,name=notify,proto3" json:"notify,omitempty"` // mail, webhook
 	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Notices       []*Notice              `protobuf:"bytes,3,rep,name=notices,proto3" json:"notices,omitempty"` // at most 500
+	Notices       []*Notice              `protobuf:"bytes,3,rep,name=notices,proto3" json:"notices,omitempty"`                                    // at most 500
+	MailProblem   *string                `protobuf:"bytes,670,opt,name=mail_problem,json=mailProblem,proto3,oneof" json:"mail_problem,omitempty"` // why the mail was not sent; empty if it was
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9221,6 +9262,13 @@ func (x *MarkNotified) GetNotices() []*Notice {
 		return x.Notices
 	}
 	return nil
+}
+
+func (x *MarkNotified) GetMailProblem() string {
+	if x != nil && x.MailProblem != nil {
+		return *x.MailProblem
+	}
+	return ""
 }
 
 // Notice is the news that a job is done.
@@ -10086,6 +10134,9 @@ type SaveSweep struct {
 	RetentionSeconds int64                  `protobuf:"varint,13,opt,name=retention_seconds,json=retentionSeconds,proto3" json:"retention_seconds,omitempty"` // for how long after its end its files are kept; 0: for ever
 	Varies           string                 `protobuf:"bytes,14,opt,name=varies,proto3" json:"varies,omitempty"`                                              // for lists, such as "image, e_min"
 	DestructionUs    *int64                 `protobuf:"varint,15,opt,name=destruction_us,json=destructionUs,proto3,oneof" json:"destruction_us,omitempty"`    // as in ChangeSweep
+	Limits           *SweepLimits           `protobuf:"bytes,660,opt,name=limits,proto3" json:"limits,omitempty"`
+	Revision         *uint64                `protobuf:"varint,661,opt,name=revision,proto3,oneof" json:"revision,omitempty"`                          // as in ResetRows
+	OtherVersions    bool                   `protobuf:"varint,662,opt,name=other_versions,json=otherVersions,proto3" json:"other_versions,omitempty"` // for lists: rows keep jobs of other versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -10225,6 +10276,27 @@ func (x *SaveSweep) GetDestructionUs() int64 {
 	return 0
 }
 
+func (x *SaveSweep) GetLimits() *SweepLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *SaveSweep) GetRevision() uint64 {
+	if x != nil && x.Revision != nil {
+		return *x.Revision
+	}
+	return 0
+}
+
+func (x *SaveSweep) GetOtherVersions() bool {
+	if x != nil {
+		return x.OtherVersions
+	}
+	return false
+}
+
 // ChangeSweep changes a sweep as a whole. PassSweep and ResetRows then change its jobs and rows.
 type ChangeSweep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10235,6 +10307,8 @@ type ChangeSweep struct {
 	Share         *ShareJob              `protobuf:"bytes,5,opt,name=share,proto3" json:"share,omitempty"`                                             // without its id
 	Problem       *string                `protobuf:"bytes,6,opt,name=problem,proto3,oneof" json:"problem,omitempty"`                                   // why rows get no jobs at present
 	ExpireUs      int64                  `protobuf:"varint,7,opt,name=expire_us,json=expireUs,proto3" json:"expire_us,omitempty"`                      // a time that has passed: release its files if they are due by then
+	Limits        *SweepLimits           `protobuf:"bytes,660,opt,name=limits,proto3" json:"limits,omitempty"`
+	Paused        *bool                  `protobuf:"varint,661,opt,name=paused,proto3,oneof" json:"paused,omitempty"` // false also ends a stop after failures
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10318,6 +10392,73 @@ func (x *ChangeSweep) GetExpireUs() int64 {
 	return 0
 }
 
+func (x *ChangeSweep) GetLimits() *SweepLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *ChangeSweep) GetPaused() bool {
+	if x != nil && x.Paused != nil {
+		return *x.Paused
+	}
+	return false
+}
+
+// SweepLimits changes the limits that it has. 0 is no limit.
+type SweepLimits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Parallel      *uint32                `protobuf:"varint,1,opt,name=parallel,proto3,oneof" json:"parallel,omitempty"`                          // rows whose jobs wait or run
+	MaxFailures   *uint32                `protobuf:"varint,2,opt,name=max_failures,json=maxFailures,proto3,oneof" json:"max_failures,omitempty"` // after which no further row starts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SweepLimits) Reset() {
+	*x = SweepLimits{}
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SweepLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SweepLimits) ProtoMessage() {}
+
+func (x *SweepLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
+func (*SweepLimits) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *SweepLimits) GetParallel() uint32 {
+	if x != nil && x.Parallel != nil {
+		return *x.Parallel
+	}
+	return 0
+}
+
+func (x *SweepLimits) GetMaxFailures() uint32 {
+	if x != nil && x.MaxFailures != nil {
+		return *x.MaxFailures
+	}
+	return 0
+}
+
 // PassSweep applies ChangeSweep to some more jobs and files of a sweep. It is repeated until the result is done.
 type PassSweep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10328,7 +10469,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10340,7 +10481,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10353,7 +10494,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PassSweep) GetId() string {
@@ -10377,7 +10518,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10389,7 +10530,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10402,7 +10543,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ResetRows) GetId() string {
@@ -10445,7 +10586,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10457,7 +10598,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10470,7 +10611,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *StartRows) GetId() string {
@@ -10506,7 +10647,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10518,7 +10659,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10531,7 +10672,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -10566,7 +10707,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10578,7 +10719,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10591,7 +10732,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -10635,7 +10776,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10647,7 +10788,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10660,7 +10801,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -10779,7 +10920,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10791,7 +10932,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10804,7 +10945,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -10833,7 +10974,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10845,7 +10986,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10858,7 +10999,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StageImport) GetJob() string {
@@ -10894,7 +11035,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10906,7 +11047,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10919,7 +11060,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -10957,7 +11098,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10969,7 +11110,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10982,7 +11123,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ImportUser) GetName() string {
@@ -11026,7 +11167,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11038,7 +11179,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11051,7 +11192,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *FormerUser) GetName() string {
@@ -11093,7 +11234,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11105,7 +11246,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11118,7 +11259,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -11153,7 +11294,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11165,7 +11306,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11178,7 +11319,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -11434,10 +11575,12 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\v\n" +
-	"\tMarkState\"d\n" +
+	"\tMarkState\"\x8a\x01\n" +
 	"\fRecordBackup\x12(\n" +
 	"\fcompleted_us\x18\xac\x02 \x01(\x03B\x04\x80\xb5\x18\vR\vcompletedUs\x12*\n" +
-	"\rmissing_files\x18\xad\x02 \x01(\x03B\x04\x80\xb5\x18\vR\fmissingFiles\"\x8a\x01\n" +
+	"\rmissing_files\x18\xad\x02 \x01(\x03B\x04\x80\xb5\x18\vR\fmissingFiles\x12$\n" +
+	"\n" +
+	"running_us\x18\x9e\x05 \x01(\x03B\x04\x80\xb5\x18\fR\trunningUs\"\x8a\x01\n" +
 	"\x06Remove\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Remove.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"7\n" +
@@ -11456,7 +11599,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xd2\x03\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xf6\x03\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -11472,7 +11615,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\rexact_numbers\x18\x14 \x01(\bB\x04\x80\xb5\x18\vR\fexactNumbers\x12&\n" +
 	"\vby_operator\x18\x8c\x01 \x01(\bB\x04\x80\xb5\x18\vR\n" +
 	"byOperator\x12,\n" +
-	"\x0ereturns_values\x18\xa0\x01 \x01(\bB\x04\x80\xb5\x18\vR\rreturnsValues\"\x80\x02\n" +
+	"\x0ereturns_values\x18\xa0\x01 \x01(\bB\x04\x80\xb5\x18\vR\rreturnsValues\x12\"\n" +
+	"\twaits_for\x18\x94\x05 \x03(\tB\x04\x80\xb5\x18\fR\bwaitsFor\"\x80\x02\n" +
 	"\x13SetDefinitionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
@@ -11542,13 +11686,17 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"PARAMETERS\x10\x03\x12\x11\n" +
 	"\aAWAITED\x10\x04\x1a\x04\x80\xb5\x18\v\x12\x12\n" +
-	"\bGATHERED\x10\x05\x1a\x04\x80\xb5\x18\v\"\x81\x01\n" +
+	"\bGATHERED\x10\x05\x1a\x04\x80\xb5\x18\v\"\xcf\x01\n" +
 	"\tGathering\x12\x14\n" +
 	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\tR\x06result\x12\x18\n" +
 	"\apartial\x18\x04 \x01(\bR\apartial\x12\x18\n" +
-	"\amissing\x18\x05 \x01(\tR\amissing\"\xf5\x01\n" +
+	"\amissing\x18\x05 \x01(\tR\amissing\x12&\n" +
+	"\vrow_changes\x18\x94\x05 \x01(\x04B\x04\x80\xb5\x18\fR\n" +
+	"rowChanges\x12$\n" +
+	"\n" +
+	"table_rows\x18\x95\x05 \x01(\rB\x04\x80\xb5\x18\fR\ttableRows\"\xf5\x01\n" +
 	"\n" +
 	"ResolveJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
@@ -11696,10 +11844,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x1e\n" +
 	"\n" +
 	"DeleteJobs\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\tR\x03ids\"6\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\"U\n" +
 	"\vArchiveJobs\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x15\n" +
-	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"/\n" +
+	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\x12\x1d\n" +
+	"\x06needed\x18\x94\x05 \x01(\bB\x04\x80\xb5\x18\fR\x06needed\"/\n" +
 	"\x05Purge\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xf5\x01\n" +
@@ -12072,11 +12221,13 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
 	"\tbefore_us\x18\x02 \x01(\x03R\bbeforeUs\"!\n" +
 	"\vDeleteGroup\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"r\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xb2\x01\n" +
 	"\fMarkNotified\x12\x16\n" +
 	"\x06notify\x18\x01 \x01(\tR\x06notify\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x124\n" +
-	"\anotices\x18\x03 \x03(\v2\x1a.consort.command.v1.NoticeR\anotices\"5\n" +
+	"\anotices\x18\x03 \x03(\v2\x1a.consort.command.v1.NoticeR\anotices\x12-\n" +
+	"\fmail_problem\x18\x9e\x05 \x01(\tB\x04\x80\xb5\x18\fH\x00R\vmailProblem\x88\x01\x01B\x0f\n" +
+	"\r_mail_problem\"5\n" +
 	"\x06Notice\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x19\n" +
 	"\bsince_us\x18\x02 \x01(\x03R\asinceUs\"F\n" +
@@ -12147,7 +12298,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12.\n" +
-	"\x05files\x18\x04 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xe8\x03\n" +
+	"\x05files\x18\x04 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x8b\x05\n" +
 	"\tSaveSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -12168,8 +12319,12 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06notify\x18\f \x01(\tR\x06notify\x12+\n" +
 	"\x11retention_seconds\x18\r \x01(\x03R\x10retentionSeconds\x12\x16\n" +
 	"\x06varies\x18\x0e \x01(\tR\x06varies\x12*\n" +
-	"\x0edestruction_us\x18\x0f \x01(\x03H\x00R\rdestructionUs\x88\x01\x01B\x11\n" +
-	"\x0f_destruction_us\"\x86\x02\n" +
+	"\x0edestruction_us\x18\x0f \x01(\x03H\x00R\rdestructionUs\x88\x01\x01\x12>\n" +
+	"\x06limits\x18\x94\x05 \x01(\v2\x1f.consort.command.v1.SweepLimitsB\x04\x80\xb5\x18\fR\x06limits\x12&\n" +
+	"\brevision\x18\x95\x05 \x01(\x04B\x04\x80\xb5\x18\fH\x01R\brevision\x88\x01\x01\x12,\n" +
+	"\x0eother_versions\x18\x96\x05 \x01(\bB\x04\x80\xb5\x18\fR\rotherVersionsB\x11\n" +
+	"\x0f_destruction_usB\v\n" +
+	"\t_revision\"\xf5\x02\n" +
 	"\vChangeSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05abort\x18\x02 \x01(\bR\x05abort\x12\x16\n" +
@@ -12177,10 +12332,18 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0edestruction_us\x18\x04 \x01(\x03H\x00R\rdestructionUs\x88\x01\x01\x122\n" +
 	"\x05share\x18\x05 \x01(\v2\x1c.consort.command.v1.ShareJobR\x05share\x12\x1d\n" +
 	"\aproblem\x18\x06 \x01(\tH\x01R\aproblem\x88\x01\x01\x12\x1b\n" +
-	"\texpire_us\x18\a \x01(\x03R\bexpireUsB\x11\n" +
+	"\texpire_us\x18\a \x01(\x03R\bexpireUs\x12>\n" +
+	"\x06limits\x18\x94\x05 \x01(\v2\x1f.consort.command.v1.SweepLimitsB\x04\x80\xb5\x18\fR\x06limits\x12\"\n" +
+	"\x06paused\x18\x95\x05 \x01(\bB\x04\x80\xb5\x18\fH\x02R\x06paused\x88\x01\x01B\x11\n" +
 	"\x0f_destruction_usB\n" +
 	"\n" +
-	"\b_problem\"\x1b\n" +
+	"\b_problemB\t\n" +
+	"\a_paused\"t\n" +
+	"\vSweepLimits\x12\x1f\n" +
+	"\bparallel\x18\x01 \x01(\rH\x00R\bparallel\x88\x01\x01\x12&\n" +
+	"\fmax_failures\x18\x02 \x01(\rH\x01R\vmaxFailures\x88\x01\x01B\v\n" +
+	"\t_parallelB\x0f\n" +
+	"\r_max_failures\"\x1b\n" +
 	"\tPassSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\xd1\x01\n" +
 	"\tResetRows\x12\x0e\n" +
@@ -12275,7 +12438,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -12396,21 +12559,22 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*HoldSweepFiles)(nil),                // 116: consort.command.v1.HoldSweepFiles
 	(*SaveSweep)(nil),                     // 117: consort.command.v1.SaveSweep
 	(*ChangeSweep)(nil),                   // 118: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),                     // 119: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 120: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 121: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 122: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 123: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 124: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 125: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 126: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 127: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 128: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 129: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),                 // 130: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 131: consort.command.v1.RowOfSweep.Source
-	(*descriptorpb.FieldOptions)(nil),     // 132: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 133: google.protobuf.EnumValueOptions
+	(*SweepLimits)(nil),                   // 119: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 120: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 121: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 122: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 123: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 124: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 125: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),                  // 126: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 127: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 128: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 129: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 130: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),                 // 131: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 132: consort.command.v1.RowOfSweep.Source
+	(*descriptorpb.FieldOptions)(nil),     // 133: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 134: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -12487,20 +12651,20 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	116, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
 	117, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
 	118, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	119, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	120, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	121, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	120, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	121, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	122, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
 	51,  // 77: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
 	52,  // 78: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
 	93,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	123, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	126, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	128, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	124, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	127, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	129, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	19,  // 83: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	39,  // 84: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	40,  // 85: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 86: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	127, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	128, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	12,  // 88: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 89: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	21,  // 90: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
@@ -12519,7 +12683,7 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	35,  // 103: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
 	37,  // 104: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
 	41,  // 105: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	122, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	123, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
 	28,  // 107: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
 	29,  // 108: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
 	35,  // 109: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
@@ -12563,27 +12727,29 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	63,  // 147: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
 	63,  // 148: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
 	28,  // 149: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	107, // 150: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	130, // 151: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 152: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	131, // 153: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	124, // 154: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 155: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 156: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	65,  // 157: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	125, // 158: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	63,  // 159: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	125, // 160: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 161: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	129, // 162: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	92,  // 163: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	132, // 164: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	133, // 165: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	166, // [166:166] is the sub-list for method output_type
-	166, // [166:166] is the sub-list for method input_type
-	166, // [166:166] is the sub-list for extension type_name
-	164, // [164:166] is the sub-list for extension extendee
-	0,   // [0:164] is the sub-list for field type_name
+	119, // 150: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	107, // 151: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	119, // 152: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	131, // 153: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 154: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	132, // 155: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	125, // 156: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 157: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 158: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	65,  // 159: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	126, // 160: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	63,  // 161: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	126, // 162: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 163: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	130, // 164: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	92,  // 165: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	133, // 166: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	134, // 167: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	168, // [168:168] is the sub-list for method output_type
+	168, // [168:168] is the sub-list for method input_type
+	168, // [168:168] is the sub-list for extension type_name
+	166, // [166:168] is the sub-list for extension extendee
+	0,   // [0:166] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -12684,15 +12850,17 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[81].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[95].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[109].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[110].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[111].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   124,
+			NumMessages:   125,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -2237,7 +2237,8 @@ type Definition struct {
 	StatusReason        string                             `protobuf:"bytes,11,opt,name=status_reason,json=statusReason,proto3" json:"status_reason,omitempty"`
 	ExactNumbers        bool                               `protobuf:"varint,20,opt,name=exact_numbers,json=exactNumbers,proto3" json:"exact_numbers,omitempty"` // as in PublishDefinition
 	WithdrawnByOperator bool                               `protobuf:"varint,12,opt,name=withdrawn_by_operator,json=withdrawnByOperator,proto3" json:"withdrawn_by_operator,omitempty"`
-	Counted             bool                               `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"` // its files count for the limit of published_by; not for those from before level 11
+	Counted             bool                               `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"`                   // its files count for the limit of published_by; not for those from before level 11
+	WaitsFor            []string                           `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // as in PublishDefinition; empty when it is published
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2368,6 +2369,13 @@ func (x *Definition) GetCounted() bool {
 		return x.Counted
 	}
 	return false
+}
+
+func (x *Definition) GetWaitsFor() []string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return nil
 }
 
 // DefinitionName is what belongs to the name of a definition, and stays when all its drafts are deleted.
@@ -2704,6 +2712,7 @@ type LastBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TimeUs        int64                  `protobuf:"varint,1,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`                   // of its state
 	MissingFiles  int64                  `protobuf:"varint,2,opt,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"` // that no node could read
+	Running       []*RunningBackup       `protobuf:"bytes,670,rep,name=running,proto3" json:"running,omitempty"`                              // from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2752,6 +2761,66 @@ func (x *LastBackup) GetMissingFiles() int64 {
 	return 0
 }
 
+func (x *LastBackup) GetRunning() []*RunningBackup {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+// RunningBackup keeps the files of a state, although their jobs are deleted.
+type RunningBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeUs        int64                  `protobuf:"varint,1,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`    // of its state
+	UntilUs       int64                  `protobuf:"varint,2,opt,name=until_us,json=untilUs,proto3" json:"until_us,omitempty"` // if it does not report again
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunningBackup) Reset() {
+	*x = RunningBackup{}
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunningBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunningBackup) ProtoMessage() {}
+
+func (x *RunningBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunningBackup.ProtoReflect.Descriptor instead.
+func (*RunningBackup) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RunningBackup) GetTimeUs() int64 {
+	if x != nil {
+		return x.TimeUs
+	}
+	return 0
+}
+
+func (x *RunningBackup) GetUntilUs() int64 {
+	if x != nil {
+		return x.UntilUs
+	}
+	return 0
+}
+
 type Site struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2781,7 +2850,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2862,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2875,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Site) GetName() string {
@@ -2964,7 +3033,7 @@ type SiteTest struct {
 
 func (x *SiteTest) Reset() {
 	*x = SiteTest{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2976,7 +3045,7 @@ func (x *SiteTest) String() string {
 func (*SiteTest) ProtoMessage() {}
 
 func (x *SiteTest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2989,7 +3058,7 @@ func (x *SiteTest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteTest.ProtoReflect.Descriptor instead.
 func (*SiteTest) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SiteTest) GetSite() string {
@@ -3051,7 +3120,7 @@ type TestRun struct {
 
 func (x *TestRun) Reset() {
 	*x = TestRun{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3132,7 @@ func (x *TestRun) String() string {
 func (*TestRun) ProtoMessage() {}
 
 func (x *TestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3145,7 @@ func (x *TestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
 func (*TestRun) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TestRun) GetVersion() string {
@@ -3148,7 +3217,7 @@ type SiteDay struct {
 
 func (x *SiteDay) Reset() {
 	*x = SiteDay{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3160,7 +3229,7 @@ func (x *SiteDay) String() string {
 func (*SiteDay) ProtoMessage() {}
 
 func (x *SiteDay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3173,7 +3242,7 @@ func (x *SiteDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteDay.ProtoReflect.Descriptor instead.
 func (*SiteDay) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SiteDay) GetHour() int64 {
@@ -3218,7 +3287,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3299,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3312,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -3293,7 +3362,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3374,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3387,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Content) GetSize() int64 {
@@ -3360,7 +3429,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3372,7 +3441,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3385,7 +3454,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -3414,7 +3483,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3495,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3508,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Request) GetHash() []byte {
@@ -3476,7 +3545,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3557,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3570,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -3555,7 +3624,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3567,7 +3636,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3580,7 +3649,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -3649,7 +3718,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3730,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3743,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -3755,13 +3824,14 @@ type User struct {
 	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 11
 	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 11
 	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 11
+	MailProblem      string                 `protobuf:"bytes,670,opt,name=mail_problem,json=mailProblem,proto3" json:"mail_problem,omitempty"`                  // why the last mail was not sent; from level 12
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3773,7 +3843,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3786,7 +3856,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *User) GetName() string {
@@ -3929,6 +3999,13 @@ func (x *User) GetCredentials() []*command.Credential {
 	return nil
 }
 
+func (x *User) GetMailProblem() string {
+	if x != nil {
+		return x.MailProblem
+	}
+	return ""
+}
+
 // Invitation is a secret with which a user can set a password once.
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3940,7 +4017,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3952,7 +4029,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3965,7 +4042,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3993,13 +4070,14 @@ type Group struct {
 	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
 	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
 	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 11
+	SharedMonth      int32                  `protobuf:"varint,670,opt,name=shared_month,json=sharedMonth,proto3" json:"shared_month,omitempty"`                // the last Month with use of a deleted group of this name; from level 12
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4011,7 +4089,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4024,7 +4102,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Group) GetName() string {
@@ -4090,6 +4168,13 @@ func (x *Group) GetBudgets() []*Budget {
 	return nil
 }
 
+func (x *Group) GetSharedMonth() int32 {
+	if x != nil {
+		return x.SharedMonth
+	}
+	return 0
+}
+
 // Token lets its holder act for a user.
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4112,7 +4197,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4124,7 +4209,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4137,7 +4222,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Token) GetId() string {
@@ -4243,7 +4328,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4340,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4353,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Session) GetMethod() string {
@@ -4308,7 +4393,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4320,7 +4405,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4333,7 +4418,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -4402,7 +4487,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4414,7 +4499,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4427,7 +4512,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -4504,7 +4589,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4516,7 +4601,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4529,7 +4614,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -4608,7 +4693,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4620,7 +4705,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4633,7 +4718,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -4672,7 +4757,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4684,7 +4769,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4697,7 +4782,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Link) GetId() string {
@@ -4754,7 +4839,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4766,7 +4851,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4779,7 +4864,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -4837,13 +4922,20 @@ type Sweep struct {
 	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"`             // when its notice was put into the queue
 	RaisedMemory      *command.RaisedMemory  `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // the most with which a row has completed after a kill; from level 11
 	RaisedAt          *command.SiteChoice    `protobuf:"bytes,421,opt,name=raised_at,json=raisedAt,proto3" json:"raised_at,omitempty"`             // the sites that this row had chosen; absent below level 12
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// These are from level 12.
+	Parallel      uint32 `protobuf:"varint,660,opt,name=parallel,proto3" json:"parallel,omitempty"`
+	MaxFailures   uint32 `protobuf:"varint,661,opt,name=max_failures,json=maxFailures,proto3" json:"max_failures,omitempty"`
+	NewFailures   uint32 `protobuf:"varint,662,opt,name=new_failures,json=newFailures,proto3" json:"new_failures,omitempty"` // since its last plan or resume; counted only with max_failures
+	Paused        bool   `protobuf:"varint,663,opt,name=paused,proto3" json:"paused,omitempty"`
+	RowChanges    uint64 `protobuf:"varint,664,opt,name=row_changes,json=rowChanges,proto3" json:"row_changes,omitempty"` // grows when a row is added or gets another phase
+	OtherVersions bool   `protobuf:"varint,665,opt,name=other_versions,json=otherVersions,proto3" json:"other_versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4855,7 +4947,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4868,7 +4960,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Sweep) GetId() string {
@@ -5088,6 +5180,48 @@ func (x *Sweep) GetRaisedAt() *command.SiteChoice {
 	return nil
 }
 
+func (x *Sweep) GetParallel() uint32 {
+	if x != nil {
+		return x.Parallel
+	}
+	return 0
+}
+
+func (x *Sweep) GetMaxFailures() uint32 {
+	if x != nil {
+		return x.MaxFailures
+	}
+	return 0
+}
+
+func (x *Sweep) GetNewFailures() uint32 {
+	if x != nil {
+		return x.NewFailures
+	}
+	return 0
+}
+
+func (x *Sweep) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Sweep) GetRowChanges() uint64 {
+	if x != nil {
+		return x.RowChanges
+	}
+	return 0
+}
+
+func (x *Sweep) GetOtherVersions() bool {
+	if x != nil {
+		return x.OtherVersions
+	}
+	return false
+}
+
 // RowCounts counts the rows of a sweep by their phase. The other rows have no job yet.
 type RowCounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5103,7 +5237,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5115,7 +5249,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5128,7 +5262,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -5186,7 +5320,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5198,7 +5332,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5211,7 +5345,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -5260,7 +5394,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5272,7 +5406,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5285,7 +5419,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -5584,7 +5718,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05notes\x18\x04 \x03(\tR\x05notes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
-	"valueNotes\"\x99\x04\n" +
+	"valueNotes\"\xb7\x04\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -5601,7 +5735,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rstatus_reason\x18\v \x01(\tR\fstatusReason\x12#\n" +
 	"\rexact_numbers\x18\x14 \x01(\bR\fexactNumbers\x122\n" +
 	"\x15withdrawn_by_operator\x18\f \x01(\bR\x13withdrawnByOperator\x12\x18\n" +
-	"\acounted\x18\r \x01(\bR\acounted\"n\n" +
+	"\acounted\x18\r \x01(\bR\acounted\x12\x1c\n" +
+	"\twaits_for\x18\x94\x05 \x03(\tR\bwaitsFor\"n\n" +
 	"\x0eDefinitionName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\rdeleted_draft\x18\x02 \x01(\x05R\fdeletedDraft\x12#\n" +
@@ -5633,11 +5768,15 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04JOBS\x10\x00\x12\t\n" +
 	"\x05STOPS\x10\x01\x12\r\n" +
 	"\tCONVERTED\x10\x02\x12\f\n" +
-	"\bFINISHED\x10\x03\"J\n" +
+	"\bFINISHED\x10\x03\"\x86\x01\n" +
 	"\n" +
 	"LastBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
-	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xdb\x05\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\x12:\n" +
+	"\arunning\x18\x9e\x05 \x03(\v2\x1f.consort.state.v1.RunningBackupR\arunning\"C\n" +
+	"\rRunningBackup\x12\x17\n" +
+	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x19\n" +
+	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"\xdb\x05\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -5739,7 +5878,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xbf\x05\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xe3\x05\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -5766,12 +5905,13 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\x12\x1e\n" +
 	"\n" +
 	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12A\n" +
-	"\vcredentials\x18\xd4\x02 \x03(\v2\x1e.consort.command.v1.CredentialR\vcredentials\"C\n" +
+	"\vcredentials\x18\xd4\x02 \x03(\v2\x1e.consort.command.v1.CredentialR\vcredentials\x12\"\n" +
+	"\fmail_problem\x18\x9e\x05 \x01(\tR\vmailProblem\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xa4\x02\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xc8\x02\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x19\n" +
@@ -5782,7 +5922,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
 	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\x123\n" +
-	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\"\xf6\x02\n" +
+	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\x12\"\n" +
+	"\fshared_month\x18\x9e\x05 \x01(\x05R\vsharedMonth\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -5854,7 +5995,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xb4\b\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xfc\t\n" +
 	"\x05Sweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -5894,7 +6035,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06notify\x18# \x01(\tR\x06notify\x12\x1b\n" +
 	"\tnotice_us\x18$ \x01(\x03R\bnoticeUs\x12F\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x12<\n" +
-	"\traised_at\x18\xa5\x03 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\braisedAtB\x11\n" +
+	"\traised_at\x18\xa5\x03 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\braisedAt\x12\x1b\n" +
+	"\bparallel\x18\x94\x05 \x01(\rR\bparallel\x12\"\n" +
+	"\fmax_failures\x18\x95\x05 \x01(\rR\vmaxFailures\x12\"\n" +
+	"\fnew_failures\x18\x96\x05 \x01(\rR\vnewFailures\x12\x17\n" +
+	"\x06paused\x18\x97\x05 \x01(\bR\x06paused\x12 \n" +
+	"\vrow_changes\x18\x98\x05 \x01(\x04R\n" +
+	"rowChanges\x12&\n" +
+	"\x0eother_versions\x18\x99\x05 \x01(\bR\rotherVersionsB\x11\n" +
 	"\x0f_destruction_us\"\xa1\x01\n" +
 	"\tRowCounts\x12\x16\n" +
 	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +
@@ -5934,7 +6082,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -5965,118 +6113,120 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*Upload)(nil),                          // 26: consort.state.v1.Upload
 	(*Migration)(nil),                       // 27: consort.state.v1.Migration
 	(*LastBackup)(nil),                      // 28: consort.state.v1.LastBackup
-	(*Site)(nil),                            // 29: consort.state.v1.Site
-	(*SiteTest)(nil),                        // 30: consort.state.v1.SiteTest
-	(*TestRun)(nil),                         // 31: consort.state.v1.TestRun
-	(*SiteDay)(nil),                         // 32: consort.state.v1.SiteDay
-	(*ClosedDefinition)(nil),                // 33: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 34: consort.state.v1.Content
-	(*Folder)(nil),                          // 35: consort.state.v1.Folder
-	(*Request)(nil),                         // 36: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 37: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 38: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 39: consort.state.v1.Retraction
-	(*User)(nil),                            // 40: consort.state.v1.User
-	(*Invitation)(nil),                      // 41: consort.state.v1.Invitation
-	(*Group)(nil),                           // 42: consort.state.v1.Group
-	(*Token)(nil),                           // 43: consort.state.v1.Token
-	(*Session)(nil),                         // 44: consort.state.v1.Session
-	(*Access)(nil),                          // 45: consort.state.v1.Access
-	(*Usage)(nil),                           // 46: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 47: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 48: consort.state.v1.Sharing
-	(*Link)(nil),                            // 49: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 50: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 51: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 52: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 53: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 54: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 55: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 56: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 57: consort.command.v1.Comparison
-	(*command.Checkpoint)(nil),              // 58: consort.command.v1.Checkpoint
-	(*command.RaisedMemory)(nil),            // 59: consort.command.v1.RaisedMemory
-	(*command.Input)(nil),                   // 60: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 61: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 62: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 63: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 64: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 65: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 66: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 67: consort.command.v1.Energy
-	(*command.File)(nil),                    // 68: consort.command.v1.File
-	(*command.Output)(nil),                  // 69: consort.command.v1.Output
-	(*command.Value)(nil),                   // 70: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 71: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 72: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 73: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 74: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 75: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 76: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 77: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 78: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 79: consort.command.v1.ShareJob
+	(*RunningBackup)(nil),                   // 29: consort.state.v1.RunningBackup
+	(*Site)(nil),                            // 30: consort.state.v1.Site
+	(*SiteTest)(nil),                        // 31: consort.state.v1.SiteTest
+	(*TestRun)(nil),                         // 32: consort.state.v1.TestRun
+	(*SiteDay)(nil),                         // 33: consort.state.v1.SiteDay
+	(*ClosedDefinition)(nil),                // 34: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 35: consort.state.v1.Content
+	(*Folder)(nil),                          // 36: consort.state.v1.Folder
+	(*Request)(nil),                         // 37: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 38: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 39: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 40: consort.state.v1.Retraction
+	(*User)(nil),                            // 41: consort.state.v1.User
+	(*Invitation)(nil),                      // 42: consort.state.v1.Invitation
+	(*Group)(nil),                           // 43: consort.state.v1.Group
+	(*Token)(nil),                           // 44: consort.state.v1.Token
+	(*Session)(nil),                         // 45: consort.state.v1.Session
+	(*Access)(nil),                          // 46: consort.state.v1.Access
+	(*Usage)(nil),                           // 47: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 48: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 49: consort.state.v1.Sharing
+	(*Link)(nil),                            // 50: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 51: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 52: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 53: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 54: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 55: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 56: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 57: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 58: consort.command.v1.Comparison
+	(*command.Checkpoint)(nil),              // 59: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 60: consort.command.v1.RaisedMemory
+	(*command.Input)(nil),                   // 61: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 62: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 63: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 64: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 65: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 66: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 67: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 68: consort.command.v1.Energy
+	(*command.File)(nil),                    // 69: consort.command.v1.File
+	(*command.Output)(nil),                  // 70: consort.command.v1.Output
+	(*command.Value)(nil),                   // 71: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 72: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 73: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 74: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 75: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 76: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 77: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 78: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 79: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 80: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	55, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	56, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	56, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	57, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	57, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	58, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	48, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	49, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	58, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
-	59, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	60, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	61, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	60, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	62, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	63, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	59, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	60, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	61, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	62, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	61, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	63, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	64, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 14: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	64, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	60, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	65, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	60, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	66, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	58, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	59, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	65, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	61, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	66, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	61, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	67, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	59, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	60, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
 	16, // 22: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	67, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	68, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	69, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	70, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	71, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	61, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	72, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	68, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	69, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	70, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	71, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	72, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	62, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	73, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 30: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	67, // 31: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	73, // 32: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	31, // 33: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	31, // 34: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	31, // 35: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	74, // 36: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	75, // 37: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 38: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	39, // 39: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	41, // 40: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	76, // 41: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	77, // 42: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 43: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	44, // 44: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	78, // 45: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	49, // 46: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	68, // 47: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	52, // 48: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	53, // 49: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	48, // 50: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	59, // 51: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	64, // 52: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	79, // 53: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	29, // 31: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	68, // 32: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	74, // 33: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	32, // 34: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	32, // 35: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	32, // 36: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	75, // 37: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	76, // 38: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 39: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	40, // 40: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	42, // 41: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	77, // 42: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	78, // 43: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 44: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	45, // 45: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	79, // 46: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	50, // 47: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	69, // 48: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	53, // 49: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	54, // 50: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	49, // 51: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	60, // 52: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	65, // 53: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	80, // 54: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -6085,14 +6235,14 @@ func file_coordinator_state_record_proto_init() {
 		return
 	}
 	file_coordinator_state_record_proto_msgTypes[10].OneofWrappers = []any{}
-	file_coordinator_state_record_proto_msgTypes[49].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[50].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
