@@ -232,6 +232,13 @@ func (a *Accounts) DisabledUsers() map[string]bool {
 	return names
 }
 
+// Group returns a group, nil if there is none.
+func (a *Accounts) Group(name string) *Group {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.groups[name]
+}
+
 // Groups returns all groups by name.
 func (a *Accounts) Groups() []*Group {
 	a.mu.RLock()

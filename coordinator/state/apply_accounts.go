@@ -53,8 +53,8 @@ func (t *tx) saveUser(c *command.SaveUser) *command.Result {
 	if c.FullName != nil {
 		u.FullName = *c.FullName
 	}
-	if c.Email != nil {
-		u.Email = *c.Email
+	if c.Email != nil && *c.Email != u.Email {
+		u.Email, u.MailProblem = *c.Email, ""
 	}
 	if c.Disabled != nil {
 		u.Disabled = *c.Disabled
@@ -160,6 +160,9 @@ func (t *tx) saveGroup(c *command.SaveGroup) *command.Result {
 		return refuse(command.Result_INVALID, "the share of a group must be 1 to %d", MaxShare)
 	}
 
+	if !exists && c.Name != GroupUsers && c.Name != GroupAnonymous {
+		g.SharedMonth = int32(t.lastUseOf(c.Name))
+	}
 	if c.Title != nil {
 		g.Title = *c.Title
 	}

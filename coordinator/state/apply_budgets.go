@@ -39,7 +39,7 @@ func (t *tx) setBudget(c *command.SetBudget) *command.Result {
 		if refusal := t.checkBudget(g, b); refusal != nil {
 			return refusal
 		}
-		b.UsedUp = t.isUsedUp(g.Name, b)
+		b.UsedUp = t.isUsedUp(g, b)
 		g.Budgets = slices.Insert(g.Budgets, i, b)
 		entry.Action, entry.Details = "set budget", fmt.Sprintf("%.15g core hours, %s", b.CoreHours(), entry.Details)
 	} else if !exists {
@@ -69,7 +69,7 @@ func (t *tx) checkBudget(g *Group, b *Budget) *command.Result {
 func (t *tx) reviewBudgets(group, site string) {
 	g, changed := t.groupOrNil(group), false
 	for _, b := range g.GetBudgets() {
-		if (b.Site == "" || b.Site == site) && b.UsedUp != t.isUsedUp(group, b) {
+		if (b.Site == "" || b.Site == site) && b.UsedUp != t.isUsedUp(g, b) {
 			b.UsedUp, changed = !b.UsedUp, true
 		}
 	}
@@ -78,6 +78,6 @@ func (t *tx) reviewBudgets(group, site string) {
 	}
 }
 
-func (t *tx) isUsedUp(group string, b *Budget) bool {
-	return b.usedMs(group, func(k key, y *YearOfUse) { t.get(k, y) }) >= b.CoreMs
+func (t *tx) isUsedUp(g *Group, b *Budget) bool {
+	return b.usedMs(g, func(k key, y *YearOfUse) { t.get(k, y) }) >= b.CoreMs
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"consort/coordinator/command"
 	"consort/shared/siteapi"
@@ -158,4 +159,21 @@ func (t *tx) countStoredUse() *command.Result {
 	}
 	t.put(keyUncounted(), uncounted)
 	return new(command.Result)
+}
+
+// lastUseOf returns the last month in which a group of this name has used anything, or 0.
+func (t *tx) lastUseOf(group string) (last Month) {
+	if levelOf(t.batch.meta) < command.LevelThirdRelease {
+		return 0
+	}
+	const yearsBack = 30
+	now := MonthOf(time.UnixMicro(t.now))
+	for year := now.year(); year > now.year()-yearsBack && last == 0; year-- {
+		y := new(YearOfUse)
+		t.get(sumsOfGroups.key(year, Names{OfGroup: group}), y)
+		for month := range y.between(0, now+1) {
+			last = max(last, month)
+		}
+	}
+	return last
 }

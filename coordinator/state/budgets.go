@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // CoreHours returns the size of the budget.
@@ -12,14 +13,17 @@ func (b *Budget) CoreHours() float64 { return float64(b.CoreMs) / MsPerHour }
 func (b *Budget) Covers(m Month) bool { return m >= Month(b.After) && m < Month(b.Before) }
 
 // usedMs returns the core time that counts against the budget. read reads a record, if it exists.
-func (b *Budget) usedMs(group string, read func(key, *YearOfUse)) (used int64) {
+func (b *Budget) usedMs(g *Group, read func(key, *YearOfUse)) (used int64) {
 	table, after, before := sumsOfGroups, Month(b.After), Month(b.Before)
+	if g.SharedMonth > 0 {
+		after = max(after, MonthOf(time.UnixMicro(g.CreatedUs)))
+	}
 	if b.Site != "" {
 		table = sumsOfGroupsAtSite
 	}
 	for year := after.year(); year <= (before - 1).year(); year++ {
 		y := new(YearOfUse)
-		read(table.key(year, Names{OfGroup: group, OfSite: b.Site}), y)
+		read(table.key(year, Names{OfGroup: g.Name, OfSite: b.Site}), y)
 		for _, u := range y.between(after, before) {
 			used += u[SumCoreMs]
 		}
@@ -28,8 +32,8 @@ func (b *Budget) usedMs(group string, read func(key, *YearOfUse)) (used int64) {
 }
 
 // BudgetUsed returns how many core milliseconds of its budget a group has used.
-func (v *View) BudgetUsed(group string, b *Budget) (ms int64, err error) {
-	ms = b.usedMs(group, func(k key, y *YearOfUse) {
+func (v *View) BudgetUsed(g *Group, b *Budget) (ms int64, err error) {
+	ms = b.usedMs(g, func(k key, y *YearOfUse) {
 		_, readErr := readRecord(v.txn, k, y)
 		err = cmp.Or(err, readErr)
 	})

@@ -104,7 +104,7 @@ func (s *Service) findBudgets(v *state.View, wanted func(string, *state.Budget) 
 			if !wanted(g.Name, b) {
 				continue
 			}
-			used, err := v.BudgetUsed(g.Name, b)
+			used, err := v.BudgetUsed(g, b)
 			if err != nil {
 				return nil, err
 			}

@@ -139,6 +139,7 @@ func CountingNotes(v *state.View) ([]string, error) {
 // sumPart adds the use of a part, except what earlier parts have.
 func (s *Service) sumPart(v *state.View, p auth.Principal, sums *summer, this part, earlier []part) error {
 	q := state.SumQuery{Only: this.only, By: slices.Clone(sums.by), After: sums.After, Before: sums.Before}
+	q.After = max(q.After, this.after)
 	for _, other := range earlier {
 		for d, name := range other.only {
 			if name != "" {

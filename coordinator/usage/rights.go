@@ -44,7 +44,8 @@ func (s *Service) Rights(p auth.Principal) (Rights, error) {
 type part struct {
 	only       state.Names
 	text       string
-	hidesCodes bool // that the caller may not read
+	hidesCodes bool        // that the caller may not read
+	after      state.Month // earlier use is that of a deleted group
 }
 
 // parts returns the use that p gets for a query. They can overlap. The use of groups is there only if the query is about
@@ -57,7 +58,12 @@ func (s *Service) parts(p auth.Principal, q *Query) (parts []part, err error) {
 	add := func(d state.Dimension, name, text string) {
 		if only := q.Only; only[d] == "" || only[d] == name {
 			only[d] = name
-			parts = append(parts, part{only, text, d == state.OfGroup})
+			this := part{only: only, text: text, hidesCodes: d == state.OfGroup}
+			if shared := s.State.Accounts().Group(name).GetSharedMonth(); d == state.OfGroup && shared > 0 {
+				this.after = state.Month(shared + 1)
+				this.text += " from " + this.after.Start().Format("January 2006")
+			}
+			parts = append(parts, this)
 		}
 	}
 	for _, site := range r.Sites {
