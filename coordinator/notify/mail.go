@@ -14,6 +14,7 @@ import (
 
 	"github.com/wneessen/go-mail"
 
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/usertext"
 )
@@ -84,7 +85,31 @@ type mails struct{ *Service }
 func (m *mails) waiting() ([]state.WaitingNotices, error) { return m.Service.waiting(state.NotifyMail) }
 
 func (m *mails) giveUp(ctx context.Context, owner string, before time.Time) error {
+	m.showProblem(ctx, owner, "the mail server has not taken it for a day")
 	return m.removeOld(ctx, state.NotifyMail, owner, before)
+}
+
+// showProblem stores why a user has not got the last mail, or with "" that it was sent.
+func (m *mails) showProblem(ctx context.Context, owner, why string) {
+	user := m.cfg.Accounts.User(owner)
+	if why != "" {
+		why = "the last mail to " + user.GetEmail() + " was not sent: " + why
+	}
+	if why == user.GetMailProblem() || m.cfg.State.Level() < command.LevelThirdRelease {
+		return
+	}
+	mark := &command.MarkNotified{Notify: state.NotifyMail, Owner: owner, MailProblem: &why}
+	if _, err := command.Do(ctx, m.cfg.Log, command.New(command.PrincipalScheduler, mark)); err != nil {
+		m.cfg.Logger.Warn("cannot store whether a user's mail was sent", "owner", owner, "error", err)
+	}
+}
+
+// Warnings returns why an owner may not get the notice that it asks for.
+func (s *Service) Warnings(owner, notify string) []string {
+	if problem := s.cfg.Accounts.User(owner).GetMailProblem(); problem != "" && notify == state.NotifyMail {
+		return []string{problem}
+	}
+	return nil
 }
 
 func (m *mails) send(ctx context.Context, owner string) error {
@@ -105,10 +130,14 @@ func (m *mails) send(ctx context.Context, owner string) error {
 
 	if d.total+len(d.sweeps) > 0 && m.canReceive(owner, state.NotifyMail) {
 		err := m.sendMail(ctx, m.cfg.Accounts.User(owner).Email, d.letter(m.cfg.PagesURL()))
-		if err := explainRefusal(err); errors.Is(err, errUnknownAddress) {
+		switch err := explainRefusal(err); {
+		case errors.Is(err, errUnknownAddress):
 			m.cfg.Logger.Warn("the mail address of a user does not exist", "owner", owner, "error", err)
-		} else if err != nil {
+			m.showProblem(ctx, owner, "this address does not exist; an operator can correct it")
+		case err != nil:
 			return err
+		default:
+			m.showProblem(ctx, owner, "")
 		}
 	}
 	return m.remove(ctx, state.NotifyMail, owner, d.notices)

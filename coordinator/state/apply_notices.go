@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -78,6 +79,10 @@ func (t *tx) markNotified(c *command.MarkNotified) *command.Result {
 		if k := keyNotice(c.Notify, c.Owner, n.SinceUs, n.Job); t.has(k) {
 			t.delete(k)
 		}
+	}
+	if u := new(User); c.MailProblem != nil && t.get(keyUser(c.Owner), u) {
+		u.MailProblem = usertext.Clip(*c.MailProblem, maxText)
+		return t.storeAccount(keyUser(c.Owner), u)
 	}
 	return new(command.Result)
 }

@@ -24,6 +24,7 @@ import (
 // accountPage shows a user what its jobs use, what expires next, and who can act for it.
 type accountPage struct {
 	Name, FullName, Email, Roles, Groups string
+	MailProblem                          string
 
 	Jobs, Space         usedLimit
 	Uploads             *uploadSection
@@ -86,7 +87,8 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credential
 	content := &accountPage{
 		Root: page.Root(c),
 		Name: cmp.Or(p.Owner(), "Anonymous"), FullName: u.User.GetFullName(), Email: u.User.GetEmail(),
-		Roles: strings.Join(u.User.GetRoles(), ", "), Groups: strings.Join(u.User.GetGroups(), ", "),
+		MailProblem: u.User.GetMailProblem(),
+		Roles:       strings.Join(u.User.GetRoles(), ", "), Groups: strings.Join(u.User.GetGroups(), ", "),
 		Jobs:    usedLimit{u.UsedJobs, u.MaxJobs, page.Number(u.UsedJobs), page.Number(u.MaxJobs)},
 		Space:   usedLimit{u.UsedBytes, u.MaxBytes, page.Bytes(u.UsedBytes), page.Bytes(u.MaxBytes)},
 		Largest: storedJobs(c, u.Largest), Expiring: storedJobs(c, u.Expiring),
