@@ -53,6 +53,7 @@ func (s *Service) Prepare(ctx context.Context, p auth.Principal) (write func(io.
 		return nil, err
 	}
 	return s.writer(func(ctx context.Context, to io.Writer) error {
+		defer backupfile.ReportRunning(ctx, func(ctx context.Context) error { return s.Hold(ctx, p, header.Time) })()
 		var files []content.File
 		w, err := s.writeState(to, header, func(_ *backupfile.Writer, f content.File) error {
 			files = append(files, f) // copying them can take hours, which is too long for a snapshot

@@ -85,11 +85,27 @@ func (s *Service) PrepareFiles(ctx context.Context, p auth.Principal, sums []str
 
 // Record stores that the incremental backup of a time is complete.
 func (s *Service) Record(ctx context.Context, p auth.Principal, of time.Time, missing int) error {
+	if err := s.checkReport(p, of); err != nil {
+		return err
+	}
+	return s.record(ctx, p, of, missing)
+}
+
+// Hold keeps the files of the backup of a time for another hour.
+func (s *Service) Hold(ctx context.Context, p auth.Principal, of time.Time) error {
+	if err := s.checkReport(p, of); err != nil {
+		return err
+	}
+	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.RecordBackup{RunningUs: of.UnixMicro()}))
+	return err
+}
+
+func (s *Service) checkReport(p auth.Principal, of time.Time) error {
 	if err := s.Allow(p); err != nil {
 		return err
 	}
 	if of.Unix() <= 0 {
 		return fmt.Errorf("%w: the time of the backup is missing", command.ErrInvalid)
 	}
-	return s.record(ctx, p, of, missing)
+	return nil
 }

@@ -16,10 +16,16 @@ import (
 // before the file, so that the state never promises a file that is gone. The ages of files are compared with this
 // node's clock, which made them.
 func (h *Housekeeper) removeUnreferenced(ctx context.Context, now time.Time, next *earliest) error {
-	unusedSince, storedBefore := now.Add(-h.cfg.FileGrace), h.cfg.WallClock().Add(-h.cfg.FileGrace)
+	storedBefore := h.cfg.WallClock().Add(-h.cfg.FileGrace)
 	for {
 		var unused []string
-		err := h.cfg.State.View(func(v *state.View) (err error) {
+		var unusedSince time.Time
+		err := h.cfg.State.View(func(v *state.View) error {
+			backups, err := v.LastBackup()
+			if err != nil {
+				return err
+			}
+			unusedSince = backups.NeededSince(now).Add(-h.cfg.FileGrace)
 			unused, err = v.Unreferenced(unusedSince.UnixMicro(), batchSize)
 			return err
 		})

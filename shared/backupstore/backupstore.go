@@ -18,6 +18,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"consort/shared/backupfile"
 )
@@ -27,6 +28,7 @@ type Source interface {
 	Backup(ctx context.Context, w io.Writer) (backupfile.Summary, error)
 	BackupState(ctx context.Context, read func(io.Reader) error) error
 	BackupFiles(ctx context.Context, sums []string, read func(io.Reader) error) error
+	HoldBackup(ctx context.Context, of time.Time) error
 	RecordBackup(ctx context.Context, s backupfile.Summary) error
 }
 

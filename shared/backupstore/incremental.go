@@ -64,6 +64,8 @@ func (in Incremental) Save(ctx context.Context, from Source) (Saved, error) {
 	if err := from.BackupState(ctx, func(r io.Reader) error { return s.saveState(r, state) }); err != nil {
 		return Saved{}, err
 	}
+	of := s.Time
+	defer backupfile.ReportRunning(ctx, func(ctx context.Context) error { return from.HoldBackup(ctx, of) })()
 	if err := s.saveFiles(ctx); err != nil {
 		return Saved{}, err
 	}

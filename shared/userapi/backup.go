@@ -30,7 +30,7 @@ func (c *Client) BackupFiles(ctx context.Context, sums []string, read func(io.Re
 	return c.readBackup(ctx, "/files", FileHashes{SHA256: sums}, read)
 }
 
-// SavedBackup is the body of PUT /api/v1/cluster/backup/last.
+// SavedBackup is the body of PUT /api/v1/cluster/backup/last, and of PUT /api/v1/cluster/backup/running.
 type SavedBackup struct {
 	Time         time.Time `json:"time"`                   // of its state
 	MissingFiles int       `json:"missingFiles,omitempty"` // that no node could read
@@ -38,7 +38,16 @@ type SavedBackup struct {
 
 // RecordBackup reports that all parts of an incremental backup are saved.
 func (c *Client) RecordBackup(ctx context.Context, s backupfile.Summary) error {
-	r, err := c.jsonRequest(http.MethodPut, "/cluster/backup/last", SavedBackup{s.Time, s.Missing}, nil)
+	return c.reportBackup(ctx, "last", SavedBackup{s.Time, s.Missing})
+}
+
+// HoldBackup asks the cluster to keep the files of an incremental backup for another hour. of is the time of its state.
+func (c *Client) HoldBackup(ctx context.Context, of time.Time) error {
+	return c.reportBackup(ctx, "running", SavedBackup{Time: of})
+}
+
+func (c *Client) reportBackup(ctx context.Context, as string, b SavedBackup) error {
+	r, err := c.jsonRequest(http.MethodPut, "/cluster/backup/"+as, b, nil)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,8 @@ func (h *Handlers) backupRoutes() []*route.Route {
 		route.New("POST /cluster/backup/files", "downloadBackupFiles", h.sendBackupFiles, "Download files of such a list").
 			Note(fmt.Sprintf("At most %d in one request. Those that were deleted since are left out.", backupfile.MaxAskedFiles)).
 			Takes(userapi.FileHashes{}).GivesFile(userapi.TarType),
+		route.New("PUT /cluster/backup/running", "holdBackup", h.holdBackup, "Keep the files of such a backup for an hour").
+			Takes(userapi.SavedBackup{}).GivesNothing(),
 		route.New("PUT /cluster/backup/last", "recordBackup", h.recordBackup, "Report that such a backup is saved").
 			Takes(userapi.SavedBackup{}).GivesNothing(),
 	}
@@ -62,6 +64,14 @@ func (h *Handlers) recordBackup(c *fiber.Ctx) error {
 		return err
 	}
 	return sendSaved(c, false, h.Backups.Record(request.Context(c), request.Principal(c), r.Time, r.MissingFiles))
+}
+
+func (h *Handlers) holdBackup(c *fiber.Ctx) error {
+	var r userapi.SavedBackup
+	if err := h.readBackupRequest(c, &r); err != nil {
+		return err
+	}
+	return sendSaved(c, false, h.Backups.Hold(request.Context(c), request.Principal(c), r.Time))
 }
 
 func sendArchive(c *fiber.Ctx, write func(io.Writer), err error) error {
