@@ -26,6 +26,7 @@ func (s *Server) checks() []attention.Check {
 	return []attention.Check{
 		{Name: "time", Find: s.checkTime},
 		{Name: "budgets", Find: s.usage.Attention},
+		{Name: "new versions", Find: s.siteStatus.Attention},
 	}
 }
 

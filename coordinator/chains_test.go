@@ -199,7 +199,7 @@ func TestWaitingJobFailsWithItsSource(t *testing.T) {
 			{"answer", "did not complete (it is ABORTED)",
 				func(job string) { w.change(job, "/phase", "PHASE", "ABORT") }},
 			{"answer", "was deleted", func(job string) { w.change(job, "", "ACTION", "DELETE") }},
-			{"side", `has no result or input "side"`, func(job string) { w.complete(job) }},
+			{"files/out/1", `"files`, func(job string) { w.complete(job) }},
 		} {
 			first := w.submit("strict")
 			second := w.submit("strict", "data", "consort:"+first+"/"+c.result)

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"path/filepath"
 	"slices"
@@ -45,6 +46,7 @@ import (
 	"consort/coordinator/sitestatus"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/sweeps/export"
 	"consort/coordinator/testjobs"
 	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
@@ -318,6 +320,9 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
 		FormerLinks: s.formerLinks(), Progress: s.progress,
+		WriteTable: func(ctx context.Context, p auth.Principal, sweep string, to io.Writer) error {
+			return export.WriteInput(ctx, s.sweeps, p, sweep, to) // the sweeps are built later
+		},
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
 			FormerSecrets: s.former.Keys("secrets"),
@@ -338,7 +343,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
 		WallClock: s.cfg.WallClock, Progress: s.progress,
-		StayChanges: &s.stayChanges,
+		StayChanges: &s.stayChanges, Needed: s.neededByRows,
 		MostMemory: func(needs *shape.Needs, wanted int64) int64 {
 			return s.scheduler.MostMemory(needs, wanted) // the scheduler is built later
 		},
@@ -366,12 +371,17 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "housekeeping"), Now: s.log.now, WallClock: s.cfg.WallClock,
 		SilenceLimits: s.cfg.SilenceLimits, FileGrace: s.cfg.FileGrace, ReportTime: s.cfg.ReportTime,
+		Needed: s.neededByRows,
 	})
 	s.sweeps = sweeps.New(sweeps.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Jobs: s.jobs, Guard: guard, Hub: s.hub,
 		Definitions: s.definitions, Logger: s.cfg.Logger.With("part", "sweeps"), WallClock: s.cfg.WallClock,
+		HasOtherSite: s.scheduler.HasOtherSite,
 	})
 }
+
+// neededByRows is for the services that are built before the sweeps.
+func (s *Server) neededByRows() (state.Needed, error) { return s.sweeps.Needed() }
 
 // notice returns a message for the operator of a node that is ready, or "".
 func (s *Server) notice() string {

@@ -34,7 +34,7 @@ func (s *Server) beginLeaderWork(ctx context.Context, _ uint64) error {
 	s.leading.cancel = cancel
 	for _, work := range []func(context.Context){
 		s.scheduler.Run, s.housekeeper.Run, s.notices.Run, s.nodes.Lead, s.sweeps.Run, s.jobs.RunChains, s.attention.Run,
-		s.tester.Run, s.presence.WatchPauses,
+		s.tester.Run, s.presence.WatchPauses, s.siteStatus.PublishAllowed,
 	} {
 		s.leading.done.Go(func() {
 			select {

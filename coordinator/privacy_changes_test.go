@@ -103,6 +103,8 @@ var changes = map[route][]string{
 	{"PUT", "/api/v1/sweeps/:name/files"}:         {"stolen"},
 	{"DELETE", "/api/v1/sweeps/:name/files"}:      {""},
 	{"POST", "/api/v1/sweeps/:name/retry"}:        {"{}"},
+	{"POST", "/api/v1/sweeps/:name/pause"}:        {"{}"},
+	{"POST", "/api/v1/sweeps/:name/resume"}:       {`{"parallel":1}`},
 	{"POST", "/api/v1/sweeps/:name/abort"}:        {"{}"},
 	{"PUT", "/api/v1/sweeps/:name/destruction"}:   {"{}"},
 	{"PATCH", "/api/v1/sweeps/:name/sharing"}:     {`{"addUsers":["alice","bob"]}`},
@@ -126,6 +128,8 @@ var changes = map[route][]string{
 	{"POST", "/account/uploads"}:      {"upload=UPLOAD"},
 
 	{"POST", "/sweeps/:name/retry"}:  {""},
+	{"POST", "/sweeps/:name/pause"}:  {""},
+	{"POST", "/sweeps/:name/resume"}: {""},
 	{"POST", "/sweeps/:name/abort"}:  {""},
 	{"POST", "/sweeps/:name/delete"}: {""},
 	{"POST", "/sweeps/:name/keep"}:   {"until=2030-01-01"},
@@ -154,9 +158,10 @@ var changes = map[route][]string{
 	{"POST", "/admin/sites/:site"}:  {"do=access&users=bob", "do=close", "do=revoke&sure=yes", "do=remove&sure=yes"},
 	{"POST", "/admin/codes/:code"}:  {"do=access&users=bob", "do=close", "do=remove&sure=yes"},
 
-	{"POST", "/api/v1/cluster/backup/state"}: {""},
-	{"POST", "/api/v1/cluster/backup/files"}: {`{"sha256":[]}`},
-	{"PUT", "/api/v1/cluster/backup/last"}:   {`{"time":"2026-01-31T12:00:00Z"}`},
+	{"POST", "/api/v1/cluster/backup/state"}:  {""},
+	{"POST", "/api/v1/cluster/backup/files"}:  {`{"sha256":[]}`},
+	{"PUT", "/api/v1/cluster/backup/running"}: {`{"time":"2026-01-31T12:00:00Z"}`},
+	{"PUT", "/api/v1/cluster/backup/last"}:    {`{"time":"2026-01-31T12:00:00Z"}`},
 
 	{"POST", "/api/v1/imports/applications"}: {
 		`{"name":"portal","tokenSha256":"` + strings.Repeat("ab", 32) + `","codes":["MARK-code"]}`,

@@ -159,7 +159,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("page of the use: %w", err)
 	}
-	authors, err := authorpage.New(s.definitions, s.scheduler)
+	authors, err := authorpage.New(s.definitions, s.scheduler, s.siteStatus)
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
 	}

@@ -216,12 +216,26 @@ func TestFootprintOfALineage(t *testing.T) {
 		want(alice, "&alone=true", "1 jobs, 20 h, 300 Wh, 30 g, 1 parts, []")
 		coordtest.CheckHas(t, w.GetAs(alice, "/jobs/"+source).Text(), "<dt>Energy</dt><dd>1.5 kWh</dd>", "<dd>300 g</dd>",
 			"paris: 10 W per core, PUE 1.5, 200 g per kWh")
-		coordtest.CheckHas(t, w.GetAs(alice, "/jobs/"+left).Text(), "<dt>Energy</dt><dd>unknown</dd>")
+		if strings.Contains(w.GetAs(alice, "/jobs/"+left).Text(), "<dt>Energy") {
+			t.Error("the page of a job shows an energy that is not known")
+		}
 		coordtest.CheckHas(t, w.GetAs(alice, "/usage/footprint?job="+figure).Text(), "at least 630 g", "Energy is estimated")
 		w.Want(http.StatusNotFound, w.GetAs(coordtest.Bob, "/usage/footprint?job="+figure))
 
 		w.change(http.StatusNoContent, "DELETE /jobs/"+source, "")
 		want(alice, "", `3 jobs, 221 h, at least 3.3 kWh, at least 330 g, 2 parts, `+
 			`["Jobs that are deleted, or that you may not read, are left out: 1."]`)
+	})
+}
+
+func TestNewGroupDoesNotSeeTheUseOfADeletedOne(t *testing.T) {
+	inFederation(t, func(t *testing.T, w *federation) {
+		w.spend(coordtest.Alice, w.Site, 1)
+		w.change(http.StatusOK, "DELETE /groups/radio", "")
+		w.change(http.StatusCreated, "POST /groups", `{"name":"radio"}`)
+		w.change(http.StatusNoContent, "PATCH /users/bob", `{"groups":["radio"]}`)
+		w.spend(coordtest.Bob, w.Site, 4)
+		w.wantSums(coordtest.Bob, "by=group", "radio 4")
+		w.wantSums(coordtest.Operator, "by=group", "radio 5")
 	})
 }

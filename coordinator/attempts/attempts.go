@@ -103,6 +103,9 @@ type Config struct {
 	SilenceLimits SilenceLimits // for jobs that their site must stop when it has no contact
 	ConfirmWithin time.Duration // a lease that is not confirmed by then is taken back; default 1 min
 	Overrun       time.Duration // how late a site may stop a job that is over its run limit; default 5 min
+
+	// Needed returns what the rows of sweeps will use when they get their jobs. Default: nothing.
+	Needed func() (state.Needed, error)
 }
 
 // Service is safe for concurrent use.

@@ -39,6 +39,12 @@ func (s *Service) Stays(ctx context.Context, site string, r siteapi.StaysRequest
 			stayList: list, nowUs: s.cfg.Now().UnixMicro(), isOld: isOld,
 			awaited: map[string]map[string]bool{}, recorded: map[siteapi.StayRef]bool{},
 		}
+		if s.cfg.Needed != nil {
+			var err error
+			if c.byRows, err = s.cfg.Needed(); err != nil {
+				return nil, err
+			}
+		}
 		cursor, c.answer.Next = next, next
 		err := s.read(ctx, func(v *state.View) error {
 			if known {
@@ -140,6 +146,7 @@ type stayComparison struct {
 	isOld bool // the request has waited, so it does not prove what the site has now
 
 	awaited  map[string]map[string]bool // see state.View.AwaitedResults; by job or sweep
+	byRows   state.Needed
 	recorded map[siteapi.StayRef]bool
 
 	answer  siteapi.StaysResponse
@@ -243,7 +250,7 @@ func (c *stayComparison) isAwaited(v *state.View, j *state.Job, output string, i
 			return true, nil
 		}
 	}
-	return false, nil
+	return c.byRows.Has(v, j), nil
 }
 
 // compareOne decides about one result. isDiscarded means that its own job does not need it any more.

@@ -35,13 +35,21 @@ func (s *Service) AllowChange(p auth.Principal, name string) error {
 }
 
 // Upload is Publish for an author, and returns the stored version. Whoever publishes a new name becomes its author.
-// Repeating an upload changes nothing.
-func (s *Service) Upload(ctx context.Context, p auth.Principal, b *definition.Bundle, draft bool) (*Published, error) {
+// Repeating an upload changes nothing, except that a version which waits for sites is published without waitsFor.
+func (s *Service) Upload(
+	ctx context.Context, p auth.Principal, b *definition.Bundle, draft bool, waitsFor ...string,
+) (*Published, error) {
+	if len(waitsFor) > 0 && s.state.Level() < command.LevelThirdRelease {
+		return nil, fmt.Errorf("%w: a version can wait for sites from feature level %d; %w",
+			command.ErrInvalid, command.LevelThirdRelease, errLevel)
+	}
 	if err := s.CheckUpload(p, b, draft); err != nil {
 		return nil, err
 	}
 	name := b.Definition.Name
-	body := &command.PublishDefinition{Draft: draft, Claim: s.AllowChange(p, name) != nil, ByOperator: s.stops(p)}
+	body := &command.PublishDefinition{
+		Draft: draft, Claim: s.AllowChange(p, name) != nil, ByOperator: s.stops(p), WaitsFor: waitsFor,
+	}
 	if err := s.publish(ctx, p.Command(body), b); err != nil {
 		return nil, err
 	}
@@ -59,6 +67,13 @@ func (s *Service) Upload(ctx context.Context, p auth.Principal, b *definition.Bu
 		}
 	}
 	return nil, fmt.Errorf("%w: %q", ErrNotFound, name)
+}
+
+// EndWait publishes a version that has waited for sites.
+func (s *Service) EndWait(ctx context.Context, d *state.Definition) error {
+	body := &command.PublishDefinition{Name: d.Name, Version: d.Version, Digest: d.Digest}
+	_, err := command.Do(ctx, s.log, command.New(command.PrincipalLeader, body))
+	return err
 }
 
 // CheckUpload returns why p cannot upload a definition, as far as this is known before its files are stored.
@@ -127,7 +142,7 @@ func (s *Service) Versions(p auth.Principal, name string) (all []*state.Definiti
 	})
 	slices.Reverse(all)
 	return slices.DeleteFunc(all, func(d *state.Definition) bool {
-		return !s.guard.MayReadVersion(p, name, d.Version)
+		return !s.mayRead(p, d)
 	}), err
 }
 
@@ -138,7 +153,7 @@ func (s *Service) ListOwn(p auth.Principal) ([]*Published, error) {
 
 // ListAll is List with the withdrawn definitions.
 func (s *Service) ListAll(p auth.Principal) ([]*Published, error) {
-	return s.listRemaining(func(r *state.Definition) bool { return s.guard.MayReadVersion(p, r.Name, r.Version) })
+	return s.listRemaining(func(r *state.Definition) bool { return s.mayRead(p, r) })
 }
 
 // statuses are what authors can choose. A draft that gets the status published is a draft again.

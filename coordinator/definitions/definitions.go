@@ -258,7 +258,7 @@ func (s *Service) OfJob(name, version string) (*definition.Definition, error) {
 // Find is Get for a user who looks for a code: it fails with ErrNotFound if p may not use the definition.
 func (s *Service) Find(p auth.Principal, ref string) (*Published, error) {
 	e, err := s.Get(ref)
-	if err == nil && !s.guard.MayReadVersion(p, e.Record.Name, e.Record.Version) {
+	if err == nil && !s.mayRead(p, e.Record) {
 		return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
 	}
 	return e, err
@@ -271,7 +271,7 @@ func (s *Service) List(p auth.Principal) ([]*Published, error) {
 		return nil, err
 	}
 	return s.listRemaining(func(r *state.Definition) bool {
-		return !r.IsWithdrawn() && s.guard.MayReadVersion(p, r.Name, r.Version)
+		return !r.IsWithdrawn() && s.mayRead(p, r)
 	})
 }
 

@@ -1,9 +1,11 @@
 package definitions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +25,11 @@ func (s *Service) change(ctx context.Context, p auth.Principal, body proto.Messa
 	}
 	_, err := command.Do(ctx, s.log, p.Command(body))
 	return err
+}
+
+func (s *Service) mayRead(p auth.Principal, d *state.Definition) bool {
+	return s.guard.MayReadVersion(p, d.Name, d.Version) &&
+		(!d.IsWaiting() || s.guard.Allow(p, auth.ReadDrafts, auth.Definition(d.Name)) == nil)
 }
 
 // FindOwn is Find for a definition that p may change.
@@ -102,17 +109,31 @@ func (s *Service) Grant(ctx context.Context, p auth.Principal, name, site string
 // GrantedSites returns the sites that have access to a definition.
 func (s *Service) GrantedSites(name string) []string { return s.state.Accounts().GrantedSites(name) }
 
-// ForSite is Get for a site. If the site needs a grant, it fails with ErrNotFound, as if the version did not exist.
-func (s *Service) ForSite(site, ref string) (*Published, error) {
-	found, err := s.Get(ref)
+// ForSite is Get for a site, and also returns all versions that the site may read, the newest first. A name alone also
+// means a version that waits for this site. If the site needs a grant, it fails with ErrNotFound, as if the version did
+// not exist.
+func (s *Service) ForSite(site, ref string) (found *state.Definition, all []*state.Definition, _ error) {
+	published, err := s.Get(ref)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return found, s.state.View(func(v *state.View) error {
+	found = published.Record
+	err = s.state.View(func(v *state.View) error {
 		reads, err := s.guard.SiteReads(v, site)
-		if reads != nil && !reads(found.Record.Name, found.Record.Version) {
-			return fmt.Errorf("%w: %q", ErrNotFound, ref)
+		isHidden := func(d *state.Definition) bool { return reads != nil && !reads(d.Name, d.Version) }
+		if err != nil || isHidden(found) {
+			return cmp.Or(err, fmt.Errorf("%w: %q", ErrNotFound, ref))
 		}
+		all, err = v.DefinitionVersions(found.Name)
+		all = slices.DeleteFunc(all, isHidden)
 		return err
 	})
+	slices.Reverse(all)
+	i := slices.IndexFunc(all, func(d *state.Definition) bool {
+		return d.Version == found.Version || !d.IsWithdrawn() && slices.Contains(d.WaitsFor, site)
+	})
+	if i >= 0 && !strings.Contains(ref, "@") {
+		found = all[i]
+	}
+	return found, all, err
 }

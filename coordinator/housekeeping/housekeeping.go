@@ -73,6 +73,9 @@ type Config struct {
 	KeyLife       time.Duration // how long answers to idempotency keys are kept; default 24 h
 	AuditLife     time.Duration // how long entries of the audit log are kept; default one year
 	ReportTime    time.Duration // how long a new leader archives nothing, so that sites can report first; default 3 min
+
+	// Needed returns what the rows of sweeps will use when they get their jobs. Default: nothing.
+	Needed func() (state.Needed, error)
 }
 
 func (c *Config) setDefaults() {

@@ -40,6 +40,9 @@ func (h *Housekeeper) archive(ctx context.Context, now time.Time, next *earliest
 		next.add(time.UnixMicro(nextUs))
 	}
 
+	if err := h.keepNeeded(ctx, due, passed); err != nil {
+		return err
+	}
 	changed, err := h.changeJobs(ctx, due, func(ids []string) proto.Message {
 		return &command.ArchiveJobs{Ids: ids, DueUs: passed.UnixMicro()}
 	})

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -132,17 +133,45 @@ func (s *Service) awaitSweep(
 		return nil, err
 	}
 
-	source, err := s.cfg.Definitions.OfJob(sweep.Definition, sweep.DefinitionVersion)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.checkAwaited(declared, source, "sweep "+sweep.Name, parts.Result); err != nil {
+	if err := s.checkGathered(d, declared, sweep, parts); err != nil {
 		return nil, err
 	}
 	if now.failure != "" {
 		return nil, invalidInput(declared.Name, "%s", now.failure)
 	}
-	return []*command.Input{in}, checkRowCount(d, declared, sweep, parts.Partial)
+	return []*command.Input{in}, nil
+}
+
+// checkGathered refuses what an input cannot get from a sweep, whatever its rows do.
+func (s *Service) checkGathered(
+	d *definition.Definition, declared *definition.Input, sweep *state.Sweep, ref definition.SweepResult,
+) error {
+	if ref.Result == "" {
+		return s.checkTableInput(declared, sweep)
+	}
+	source, err := s.cfg.Definitions.OfJob(sweep.Definition, sweep.DefinitionVersion)
+	if err != nil {
+		return err
+	}
+	if ref.Result == "table" && source.Output(ref.Result) == nil {
+		return invalidInput(declared.Name, "sweep %s makes no result \"table\"; for its table, write sweep:%[1]s", sweep.Name)
+	}
+	return cmp.Or(s.checkAwaited(declared, source, "sweep "+sweep.Name, ref.Result),
+		checkRowCount(d, declared, sweep, ref.Partial))
+}
+
+// isAbsent reports whether a job has completed without an optional result, and an input can do without it. An input
+// with a default cannot: its code always gets a file.
+func (j *Job) isAbsent(result string, declared *definition.Input) bool {
+	o := j.Definition.Output(result)
+	if result == "result" {
+		o = j.Definition.Main()
+	}
+	if o == nil || o.Multiplicity.Min > 0 || declared.Required || declared.Default != "" || !state.HasCompleted(j.Job) {
+		return false
+	}
+	made := j.Output(o.Name)
+	return made == nil || made.Collection && made.Files == 0 && !made.Folder
 }
 
 // FindSweep finds a sweep by its id, by OWNER:NAME, or by a name of p.

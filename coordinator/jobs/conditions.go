@@ -62,6 +62,21 @@ func (s *Service) outlookOf(v *state.View, p auth.Principal, inputs []*command.I
 	return o, nil
 }
 
+// Awaited says what a job of p would get that awaits the job with an id: the job that has completed in its place, or
+// why there will be none. Both are empty while it would wait.
+func (s *Service) Awaited(p auth.Principal, id string) (completed, failure string, err error) {
+	var c condition
+	in := &command.Input{FromJob: id}
+	err = s.cfg.State.View(func(v *state.View) (err error) {
+		c, err = s.conditionOfJob(v, p, in)
+		return err
+	})
+	if err != nil || c.pending || c.failure != "" {
+		return "", c.failure, err
+	}
+	return in.FromJob, "", nil
+}
+
 // conditionOfJob is for an input that awaits a job. If that job was replaced, it changes in to await the new one.
 func (s *Service) conditionOfJob(v *state.View, p auth.Principal, in *command.Input) (condition, error) {
 	j, err := v.JobOrDeleted(in.FromJob)
@@ -135,13 +150,20 @@ func (s *Service) conditionOfSweep(v *state.View, p auth.Principal, in *command.
 	}
 
 	rows, err := v.SweepRows(sweep.Id)
-	var missing []string
+	if err != nil {
+		return condition{}, err
+	}
+	return condition{failure: missingFailure(g, missingRows(rows), len(rows)), failedBy: sweep.Id}, nil
+}
+
+// missingRows names the rows that have not completed.
+func missingRows(rows []*state.SweepRow) (missing []string) {
 	for _, row := range rows {
 		if why := whyRowIsMissing(row); why != "" {
 			missing = append(missing, rowText(row, why))
 		}
 	}
-	return condition{failure: missingFailure(g, missing, len(rows)), failedBy: sweep.Id}, err
+	return missing
 }
 
 // mayChange reports whether rows of a sweep may be outdated, because of a change of a sweep before it in the chain.

@@ -292,6 +292,7 @@ func (s *Service) check(
 		return nil, &InvalidError{problems}
 	}
 	out := &checked{resources: resources(d, needs, values), folders: folderLists{}, doubts: d.Doubts(values)}
+	out.doubts = append(out.doubts, d.LostDigits(r.Parameters)...)
 	if greatest := d.Duration.Max; orZero(r.RunLimit) > seconds(greatest) { // UWS lets a service lower it
 		out.doubts = append(out.doubts, definition.Problem{
 			Name: setting.RunLimitField, Why: "the job gets a run limit of " + greatest.Text() + ", the most that the code allows",

@@ -83,7 +83,7 @@ func (s *Service) gather(
 		lists = nil
 	}
 	found, err := s.readRows(ctx, p, declared, g, rows, lists)
-	if err != nil {
+	if err != nil || len(found) == 0 {
 		return nil, nil, err
 	}
 	digits := len(strconv.Itoa(len(rows)))
@@ -103,7 +103,7 @@ func (s *Service) gather(
 	return []*command.Input{folder}, results, nil
 }
 
-// endedRows returns the rows of a sweep that has ended.
+// endedRows returns the rows of a sweep that has ended, and notes their state in g.
 func (s *Service) endedRows(
 	ctx context.Context, d *definition.Definition, declared *definition.Input, g *command.Gathering,
 ) (rows []*state.SweepRow, err error) {
@@ -115,9 +115,10 @@ func (s *Service) endedRows(
 		if !sweep.IsVisible() || !sweep.HasEnded() {
 			return command.ErrChanged
 		}
-		if err := checkRowCount(d, declared, sweep, g.Partial); err != nil { // it may have grown
+		if err := checkRowCount(d, declared, sweep, g.Partial); err != nil && g.Result != "" { // it may have grown
 			return err
 		}
+		g.RowChanges = sweep.RowChanges
 		rows, err = v.SweepRows(g.Sweep)
 		return err
 	})
@@ -130,6 +131,7 @@ func (s *Service) readRows(
 	lists folderLists,
 ) (found []gatheredRow, err error) {
 	var missing []string
+	absent := 0
 	for _, row := range rows {
 		files, why, err := s.readRow(ctx, p, declared, g.Result, row, lists)
 		switch {
@@ -137,13 +139,15 @@ func (s *Service) readRows(
 			return nil, err
 		case why != "":
 			missing = append(missing, rowText(row, why))
+		case files == nil:
+			missing, absent = append(missing, rowText(row, "no "+g.Result)), absent+1
 		default:
 			found = append(found, gatheredRow{row, files})
 		}
 	}
 	switch {
 	case len(missing) == 0:
-	case !g.Partial || len(found) == 0:
+	case absent < len(missing) && (!g.Partial || len(found) == 0):
 		return nil, &lackingRows{invalidInput(declared.Name, "%s", missingFailure(g, missing, len(rows))), g.Sweep}
 	default:
 		g.Missing = missingText(g, missing, len(rows))
@@ -151,7 +155,7 @@ func (s *Service) readRows(
 	return found, nil
 }
 
-// readRow returns the files of a result of a row, or why it has none.
+// readRow returns the files of a result of a row, or why it has none. It returns neither if the result may be absent.
 func (s *Service) readRow(
 	ctx context.Context, p auth.Principal, declared *definition.Input, result string, row *state.SweepRow,
 	lists folderLists,
@@ -166,6 +170,9 @@ func (s *Service) readRow(
 		}
 		return err
 	})
+	if err == nil {
+		j.Definition, err = s.cfg.Definitions.OfJob(j.Job.Definition, j.DefinitionVersion)
+	}
 	name, member, _ := strings.Cut(result, "/")
 	switch out := j.Output(name); {
 	case err != nil:
@@ -174,6 +181,8 @@ func (s *Service) readRow(
 		return nil, "not shared with you", nil
 	case uws.Phase(j.Phase) == uws.Archived:
 		return nil, "expired", nil
+	case member == "" && j.isAbsent(name, declared):
+		return nil, "", nil
 	case out == nil:
 		return nil, "no " + name, nil
 	}

@@ -153,7 +153,8 @@ func (s *Service) jobInput(
 		return nil, err
 	}
 	member = strings.TrimSuffix(member, "/")
-	if mustAwait(j.Job, r.Late && !slices.Contains(r.RowByRow, declared.Name)) {
+	// An absent result is awaited, too, so that Spec.Asked records it.
+	if mustAwait(j.Job, r.Late && !slices.Contains(r.RowByRow, declared.Name)) || member == "" && j.isAbsent(name, declared) {
 		return s.awaitJob(j, declared, strings.TrimSuffix(name+"/"+member, "/"))
 	}
 	return s.resultInput(ctx, j, declared, name, member, lists)
@@ -297,6 +298,15 @@ func (s *Service) filesOfResult(
 		file := resultFile(name, job, out.Id, out.FileName, out.Sha256, out.Size, out.ContentType)
 		return []*command.Input{file}, s.checkPathOfFile(ctx, j, declared, out, member)
 	}
+	if member != "" { // each row of a sweep can name another file, so the manifest must not be read for each
+		l, err := s.Listing(ctx, j, out)
+		if err != nil {
+			return nil, err
+		}
+		if f := l.byPath[member]; f != nil {
+			return []*command.Input{memberFile(name, job, f)}, nil
+		}
+	}
 	if lists != nil {
 		if in, err := s.collectionInput(ctx, j, declared, out, member, lists); in != nil || err != nil {
 			return []*command.Input{in}, err
@@ -309,9 +319,7 @@ func (s *Service) filesOfResult(
 				"definition has format 1; name one as consort:%s/%s/<path>", out.Id, job, job, out.Id)
 		}
 		if member == "" || f.Path == member {
-			inputs = append(
-				inputs, resultFile(name, job, out.Id+"/"+f.Path, path.Base(f.Path), f.Sha256, f.Size, f.ContentType),
-			)
+			inputs = append(inputs, memberFile(name, job, f))
 		}
 		if len(inputs) > MaxUploads {
 			return fmt.Errorf(
@@ -347,6 +355,10 @@ func (s *Service) checkPathOfFile(
 
 func isOnly(file, member string) string {
 	return fmt.Sprintf("is only %q, so the path %.100q selects nothing; leave the path out", file, member)
+}
+
+func memberFile(name, job string, f *command.File) *command.Input {
+	return resultFile(name, job, f.Output+"/"+f.Path, path.Base(f.Path), f.Sha256, f.Size, f.ContentType)
 }
 
 func resultFile(name, job, result, file, sha256 string, size int64, contentType string) *command.Input {

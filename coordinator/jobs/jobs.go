@@ -80,6 +80,8 @@ type Config struct {
 	MaxUploadSize int64
 	// MaxWaiters is how many requests of one user may wait at the same time; default 1,000.
 	MaxWaiters int
+	// WriteTable writes the table of a sweep as ECSV, as p may read it.
+	WriteTable func(ctx context.Context, p auth.Principal, sweep string, to io.Writer) error
 }
 
 // Service is safe for concurrent use.

@@ -1,10 +1,13 @@
 package jobs
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
@@ -34,7 +37,67 @@ func (j *Job) Notes() []string {
 			notes = slices.Concat([]string{siteapi.InputNote + " " + in.Name + ": " + missing}, notes)
 		}
 	}
-	return j.visibleNotes(notes)
+	return j.visibleNotes(append(j.absentNotes(), notes...))
+}
+
+// absentNotes names the results that the job has waited for and has not got; see isAbsent.
+func (j *Job) absentNotes() (notes []string) {
+	for _, asked := range j.Spec.GetAsked() {
+		isGot := func(in *command.Input) bool {
+			if g := asked.Gathering; g != nil {
+				return in.Name == asked.Name && in.Gathering.GetSweep() == g.Sweep && in.Gathering.Result == g.Result
+			}
+			return in.Name == asked.Name && in.FromJob == asked.FromJob &&
+				(asked.FromResult == "result" || strings.HasPrefix(in.FromResult+"/", asked.FromResult+"/"))
+		}
+		result := cmp.Or(asked.Gathering.GetResult(), asked.FromResult)
+		if asked.Awaits() != "" && !strings.Contains(result, "/") && !slices.ContainsFunc(j.Spec.Inputs, isGot) {
+			notes = append(notes, fmt.Sprintf("%s %s: the optional result %s was not made, so the job runs without it",
+				siteapi.InputNote, asked.Name, result))
+		}
+	}
+	return notes
+}
+
+// Outdated says which inputs of a job are not what their sources have now. Unlike Notes, it changes after the job's
+// end, so it is no part of the provenance.
+func (s *Service) Outdated(p auth.Principal, j *Job) (notes []string, err error) {
+	if j.ReplacedBy != "" || len(j.Spec.GetInputs()) == 0 {
+		return nil, nil
+	}
+	err = s.cfg.State.View(func(v *state.View) error {
+		for _, in := range j.Spec.Inputs {
+			why, err := s.whyOutdated(v, p, in)
+			if ignoreNotFound(err) != nil {
+				return err
+			}
+			if note := "input " + in.Name + " is out of date: " + why; why != "" && !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
+		return nil
+	})
+	return notes, err
+}
+
+func (s *Service) whyOutdated(v *state.View, p auth.Principal, in *command.Input) (string, error) {
+	switch g := in.Gathering; {
+	case in.Awaits() != "":
+	case g != nil:
+		sweep, err := v.Sweep(g.Sweep)
+		if err != nil || !s.mayReadSweep(p, sweep) || sweep.RowChanges == g.RowChanges {
+			return "", err
+		}
+		return fmt.Sprintf("rows of sweep %s have changed or were added since; submit the job again with %s=%s",
+			g.Name, in.Name, ReferenceOf(in)), nil
+	case in.FromJob != "":
+		source, err := v.Job(in.FromJob)
+		if err != nil || source.ReplacedBy == "" || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(source)) != nil {
+			return "", err
+		}
+		return "job " + in.FromJob + " was replaced", nil
+	}
+	return "", nil
 }
 
 // NotesOf returns the notes of the site on one attempt, as far as the job's reader may know them.

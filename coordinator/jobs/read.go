@@ -187,6 +187,11 @@ func (s *Service) DefinitionNotice(j *Job) string {
 	return published.Record.Notice()
 }
 
+// NewerVersion returns the version of the code that has followed that of a job, or "".
+func (s *Service) NewerVersion(p auth.Principal, j *Job) string {
+	return s.cfg.Definitions.Newer(p, j.Job.Definition, j.DefinitionVersion)
+}
+
 // Head returns the record of a job that p may read, which is enough for resources like /phase.
 func (s *Service) Head(ctx context.Context, p auth.Principal, list, id string) (*state.Job, error) {
 	var j *state.Job

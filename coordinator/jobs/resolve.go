@@ -199,6 +199,9 @@ func (s *Service) resolveInputs(
 
 	for _, name := range slices.Sorted(maps.Keys(resolved)) {
 		files := slices.DeleteFunc(slices.Clone(inputs), func(in *command.Input) bool { return in.Name != name })
+		if len(files) == 0 { // see isAbsent
+			continue
+		}
 		if err := checkFiles(d, d.Input(name), files); err != nil {
 			return nil, nil, err
 		}
@@ -219,6 +222,8 @@ func (s *Service) resolveInput(
 	switch {
 	case in.InputOf != "":
 		return s.gatheredAgain(ctx, in)
+	case in.Gathering != nil && in.Gathering.Result == "":
+		return s.gatherTable(ctx, p, d, in)
 	case in.Gathering != nil:
 		return s.gather(ctx, p, d, in, lists)
 	case d.Format < 2:
@@ -232,6 +237,9 @@ func (s *Service) resolveInput(
 		return nil, nil, err
 	}
 	name, member, _ := strings.Cut(in.FromResult, "/")
+	if member == "" && source.isAbsent(name, d.Input(in.Name)) {
+		return nil, nil, nil
+	}
 	files, err = s.resultInput(ctx, source, d.Input(in.Name), name, member, lists)
 	return files, nil, cmp.Or(err, lists.check())
 }

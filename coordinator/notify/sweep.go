@@ -33,6 +33,7 @@ func sweepOutcome(s *state.Sweep) string {
 	add(s.Counts.GetFailed(), "failed")
 	add(s.Counts.GetAborted(), "aborted")
 	add(s.Counts.GetCompleted(), "completed")
+	add(s.WithoutJob(), "not started")
 	return strings.Join(parts, ", ")
 }
 
@@ -77,7 +78,7 @@ func sweepEvent(n *command.Notice, s *state.Sweep, pages string) *Event {
 			Created: state.Time(s.CreatedUs), Ended: state.Time(s.EndedUs), Name: s.Name,
 			Counts: &userapi.SweepCounts{
 				Rows: int(s.Rows), Held: int(c.GetHeld()), Completed: int(c.GetCompleted()), Failed: int(c.GetFailed()),
-				Aborted: int(c.GetAborted()),
+				Aborted: int(c.GetAborted()), Waiting: int(s.WithoutJob()),
 			},
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/meter"
 	"consort/shared/table"
 )
 
@@ -116,7 +117,7 @@ func (t *Table) fill(r *table.Reader, free *room, rows int, count bool) (ragged,
 
 // previewTable shows the first table of a text or a VOTable. It counts the rows, because few files state their number.
 func previewTable(in *input, limit int64, rows int) *Preview {
-	r, err := table.NewReader(in.beginning(limit), table.Options{Hold: in.hold})
+	r, err := table.NewReader(in.beginning(limit), in.file.tableOptions(in.hold))
 	if err != nil {
 		return &Preview{Note: noteOf(err)}
 	}
@@ -171,4 +172,8 @@ func (p *Preview) noteFurtherTables(r *table.Reader, err error) {
 	} else if err != io.EOF {
 		p.addNote(noteOf(err))
 	}
+}
+
+func (f File) tableOptions(hold *meter.Hold) table.Options {
+	return table.Options{IsCSV: table.NamesCSV(f.Name, f.ContentType), Hold: hold}
 }

@@ -3,7 +3,6 @@ package preview
 import (
 	"bytes"
 	"errors"
-	"regexp"
 
 	"consort/shared/table"
 )
@@ -43,10 +42,6 @@ func previewBinary(head []byte) *Preview {
 	return &p
 }
 
-// ipacHeader matches keywords and comments, the line of names, and the line of types, which can be abbreviated.
-var ipacHeader = regexp.MustCompile(`^(?:\\.*\n|[ \r]*\n)*\|.*\|[ \r]*\n` +
-	`(?i:\|[ -]*(?:c|ch|cha|char|i|in|int|integer|l|long|d|do|doub|double|f|float|r|real|da|date)[ -]*)+\|[ \r]*\n`)
-
 // findTextTable returns the format of a text that begins as a table, as catalogues and spectra in .dat and .txt do, or
 // "". A table without rules needs numbers, so that a log is none.
 func findTextTable(in *input) (format TableFormat, isSpectrum bool) {
@@ -54,7 +49,7 @@ func findTextTable(in *input) (format TableFormat, isSpectrum bool) {
 	if err != nil {
 		return "", false
 	}
-	if ipacHeader.Match(head) {
+	if table.IsIPAC(head) {
 		return IPAC, false
 	}
 	if int64(len(head)) < in.file.Size {

@@ -36,7 +36,7 @@ func (c *Conversion) readTable(hold *meter.Hold) (*table.Reader, error) {
 	if c.format == FixedTable {
 		return table.NewFixedReader(file, hold)
 	}
-	return table.NewReader(file, table.Options{Hold: hold})
+	return table.NewReader(file, c.file.tableOptions(hold))
 }
 
 // NewConversion reads the whole table, because each cell can change the type of its column.

@@ -42,7 +42,7 @@ func (j *storedJob) gathered() (n int64) {
 	}
 	for _, in := range j.job.Spec.GetInputs() {
 		if in.Gathering != nil {
-			n += min(in.GetFolder().GetFiles(), jobs.MaxGathered)
+			n += min(in.GetFolder().GetFiles()+int64(in.Gathering.TableRows), jobs.MaxGathered)
 		}
 	}
 	return n

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"consort/coordinator/auth"
 	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/shape"
@@ -75,12 +77,38 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 		return why
 	}
 	if why := s.explainRefusals(online, needs); why != "" {
-		return why
+		return why + remember(online, "versions", needs, func(*shape.Shape) string { return s.otherVersion(online, j) })
 	}
 	if needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData {
 		return remember(online, "data", needs, func(jobs *shape.Shape) string { return explainDataWait(online, needs, jobs) })
 	}
 	return WaitsForSlot
+}
+
+// otherVersion names the newest version with which a site would run a job that no site accepts, or returns "".
+func (s *Scheduler) otherVersion(online *survey, j *state.Job) string {
+	const most = 20
+	var versions []*state.Definition
+	var spec *state.Spec
+	_ = s.cfg.State.View(func(v *state.View) (err error) { // the reason is true without it
+		if spec, err = v.Spec(j.Id); err == nil {
+			versions, err = v.DefinitionVersions(j.Definition)
+		}
+		return err
+	})
+	for _, d := range slices.Backward(versions[max(0, len(versions)-most):]) {
+		if d.Version == j.DefinitionVersion || d.IsDraft() || d.IsWithdrawn() || d.IsWaiting() {
+			continue
+		}
+		other := proto.CloneOf(j)
+		other.DefinitionVersion, other.Digest = d.Version, d.Digest
+		needs := shape.From(other, spec)
+		needs = s.withCredentials(needs).AddDefinition(s.definitionOf(needs.Code()))
+		if i := slices.Index(needs.Refusals(online.sites), nil); i >= 0 {
+			return fmt.Sprintf("; %s would run at %s", d.Ref(), online.sites[i].Name)
+		}
+	}
+	return ""
 }
 
 // explainDataWait returns for which site with its data a new job waits, if some site has less of the data.

@@ -1,29 +1,52 @@
 package sitestatus
 
 import (
+	"math"
+	"slices"
+
 	"consort/coordinator/definitions"
 	"consort/coordinator/shape"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
-// LosingSites is a definitions.LosingSites. It also returns the sites whose policy this node does not know.
-func (s *Service) LosingSites(current *definitions.Published, next *definition.Bundle) (names []string, err error) {
-	all, err := s.cfg.Sites.All()
-	r, d := current.Record, next.Definition
-	from := shape.Code{Definition: r.Name, Version: r.Version, Digest: r.Digest}
-	to := shape.Code{Definition: d.Name, Version: d.Version, Digest: next.Digest}
+// version is what decides whether a site runs a version of a code.
+type version struct {
+	shape.Code
+	level int
+}
 
+func versionOf(d *definition.Definition, digest string) version {
+	return version{shape.Code{Definition: d.Name, Version: d.Version, Digest: digest}, d.Level()}
+}
+
+// change sorts the sites by what a new version means for them.
+type change struct {
+	losing  []string // run the old version, and would not run the new one
+	ready   []string // run the new one, and lose nothing
+	unknown []string // this node does not know their policy
+}
+
+func (s *Service) compare(from, to version) (c change, err error) {
+	all, err := s.cfg.Sites.All()
 	for _, record := range all {
-		if record.EnrolledUs == 0 || record.RevokedUs > 0 {
-			continue
-		}
-		site := shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}
-		if !showsPolicy(site.Poll) || site.Loses(from, to, current.Definition.Level(), d.Level()) {
-			names = append(names, site.Name)
+		switch site := (shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}); {
+		case record.EnrolledUs == 0 || record.RevokedUs > 0:
+		case !showsPolicy(site.Poll):
+			c.unknown = append(c.unknown, site.Name)
+		case site.Loses(from.Code, to.Code, from.level, to.level):
+			c.losing = append(c.losing, site.Name)
+		case site.Loses(to.Code, to.Code, to.level, math.MaxInt): // it would lose that version to a level that nobody has
+			c.ready = append(c.ready, site.Name)
 		}
 	}
-	return names, err
+	return c, err
+}
+
+// LosingSites is a definitions.LosingSites. It also returns the sites whose policy this node does not know.
+func (s *Service) LosingSites(current *definitions.Published, next *definition.Bundle) ([]string, error) {
+	c, err := s.compare(versionOf(current.Definition, current.Record.Digest), versionOf(next.Definition, next.Digest))
+	return slices.Sorted(slices.Values(append(c.losing, c.unknown...))), err
 }
 
 // showsPolicy reports whether a poll has the rules of its site. It lacks them if the agent cannot read its policy, and

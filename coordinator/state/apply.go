@@ -202,7 +202,7 @@ func (t *tx) run(c *command.Command) *command.Result {
 	case *command.Command_DeleteJobs:
 		return t.forJobs(body.DeleteJobs.Ids, t.deleteJob)
 	case *command.Command_ArchiveJobs:
-		return t.forJobs(body.ArchiveJobs.Ids, func(j *Job) { t.archiveJob(j, body.ArchiveJobs.DueUs) })
+		return t.forJobs(body.ArchiveJobs.Ids, func(j *Job) { t.archiveJob(j, body.ArchiveJobs) })
 	case *command.Command_MarkSeen:
 		return t.markSeen(body.MarkSeen)
 	case *command.Command_Purge:

@@ -27,7 +27,7 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 	}
 	d := &Definition{Name: c.Name, Version: c.Version, Digest: c.Digest, Files: c.Files, Aliases: c.Aliases,
 		Title: c.Title, PublishedUs: t.now, PublishedBy: t.principal, Defaults: c.Defaults,
-		ExactNumbers: c.ExactNumbers}
+		ExactNumbers: c.ExactNumbers, WaitsFor: c.WaitsFor}
 	drafts, old := t.storedKeys(prefixDrafts(c.Name), maxVersions), new(Definition)
 	others := t.versions(c.Name)
 	count := len(others) - len(drafts)
@@ -45,6 +45,13 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 		if old.Digest != c.Digest {
 			return refuse(command.Result_REFUSED, "%s@%s is already published with other content; publish it as a new version",
 				c.Name, c.Version)
+		}
+		if old.IsWaiting() && !d.IsWaiting() {
+			if refusal := t.checkStops(c, others); refusal != nil {
+				return refusal
+			}
+			old.WaitsFor, old.PublishedUs = nil, t.now
+			t.saveVersion(old)
 		}
 		return &command.Result{Definition: c.Name}
 	}
@@ -120,7 +127,6 @@ func (t *tx) checkAliases(c *command.PublishDefinition) *command.Result {
 }
 
 func (t *tx) addVersion(d *Definition) {
-	t.put(keyDefinition(d.Name, d.Version), d)
 	for _, alias := range d.Aliases {
 		t.putBytes(keyAlias(alias), []byte(d.Name))
 		if lower := strings.ToLower(alias); lower != d.Name { // or another code could get a name that looks the same
@@ -130,7 +136,16 @@ func (t *tx) addVersion(d *Definition) {
 	for _, f := range d.Files {
 		t.addReference(definitionHolder(d.Digest), f.Sha256, f.Size)
 	}
-	t.audit(&AuditEntry{Action: "publish", Kind: "definition", Name: d.Ref()})
+	t.saveVersion(d)
+}
+
+func (t *tx) saveVersion(d *Definition) {
+	t.put(keyDefinition(d.Name, d.Version), d)
+	entry := &AuditEntry{Action: "publish", Kind: "definition", Name: d.Ref()}
+	if d.IsWaiting() {
+		entry.Details = "when a site has allowed it"
+	}
+	t.audit(entry)
 	t.events = append(t.events, Event{Kind: DefinitionEvent, Definition: d.Name})
 }
 

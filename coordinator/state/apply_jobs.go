@@ -522,8 +522,8 @@ func (t *tx) deleteJob(j *Job) {
 // archiveJob archives a job at its destruction time and queues the purge of its files. A job that has not ended is
 // aborted first. But if its user did not choose the time, a job that waits or runs stays: its retention begins with its
 // end.
-func (t *tx) archiveJob(j *Job, dueUs int64) {
-	if j.Deleted || isArchived(j) || j.DestructionUs == 0 || j.DestructionUs > dueUs {
+func (t *tx) archiveJob(j *Job, c *command.ArchiveJobs) {
+	if j.Deleted || isArchived(j) || j.DestructionUs == 0 || j.DestructionUs > c.DueUs {
 		return
 	}
 	if phase(j) != uws.Pending && !isFinal(j) && j.RetentionSeconds > 0 {
@@ -532,7 +532,7 @@ func (t *tx) archiveJob(j *Job, dueUs int64) {
 		t.saveJob(before, after)
 		return
 	}
-	if t.isAwaited(j) {
+	if c.Needed || t.isAwaited(j) {
 		before, after := j, proto.CloneOf(j)
 		after.DestructionUs = addSeconds(t.now, awaitedExtension)
 		t.saveJob(before, after)

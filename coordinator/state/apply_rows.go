@@ -51,9 +51,18 @@ func (t *tx) saveRow(s *Sweep, after *SweepRow) {
 	if n := s.Counts.counter(after.Phase); n != nil {
 		*n++
 	}
+	if before.Phase != after.Phase {
+		t.countRowChange(s)
+	}
 	after.Version = s.Version + 1
 	t.put(prefixRows(s.Id).u32(after.Index), after)
 	t.putIndex(keyRowChange(s.Id, after))
+}
+
+func (t *tx) countRowChange(s *Sweep) {
+	if levelOf(t.batch.meta) >= command.LevelThirdRelease {
+		s.RowChanges++
+	}
 }
 
 // updateRow shows the change of a job in its row, if it is the current job there.
@@ -66,6 +75,7 @@ func (t *tx) updateRow(before, after *Job) {
 	if !s.IsVisible() || r.Job != after.Id {
 		return
 	}
+	had := r.Phase
 	switch {
 	case after.Deleted:
 		r.Phase, r.Gone = string(uws.Aborted), true
@@ -75,6 +85,9 @@ func (t *tx) updateRow(before, after *Job) {
 		r.Phase = after.Phase
 	}
 	t.saveRow(s, r)
+	if r.Phase != had && r.Phase == string(uws.Error) {
+		s.countFailure(after)
+	}
 	t.saveSweep(s)
 }
 
@@ -171,6 +184,9 @@ func (t *tx) startRows(c *command.StartRows) *command.Result {
 	}
 	if s.Aborting {
 		return refuse(command.Result_CHANGED, "the sweep was aborted")
+	}
+	if (s.Paused || s.Parallel > 0 || s.HasStopped()) && int64(len(c.Jobs)) > s.Room() {
+		return refuse(command.Result_CHANGED, "the sweep has no room for these jobs")
 	}
 	if s.Problem != "" {
 		s.Problem = ""

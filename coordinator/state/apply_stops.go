@@ -36,7 +36,7 @@ func StopProblem(digest string, versions []*Definition) string {
 		if d.PublishedUs > last.GetPublishedUs() {
 			last = d
 		}
-		if d.PublishedUs > lastPublished.GetPublishedUs() && !d.IsDraft() {
+		if d.PublishedUs > lastPublished.GetPublishedUs() && !d.IsDraft() && !d.IsWaiting() {
 			lastPublished = d
 		}
 	}

@@ -76,7 +76,7 @@ func (t *tx) dropSweepNotice(s *Sweep) {
 // setExpiry keeps the files of an ended sweep for as long as the results of its last job.
 func (s *Sweep) setExpiry() {
 	switch {
-	case s.EndedUs == 0 || s.Expired:
+	case s.EndedUs == 0 || s.Expired || s.HasStopped() && s.WithoutJob() > 0:
 		s.ExpiresUs = 0
 	case s.GetDestructionUs() > 0:
 		s.ExpiresUs = min(s.GetDestructionUs(), maxTimeUs)
@@ -156,7 +156,8 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 		return refusal
 	case s.Id == c.Id && s.Generation == c.Generation && proto.Equal(s.Plan, c.Plan):
 		return &command.Result{Sweep: s.Id}
-	case s.Id != c.Id || s.Generation+1 != c.Generation || s.Aborting && s.HasWork():
+	case s.Id != c.Id || s.Generation+1 != c.Generation || s.Aborting && s.HasWork(),
+		c.Revision != nil && *c.Revision != s.Revision:
 		return refuse(command.Result_CHANGED, "the sweep has changed")
 	}
 	if refusal := t.checkPlan(s, c); refusal != nil {
@@ -180,6 +181,11 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 	if s.Digest != c.Digest { // another version of the code has other needs and limits
 		s.RaisedMemory = nil
 	}
+	if c.Rows != s.Rows {
+		t.countRowChange(s)
+	}
+	s.NewFailures, s.OtherVersions = 0, c.OtherVersions
+	s.limit(c.Limits)
 	s.Generation, s.Plan, s.Rows, s.Varies = c.Generation, c.Plan, c.Rows, c.Varies
 	s.Definition, s.DefinitionVersion, s.Digest = c.Definition, c.Version, c.Digest
 	s.Sources, s.Notify, s.RetentionSeconds = uniqueNames(slices.Clone(c.Sources)), c.Notify, c.RetentionSeconds
@@ -282,8 +288,14 @@ func (t *tx) changeSweep(c *command.ChangeSweep) *command.Result {
 	if c.Problem != nil && s.HasWork() {
 		s.Problem = usertext.Clip(*c.Problem, maxReason)
 	}
-	if c.Abort && (s.HasWork() || s.Counts.GetHeld() > 0) {
-		s.Aborting = true
+	if c.Paused != nil {
+		if s.Paused = *c.Paused; !s.Paused {
+			s.NewFailures = 0
+		}
+	}
+	s.limit(c.Limits)
+	if c.Abort && !s.HasEnded() {
+		s.Aborting, s.Paused, s.NewFailures = true, false, 0
 		s.restartPass()
 		s.unsettle()
 	}
@@ -401,7 +413,7 @@ func (t *tx) passJob(s *Sweep, j *Job) {
 	if s.Aborting && !isFinal(j) {
 		j = t.abort(j, "its sweep was aborted", false)
 	}
-	j = t.passMemory(s, j)
+	j = t.passMemory(s, t.holdBack(j))
 	if s.Pass.Keep && !isArchived(j) && j.DestructionUs != 0 {
 		after := proto.CloneOf(j)
 		if chooseDestruction(after, s.GetDestructionUs()); after.DestructionUs == 0 || after.DestructionUs > j.DestructionUs {

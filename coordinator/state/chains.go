@@ -87,7 +87,9 @@ func WaitReason(pending []*command.Input) string {
 }
 
 // HasEnded reports whether a sweep will get no more results unless its owner asks for them.
-func (s *Sweep) HasEnded() bool { return !s.HasWork() && s.GetCounts().GetHeld() == 0 }
+func (s *Sweep) HasEnded() bool {
+	return !s.HasWork() && s.GetCounts().GetHeld() == 0 && (!s.IsVisible() || s.WithoutJob() == 0)
+}
 
 // Followers returns the jobs that wait, or have waited, for some sources. Without sources, it returns those of all.
 func (v *View) Followers(sources ...string) []string {
@@ -171,4 +173,20 @@ func gatheredResults(id string, spec *Spec, get recordReader) (results []*comman
 		}
 		results = append(results, part.Results...)
 	}
+}
+
+// Needed has, for each sweep with rows that have no job yet, the jobs and sweeps from which it takes inputs.
+type Needed []map[string]bool
+
+// Has reports whether such rows will use the files of a job. They can name a job that it has replaced.
+func (n Needed) Has(v *View, j *Job) bool {
+	if len(n) == 0 || j.ReplacedBy != "" {
+		return false
+	}
+	for err := error(nil); err == nil; j, err = v.JobOrDeleted(j.Replaces) {
+		if slices.ContainsFunc(n, func(sources map[string]bool) bool { return sources[j.Id] || sources[j.Sweep] }) {
+			return true
+		}
+	}
+	return false
 }

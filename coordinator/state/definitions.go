@@ -24,13 +24,18 @@ func (d *Definition) IsDraft() bool { return ids.IsDraft(d.Version) }
 // IsWithdrawn reports whether the version accepts no new jobs.
 func (d *Definition) IsWithdrawn() bool { return d.Status == command.SetDefinitionStatus_WITHDRAWN }
 
-// StatusWord returns draft, published, deprecated or withdrawn.
+// IsWaiting reports whether the version is published only when a site has allowed it. Until then it is for its authors.
+func (d *Definition) IsWaiting() bool { return len(d.WaitsFor) > 0 }
+
+// StatusWord returns draft, waiting, published, deprecated or withdrawn.
 func (d *Definition) StatusWord() string {
 	switch {
 	case d.Status != command.SetDefinitionStatus_ACTIVE:
 		return strings.ToLower(d.Status.String())
 	case d.IsDraft():
 		return "draft"
+	case d.IsWaiting():
+		return "waiting"
 	}
 	return "published"
 }
@@ -46,7 +51,7 @@ func (d *Definition) Notice() string {
 // currentOf returns which of two versions a name without a version means: the newer one, unless its status is worse.
 // A draft counts only if there is nothing else.
 func currentOf(older, newer *Definition) *Definition {
-	if older.IsDraft() == newer.IsDraft() && newer.Status > older.Status {
+	if newer.IsWaiting() || !older.IsWaiting() && older.IsDraft() == newer.IsDraft() && newer.Status > older.Status {
 		return older
 	}
 	return newer

@@ -47,7 +47,7 @@ func sweepIndexKeys(s *Sweep) (keys []key) {
 	if s == nil {
 		return nil
 	}
-	if s.HasWork() || s.Pass != nil {
+	if s.HasWork() || s.Pass != nil || s.IsVisible() && s.WithoutJob() > 0 {
 		keys = append(keys, sweepKey(sweepOpen).raw(s.Id))
 	}
 	if s.Deleted {

@@ -22,7 +22,8 @@ func (s *Sweep) WithoutJob() uint32 {
 // HasWork reports whether a sweep has rows that wait, run or may be outdated. If it has none,
 // its counts and rows are up to date.
 func (s *Sweep) HasWork() bool {
-	return s.IsVisible() && (s.Unsettled || s.WithoutJob()+s.Counts.GetQueued()+s.Counts.GetRunning() > 0)
+	return s.IsVisible() &&
+		(s.Unsettled || s.Counts.GetQueued()+s.Counts.GetRunning() > 0 || s.WithoutJob() > 0 && !s.HasStopped())
 }
 
 // Phase returns the phase of a sweep as a whole.
@@ -34,7 +35,7 @@ func (s *Sweep) Phase() uws.Phase {
 		return uws.Executing
 	case c.GetHeld() > 0:
 		return uws.Held
-	case c.GetFailed() > 0:
+	case c.GetFailed() > 0, s.IsVisible() && s.WithoutJob() > 0:
 		return uws.Error
 	case c.GetAborted() > 0:
 		return uws.Aborted
@@ -72,7 +73,7 @@ func (v *View) sweepsBefore(prefix key, us int64, limit int) ([]*Sweep, error) {
 	return v.listedSweeps(prefix, start, limit)
 }
 
-// OpenSweeps returns the sweeps for which the leader has work.
+// OpenSweeps returns the sweeps for which the leader has work, or that have rows without a job.
 func (v *View) OpenSweeps() ([]*Sweep, error) {
 	return v.listedSweeps(sweepKey(sweepOpen), nil, math.MaxInt)
 }

@@ -13,13 +13,14 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/meter"
+	"consort/shared/returned"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 )
 
 // rowColumn is the column of a table that has the names of rows.
-const rowColumn = "row"
+const rowColumn = sweep.RowColumn
 
 // axis is one thing that varies: an Each, or a table. The rows of a sweep are all combinations of their choices.
 type axis struct {
@@ -28,12 +29,14 @@ type axis struct {
 	source     string // id of the sweep whose rows the choices are
 	sourceRows []int  // of that sweep
 	isNamed    bool   // the user has chosen the tags
+	isPaired   bool   // it is joined with the other such axes by its tags
 	// fileTags has the tags of each column of an input. It is nil if the choices have their tags.
 	fileTags [][]string
 }
 
 type choice struct {
 	cells cells
+	kept  cells
 	tag   string // its part in the name of a row
 	place string // in a table, such as "line 7"
 }
@@ -55,8 +58,11 @@ func (e *expansion) varyingName(place, typed string) string {
 
 // addAxis adds an axis that is to get so many choices, unless there would be too many rows.
 func (e *expansion) addAxis(a *axis, choices int) bool {
-	if e.rows *= choices; e.rows > sweep.MaxRows {
-		e.stop(errTooManyRows(e.rows))
+	if !a.isPaired || !slices.ContainsFunc(e.axes, func(other *axis) bool { return other.isPaired }) {
+		e.rows *= choices
+	}
+	if rows := max(e.rows, choices); rows > sweep.MaxRows {
+		e.stop(errTooManyRows(rows))
 	}
 	if !e.take(choices * choiceMemory) {
 		return false
@@ -66,7 +72,7 @@ func (e *expansion) addAxis(a *axis, choices int) bool {
 }
 
 // choiceMemory is the memory of a choice in bytes, without its cells.
-const choiceMemory = 64
+const choiceMemory = 80
 
 // addCells adds cells to a choice, unless they are past a limit.
 func (e *expansion) addCells(c *choice, items ...item) bool {
@@ -97,13 +103,20 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 		err = errors.New(`"where" is only for the rows of a sweep`)
 	case each.Text != "" && len(texts) > 0:
 		err = errors.New("give either a text or a list of values")
+	case isInput && strings.HasPrefix(usertext.Trim(each.Text), definition.EachScheme):
+		if texts, err = e.readSplit(ctx, name, usertext.Trim(each.Text)); err != nil || texts == nil {
+			return err
+		}
 	case each.Text != "":
 		var list *sweep.List
 		if list, err = sweep.ParseList(ctx, each.Text, typeOf(e.definition, name).IsNumber()); err != nil {
 			break
 		}
-		if rows := e.rows * list.Len(); rows > sweep.MaxRows { // before they are computed
+		if rows := e.rows * list.Len(); rows > sweep.MaxRows && !isInput { // before they are computed
 			return errTooManyRows(rows)
+		}
+		if doubt := list.Doubt(); doubt != "" && typeOf(e.definition, name) == returned.Number {
+			e.notes = append(e.notes, name+": "+doubt)
 		}
 		texts, err = list.Values(ctx)
 	case len(texts) == 0:
@@ -117,7 +130,7 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 		return nil
 	}
 
-	a := &axis{columns: []string{name}}
+	a := &axis{columns: []string{name}, isPaired: isInput && e.plan.IsPaired}
 	if !e.addAxis(a, len(texts)) {
 		return e.stopped
 	}
@@ -157,12 +170,13 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 	}
 
 	id := source.Record.Id
+	e.followSweep(ref, source)
 	i := slices.IndexFunc(e.axes, func(a *axis) bool {
 		hasResult := func(it item) bool { return it.Result == result }
 		return a.source == id && !slices.ContainsFunc(a.choices[0].cells.items(), hasResult)
 	})
 	if i < 0 {
-		if i = len(e.axes); !e.addAxis(&axis{source: id, sourceRows: rows}, len(rows)) {
+		if i = len(e.axes); !e.addAxis(&axis{source: id, sourceRows: rows, isPaired: e.plan.IsPaired}, len(rows)) {
 			return e.stopped
 		}
 	}
@@ -198,80 +212,4 @@ func (e *expansion) sourceProblem(input string, source *outline, result string) 
 		return "this input does not take results of jobs"
 	}
 	return jobs.PathProblem(source.Definition, result)
-}
-
-func (e *expansion) readTable(t *userapi.RowsTable) {
-	if len(t.Rows) == 0 || len(t.Rows) > sweep.MaxRows {
-		e.add("", "", fmt.Sprintf("the table has %d rows below the names of its columns; give 1 to %d",
-			len(t.Rows), sweep.MaxRows))
-		return
-	}
-	a := new(axis)
-	var kept []int // the columns of the table with values
-	names := slices.IndexFunc(t.Columns, func(name string) bool { return strings.EqualFold(name, rowColumn) })
-	isUsed := usedColumns(t)
-	for i, typed := range t.Columns {
-		if len(e.problems) == maxProblems {
-			return
-		}
-		if i == names || typed == "" && !isUsed[i] {
-			continue
-		}
-		if typed == "" {
-			e.add(fmt.Sprint("column ", i+1), "", "has no name; if it is the index of pandas or R, save the table without it")
-			continue
-		}
-		a.columns, kept = append(a.columns, e.varyingName(fmt.Sprint("column ", i+1), typed)), append(kept, i)
-	}
-	if len(t.Rows)*len(a.columns) > maxCells && len(e.problems) == 0 {
-		e.stop(errTooManyCells(len(t.Rows), len(a.columns)))
-	}
-	if len(e.problems) > 0 || !e.addAxis(a, len(t.Rows)) {
-		return
-	}
-
-	items := make([]item, len(a.columns))
-	for n, line := range t.Rows {
-		c := &a.choices[n]
-		if c.place = line.Place(n); len(line.Cells) != len(t.Columns) {
-			e.add(c.place, "", fmt.Sprintf("has %d cells, and the table has %d columns", len(line.Cells), len(t.Columns)))
-			return
-		}
-		for k, name := range a.columns {
-			items[k] = e.cell(c.place+", column "+name, name, e.withUnit(name, t, kept[k], line.Cells[kept[k]]))
-		}
-		if !e.addCells(c, items...) {
-			return
-		}
-		if names >= 0 {
-			c.tag = usertext.Trim(line.Cells[names])
-			if problem := rowNameProblem(c.tag); problem != "" {
-				e.add(c.place+", column "+rowColumn, c.tag, problem)
-			}
-		}
-	}
-	if a.isNamed = names >= 0; !a.isNamed {
-		e.nameAfterValues(a, func(row, column int) string { return t.Rows[row].Cells[kept[column]] })
-	}
-}
-
-// usedColumns reports for each column whether it has a value.
-func usedColumns(t *userapi.RowsTable) []bool {
-	isUsed := make([]bool, len(t.Columns))
-	for _, line := range t.Rows {
-		for i, cell := range line.Cells[:min(len(line.Cells), len(isUsed))] {
-			isUsed[i] = isUsed[i] || cell != ""
-		}
-	}
-	return isUsed
-}
-
-// withUnit adds the unit of a table's column to a cell, so that the check refuses another unit than the code's.
-func (e *expansion) withUnit(name string, t *userapi.RowsTable, column int, cell string) string {
-	p := e.definition.Parameter(name)
-	hasUnit := isSize(name) || p != nil && p.Unit != "" && p.Type.Numeric()
-	if !hasUnit || cell == "" || column >= len(t.Units) || t.Units[column] == "" {
-		return cell
-	}
-	return cell + " " + t.Units[column]
 }

@@ -117,7 +117,7 @@ func (s *Service) outline(id string) (o *outline, err error) {
 func (s *Service) sheet(id string) (sheet *Sheet, err error) {
 	err = s.useCached(id, func(v *state.View, e *cachedSweep) error {
 		if sheet = e.sheet; sheet == nil || sheet.outline != e.outline {
-			if sheet, err = sheet.refreshed(v, e.outline); err != nil {
+			if sheet, err = sheet.refreshed(v, e.outline, s.cfg.Definitions); err != nil {
 				return err
 			}
 		}

@@ -72,10 +72,13 @@ func (c *cells) cutItem() (it item) {
 	return it
 }
 
-// at returns the item in a column.
+// at returns the item in a column. After the last column, that is the zero item.
 func (c cells) at(column int) item {
 	for range column {
 		c.cut()
+	}
+	if c == "" {
+		return item{}
 	}
 	return c.cutItem()
 }

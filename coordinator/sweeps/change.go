@@ -1,7 +1,9 @@
 package sweeps
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/setting"
 	"consort/shared/userapi"
@@ -21,7 +24,7 @@ import (
 func (s *Service) Retry(
 	ctx context.Context, p auth.Principal, name string, r userapi.RetrySweep,
 ) (*userapi.SweepChange, error) {
-	if err := checkSettingFields(r.Settings); err != nil {
+	if err := cmp.Or(checkSettingFields(r.Settings), s.checkLimits(r.SweepLimits)); err != nil {
 		return nil, err
 	}
 	for _, field := range []string{setting.NotifyField, setting.DestroyField} {
@@ -52,36 +55,36 @@ func (s *Service) retry(
 	if err != nil {
 		return nil, err
 	}
-	changes, err := readChanges(counted, old, r.Values)
+	n := &saving{name: record.Name, old: old, generation: old.Record.Generation + 1, limits: r.SweepLimits}
+	if n.published, err = s.versionOfRetry(old, r.Version); err != nil {
+		return nil, err
+	}
+	changes, err := readChanges(counted, old, n.published.Definition, r.Values)
 	if err != nil {
 		return nil, err
 	}
 
-	change := &userapi.SweepChange{Version: old.Record.DefinitionVersion, Kept: len(rows)}
-	rows = slices.DeleteFunc(rows, func(i int) bool { return !old.Row(i).HasFailed() })
-	if len(changes)+len(r.Settings) == 0 {
+	change := &userapi.SweepChange{Version: n.published.Record.Version, Kept: len(rows), Notes: s.notesOn(p, n)}
+	isNewVersion := change.Version != old.Record.DefinitionVersion
+	waitersChange := isNewVersion || old.Record.HasStopped() // else they would fail like the first rows
+	rows = slices.DeleteFunc(rows, func(i int) bool { return !old.Row(i).HasFailed() && (!waitersChange || !old.Row(i).isUnstarted()) })
+	if len(changes)+len(r.Settings) == 0 && !isNewVersion {
 		if rows, err = s.withoutFailedInputs(p, old, rows, change); err != nil {
 			return nil, err
 		}
 	}
-	if change.Again, change.Kept = len(rows), change.Kept-len(rows); len(rows) == 0 {
-		return change, s.describe(ctx, p, record.Id, change)
+	if change.Again, change.Kept = len(rows), change.Kept-len(rows); len(rows) == 0 && !isNewVersion {
+		return change, cmp.Or(s.changeLimits(ctx, p, record, r.SweepLimits), s.describe(ctx, p, record.Id, change))
 	}
 
 	if err := counted.Take(old.Len() * oldRowMemory); err != nil {
 		return nil, err
 	}
-	next, shared, bytes := *old.plan, sharedChanges{}, 0
-	n := &saving{name: record.Name, old: old, plan: &next, generation: old.Record.Generation + 1, rows: rows}
-	next.Rows, next.Key = slices.Clone(next.Rows), r.Key
-	for _, i := range rows {
-		row := &next.Rows[i]
-		row.Since = n.generation
-		row.Changes = shared.of(withChange(row.Changes, changes))
-		row.Settings = shared.of(withChange(row.Settings, r.Settings))
-		if bytes += row.size(); bytes > maxValueBytes {
-			return nil, errValuesTooLarge
-		}
+	if err := n.changeRows(rows, changes, r); err != nil {
+		return nil, err
+	}
+	if isNewVersion {
+		change.Notes = append(change.Notes, n.changeVersion()...)
 	}
 	doubts, err := s.checkRetry(ctx, n)
 	if err != nil {
@@ -89,6 +92,38 @@ func (s *Service) retry(
 	}
 	change.Notes = append(change.Notes, doubts...)
 	return change, s.save(ctx, p, n, change)
+}
+
+// changeRows makes the plan in which some rows get new jobs.
+func (n *saving) changeRows(rows []int, changes map[string][]string, r *userapi.RetrySweep) error {
+	next, shared, bytes := *n.old.plan, sharedChanges{}, 0
+	n.plan, n.rows, next.Rows, next.Key = &next, rows, slices.Clone(next.Rows), r.Key
+	for _, i := range rows {
+		row := &next.Rows[i]
+		row.Since = n.generation
+		row.Changes = shared.of(withChange(row.Changes, changes))
+		row.Settings = shared.of(withChange(row.Settings, r.Settings))
+		if bytes += row.size(); bytes > maxValueBytes {
+			return errValuesTooLarge
+		}
+	}
+	return nil
+}
+
+// changeVersion gives new jobs to all rows that have not started, and returns a note on the rows that stay.
+func (n *saving) changeVersion() (notes []string) {
+	n.plan.HasVersions = true
+	for i := range n.plan.Rows {
+		if row := &n.plan.Rows[i]; row.Since < n.generation && n.old.Row(i).isUnstarted() {
+			row.Since, n.rows = n.generation, append(n.rows, i)
+		}
+	}
+	r, staying := n.published.Record, n.otherVersions()
+	if staying == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the sweep keeps %s of another version, as its table shows; to run all with %s, "+
+		"submit %s with --replace", count(staying, "row"), r.Version, r.Ref())}
 }
 
 // withoutFailedInputs leaves out rows whose new job would fail at once, because the row of its input is still failed.
@@ -125,14 +160,19 @@ func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, e
 		return nil, fmt.Errorf("%w: the secrets of the sweep have expired; submit it again", command.ErrInvalid)
 	}
 	owner := s.cfg.Guard.ActingFor(record.Owner)
-	if n.published, err = s.cfg.Definitions.Find(owner, versionOf(record)); err != nil {
-		return nil, err
-	}
 	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan, existing: record.Id}
 	if c.secrets, err = s.readSecrets(n.plan); err != nil {
 		return nil, err
 	}
 	err = c.check(ctx, n.rows, func(int) string { return "" })
+	if invalid, isInvalid := errors.AsType[*jobs.InvalidError](err); isInvalid {
+		for i, problem := range invalid.Problems {
+			if n.old.isDropped(n.published.Definition, problem.Name) {
+				invalid.Problems[i].Why = fmt.Sprintf("version %s does not have it; leave it out with -p %s=",
+					n.published.Record.Version, problem.Name)
+			}
+		}
+	}
 	return c.doubts, err
 }
 
@@ -147,9 +187,15 @@ func (s *Service) readSecrets(p *plan) (all map[string][]string, err error) {
 }
 
 // readChanges returns the values of a retry by their declared names, in their standard spelling.
-func readChanges(counted *meter.Meter, sheet *Sheet, given map[string][]string) (map[string][]string, error) {
-	r, changes := &reader{definition: sheet.Definition, meter: counted}, map[string][]string{}
+func readChanges(
+	counted *meter.Meter, sheet *Sheet, d *definition.Definition, given map[string][]string,
+) (map[string][]string, error) {
+	r, changes := &reader{definition: d, meter: counted}, map[string][]string{}
 	for _, typed := range slices.Sorted(maps.Keys(given)) {
+		if sheet.isDropped(d, typed) && strings.Join(given[typed], "") == "" {
+			changes[typed] = nil
+			continue
+		}
 		name := r.name("", typed)
 		switch p := r.definition.Parameter(name); {
 		case name == "":

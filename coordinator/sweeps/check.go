@@ -78,6 +78,12 @@ func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Pro
 	maps.Copy(request.Parameters, c.secrets)
 	request.For, request.Late, request.UploadsByHash = c.existing, c.existing != "", true
 	problems := c.missing(r)
+	if c.plan.Split != nil {
+		request.Late = true // its rows name a job that may be replaced
+		maps.DeleteFunc(request.Parameters, func(name string, _ []string) bool {
+			return c.plan.Split.IsPending && c.definition.Input(name) != nil && slices.Contains(c.plan.Columns, name)
+		})
+	}
 
 	if c.hasChecked { // finding the results of other jobs takes time, and the answer would be the same
 		maps.DeleteFunc(request.Parameters, func(name string, _ []string) bool {

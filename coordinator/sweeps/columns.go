@@ -19,6 +19,7 @@ type Kind int
 const (
 	Varied   Kind = iota // a parameter, input or resource that varies
 	Changed              // one that only retries have changed
+	Kept                 // a column of the user's table that the code does not get
 	Returned             // a value that the code has returned
 	State                // something about the job of a row
 )
@@ -38,23 +39,29 @@ type Column struct {
 
 	// UnitOf is set instead of Unit if the rows have returned a value in different units.
 	UnitOf func(row int) string
-	// RenamedFrom is the name of a returned value that another column has, too.
+	// RenamedFrom is the name of a returned value or a kept column that another column has, too.
 	RenamedFrom string
 }
 
 // RunLimitColumn is the name of the column for run limits that retries have changed.
 const RunLimitColumn = "run_limit"
 
-// Columns returns what varies, what retries have changed, and what the code has returned.
+// Columns returns what varies, what retries have changed, what is kept, what the code has returned, and its version.
 func (s *Sheet) Columns() []Column {
 	var all []Column
 	for _, name := range s.plan.Columns {
 		all = append(all, s.givenColumn(name, Varied))
 	}
-	for _, name := range s.changed {
+	for _, name := range slices.Concat(s.changed, s.changedByVersions()) {
 		all = append(all, s.givenColumn(name, Changed))
 	}
-	return s.appendReturned(all)
+	given := len(all)
+	all = s.appendReturned(all)
+	all = slices.Insert(all, given, s.keptColumns(slices.Concat(all, s.StateColumns()))...)
+	if s.plan.HasVersions {
+		all = append(all, s.versionColumn(all))
+	}
+	return all
 }
 
 // StateColumns returns the columns about the job of a row.
@@ -92,7 +99,7 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 	if name == setting.RunLimitField {
 		return s.runLimitColumn()
 	}
-	c, usual := Column{Name: name, Kind: kind, Type: typeOf(s.Definition, name)}, defaultOf(s.Definition, name)
+	c := Column{Name: name, Kind: kind, Type: typeOf(s.Definition, name)}
 	if p := s.Definition.Parameter(name); p != nil {
 		c.Unit, c.UCD, c.Description = p.Unit, p.UCD, cmp.Or(p.Title, p.Description)
 	}
@@ -100,9 +107,13 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 		c.IsInput, c.Description = true, cmp.Or(in.Title, in.Description)
 	}
 	c.Cell = func(row int) string {
+		d := s.DefinitionOf(row)
+		if d != s.Definition && !isResource(name) && d.Parameter(name) == nil && d.Input(name) == nil {
+			return ""
+		}
 		switch items := s.plan.value(&s.plan.Rows[row], name); len(items) {
 		case 0:
-			return strings.Join(usual, " ")
+			return strings.Join(defaultOf(d, name), " ")
 		case 1:
 			if !c.IsInput {
 				return items[0].Text

@@ -28,17 +28,21 @@ type expansion struct {
 	bytes   int             // of the cells of all choices
 	secrets map[string][]string
 	places  []string // of the rows in the table, if there is one
+
+	old   *Sheet // nil for a new sweep
+	split split
 }
 
 func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, error) {
 	p := &plan{Format: planFormat, Fixed: map[string][]item{}, Settings: r.Settings, Reuse: r.Reuse, Key: r.Key}
 	e.plan, e.varies, e.rows = p, map[string]bool{}, 1
+	p.IsPaired = r.Pair
 	e.readFixed(p, r.Values)
 	if err := e.markGathered(ctx, p); err != nil {
 		return nil, err
 	}
 	if r.Rows != nil {
-		e.readTable(r.Rows)
+		e.readChosen(r)
 	}
 	for _, each := range r.Each {
 		if err := cmp.Or(e.stopped, e.meter.Err(), e.readEach(ctx, each)); err != nil {
@@ -48,6 +52,9 @@ func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, 
 	if len(r.Each) == 0 && r.Rows == nil {
 		e.add("", "", "nothing varies; give values for each row, or a table of rows")
 	}
+	if r.Pair && e.err() == nil {
+		e.pair()
+	}
 	for _, a := range e.axes {
 		p.Columns = append(p.Columns, a.columns...)
 	}
@@ -55,12 +62,14 @@ func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, 
 		return nil, err
 	}
 
+	e.takeOldNumbers()
 	if err := e.combine(p); err != nil {
 		return nil, err
 	}
-	if p.Folders = e.folders; r.OnlyFirst {
+	if p.Folders = e.folders; r.OnlyFirst || e.split.IsPending {
 		p.Rows = slices.Clone(p.Rows[:1])
 	}
+	e.addSplit(p, r)
 	return p, e.err()
 }
 
@@ -112,7 +121,7 @@ func (e *expansion) combine(p *plan) error {
 	total, bytes, copied := e.rows, 0, 0
 	for _, a := range e.axes {
 		for _, c := range a.choices {
-			bytes += c.cells.size() * (total / len(a.choices))
+			bytes += (c.cells.size() + c.kept.size()) * (total / len(a.choices))
 			if len(a.choices) < total { // else the row takes the place of the choice
 				copied += len(c.cells) * (total / len(a.choices))
 			}
@@ -137,6 +146,7 @@ func (e *expansion) combine(p *plan) error {
 			step /= len(a.choices)
 			chosen := i / step % len(a.choices)
 			tags[n], parts[n] = a.tag(chosen), string(a.choices[chosen].cells)
+			p.Rows[i].Kept += a.choices[chosen].kept
 			if e.places[i] += a.choices[chosen].place; len(a.choices) == total {
 				a.choices[chosen].cells = ""
 			}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -54,6 +56,7 @@ func (s *Sheet) failuresOf(selected []int) []failure {
 			ID: first.failureID, Reason: first.Reason, Class: first.Class, Rows: len(rows), Row: s.Name(rows[0]),
 			Job: first.Job, Shared: s.sharedValues(rows),
 		})
+		s.addPlace(&all[len(all)-1], rows)
 	}
 	return all
 }
@@ -62,9 +65,44 @@ func (s *Sheet) failuresOf(selected []int) []failure {
 func (s *Sheet) sharedValues(rows []int) (shared []userapi.Parameter) {
 	for _, c := range s.Columns() {
 		first := c.Cell(rows[0])
-		if c.Kind == Varied && !slices.ContainsFunc(rows, func(row int) bool { return c.Cell(row) != first }) {
+		if (c.Kind == Varied || c.UCD == versionUCD) && !slices.ContainsFunc(rows, func(row int) bool { return c.Cell(row) != first }) {
 			shared = append(shared, userapi.Parameter{Name: c.Name, Values: []string{first}, Unit: c.Unit})
 		}
 	}
 	return shared
+}
+
+// addPlace names the site and the node of a group, if all its rows have the same.
+func (s *Sheet) addPlace(f *failure, rows []int) {
+	first := s.Row(rows[0])
+	if slices.ContainsFunc(rows, func(row int) bool { return s.Row(row).Site != first.Site }) {
+		return
+	}
+	f.Site = first.Site
+	if !slices.ContainsFunc(rows, func(row int) bool { return s.Row(row).node != first.node }) {
+		f.Node = first.node
+	}
+	for row := range s.Len() {
+		if r := s.Row(row); r.Phase == uws.Completed && r.Site == f.Site && f.Site != "" {
+			f.CompletedThere++
+		}
+	}
+}
+
+// OfferOtherSites marks the largest groups of failures that another site could run.
+func (s *Service) OfferOtherSites(sheet *Sheet, view *userapi.Sweep) {
+	const groups = 5
+	owner := s.cfg.Guard.ActingFor(sheet.Record.Owner)
+	view.Failures = slices.Clone(view.Failures)
+	for i, f := range view.Failures[:min(len(view.Failures), groups)] {
+		if f.Site == "" || f.Job == "" {
+			continue
+		}
+		var j *jobs.Job
+		err := s.cfg.State.View(func(v *state.View) (err error) {
+			j, err = s.cfg.Jobs.GetInView(v, owner, f.Job)
+			return err
+		})
+		view.Failures[i].Elsewhere = err == nil && s.cfg.HasOtherSite(j.Needs(), f.Site, false)
+	}
 }

@@ -84,7 +84,7 @@ func (f *feeder) tend(ctx context.Context, r *state.Sweep) (t trouble, hasTroubl
 		return t, true
 	}
 	err := f.step(ctx, r)
-	if err == nil || errors.Is(err, command.ErrChanged) || ctx.Err() != nil {
+	if err == nil || errors.Is(err, command.ErrChanged) || errors.Is(err, errNoRows) || ctx.Err() != nil {
 		return trouble{}, false
 	}
 
@@ -127,7 +127,7 @@ func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
 		return nil
 	}
 	_, room := f.roomOf(r.Owner)
-	room = min(room, maxQueued-int64(r.Counts.GetQueued()))
+	room = min(room, r.Room(), maxQueued-int64(r.Counts.GetQueued()))
 	if isCached, _ := f.cache.has(r); isCached || r.Plan.GetSize() < largePlan {
 		room = min(room, rowsAtOnce)
 	} else if r.Counts.GetQueued() > maxQueued/2 { // reading a large plan again takes too long for a few rows

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"consort/coordinator/auth"
@@ -125,4 +126,38 @@ func (s *Service) holdOwned(
 			"Submit the sweep again with its files", command.ErrInvalid, count(len(missing), "file"), files[missing[0]])
 	}
 	return s.hold(ctx, p, &command.HoldSweepFiles{Id: id, Owner: owner, Name: name}, owned)
+}
+
+// checkQuota refuses a dry run whose files the owner could not upload.
+func (s *Service) checkQuota(ctx context.Context, p auth.Principal, n *saving) error {
+	_, limit := s.cfg.Accounts.Limits(p.Owner())
+	if limit == 0 || len(n.rows) == 0 {
+		return nil
+	}
+	_, _, missing, err := s.sortFiles(ctx, p, p.Owner(), n.name, slices.Collect(maps.Keys(n.plan.files(n.rows))))
+	if err != nil {
+		return err
+	}
+	var added int64
+	for _, f := range missing {
+		added = min(added+f.Size, math.MaxInt64/2)
+	}
+	if n.old == nil {
+		for i := range n.plan.Rows {
+			added += int64(n.plan.Rows[i].size()) // less than the plan needs
+		}
+	}
+	return s.cfg.State.View(func(v *state.View) error {
+		used, err := v.Usage(p.Owner())
+		if err != nil {
+			return err
+		}
+		if used.Uploads > 0 && added <= limit { // an interrupted upload of these files is counted already
+			return nil
+		}
+		if total := used.Bytes + added; added > 0 && total > limit {
+			return fmt.Errorf("%w: %s", command.ErrOverLimit, used.OverLimitText(total, limit))
+		}
+		return nil
+	})
 }

@@ -16,18 +16,23 @@ import (
 
 // merger makes the next plan of a sweep from the stored one and that of a request.
 type merger struct {
-	old         *Sheet // nil for a new sweep
-	asked       *plan
-	definition  *definition.Definition // of asked
-	generation  uint64                 // of next
-	hasOwnNames bool                   // the user has named the rows
-	values      *sameValues
-	meter       *meter.Meter
+	old          *Sheet // nil for a new sweep
+	asked        *plan
+	definition   *definition.Definition // of asked
+	generation   uint64                 // of next
+	hasOwnNames  bool                   // the user has named the rows
+	namesVersion bool                   // and may replace rows, so all rows must have that version
+	keepsFailed  bool                   // the request is the leader's
+	values       *sameValues
+	meter        *meter.Meter
 
 	next    *plan
 	change  userapi.SweepChange
 	started []int // the rows of next that get a job
 	origins []int // of each of them: its row in asked, or -1
+
+	keptPlaces []int // in next, of each kept column of asked
+	hasNewKept bool
 
 	differences []string
 	expired     int
@@ -45,9 +50,13 @@ func (m *merger) merge(mayReplace bool) error {
 		if err := m.meter.Take(m.old.Len() * oldRowMemory); err != nil {
 			return err
 		}
-		if err := m.alignColumns(); err != nil {
+		if m.asked.Split.isPending() {
+			return m.mergePending(mayReplace)
+		}
+		if err := cmp.Or(m.alignColumns(), m.alignKept()); err != nil {
 			return err
 		}
+		next.HasVersions = m.old.plan.HasVersions
 		m.keepNames()
 		for i, r := range m.asked.Rows {
 			asked[r.Name] = i
@@ -59,6 +68,7 @@ func (m *merger) merge(mayReplace bool) error {
 	for i, r := range m.asked.Rows {
 		if _, isNew := asked[r.Name]; isNew || m.old == nil {
 			m.change.New++
+			r.Kept = m.mergeKept("", r.Kept)
 			m.start(r, i)
 		}
 	}
@@ -162,12 +172,7 @@ func (m *merger) cellsOf(p *plan, r *planRow) cells {
 // mergeOldRows adds the rows that the sweep has, and removes them from asked.
 func (m *merger) mergeOldRows(asked map[string]int) error {
 	old, unnamed, unnamedReplaced := m.old.plan, 0, 0
-	isVersionSame := m.old.Definition.Version == m.definition.Version
-	isFixedSame := isVersionSame && slices.Equal(old.Columns, m.next.Columns) &&
-		maps.EqualFunc(old.Fixed, m.next.Fixed, equalItems)
-	if !isVersionSame {
-		m.differ("it has version %s, not %s", m.old.Definition.Version, m.definition.Version)
-	}
+	isFixedSame := slices.Equal(old.Columns, m.next.Columns) && maps.EqualFunc(old.Fixed, m.next.Fixed, equalItems)
 
 	shared := sharedChanges{}
 	for i := range old.Rows {
@@ -177,16 +182,16 @@ func (m *merger) mergeOldRows(asked map[string]int) error {
 		before, state := &old.Rows[i], m.old.Row(i)
 		r, origin := *before, -1
 		if n, isAsked := asked[r.Name]; isAsked {
-			r.Cells, origin = m.asked.Rows[n].Cells, n
+			r.Cells, r.Kept, origin = m.asked.Rows[n].Cells, m.mergeKept(r.Kept, m.asked.Rows[n].Kept), n
 			delete(asked, r.Name)
 		} else {
 			r.Cells = m.cellsOf(old, before)
 			unnamed++
 		}
 
-		runsAgain := origin >= 0 && state.HasFailed()
-		isSame := isFixedSame && before.Cells.equal(r.Cells) ||
-			isVersionSame && m.compare(before, &r, state.Job != "" && !runsAgain)
+		runsAgain := origin >= 0 && state.HasFailed() && !m.keepsFailed
+		isSame := m.hasVersion(i) && (isFixedSame && before.Cells.equal(r.Cells) ||
+			m.compare(before, &r, m.old.DefinitionOf(i), state.Job != "" && !runsAgain))
 		switch {
 		case !isSame:
 			m.change.Replaced++
@@ -211,6 +216,17 @@ func (m *merger) mergeOldRows(asked map[string]int) error {
 			count(unnamedReplaced, "row"))
 	}
 	return m.values.err
+}
+
+// hasVersion reports whether an old row has the version of the request. Rows that a retry has left at their version
+// stay, unless the user asks for one version in all rows.
+func (m *merger) hasVersion(row int) bool {
+	has, asked := m.old.DefinitionOf(row).Version, m.definition.Version
+	if has == asked || m.old.Definition.Version == asked && !m.namesVersion {
+		return true
+	}
+	m.differ("it has version %s, not %s (to change only the rows that failed, retry them with --version %[2]s)", has, asked)
+	return false
 }
 
 func (m *merger) keep(r planRow, state *Row, isAsked bool) {
@@ -253,13 +269,15 @@ func keepResources(changes map[string][]string) map[string][]string {
 // compare reports whether the job of a row would get the same values, and updates what retries have changed in r. A
 // value is the same if it is that of the submit before, or that of a retry. Other resources are no difference, but a
 // row that keeps its job remembers those that the job got.
-func (m *merger) compare(before, r *planRow, keepsJob bool) (isSame bool) {
+func (m *merger) compare(before, r *planRow, d *definition.Definition, keepsJob bool) (isSame bool) {
 	old := m.old.plan
 	isSame, r.Changes = true, maps.Clone(r.Changes)
 	for _, name := range slices.Concat(old.names(before), m.next.names(r)) {
-		now, had := m.orDefault(name, m.next.given(r, name)), m.orDefault(name, old.value(before, name))
+		now, had := orDefault(d, name, m.next.given(r, name)), orDefault(d, name, old.value(before, name))
 		switch {
-		case m.values.same(m.next, name, m.orDefault(name, old.given(before, name)), now):
+		case !isResource(name) && (d.Parameter(name) == nil) != (m.definition.Parameter(name) == nil):
+			// Only one of the versions has this parameter.
+		case m.values.same(m.next, name, orDefault(d, name, old.given(before, name)), now):
 		case m.values.same(m.next, name, had, now):
 			delete(r.Changes, name)
 		case isResource(name):
@@ -284,9 +302,9 @@ func withChange(old, change map[string][]string) map[string][]string {
 	return merged
 }
 
-func (m *merger) orDefault(name string, items []item) []item {
+func orDefault(d *definition.Definition, name string, items []item) []item {
 	if len(items) == 0 {
-		return textItems(defaultOf(m.definition, name))
+		return textItems(defaultOf(d, name))
 	}
 	return items
 }

@@ -38,11 +38,18 @@ type plan struct {
 	Columns  []string                 `json:"columns"`           // the names that vary
 	Rows     []planRow                `json:"rows,omitempty"`
 	Folders  map[string]filelist.List `json:"folders,omitempty"` // by their SHA-256
+
+	// These are from feature level 12.
+	Kept        []keptColumn `json:"kept,omitempty"`
+	HasVersions bool         `json:"versions,omitempty"` // a retry has changed the version
+	IsPaired    bool         `json:"paired,omitempty"`
+	Split       *split       `json:"split,omitempty"`
 }
 
 type planRow struct {
 	Name  string `json:"name"`
-	Cells cells  `json:"cells"` // one for each column
+	Cells cells  `json:"cells"`          // one for each column
+	Kept  cells  `json:"kept,omitempty"` // one for each of plan.Kept; the last ones can be missing
 	// Since is the generation of the plan from which the row's job must be. An older job is outdated.
 	Since uint64 `json:"since"`
 
@@ -83,7 +90,7 @@ func (it item) size() int {
 
 // size returns about how many bytes a row needs in a plan.
 func (r *planRow) size() int {
-	bytes := r.Cells.size()
+	bytes := r.Cells.size() + r.Kept.size()
 	for _, changes := range []map[string][]string{r.Changes, r.Settings} {
 		for _, texts := range changes {
 			for _, text := range texts {
@@ -110,7 +117,7 @@ func (p *plan) checkSize(counted *meter.Meter) error {
 	for it := range p.items(nil) {
 		largest += it.size()
 	}
-	return counted.Take(jsonMemory * largest)
+	return counted.Take(jsonMemory * (largest + p.Split.size()))
 }
 
 // jsonMemory is the memory for encoding one byte: it can become six, in a buffer that doubles and is copied.
@@ -230,6 +237,9 @@ func (p *plan) items(rows []int) iter.Seq[item] {
 // files returns the stored files that some rows need, with their names.
 func (p *plan) files(rows []int) map[content.File]string {
 	files, listed := map[content.File]string{}, map[string]bool{}
+	if p.Split.isPending() {
+		addFiles(files, p.Split.Request.Files)
+	}
 	for it := range p.items(rows) {
 		if it.SHA256 != "" && !it.IsFolder {
 			files[content.File{SHA256: it.SHA256, Size: it.Size}] = it.Text

@@ -20,6 +20,9 @@ const maxPositionsBytes = 4000 // so that the condition fits into a URL
 
 // askedRows returns the condition for the rows of the request, in their order if that fits. It is "" if none fits.
 func (m *merger) askedRows() string {
+	if m.next.Split != nil && (m.next.Split.IsPending || len(m.asked.Rows) == len(m.next.Rows)) { // more can follow
+		return ""
+	}
 	positions := make(map[string]int, len(m.next.Rows))
 	for i, r := range m.next.Rows {
 		positions[r.Name] = i

@@ -16,6 +16,7 @@ import (
 	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
+	"consort/shared/value"
 )
 
 const (
@@ -34,6 +35,9 @@ type reader struct {
 	resolveLink func(*definition.Input, string) string
 	meter       *meter.Meter
 
+	notes         []string
+	hasLostDigits bool
+
 	stopped  error // a limit, after which nothing more is read
 	problems []definition.Problem
 	more     int // problems that did not fit
@@ -42,6 +46,20 @@ type reader struct {
 
 func (r *reader) add(place, text, why string) {
 	r.addProblem(definition.Problem{Name: cmp.Or(place, "rows"), Value: usertext.Clip(text, 100), Why: why})
+}
+
+func (r *reader) note(text string) {
+	if !slices.Contains(r.notes, text) {
+		r.notes = append(r.notes, text)
+	}
+}
+
+// noteLostDigits notes the first identifier that a spreadsheet seems to have rounded.
+func (r *reader) noteLostDigits(place, text string) {
+	if !r.hasLostDigits && len(text) < 30 && value.HasLostDigits(text) {
+		r.hasLostDigits = true
+		r.note(fmt.Sprintf("%s: %s %s", place, text, value.LostDigits))
+	}
 }
 
 func (r *reader) addProblem(p definition.Problem) {
@@ -164,6 +182,9 @@ func (r *reader) items(place, name string, texts []string) (items []item) {
 			texts, problems = given[name], nil
 		}
 	} else {
+		if len(texts) > 0 && r.definition.Parameter(name).Type == definition.Long {
+			r.noteLostDigits(place, texts[0])
+		}
 		texts, problems = r.definition.CheckOne(r.definition.Parameter(name), texts)
 	}
 	for _, p := range problems {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,13 @@ func (s *Service) Repeat(p auth.Principal, sheet *Sheet) (r userapi.SubmitSweep,
 }
 
 func (s *Sheet) repeat() userapi.SubmitSweep {
+	if split := s.plan.Split; split != nil {
+		var r userapi.SubmitSweep
+		request, _ := json.Marshal(split.Request) // a copy that the caller may change
+		_ = json.Unmarshal(request, &r)
+		r.Replace, r.OnlyFirst = false, false
+		return r
+	}
 	r := userapi.SubmitSweep{Name: s.Record.Name, Definition: s.Record.Definition, Settings: s.Settings()}
 	r.Values, r.Files = s.fixed()
 
@@ -41,6 +49,7 @@ func (s *Sheet) repeat() userapi.SubmitSweep {
 		}
 	}
 	table := s.ownTable(own, r.Files)
+	r.Pair = s.plan.IsPaired && len(r.Each) > 0 // a table keeps the pairs of files
 	if each := combined(table); each != nil && !s.hasOwnNames() || len(own) == 0 {
 		r.Each = append(r.Each, each...)
 		return r

@@ -8,7 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/returned"
-	"consort/shared/value"
+	"consort/shared/units"
 )
 
 // maxReturned limits the columns of returned values. A job has at most 100, but each could have other names.
@@ -27,8 +27,8 @@ type returnedColumn struct {
 }
 
 // addReturned adds the columns that the values of a row need. A column gets a type that fits all its cells.
-func (s *Sheet) addReturned(values []*command.Value) {
-	for n, v := range values {
+func (s *Sheet) addReturned(row *Row) {
+	for n, v := range row.Values {
 		i := n // mostly, all rows have the same values
 		if i >= len(s.returned) || s.returned[i].name != v.Name {
 			i = slices.IndexFunc(s.returned, func(c returnedColumn) bool { return c.name == v.Name })
@@ -41,7 +41,7 @@ func (s *Sheet) addReturned(values []*command.Value) {
 			i, s.returned = len(s.returned), append(s.returned, returnedColumn{name: v.Name, position: n})
 		}
 		if v.Text != "" {
-			s.returned[i].add(v.Type.Returned(), s.unitOf(v))
+			s.returned[i].add(v.Type.Returned(), row.unitOf(v))
 		}
 	}
 }
@@ -51,14 +51,14 @@ func (c *returnedColumn) add(kind returned.Type, unit string) {
 		c.unit = unit
 	}
 	c.kind = c.kind.With(kind)
-	c.mixedUnits = c.mixedUnits || !value.SameUnit(c.unit, unit)
+	c.mixedUnits = c.mixedUnits || !units.Same(c.unit, unit)
 }
 
-func (s *Sheet) unitOf(v *command.Value) string {
+func (r *Row) unitOf(v *command.Value) string {
 	if v == nil || v.Unit != "" {
 		return v.GetUnit()
 	}
-	unit, _, _ := s.Definition.Returned(v.Name)
+	unit, _, _ := r.definition.Returned(v.Name)
 	return unit
 }
 
@@ -97,7 +97,7 @@ func (s *Sheet) columnOf(r returnedColumn) Column {
 	c.Unit, c.UCD, c.Description = s.Definition.Returned(r.name)
 	c.Unit = cmp.Or(r.unit, c.Unit)
 	if r.mixedUnits {
-		c.Unit, c.UnitOf = "", func(row int) string { return s.unitOf(r.of(s.Row(row))) }
+		c.Unit, c.UnitOf = "", func(row int) string { return s.Row(row).unitOf(r.of(s.Row(row))) }
 	}
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"consort/coordinator/command"
+	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/definition"
@@ -23,6 +24,8 @@ type Sheet struct {
 	changed       []string // names that do not vary, but that retries have changed
 	rows          []*Row   // nil for a row that never had a job
 	returned      []returnedColumn
+	versions      []*definition.Definition // that rows have
+	rowsOf        map[string]int           // by version
 	coreSeconds   float64
 	destructionUs int64
 	resultMemory  int // bytes of the values and results of all rows
@@ -50,15 +53,19 @@ type Row struct {
 	Results     []*command.Output // only if it has completed
 	Expired     bool              // the files of its job are deleted
 
-	failureID string
-	failedBy  string // the job or sweep whose failure is the only cause
-	stored    *state.SweepRow
+	definition *definition.Definition // of its job
+	node       string                 // on which it has failed
+	failureID  string
+	failedBy   string // the job or sweep whose failure is the only cause
+	stored     *state.SweepRow
 }
 
 // HasFailed reports whether a row ended without completing, or waits for its owner.
 func (r *Row) HasFailed() bool {
 	return r.Phase == uws.Error || r.Phase == uws.Aborted || r.Phase == uws.Held
 }
+
+func (r *Row) isUnstarted() bool { return r.Phase == uws.Queued && r.StartedUs == 0 }
 
 // resultMemory returns about how many bytes the values and results of a row need.
 func (r *Row) resultMemory() int { return 200*len(r.Values) + 300*len(r.Results) }
@@ -80,28 +87,30 @@ func (s *Sheet) Row(i int) *Row {
 }
 
 // refreshed returns the sheet of a newer outline. It reads only the jobs of rows that have changed.
-func (s *Sheet) refreshed(v *state.View, o *outline) (*Sheet, error) {
+func (s *Sheet) refreshed(v *state.View, o *outline, codes *definitions.Service) (*Sheet, error) {
 	next := &Sheet{outline: o, rows: make([]*Row, o.Len())}
+	if s != nil && s.Record.Digest != o.Record.Digest { // the columns of returned values begin anew
+		s = nil
+	}
 	if s != nil {
 		copy(next.rows, s.rows)
 		next.changed, next.coreSeconds, next.resultMemory = s.changed, s.coreSeconds, s.resultMemory
+		next.returned, next.hasMoreValues = slices.Clone(s.returned), s.hasMoreValues
 	}
 	if s == nil || s.plan != o.plan {
 		next.changed = o.plan.changedNames()
 	}
-	if s != nil && s.Record.Digest == o.Record.Digest {
-		next.returned, next.hasMoreValues = slices.Clone(s.returned), s.hasMoreValues
-	}
 
-	if err := next.readChangedRows(v); err != nil {
+	if err := next.readChangedRows(v, codes); err != nil {
 		return nil, err
 	}
+	next.countVersions()
 	next.failures, next.secondsPerRow = sync.OnceValue(next.groupFailures), sync.OnceValue(next.measurePace)
 	next.valuesNote = sync.OnceValue(next.describeValueNotes)
 	return next, next.readDestruction(v)
 }
 
-func (s *Sheet) readChangedRows(v *state.View) error {
+func (s *Sheet) readChangedRows(v *state.View, codes *definitions.Service) error {
 	var changed []*state.SweepRow
 	for i, stored := range s.stored {
 		if old := cmp.Or(s.rows[i], rowWithoutJob); old.stored != stored {
@@ -113,7 +122,7 @@ func (s *Sheet) readChangedRows(v *state.View) error {
 	slices.SortFunc(byJob, func(a, b *state.SweepRow) int { return strings.Compare(a.Job, b.Job) })
 	err := v.InOrder(func(v *state.View) (err error) {
 		for _, stored := range byJob {
-			if s.rows[stored.Index], err = readRow(v, stored); err != nil {
+			if s.rows[stored.Index], err = readRow(v, stored, codes); err != nil {
 				return err
 			}
 		}
@@ -127,7 +136,9 @@ func (s *Sheet) readChangedRows(v *state.View) error {
 		row := s.rows[stored.Index]
 		s.coreSeconds += row.CoreSeconds
 		s.resultMemory += row.resultMemory()
-		s.addReturned(row.Values)
+		if s.current(int(stored.Index)) != nil {
+			s.addReturned(row)
+		}
 	}
 	return nil
 }
@@ -145,14 +156,14 @@ func (s *Sheet) readDestruction(v *state.View) error {
 	return nil
 }
 
-func readRow(v *state.View, stored *state.SweepRow) (*Row, error) {
+func readRow(v *state.View, stored *state.SweepRow, codes *definitions.Service) (*Row, error) {
 	r := &Row{Job: stored.Job, Phase: uws.Phase(stored.Phase), stored: stored}
 	var err error
 	switch {
 	case stored.Gone:
 		r.Job, r.Reason = "", "its job was deleted"
 	case stored.Job != "":
-		err = r.readJob(v)
+		err = r.readJob(v, codes)
 	case r.Phase == uws.Aborted:
 		r.Reason = "its sweep was aborted"
 	}
@@ -162,9 +173,12 @@ func readRow(v *state.View, stored *state.SweepRow) (*Row, error) {
 	return r, err
 }
 
-func (r *Row) readJob(v *state.View) error {
+func (r *Row) readJob(v *state.View, codes *definitions.Service) error {
 	j, err := v.JobOrDeleted(r.Job)
 	if err != nil {
+		return err
+	}
+	if r.definition, err = codes.OfJob(j.Definition, j.DefinitionVersion); err != nil {
 		return err
 	}
 	r.Site, r.StartedUs, r.EndedUs, r.Expired = j.Site, j.StartedUs, j.EndedUs, j.Phase == string(uws.Archived)
@@ -179,6 +193,13 @@ func (r *Row) readJob(v *state.View) error {
 	}
 	if j.EndedUs == 0 {
 		return nil
+	}
+	if r.HasFailed() && j.Epoch > 0 {
+		last, err := v.Attempt(j.Id, j.Epoch)
+		if err != nil {
+			return err
+		}
+		r.node = last.GetFacts().GetNode()
 	}
 
 	if r.RanSeconds, r.CoreSeconds, err = v.RunSeconds(j); err != nil || r.Phase != uws.Completed {

@@ -33,6 +33,7 @@ type starter struct {
 	owner     auth.Principal
 	published *definitions.Published
 	secrets   map[string][]string
+	failure   string // why no row can run
 }
 
 // startRows gives jobs to the first rows that have none and whose inputs are there, at most limit.
@@ -45,7 +46,7 @@ func (s *Service) startRows(ctx context.Context, id string, limit int) (started 
 		return 0, err
 	}
 	rows := st.readyRows(limit)
-	if len(rows) == 0 {
+	if len(rows) == 0 && st.sweep.plan.Split == nil {
 		return 0, nil
 	}
 	st.owner = s.cfg.Guard.ActingFor(st.sweep.Record.Owner)
@@ -54,6 +55,11 @@ func (s *Service) startRows(ctx context.Context, id string, limit int) (started 
 	}
 	if st.secrets, err = s.readSecrets(st.sweep.plan); err != nil {
 		return 0, err
+	}
+	if st.sweep.plan.Split != nil {
+		if err := st.updateSplit(ctx); err != nil {
+			return 0, err
+		}
 	}
 
 	var bodies []*command.CreateJob
@@ -105,6 +111,9 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 
 	row := &command.RowOfSweep{Index: uint32(i), Name: r.Name}
 	failure, failedBy := st.addSources(r, &request, row)
+	if st.failure != "" {
+		failure, failedBy = st.failure, ""
+	}
 	var body *command.CreateJob
 	if failure == "" {
 		body, err = st.cfg.Jobs.Prepare(ctx, st.owner, jobs.CreateRequest{

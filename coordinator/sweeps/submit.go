@@ -16,14 +16,12 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/shared/definition"
-	"consort/shared/failpoint"
 	"consort/shared/ids"
 	"consort/shared/meter"
 	"consort/shared/retry"
 	"consort/shared/setting"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
-	"consort/shared/usertext"
 )
 
 // ErrDiffers is returned if a submit does not agree with the sweep that has its name.
@@ -41,10 +39,10 @@ func (s *Service) Submit(ctx context.Context, p auth.Principal, r userapi.Submit
 	if err := s.allowNew(p, r.Name); err != nil {
 		return nil, err
 	}
-	if err := checkSettingFields(r.Settings); err != nil {
+	if err := cmp.Or(checkSettingFields(r.Settings), s.checkLimits(r.SweepLimits)); err != nil {
 		return nil, err
 	}
-	return whileChanged(ctx, func() (*userapi.SweepChange, error) { return s.submit(ctx, p, &r) })
+	return whileChanged(ctx, func() (*userapi.SweepChange, error) { return s.submit(ctx, p, &r, nil) })
 }
 
 // AllowSubmit checks whether p may submit any sweep at all.
@@ -63,7 +61,7 @@ func (s *Service) allowNew(p auth.Principal, name string) error {
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		return fmt.Errorf("submit a sweep: %w", content.ErrDiskLow)
 	}
-	return cmp.Or(s.checkLevel(), s.checkNameIsUsable(p, name))
+	return cmp.Or(s.checkLevel(command.LevelSecondRelease, "sweeps"), s.checkNameIsUsable(p, name))
 }
 
 // checkNameIsUsable refuses the name of a sweep that p owns, but of a code for which its token cannot be used.
@@ -98,76 +96,135 @@ func whileChanged[T any](ctx context.Context, try func() (T, error)) (result T, 
 	return result, err
 }
 
-func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.SubmitSweep) (*userapi.SweepChange, error) {
-	counted := meter.From(ctx)
-	defer counted.Scope()()
+// submit does a request of a user, or with repeats, the request that this state of a sweep has kept for its split.
+func (s *Service) submit(
+	ctx context.Context, p auth.Principal, r *userapi.SubmitSweep, repeats *outline,
+) (*userapi.SweepChange, error) {
+	defer meter.From(ctx).Scope()()
 	old, err := s.Open(ctx, p, r.Name)
 	if err != nil && !errors.Is(err, command.ErrNotFound) {
 		return nil, err
+	}
+	if repeats != nil && (old == nil || old.Record.Id != repeats.Record.Id || old.Record.Revision != repeats.Record.Revision) {
+		return nil, command.ErrChanged
 	}
 	published, err := s.versionFor(p, r.Definition, old)
 	if err != nil {
 		return nil, err
 	}
-	e := &expansion{service: s, caller: p}
-	e.reader = reader{definition: published.Definition, files: r.Files, meter: counted}
-	e.resolveLink = func(in *definition.Input, text string) string { return s.cfg.Jobs.ResolveLink(ctx, p, in, text) }
+	e := s.newExpansion(ctx, p, old, repeats)
+	e.definition, e.files = published.Definition, r.Files
+	m, err := e.mergeRequest(ctx, r, repeats != nil)
+	if err != nil {
+		return nil, err
+	}
+	if old != nil && r.Key != "" && r.Key == old.plan.Key && !r.DryRun && repeats == nil {
+		return s.repeated(ctx, p, old, &m.change)
+	}
+	if err := e.checkRows(ctx, m, published); err != nil {
+		return nil, err
+	}
+
+	n := &saving{
+		name: r.Name, published: published, plan: m.next, generation: m.generation, rows: m.started, secrets: e.secrets,
+		old: old, limits: r.SweepLimits,
+	}
+	change := &m.change
+	if repeats != nil && m.next.Split != nil {
+		m.next.Split.Notes, n.revision = change.Notes, &repeats.Record.Revision
+	}
+	change.Version, change.Notes = published.Definition.Version, append(change.Notes, s.notesOn(p, n)...)
+	if r.DryRun {
+		change.First = m.preview()
+		return change, s.checkQuota(ctx, p, n)
+	}
+	if old != nil && change.Jobs() == 0 && !old.Record.HasWork() && old.Record.WithoutJob() == 0 && !m.hasNewKept {
+		return change, cmp.Or(s.changeLimits(ctx, p, old.Record, r.SweepLimits), s.describe(ctx, p, old.Record.Id, change))
+	}
+	return change, s.save(ctx, p, n, change)
+}
+
+func (s *Service) newExpansion(ctx context.Context, p auth.Principal, old *Sheet, repeats *outline) *expansion {
+	e := &expansion{service: s, caller: p, old: old, split: split{Links: map[string]string{}}}
+	if e.meter = meter.From(ctx); repeats != nil {
+		maps.Copy(e.split.Links, repeats.plan.Split.Links)
+	}
+	e.resolveLink = func(in *definition.Input, text string) string {
+		key := in.Name + "=" + text
+		resolved := cmp.Or(e.split.Links[key], s.cfg.Jobs.ResolveLink(ctx, p, in, text))
+		if resolved != text && e.take(len(key)) {
+			e.split.Links[key] = resolved
+		}
+		return resolved
+	}
+	return e
+}
+
+// mergeRequest makes the next plan of the sweep.
+func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, byLeader bool) (*merger, error) {
 	asked, err := e.expand(ctx, r)
 	if err != nil {
 		return nil, err
 	}
+	if asked.Split != nil || asked.Kept != nil {
+		err = e.service.checkLevel(command.LevelThirdRelease, "kept columns and rows from each:JOB/RESULT")
+	}
+	if err = cmp.Or(err, e.service.checkSplit(e.old, asked)); err != nil {
+		return nil, err
+	}
 
-	m := &merger{old: old, asked: asked, definition: published.Definition, generation: 1, meter: counted}
-	m.values = s.newSameValues(ctx, p, published.Definition)
-	m.hasOwnNames = slices.ContainsFunc(e.axes, func(a *axis) bool { return a.isNamed })
+	m := &merger{
+		old: e.old, asked: asked, definition: e.definition, generation: 1, meter: e.meter, keepsFailed: byLeader,
+		namesVersion: r.Replace && strings.Contains(r.Definition, "@"),
+		hasOwnNames:  slices.ContainsFunc(e.axes, func(a *axis) bool { return a.isNamed }),
+		values:       e.service.newSameValues(ctx, e.caller, e.definition),
+		change:       userapi.SweepChange{Notes: e.notes, RowsFollow: asked.Split.isPending()},
+	}
 	e.axes = nil // they can be large
-	if old != nil {
-		m.generation = old.Record.Generation + 1
+	if e.old != nil {
+		if m.generation = e.old.Record.Generation + 1; e.old.plan.Split.isEmpty() {
+			m.old = nil
+		}
+	}
+	if byLeader && m.old == nil { // a retry of the placeholder was meant for all rows
+		for i := range asked.Rows {
+			asked.Rows[i].Changes, asked.Rows[i].Settings = e.old.plan.Rows[0].Changes, e.old.plan.Rows[0].Settings
+		}
 	}
 	if err := m.merge(r.Replace); err != nil {
 		return nil, err
 	}
 	m.change.Where = m.askedRows()
-	if old != nil && r.Key != "" && r.Key == old.plan.Key && !r.DryRun {
-		return s.repeated(ctx, p, old, &m.change)
-	}
-	if len(m.next.Rows) > sweep.MaxRows {
-		return nil, errTooManyRows(len(m.next.Rows))
-	}
-	c := &rowChecker{jobs: s.cfg.Jobs, caller: p, published: published, plan: m.next, secrets: e.secrets}
-	if old != nil {
-		c.existing = old.Record.Id
-	}
-	if err := c.check(ctx, m.rowsToCheck(), func(n int) string { return m.place(e.places, n) }); err != nil {
-		return nil, err
-	}
+	return m, nil
+}
 
-	change := &m.change
-	change.Version, change.Notes = published.Definition.Version, append(change.Notes, c.doubts...)
-	if published.Record.Status != command.SetDefinitionStatus_ACTIVE {
-		change.Notes = append(change.Notes, published.Record.Notice())
+// checkRows checks the rows that get a job, and notes what is doubtful.
+func (e *expansion) checkRows(ctx context.Context, m *merger, published *definitions.Published) error {
+	if len(m.next.Rows) > sweep.MaxRows {
+		return errTooManyRows(len(m.next.Rows))
 	}
-	if r.DryRun {
-		change.First = m.preview()
-		return change, nil
+	c := &rowChecker{jobs: e.service.cfg.Jobs, caller: e.caller, published: published, plan: m.next, secrets: e.secrets}
+	rows := m.rowsToCheck()
+	if m.asked.Split.isPending() {
+		c.plan, rows = m.asked, []int{0}
 	}
-	if old != nil && change.Jobs() == 0 && !old.Record.HasWork() {
-		return change, s.describe(ctx, p, old.Record.Id, change)
+	if e.old != nil {
+		c.existing = e.old.Record.Id
 	}
-	return change, s.save(ctx, p, &saving{
-		name: r.Name, published: published, plan: m.next, generation: m.generation, rows: m.started, secrets: e.secrets,
-		old: old,
-	}, change)
+	err := c.check(ctx, rows, func(n int) string { return m.place(e.places, n) })
+	m.change.Notes = append(m.change.Notes, c.doubts...)
+	return err
 }
 
 // repeated answers a request that has the key of the sweep's last change. change is what it would do now.
 func (s *Service) repeated(
 	ctx context.Context, p auth.Principal, sheet *Sheet, change *userapi.SweepChange,
 ) (*userapi.SweepChange, error) {
-	if change.New+change.Replaced > 0 {
+	if change.New+change.Replaced > 0 && !sheet.plan.Split.isEmpty() {
 		return nil, command.ErrKeyConflict
 	}
 	first := sheet.plan.Change
+	first.RowsFollow = sheet.plan.Split.isPending()
 	first.Version, first.Where = sheet.Record.DefinitionVersion, change.Where
 	return &first, s.describe(ctx, p, sheet.Record.Id, &first)
 }
@@ -210,147 +267,21 @@ func (m *merger) place(places []string, n int) string {
 	return places[m.origins[n]]
 }
 
-// preview returns the first rows of the request.
+// preview returns the first rows that get a job. If none does, it returns the first rows of the request.
 func (m *merger) preview() (rows []userapi.SweepRow) {
-	n := min(len(m.asked.Rows), previewRows)
-	sheet := &Sheet{outline: &outline{Definition: m.definition, plan: m.asked, stored: make([]*state.SweepRow, n)}}
+	shown := *m.asked
+	if len(m.started) > 0 {
+		shown, shown.Rows = *m.next, nil
+		for _, i := range m.started[:min(len(m.started), previewRows)] {
+			shown.Rows = append(shown.Rows, m.next.Rows[i])
+		}
+	}
+	shown.Kept, shown.HasVersions = nil, false // clients make a job from the cells
+	n := min(len(shown.Rows), previewRows)
+	sheet := &Sheet{outline: &outline{Definition: m.definition, plan: &shown, stored: make([]*state.SweepRow, n)}}
 	for i := range n {
 		row := sheet.RowView(i, sheet.Columns())
 		rows = append(rows, userapi.SweepRow{Name: row.Name, Cells: row.Cells})
 	}
 	return rows
-}
-
-// saving is a plan that is to become the next one of a sweep.
-type saving struct {
-	name       string
-	old        *Sheet // nil for a new sweep
-	published  *definitions.Published
-	plan       *plan
-	generation uint64
-	rows       []int               // that get a job by it
-	secrets    map[string][]string // nil: those of the plan stay
-}
-
-// save makes a plan the current one, takes outdated jobs out of their rows, and puts the sweep into change.
-func (s *Service) save(ctx context.Context, p auth.Principal, n *saving, change *userapi.SweepChange) error {
-	owner, portals := p.Owner(), s.cfg.Jobs.PortalsOf(p)
-	if n.old != nil {
-		owner, portals = n.old.Record.Owner, append(portals, n.old.plan.Portals...)
-	}
-	n.plan.Portals = slices.Compact(slices.Sorted(slices.Values(portals)))
-	id, err := s.holdOwned(ctx, p, owner, n.name, n.plan.files(n.rows))
-	if err != nil {
-		return err
-	}
-	if err := s.storeSecrets(ctx, n); err != nil {
-		return err
-	}
-	body, err := n.command(id, owner)
-	if err != nil {
-		return err
-	}
-	n.plan.Change = userapi.SweepChange{New: change.New, Again: change.Again, Replaced: change.Replaced, Kept: change.Kept}
-	if body.Plan, err = s.storePlan(ctx, n.plan); err != nil {
-		return err
-	}
-
-	e := s.cache.entry(id, memoryOf(body.Plan, len(n.plan.Rows), 0))
-	e.mu.Lock()
-	e.next, e.nextSHA256 = n.plan, body.Plan.Sha256
-	e.mu.Unlock()
-	failpoint.Here("coordinator-before-sweep")
-	if _, err := command.Do(ctx, s.cfg.Log, p.Command(body)); err != nil {
-		return err
-	}
-	failpoint.Here("coordinator-after-sweep")
-	if err := s.settle(ctx, id); err != nil { // the leader does it, too
-		s.cfg.Logger.Warn("cannot settle a sweep yet", "sweep", id, "error", err)
-	}
-	return s.describe(ctx, p, id, change)
-}
-
-func (s *Service) storeSecrets(ctx context.Context, n *saving) error {
-	for _, name := range slices.Sorted(maps.Keys(n.secrets)) {
-		stored, err := s.cfg.Jobs.StoreSecret(ctx, name, n.secrets[name])
-		if err != nil {
-			return fmt.Errorf("store secret parameter %s: %w", name, err)
-		}
-		n.plan.Secrets = append(n.plan.Secrets, secret{name, stored.Sha256, stored.Size})
-	}
-	return nil
-}
-
-// command returns the command that saves the plan, without the plan's file.
-func (n *saving) command(id, owner string) (*command.SaveSweep, error) {
-	settings, err := setting.Take(func(field string) []string { return n.plan.Settings[field] })
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
-	}
-	d := n.published.Definition
-	body := &command.SaveSweep{
-		Id: id, Owner: owner, Name: n.name, Generation: n.generation, Rows: uint32(len(n.plan.Rows)),
-		Definition: d.Name, Version: d.Version, Digest: n.published.Record.Digest,
-		Sources:          slices.Sorted(maps.Keys(n.plan.countSourceRows())),
-		RetentionSeconds: int64(d.Retention.Default.Std().Seconds()),
-		Varies:           usertext.Clip(strings.Join(n.plan.Columns, ", "), 200),
-	}
-	if len(body.Sources) > state.MaxSources {
-		return nil, fmt.Errorf("%w: a sweep takes inputs from at most %d others", command.ErrTooLarge, state.MaxSources)
-	}
-	for _, secret := range n.plan.Secrets {
-		body.Secrets = append(body.Secrets, secret.parameter())
-	}
-	if settings.Notify != nil {
-		body.Notify = *settings.Notify
-	}
-	if settings.Destroy != nil { // the sweep has it for all jobs, and "keep" can change it
-		body.DestructionUs = new(settings.Destroy.UnixMicro())
-		n.plan.Settings = maps.Clone(n.plan.Settings)
-		delete(n.plan.Settings, setting.DestroyField)
-	}
-	return body, nil
-}
-
-func (s *Service) describe(ctx context.Context, p auth.Principal, id string, change *userapi.SweepChange) error {
-	if _, err := s.Head(ctx, p, id); err != nil {
-		return err
-	}
-	sheet, err := s.sheet(id) // not Open: the change is made, so no limit may refuse its answer
-	if err != nil {
-		return err
-	}
-	view, err := s.View(p, sheet)
-	change.Sweep = &view
-	return err
-}
-
-// View is Sheet.View with what depends on who asks: sources, readers, and why rows wait.
-func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
-	view, r := sheet.View(), sheet.Record
-	sources, _, err := s.Chain(p, r)
-	for _, source := range sources {
-		view.Sources = append(view.Sources, source.Name)
-	}
-	if r.Owner != p.Owner() && s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) != nil {
-		return view, err
-	}
-	view.Notes = append(view.Notes, sheet.describeGrowth(sources)...)
-	view.Users, view.Groups = r.Sharing.GetUsers(), r.Sharing.GetGroups()
-	if view.Reason == "" && r.WithoutJob() > 0 {
-		view.Reason = s.whyRowsWait(r, sources)
-	}
-	return view, err
-}
-
-func (s *Service) whyRowsWait(r *state.Sweep, sources []*state.Sweep) string {
-	if limit, room := s.roomOf(r.Owner); limit > 0 && room <= 0 {
-		return fmt.Sprintf("further rows follow when jobs end; your limit is %d jobs at once", limit)
-	}
-	for _, source := range sources {
-		if source.HasWork() || source.Counts.GetHeld() > 0 {
-			return "rows wait for their inputs from " + source.Name
-		}
-	}
-	return ""
 }

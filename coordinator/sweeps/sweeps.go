@@ -3,6 +3,7 @@
 //	plan.go            all values and rows of a sweep; planfile.go stores it
 //	submit.go, …       a request becomes a plan: axes.go reads what varies, expand.go makes the rows from that, and
 //	                   merge.go compares them with the stored ones
+//	split.go           rows that are known only when a job has ended
 //	outline.go         the plan, and the job and phase of each row, in memory
 //	sheet.go, …        an outline with the values, results and failures of its jobs, for all that reads
 //	settle.go          takes outdated jobs out of their rows
@@ -24,6 +25,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
+	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 )
@@ -40,6 +42,9 @@ type Config struct {
 	Hub         *watch.Hub
 	Logger      *slog.Logger
 	WallClock   func() time.Time // this node's clock
+
+	// HasOtherSite is the method of the scheduler.
+	HasOtherSite func(needs *shape.Needs, failed string, mayWait bool) bool
 }
 
 // Service is safe for concurrent use. Its methods take the name of one of the caller's sweeps, OWNER:NAME, or an id.
@@ -47,6 +52,7 @@ type Config struct {
 type Service struct {
 	cfg   Config
 	cache cache
+	needs needs
 }
 
 // New returns a Service.
@@ -60,11 +66,11 @@ func (s *Service) view(ctx context.Context, fn func(*state.View) error) error {
 	return s.cfg.State.View(fn)
 }
 
-// checkLevel refuses sweeps while older nodes could not apply their commands.
-func (s *Service) checkLevel() error {
-	if s.cfg.State.Level() < command.LevelSecondRelease {
-		return fmt.Errorf("%w: sweeps need feature level %d; an operator raises it with: consort cluster upgrade",
-			command.ErrInvalid, command.LevelSecondRelease)
+// checkLevel refuses a feature while older nodes could not apply its commands, or read its plans.
+func (s *Service) checkLevel(level uint32, features string) error {
+	if s.cfg.State.Level() < level {
+		return fmt.Errorf("%w: %s need feature level %d; an operator raises it with: consort cluster upgrade",
+			command.ErrInvalid, features, level)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
@@ -16,7 +17,8 @@ func Summary(r *state.Sweep) userapi.Sweep {
 	c := r.Counts
 	return userapi.Sweep{
 		ID: r.Id, Name: r.Name, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.DefinitionVersion,
-		Varies: r.Varies, Phase: string(r.Phase()), Version: r.Version, Reason: r.Problem,
+		Varies: r.Varies, Phase: string(r.Phase()), Version: r.Version, Reason: cmp.Or(whyHeldBack(r), r.Problem),
+		HasVersions: r.OtherVersions, Paused: r.Paused, Parallel: int(r.Parallel), MaxFailures: int(r.MaxFailures),
 		Created: state.Time(r.CreatedUs), Ended: state.Time(r.EndedUs),
 		Counts: userapi.SweepCounts{
 			Rows: int(r.Rows), Waiting: int(r.WithoutJob() + c.GetQueued()), Running: int(c.GetRunning()),
@@ -30,7 +32,7 @@ func (s *Sheet) View() userapi.Sweep {
 	view := Summary(s.Record)
 	view.Values, view.Failures, view.Notes = s.fixedValues(), s.failures(), s.Notes()
 	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), state.Time(s.destructionUs)
-	if s.Record.HasWork() {
+	if s.Record.HasWork() && whyHeldBack(s.Record) == "" {
 		view.SecondsLeft = s.secondsPerRow() * (float64(view.Counts.Waiting) + float64(view.Counts.Running)/2)
 	}
 	return view
@@ -76,7 +78,7 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 		if v.Default = !isGiven; v.Default && !p.Secret {
 			v.Values = p.Default
 		}
-		if !slices.Contains(s.plan.Columns, p.Name) && (isGiven || p.Default != nil) {
+		if !slices.Contains(s.plan.Columns, p.Name) && (isGiven || p.Default != nil && !s.hasOtherDefault(p.Name)) {
 			all = append(all, v)
 		}
 	}
@@ -113,7 +115,7 @@ func (s *Sheet) RowView(i int, columns []Column) userapi.SweepRow {
 	r := s.Row(i)
 	view := userapi.SweepRow{
 		Name: s.Name(i), Cells: map[string]string{}, Job: r.Job, Phase: string(r.Phase), Reason: r.Reason,
-		CoreSeconds: r.CoreSeconds, Expired: r.Expired,
+		CoreSeconds: r.CoreSeconds, Expired: r.Expired, DefinitionVersion: s.DefinitionOf(i).Version,
 	}
 	for _, c := range columns {
 		switch cell := c.Cell(i); {
@@ -127,4 +129,44 @@ func (s *Sheet) RowView(i int, columns []Column) userapi.SweepRow {
 		}
 	}
 	return view
+}
+
+// View is Sheet.View with what depends on who asks: sources, readers, and why rows wait.
+func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
+	view, r := sheet.View(), sheet.Record
+	s.describeVersions(p, sheet, &view)
+	s.OfferOtherSites(sheet, &view)
+	sources, _, err := s.Chain(p, r)
+	for _, source := range sources {
+		view.Sources = append(view.Sources, source.Name)
+	}
+	if r.Owner != p.Owner() && s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) != nil {
+		return view, err
+	}
+	view.Notes = append(view.Notes, sheet.describeGrowth(sources)...)
+	view.Users, view.Groups = r.Sharing.GetUsers(), r.Sharing.GetGroups()
+	if split := sheet.plan.Split; split != nil {
+		if view.Notes = append(view.Notes, split.Notes...); view.Reason == "" && split.IsPending && r.WithoutJob() > 0 {
+			view.Reason = split.waitsFor()
+		}
+	}
+	if view.Reason == "" && r.WithoutJob() > 0 {
+		view.Reason = s.whyRowsWait(r, sources)
+	}
+	return view, err
+}
+
+func (s *Service) whyRowsWait(r *state.Sweep, sources []*state.Sweep) string {
+	if r.Parallel > 0 && r.Room() <= 0 && r.Counts.GetRunning() > 0 {
+		return "its limit is " + count(int(r.Parallel), "row") + " at once"
+	}
+	if limit, room := s.roomOf(r.Owner); limit > 0 && room <= 0 {
+		return fmt.Sprintf("further rows follow when jobs end; your limit is %d jobs at once", limit)
+	}
+	for _, source := range sources {
+		if !source.HasEnded() {
+			return "rows wait for their inputs from " + source.Name
+		}
+	}
+	return ""
 }

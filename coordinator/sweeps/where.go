@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/config"
 	"consort/shared/returned"
+	"consort/shared/sweep"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 	"consort/shared/value"
@@ -77,16 +78,13 @@ func (s *Sheet) condition(text string) (func(row int) bool, error) {
 func (s *Sheet) columnNamed(name string) (Column, error) {
 	all := slices.Concat([]Column{{Name: rowColumn, Cell: s.Name}}, s.Columns(), s.StateColumns())
 	var names []string
-	for _, isSame := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
-		names = nil
-		for _, c := range all {
-			if isSame(c.Name, name) {
-				return c, nil
-			}
-			names = append(names, c.Name)
+	for _, c := range all {
+		if names = append(names, c.Name); c.Name == name { // a parameter comes before a column about the job
+			return c, nil
 		}
 	}
-	return Column{}, fmt.Errorf("there is no column %.64q; the columns are %s", name, strings.Join(names, ", "))
+	i, err := sweep.FindColumn(names, name)
+	return all[i], err
 }
 
 // comparison returns a function that compares a cell of a column with a value.

@@ -77,7 +77,7 @@ func (t *Tester) codes() (all [][]*state.Definition, err error) {
 		return err
 	})
 	for _, r := range slices.Backward(versions) {
-		if ids.IsDraft(r.Version) || r.IsWithdrawn() {
+		if ids.IsDraft(r.Version) || r.IsWithdrawn() || r.IsWaiting() {
 			continue
 		}
 		if len(all) == 0 || all[len(all)-1][0].Name != r.Name {

@@ -412,7 +412,7 @@ func (in *Input) referenceProblem(r Reference) string {
 	switch r.Kind {
 	case FromJob:
 		if _, ok := r.Sweep(); r.NamesSweep() && !ok {
-			return "must be sweep:<name>/<result>, or sweep:<name>/<result>" + PartialSuffix + " if rows may be missing"
+			return "must be sweep:<name>/<result>, or sweep:<name> for its table; add " + PartialSuffix + " if rows may be missing"
 		}
 		if _, _, _, ok := r.JobResult(); !ok && !r.NamesSweep() {
 			return "must be consort:<job>/<result>"

@@ -152,6 +152,8 @@ type Parameter struct {
 	Required     bool         `toml:"-" json:"required"` // has no default and is not optional
 	Secret       bool         `toml:"secret" json:"secret,omitempty"`
 	Verbatim     bool         `toml:"verbatim" json:"verbatim,omitempty"` // numbers and booleans keep their spelling
+
+	Example *string `toml:"-" json:"example,omitempty"` // for "Try the example"
 }
 
 // Option is one allowed value of a parameter, in canonical form.

@@ -15,9 +15,10 @@ import (
 // MaxEdited is the size in bytes of the largest file that a form shows in a text box.
 const MaxEdited = 128 << 10
 
-// HasExample reports whether an input has an example.
+// HasExample reports whether an input or a parameter has an example.
 func (d *Definition) HasExample() bool {
-	return slices.ContainsFunc(d.Inputs, func(in Input) bool { return in.Example != "" })
+	return slices.ContainsFunc(d.Inputs, func(in Input) bool { return in.Example != "" }) ||
+		slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Example != nil })
 }
 
 // IsJSON reports whether the input must be JSON. A schema reads other inputs as YAML.
@@ -69,4 +70,15 @@ func (l *lint) checkExampleFile(key string, in *Input, example File) error {
 		l.add(key, "%s must be a text of at most %s, because edit is true", in.Example, config.Size(MaxEdited))
 	}
 	return err
+}
+
+func (l *lint) checkExampleValue(key string, p *Parameter, format int) {
+	if p.Example == nil {
+		return
+	}
+	if p.Secret || p.Multiplicity.Min > 1 {
+		l.add(key, "is not for a secret, or for a parameter that needs several values")
+	} else if _, err := l.checkValue(key, p, format, *p.Example); err != nil {
+		l.add(key, "%q %v", clip(*p.Example), err)
+	}
 }

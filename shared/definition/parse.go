@@ -39,6 +39,7 @@ type resourcesTOML struct {
 type parameterTOML struct {
 	Parameter
 	Default  any   `toml:"default"`
+	Example  any   `toml:"example"`
 	Min      any   `toml:"min"`
 	Max      any   `toml:"max"`
 	Options  []any `toml:"options"`
@@ -328,6 +329,13 @@ func (l *lint) convertParameter(path string, doc *parameterTOML) Parameter {
 	}
 	if doc.Default != nil {
 		p.Default = l.convertDefault(path+".default", &p, doc.Default)
+	}
+	if doc.Example != nil {
+		if values := l.convertDefault(path+".example", &p, doc.Example); len(values) == 1 {
+			p.Example = &values[0]
+		} else if values != nil {
+			l.add(path+".example", "must be one value")
+		}
 	}
 	p.Min = json.Number(l.convertBound(path+".min", &p, doc.Min))
 	p.Max = json.Number(l.convertBound(path+".max", &p, doc.Max))

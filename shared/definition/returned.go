@@ -18,10 +18,11 @@ const ErrorSuffix = "_err"
 
 // ReturnedValue describes a value in an output with Values. The code may also return values that are not described.
 type ReturnedValue struct {
-	Name        string `toml:"name" json:"name"`
-	Unit        string `toml:"unit" json:"unit,omitempty"`
-	UCD         string `toml:"ucd" json:"ucd,omitempty"`
-	Description string `toml:"description" json:"description,omitempty"`
+	Name        string  `toml:"name" json:"name"`
+	Type        *string `toml:"type" json:"type,omitempty"` // "string": it is text, even if it looks like a number
+	Unit        string  `toml:"unit" json:"unit,omitempty"`
+	UCD         string  `toml:"ucd" json:"ucd,omitempty"`
+	Description string  `toml:"description" json:"description,omitempty"`
 }
 
 // Returned returns what the definition declares about a value that the code returns. What it does not declare for an
@@ -35,6 +36,14 @@ func (d *Definition) Returned(name string) (unit, ucd, description string) {
 	}
 	return v.Unit, v.UCD, v.Description
 }
+
+// ReturnsText reports whether a returned value is declared as text.
+func (d *Definition) ReturnsText(name string) bool {
+	v, _ := d.describedValue(name)
+	return v.isText()
+}
+
+func (v ReturnedValue) isText() bool { return v.Type != nil }
 
 func (d *Definition) describedValue(name string) (ReturnedValue, bool) {
 	for i := range d.Outputs {
@@ -71,6 +80,9 @@ func (l *lint) checkReturned(d *Definition) {
 			if seen[v.Name] = true; len(seen) > MaxReturned {
 				l.add(key, "a code can return at most %d values", MaxReturned)
 				return
+			}
+			if v.isText() && *v.Type != string(String) && *v.Type != "text" {
+				l.add(key+".type", `can only be "string"; numbers and booleans need no type`)
 			}
 			l.checkReturnedValue(key, v)
 		}

@@ -9,16 +9,20 @@ import (
 // SweepScheme is the prefix of references to a result of all rows of a sweep.
 const SweepScheme = "sweep:"
 
+// EachScheme is the prefix of "each:<job>/<result>", which gives a sweep one row for each file of a collection.
+const EachScheme = "each:"
+
 // PartialSuffix follows the result in a reference to a sweep if rows may be missing.
 const PartialSuffix = ":partial"
 
 var sweepPattern = regexp.MustCompile(
 	`^` + SweepScheme + `([^/]{1,300})/([A-Za-z][A-Za-z0-9_]{0,63})(` + PartialSuffix + `)?(/.+)?$`)
 
-// SweepResult is the reference "sweep:<sweep>/<result>[:partial][/<path>]".
+// SweepResult is the reference "sweep:<sweep>/<result>[:partial][/<path>]", or "sweep:<sweep>[:partial]" for the
+// table of the sweep.
 type SweepResult struct {
 	Sweep   string // its name, OWNER:NAME, or its id
-	Result  string // also with the path in a collection
+	Result  string // also with the path in a collection; empty for the table
 	Partial bool
 }
 
@@ -30,7 +34,10 @@ func (r SweepResult) String() string {
 	if hasPath {
 		result += "/" + path
 	}
-	return SweepScheme + r.Sweep + "/" + result
+	if r.Result != "" {
+		result = "/" + result
+	}
+	return SweepScheme + r.Sweep + result
 }
 
 // NamesSweep reports whether a reference is meant for the rows of a sweep. It may be malformed.
@@ -40,6 +47,10 @@ func (r Reference) NamesSweep() bool {
 
 // Sweep returns the parts of a reference to the rows of a sweep.
 func (r Reference) Sweep() (parts SweepResult, ok bool) {
+	if r.NamesSweep() && !strings.Contains(r.Ref, "/") {
+		parts.Sweep, parts.Partial = strings.CutSuffix(r.Ref[len(SweepScheme):], PartialSuffix)
+		return parts, parts.Sweep != "" && len(parts.Sweep) <= 300
+	}
 	m := sweepPattern.FindStringSubmatch(r.Ref)
 	if r.Kind != FromJob || m == nil || m[4] != "" && pathProblem(m[4][1:]) != "" {
 		return SweepResult{}, false

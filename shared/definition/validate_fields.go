@@ -169,6 +169,7 @@ func (l *lint) checkOptions(path string, p *Parameter, format int) bool {
 }
 
 func (l *lint) checkDefault(path string, p *Parameter, format int) {
+	l.checkExampleValue(path+".example", p, format)
 	for i, v := range p.Default {
 		value, err := l.checkValue(path+".default", p, format, v)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/value"
 )
@@ -206,7 +207,7 @@ func (p *Parameter) constrain(v string) (string, error) {
 
 // readList reads booleans or numbers. The stored value of an array parameter is a list with spaces between its values.
 func (p *Parameter) readList(s string) (string, error) {
-	if p.Type.Numeric() && (p.isOnSky() || value.SameUnit(p.Unit, "deg")) && value.LooksSexagesimal(s) {
+	if p.Type.Numeric() && (p.isOnSky() || units.Same(p.Unit, "deg")) && value.LooksSexagesimal(s) {
 		return "", errSexagesimal
 	}
 	if !p.isArray() {

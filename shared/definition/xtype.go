@@ -3,9 +3,12 @@ package definition
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
+	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/value"
 )
@@ -50,7 +53,7 @@ func (p *Parameter) checkXType(v string) error {
 
 // isOnSky reports whether the values are coordinates in degrees, and not pixels or lengths.
 func (p *Parameter) isOnSky() bool {
-	return p.XType != "interval" && xtypes[p.XType].arraysize != "" && (p.Unit == "" || value.SameUnit(p.Unit, "deg"))
+	return p.XType != "interval" && xtypes[p.XType].arraysize != "" && (p.Unit == "" || units.Same(p.Unit, "deg"))
 }
 
 var errSexagesimal = errors.New("must be in decimal degrees, such as 83.822 -5.391, not in hours, minutes and seconds")
@@ -100,6 +103,18 @@ func (d *Definition) Doubts(values Values) []Problem {
 			if err := p.doubt(text); err != nil && text != "" {
 				all = append(all, p.problem(text, fmt.Sprintf("%v; it is passed on unchanged", err)))
 				break
+			}
+		}
+	}
+	return all
+}
+
+// LostDigits returns the values for whole numbers that a spreadsheet may have rounded.
+func (d *Definition) LostDigits(given map[string][]string) (all []Problem) {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if p := d.Parameter(name); p != nil && p.Type == Long {
+			if i := slices.IndexFunc(given[name], value.HasLostDigits); i >= 0 {
+				all = append(all, p.problem(given[name][i], value.LostDigits))
 			}
 		}
 	}

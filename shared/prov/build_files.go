@@ -43,7 +43,11 @@ func (b *builder) addInputs() {
 		b.addInput(in)
 		for n := range in.Gathered {
 			member := b.addInput(&in.Gathered[n])
-			b.addRelation(Membership, used.entity, member)
+			if in.Collection {
+				b.addRelation(Membership, used.entity, member)
+			} else { // the table of a sweep
+				b.addRelation(Derivation, used.entity, member)
+			}
 			if wereUsed {
 				b.add(Statement{Kind: Usage, Refs: []QName{b.jobID, member}, Time: began, Attrs: withRole(in.Role)})
 			}

@@ -12,6 +12,9 @@ import (
 var (
 	startsList = regexp.MustCompile(`^\[\s*[-\d"{\[\]]`)
 
+	// objectAfterRemarks matches JSON with comments before it, which would otherwise be read as a table.
+	objectAfterRemarks = regexp.MustCompile(`^(?:(?://|#).*\n\s*|/\*(?s:.*?)\*/\s*)+\[?\s*\{`)
+
 	// notFinite matches strings, and what Python and C write outside of them for numbers that JSON lacks.
 	notFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[-+]?\b(?i:nan|infinity|inf)\b`)
 )

@@ -21,8 +21,8 @@ import (
 	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/table"
+	"consort/shared/units"
 	"consort/shared/usertext"
-	"consort/shared/value"
 )
 
 const (
@@ -84,7 +84,7 @@ func (s *Set) Read(d *definition.Definition, output string, file io.Reader) erro
 		return err
 	}
 
-	found, err := parse(data, s.Hold)
+	found, err := parse(d, data, s.Hold)
 	if err := s.Hold.Err(); err != nil {
 		return err
 	}
@@ -97,6 +97,11 @@ func (s *Set) Read(d *definition.Definition, output string, file io.Reader) erro
 	}
 
 	found.completeUnits(d)
+	for i, v := range found.Values {
+		if d.ReturnsText(v.Name) {
+			found.Values[i].Type = Text
+		}
+	}
 	s.Values = append(s.Values, found.Values...)
 	for _, note := range found.Notes {
 		s.notef("output %s: %s", output, note)
@@ -120,7 +125,7 @@ func (s *Set) notef(format string, args ...any) {
 
 func validText(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
-func parse(data []byte, hold *meter.Hold) (*Set, error) {
+func parse(d *definition.Definition, data []byte, hold *meter.Hold) (*Set, error) {
 	in, err := table.Unpack(bufio.NewReader(bytes.NewReader(data)))
 	if err == nil && len(data) <= maxFile {
 		data, err = io.ReadAll(io.LimitReader(in, maxFile+1))
@@ -134,10 +139,10 @@ func parse(data []byte, hold *meter.Hold) (*Set, error) {
 			config.Size(MaxBytes))
 	case text == "":
 		return nil, errors.New("the file is empty")
-	case text[0] == '{' || startsList.MatchString(text):
+	case text[0] == '{' || startsList.MatchString(text) || objectAfterRemarks.MatchString(text):
 		return parseJSON(text)
 	}
-	return parseTable(data, hold)
+	return parseTable(d, data, hold)
 }
 
 // check tests the names and the limits.
@@ -166,7 +171,7 @@ func check(values []Value) error {
 func (s *Set) completeUnits(d *definition.Definition) {
 	for i, v := range s.Values {
 		declared, _, _ := d.Returned(v.Name)
-		if v.Unit != "" && declared != "" && !value.SameUnit(v.Unit, declared) {
+		if v.Unit != "" && declared != "" && !units.Same(v.Unit, declared) {
 			s.notef("%s has the unit %s of its file, but the definition declares %s", v.Name, v.Unit, declared)
 		}
 

@@ -12,7 +12,7 @@ import (
 )
 
 var declared = &definition.Definition{Outputs: []definition.Output{
-	{Values: true, Described: []definition.ReturnedValue{{Name: "mass", Unit: "kg"}}},
+	{Values: true, Described: []definition.ReturnedValue{{Name: "mass", Unit: "kg"}, {Name: "plate", Type: new("string")}}},
 }}
 
 func read(t *testing.T, files ...string) *Set {
@@ -56,6 +56,11 @@ func TestRead(t *testing.T) {
 		{`[{"a": [1.5], "b": ["x"]}]`, "a=1.5 number, b=x text", ""},
 		{`{"a": [1, 2], "b": 2}`, "b=2 whole", `"a" is left out`},
 		{"{}", "", ""},
+		{"id,v\n\"10E8\",1\n", "id=10E8 text, v=1 whole", ""},
+		{"\"a\",\"v\"\n\"1.5\",\"1\"\n", "a=1.5 number, v=1 whole", ""},
+		{"plate,v\n10E8,1\n", "plate=10E8 text, v=1 whole", ""},
+		{`{"plate": 12}`, "plate=12 text", ""},
+		{"// remark\n{\n\"a\": 1\n}\n", "", "not valid JSON"},
 		{"a,b,c,d,e\n+1.5D3,007,True,,M 31\n", "a=1500 number, b=007 text, c=true boolean, d= text, e=M 31 text", ""},
 		{",a\n0,nan\n", "a=NaN number", ""},
 		{"# a b\n1 2.5\n", "a=1 whole, b=2.5 number", ""},

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/table"
 	"consort/shared/usertext"
@@ -21,7 +22,7 @@ var (
 	decimalComma = regexp.MustCompile(`^[-+]?\d*,\d+([eE][-+]?\d+)?$`)
 )
 
-func parseTable(data []byte, hold *meter.Hold) (*Set, error) {
+func parseTable(d *definition.Definition, data []byte, hold *meter.Hold) (*Set, error) {
 	r, err := table.NewReader(bytes.NewReader(data), table.Options{Header: true, Hold: hold})
 	if errors.Is(err, table.ErrFormat) {
 		return nil, errors.New("the file is neither JSON nor a table; supported: JSON, CSV, TSV, ECSV, VOTable, FITS")
@@ -35,15 +36,15 @@ func parseTable(data []byte, hold *meter.Hold) (*Set, error) {
 
 	s := new(Set)
 	for i, c := range r.Columns {
+		if d.ReturnsText(usertext.Trim(c.Name)) {
+			c.Datatype, c.Numeric = "char", false
+		}
 		if err := s.addCell(i, c, validText(cells[i])); err != nil {
 			return nil, err
 		}
 	}
-	for _, note := range r.Notes() {
+	for _, note := range r.FinalNotes() {
 		s.notef("%s", note)
-	}
-	if r.NextTable() == nil {
-		s.notef("only the first table of the file is read")
 	}
 	return s, nil
 }

@@ -25,4 +25,12 @@ type DefinitionFiles struct {
 	Version string            `json:"version"`
 	Files   map[string][]byte `json:"files"`          // by path
 	List    []File            `json:"list,omitempty"` // in place of Files; see ListQuery
+
+	Versions []DefinitionVersion `json:"versions,omitempty"` // with List: all that the site may read, the newest first
+}
+
+// DefinitionVersion helps to find the versions that a policy allows. The agent does not trust it.
+type DefinitionVersion struct {
+	Version string `json:"version"`
+	Digest  string `json:"digest"`
 }

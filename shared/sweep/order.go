@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/usertext"
 )
 
 var nameParts = regexp.MustCompile(`[0-9]+|[^0-9]+`)
@@ -22,3 +24,31 @@ func CompareNames(a, b string) int {
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
+// ShortName returns the name of a row for people. A long name loses the last decimals of its numbers, then its middle.
+func ShortName(name string) string {
+	const short, longest = 16, 40
+	if len(name) <= short {
+		return name
+	}
+	letters := []rune(usertext.ShortenDecimals(name))
+	if len(letters) > longest {
+		return string(letters[:longest/2-1]) + "…" + string(letters[len(letters)-longest/2:])
+	}
+	return string(letters)
+}
+
+// ShortNames is ShortName for the names of a table. Names that would become equal stay whole.
+func ShortNames(names []string) []string {
+	short, count := make([]string, len(names)), map[string]int{}
+	for i, name := range names {
+		short[i] = ShortName(name)
+		count[short[i]]++
+	}
+	for i, name := range names {
+		if count[short[i]] > 1 {
+			short[i] = name
+		}
+	}
+	return short
+}

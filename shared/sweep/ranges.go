@@ -83,6 +83,16 @@ var errTooMany = fmt.Errorf("a sweep has at most %d rows", MaxRows)
 // Len returns the number of values.
 func (l *List) Len() int { return l.length }
 
+// Doubt returns a note if a range of whole numbers is written with points, as if there were values between them.
+func (l *List) Doubt() string {
+	for _, p := range l.parts {
+		if m := wholeRange.FindStringSubmatch(usertext.Plain(p.text)); m != nil && strings.Contains(m[1]+m[2], ".") {
+			return fmt.Sprintf("%.60s gives only whole numbers; for other steps, write lin:%.30s:%.30s:COUNT", m[0], m[1], m[2])
+		}
+	}
+	return ""
+}
+
 // At returns one value.
 func (l *List) At(i int) string {
 	parts := l.parts

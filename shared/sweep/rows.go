@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 
 	"consort/shared/meter"
 	"consort/shared/table"
 	"consort/shared/userapi"
+	"consort/shared/usertext"
 )
 
 // ReadRows reads a table of rows in any format of package table. Its first line names the columns. Show the notes to
 // the user: they say what was skipped or assumed. The meter of ctx counts the rows.
-func ReadRows(ctx context.Context, file io.Reader) (rows *userapi.RowsTable, notes []string, err error) {
+func ReadRows(ctx context.Context, file io.Reader, choice Choice) (rows *userapi.RowsTable, notes []string, err error) {
 	hold := meter.NewHold(ctx)
 	defer hold.Release()
 	r, err := table.NewReader(file, table.Options{Header: true, Hold: hold})
@@ -25,25 +27,45 @@ func ReadRows(ctx context.Context, file io.Reader) (rows *userapi.RowsTable, not
 		rows.Columns, rows.Units = append(rows.Columns, c.Name), append(rows.Units, c.Unit)
 	}
 
+	s, err := choice.choose(rows)
+	if err != nil {
+		return nil, nil, err
+	}
+
 	for tally := new(tableSize); ; {
 		row, err := r.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return rows, r.Notes(), nil
+			return &s.table, append(r.FinalNotes(), s.finish()...), nil
 		case err != nil:
 			return nil, nil, err
-		case len(rows.Rows) == MaxRows:
+		case len(s.table.Rows) == MaxRows:
 			return nil, nil, errTooMany
 		}
-		if err := tally.add(meter.From(ctx), row.Cells); err != nil {
+		cells := s.add(userapi.TableLine{Line: row.Line, Cells: row.Cells})
+		if err := tally.add(meter.From(ctx), cells); err != nil {
 			return nil, nil, err
 		}
-		cells := make([]string, len(row.Cells))
-		for i, cell := range row.Cells {
-			cells[i] = strings.Clone(cell) // else it would keep its whole line in memory
+		for n, cell := range cells {
+			cells[n] = strings.Clone(s.valueOf(r, r.Columns[s.places[n]], cell)) // else it would keep its whole line in memory
 		}
-		rows.Rows = append(rows.Rows, userapi.TableLine{Line: row.Line, Cells: cells})
 	}
+}
+
+// valueOf returns a cell without what only its format needs.
+func (s *selection) valueOf(r *table.Reader, c table.Column, cell string) string {
+	const note = "the apostrophe before = + - or @ is removed; it keeps spreadsheets from computing such a cell"
+	if c.Numeric && (c.Datatype != "" || len(s.Column) > 0) && (strings.EqualFold(cell, "nan") || cell == "null") {
+		return ""
+	}
+	text, isMarked := strings.CutPrefix(cell, "'")
+	if r.Format != table.Text || !isMarked || !usertext.IsFormula(text) || strings.HasSuffix(text, "'") {
+		return cell
+	}
+	if !slices.Contains(s.notes, note) {
+		s.notes = append(s.notes, note)
+	}
+	return text
 }
 
 // MaxTableBytes limits the text in the cells of a table of rows. A request to submit it cannot be larger.

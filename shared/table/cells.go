@@ -2,7 +2,6 @@ package table
 
 import (
 	"bytes"
-	"io"
 )
 
 // LineSplitter splits single lines of a table with separators other than blanks. It is for callers that also need
@@ -23,7 +22,7 @@ func (s LineSplitter) Cells(line string) []string {
 	if s.separator == oneColumn || isComment(line) {
 		return nil
 	}
-	r, err := split(&Lines{ahead: []string{line}, err: io.EOF}, 0, s.separator, 0)
+	r, err := splitLine(line, s.separator)
 	if err != nil || r.loneQuote {
 		return nil
 	}

@@ -23,9 +23,8 @@ const (
 	VOTable
 	FITS
 
-	// Only NewFixedReader returns these.
 	Ruled   // rules, bars or a description give the places of the columns
-	Aligned // only blanks give them
+	Aligned // only blanks give them; only from NewFixedReader
 )
 
 // SniffBytes is the length of the beginning of a file that Detect needs. VOTables may begin with a long comment.
@@ -102,4 +101,11 @@ func Unpack(in *bufio.Reader) (*bufio.Reader, error) {
 		return nil, fmt.Errorf("unpack: %w", err)
 	}
 	return bufio.NewReaderSize(unpacked, in.Size()), nil
+}
+
+// NamesCSV reports whether the name or the content type of a file says CSV or TSV.
+func NamesCSV(name, contentType string) bool {
+	name = strings.TrimSuffix(strings.ToLower(name), ".gz")
+	return strings.HasSuffix(name, ".csv") || strings.HasSuffix(name, ".tsv") ||
+		strings.HasPrefix(contentType, "text/csv") || strings.HasPrefix(contentType, "text/tab-separated-values")
 }

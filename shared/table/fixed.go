@@ -36,54 +36,100 @@ type fixedFile struct {
 	lines *Lines
 	width int
 
-	separator string // "|" or a tab; "": the cells are in spans
+	separator string // "": the cells are in spans
 	spans     []span
-	isMRT     bool // the spans are declared, and need not cover a line
+	isMRT     bool     // the spans are declared, and need not cover a line
+	isFramed  bool     // lines begin and end with a bar
+	isIPAC    bool     // it has no comments among its rows
+	nulls     []string // of each column: the mark for no value
+
+	remarks  []string
+	comments occurrences
 }
 
 // span is the place of a column, in characters from 0.
 type span struct{ start, end int }
 
-func (*fixedFile) notes() []string { return nil }
+func (f *fixedFile) notes() []string {
+	return slices.Concat(f.remarks, f.comments.note("is skipped as a comment"))
+}
 
-func (f *fixedFile) nextTable(r *Reader) error {
-	if f.width > 0 {
-		return io.EOF
-	}
-	var head []string
+// isRuled reports whether a text itself shows where its columns are. It uses no line.
+func isRuled(lines *Lines) bool {
+	head := lines.head()
+	header, _ := findRuledHeader(head)
+	return header != nil || new(fixedFile).readDescription(new(Reader), head) > 0
+}
+
+// head returns the next lines, enough for the longest header.
+func (l *Lines) head() (head []string) {
 	for size := 0; len(head) < 10*sampleLines && size < sampleBytes; {
-		line, ok := f.lines.peek(len(head))
+		line, ok := l.peek(len(head))
 		if !ok {
 			break
 		}
 		head, size = append(head, line), size+len(line)
 	}
+	return head
+}
 
-	first := f.readMRT(r, head)
+// readDescription reads a header that declares the places of the columns. It returns the number of its lines, or 0.
+func (f *fixedFile) readDescription(r *Reader, head []string) int {
+	if first := f.readMRT(r, head); first > 0 {
+		return first
+	}
+	return f.readIPAC(r, head)
+}
+
+// skipTable goes to the next table, which only the files of VizieR have.
+func (f *fixedFile) skipTable() error {
+	var err error
+	for err == nil {
+		_, _, err = f.next()
+	}
+	if err != io.EOF || !isRuled(f.lines) {
+		return err
+	}
+	*f = fixedFile{lines: f.lines, remarks: f.remarks, comments: f.comments}
+	return nil
+}
+
+func (f *fixedFile) nextTable(r *Reader) error {
+	if f.width > 0 {
+		if err := f.skipTable(); err != nil {
+			return err
+		}
+	}
+	head := f.lines.head()
+	r.Columns = nil
+	first := f.readDescription(r, head)
 	if first == 0 {
 		first = f.readHeader(r, head)
 	}
-	if f.width = len(r.Columns); f.width < 2 || f.width > maxColumns {
+	if f.width = len(r.Columns); f.width == 0 || f.width == 1 && r.Format != Ruled || f.width > maxColumns {
 		return errNotFixed
 	}
 	f.lines.skip(first)
 
 	var rows []record
 	for _, line := range head[first:] {
+		if startsTable(line) {
+			break
+		}
 		if f.isRow(line) && len(rows)*f.width < sampleBytes {
 			cells, _ := f.cut(line)
-			rows = append(rows, record{cells: cells})
+			rows = append(rows, record{cells: f.withoutNulls(cells)})
 		}
 	}
 	for i := range r.Columns {
-		r.Columns[i].Numeric = isNumeric(rows, i)
+		r.Columns[i].Numeric = r.Columns[i].Datatype != textType && isNumeric(rows, i)
 	}
 	r.Total = -1
 	return nil
 }
 
 var (
-	rule     = regexp.MustCompile(`^[-=+|: \t]*(--|==)[-=+|: \t]*$`)
+	rule     = regexp.MustCompile(`^[-=+|:;, \t]*(--|==)[-=+|:;, \t]*$`)
 	ruleRun  = regexp.MustCompile(`[-=]+`)
 	mrtField = regexp.MustCompile(`^ {0,3}(\d{1,4})(?:- *(\d{1,4}))? +[AIFE][\d.]+ +(\S+) +(\S+) *(.*)`)
 )
@@ -142,12 +188,14 @@ func hasNumber(line string) bool {
 
 // readHeader sets the columns, and returns the number of lines before the rows.
 func (f *fixedFile) readHeader(r *Reader, head []string) int {
-	header, first := findHeader(head)
-	if r.Format = Aligned; header != nil && len(ruleRun.FindAllString(head[first-1], 2)) > 1 {
-		r.Format = Ruled
+	header, first := findRuledHeader(head)
+	if r.Format = Ruled; header == nil {
+		if header, first = findHeader(head); header == nil || !hasRuns(head[first-1]) {
+			r.Format = Aligned
+		}
 	}
 	rows := slices.DeleteFunc(slices.Clone(head[first:]), func(line string) bool { return !f.isRow(line) })
-	if len(rows) == 0 {
+	if len(rows) == 0 && r.Format != Ruled {
 		return 0
 	}
 	if header == nil && !hasNumber(rows[0]) {
@@ -157,10 +205,14 @@ func (f *fixedFile) readHeader(r *Reader, head []string) int {
 	switch top := slices.Concat(header, rows)[0]; {
 	case strings.Contains(top, "|"):
 		if f.separator = "|"; strings.HasPrefix(strings.TrimSpace(top), "|") {
-			r.Format = Ruled
+			r.Format, f.isFramed = Ruled, true
 		}
 	case strings.Contains(top, "\t"):
 		f.separator = "\t"
+	case r.Format == Ruled && strings.ContainsAny(head[first-1], ";,"):
+		f.separator = string(head[first-1][strings.IndexAny(head[first-1], ";,")])
+	case r.Format == Ruled && !hasRuns(head[first-1]):
+		f.separator = string(oneColumn)
 	case r.Format == Ruled:
 		f.spans = filledSpans(head[first-1 : first])
 	default:
@@ -177,14 +229,7 @@ func (f *fixedFile) readHeader(r *Reader, head []string) int {
 		}
 		return first
 	}
-	names, _ := f.cut(header[0])
-	r.Columns = namedColumns(names)
-	if len(header) > 1 {
-		units, _ := f.cut(header[1])
-		for i := range min(len(units), len(names)) {
-			r.Columns[i].Unit = units[i]
-		}
-	}
+	f.nameColumns(r, header, head[:first])
 	return first
 }
 
@@ -213,23 +258,19 @@ func filledSpans(lines []string) (spans []span) {
 	return spans
 }
 
-// isRow reports whether a line is neither empty, nor a comment, nor a rule, nor the end of a table of Starlink. Two
-// hyphens are no rule here, because astropy prints them for a missing value.
+// isRow reports whether a line is neither empty, nor a comment, nor a rule, nor the end of a table of Starlink.
 func (f *fixedFile) isRow(line string) bool {
-	isRule := (strings.Contains(line, "---") || strings.Contains(line, "==")) && rule.MatchString(line)
-	return strings.TrimSpace(line) != "" && (f.isMRT || !isComment(line) && !isRule && line != "[EOD]")
+	return strings.TrimSpace(line) != "" && (f.isMRT || f.isIPAC || !isComment(line) && !isRule(line) && line != "[EOD]")
 }
 
 // cut returns the cells of a line. ok is false if a part of the line fits no column.
 func (f *fixedFile) cut(line string) (cells []string, ok bool) {
 	if f.separator != "" {
-		if trimmed := strings.TrimSpace(line); f.separator == "|" && strings.HasPrefix(trimmed, "|") {
+		if trimmed := strings.TrimSpace(line); f.isFramed && strings.HasPrefix(trimmed, "|") {
 			line = strings.TrimSuffix(trimmed[1:], "|")
 		}
-		for _, cell := range collect(strings.SplitSeq(line, f.separator)) {
-			cells = append(cells, strings.TrimSpace(cell))
-		}
-		return cells, true
+		r, err := splitLine(line, f.separator[0])
+		return r.cells, err == nil
 	}
 
 	text, fits, end := []rune(line), true, 0
@@ -250,17 +291,21 @@ func (f *fixedFile) cut(line string) (cells []string, ok bool) {
 func (f *fixedFile) next() ([]string, int64, error) {
 	for {
 		number := f.lines.used + 1
+		if line, _ := f.lines.peek(0); startsTable(line) {
+			return nil, number, io.EOF
+		}
 		line, err := f.lines.Next()
 		if err != nil {
 			return nil, number, err
 		}
 		if !f.isRow(line) {
+			f.noteSkipped(line, number)
 			continue
 		}
 		cells, ok := f.cut(line)
 		if !ok {
 			return nil, number, errMisplaced
 		}
-		return cells, number, nil
+		return f.withoutNulls(cells), number, nil
 	}
 }

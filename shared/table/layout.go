@@ -78,7 +78,7 @@ func sample(lines *Lines, separator byte) []record {
 			break
 		}
 		size += len(line)
-		if strings.TrimSpace(line) == "" || isComment(line) {
+		if strings.TrimSpace(line) == "" || isComment(line) || isLongRule(line) {
 			at++
 			continue
 		}
@@ -174,6 +174,9 @@ func trimEmpty(cells []string, width int) []string {
 // hasHeader reports whether the first record has the names of the columns.
 func (l *layout) hasHeader() bool {
 	first := l.records[0].cells
+	if catalogue, number, _ := strings.Cut(first[0], " "); slices.Contains(catalogues, catalogue) && isNumber(number) {
+		return false
+	}
 	isNumbered := len(first) > 1 && first[0] == "" // by pandas, after its index
 	for i, cell := range first[1:] {
 		isNumbered = isNumbered && cell == strconv.Itoa(i)
@@ -215,3 +218,53 @@ var missingMarks = []string{"", "na", "n/a", "#n/a", "<na>", "null", "none", "in
 
 // isMissing reports whether a cell has a usual mark for no value. Such cells stay as they are written.
 func isMissing(cell string) bool { return slices.Contains(missingMarks, strings.ToLower(cell)) }
+
+// isLongRule reports whether a line is one run of hyphens or equals signs that is too long for a missing value.
+func isLongRule(line string) bool {
+	line = strings.TrimSpace(line)
+	return len(line) > 3 && strings.Trim(line, "-=") == ""
+}
+
+// catalogues are those whose numbers people write after a blank.
+var catalogues = strings.Fields("M NGC IC UGC PGC ESO Mrk Arp Abell 3C 4C PKS PSR HD HR HIP SAO GJ Gl TYC TIC KIC EPIC " +
+	"TOI KOI SN GRB")
+
+// isListOfNames reports whether the blanks of a layout are inside of names, such as M 31. Two words above them, also in
+// a comment, name two columns, unless the file is declared as CSV.
+func (l *layout) isListOfNames(comments []string, isCSV bool) bool {
+	if l.separator != blanks || len(l.records) < 2 {
+		return false
+	}
+	isOther := func(r record) bool { return len(r.cells) != 2 || !slices.Contains(catalogues, r.cells[0]) }
+	if named, _ := commentedColumns(comments, blanks, 2); !isCSV {
+		return named == nil && !slices.ContainsFunc(l.records, isOther)
+	}
+	hasColumns := func(r record) bool { return r.inQuotes != nil || slices.ContainsFunc(r.cells, isNumber) && isOther(r) }
+	return !slices.ContainsFunc(l.records, hasColumns)
+}
+
+// likeIdentifier matches what is a number to a parser, but is not written so by programs: 10E8.
+var likeIdentifier = regexp.MustCompile(`(?i)^\d{2,}[ed]\d+$`)
+
+// markQuotedText declares columns as text whose numbers are in quotes, unless the program has quoted all numbers.
+func markQuotedText(columns []Column, rows []record) {
+	isBare, isIdentifier, hasComma := map[int]bool{}, map[int]bool{}, map[int]bool{}
+	for _, r := range rows {
+		for i, cell := range r.cells[:min(len(r.cells), len(columns))] {
+			switch {
+			case !columns[i].Numeric || isMissing(cell):
+			case i >= len(r.inQuotes) || !r.inQuotes[i]:
+				isBare[i] = true
+			case strings.Contains(cell, ","): // a decimal comma needs the quotes
+				hasComma[i] = true
+			case likeIdentifier.MatchString(cell):
+				isIdentifier[i] = true
+			}
+		}
+	}
+	for i, c := range columns {
+		if c.Numeric && c.Name != "" && !isBare[i] && !hasComma[i] && (len(isBare) > 0 || isIdentifier[i]) {
+			columns[i].Datatype, columns[i].Numeric = textType, false
+		}
+	}
+}

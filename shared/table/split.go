@@ -20,9 +20,10 @@ var errManyColumns = fmt.Errorf("a row has more than %d cells", maxColumns)
 // record is a row of a text, or its header.
 type record struct {
 	cells     []string
-	lines     int  // how many it has
-	isQuoted  bool // its first cell is in quotes
-	loneQuote bool // a cell begins with a quote that does not enclose it
+	lines     int    // how many it has
+	isQuoted  bool   // its first cell is in quotes
+	inQuotes  []bool // for each cell, up to the last one in quotes
+	loneQuote bool   // a cell begins with a quote that does not enclose it
 }
 
 // splitter splits one record into cells.
@@ -50,6 +51,7 @@ func split(lines *Lines, at int, separator byte, width int) (record, error) {
 				return r, err
 			}
 			r.isQuoted = r.isQuoted || isQuoted && len(r.cells) == 0
+			r.inQuotes = append(append(r.inQuotes, make([]bool, len(r.cells)-len(r.inQuotes))...), isQuoted)
 			r.loneQuote = r.loneQuote || !isQuoted
 		}
 		if !isQuoted {
@@ -66,6 +68,11 @@ func split(lines *Lines, at int, separator byte, width int) (record, error) {
 		}
 	}
 	return r, errManyColumns
+}
+
+// splitLine splits a line that is a whole record.
+func splitLine(line string, separator byte) (record, error) {
+	return split(&Lines{ahead: []string{line}, err: io.EOF}, 0, separator, 0)
 }
 
 // trim removes the blanks before a cell or a separator.

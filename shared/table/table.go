@@ -1,5 +1,5 @@
-// Package table reads tables row by row, as text: CSV with any usual separator, columns between blanks, ECSV, VOTable
-// and FITS, also inside of gzip. The content decides the format.
+// Package table reads tables row by row, as text: CSV with any usual separator, columns between blanks or below a
+// rule, IPAC, ECSV, VOTable and FITS, also inside of gzip. The content decides the format.
 //
 // Cells keep their digits and are never cut; what is skipped or assumed is in the notes. Files may come from anybody:
 // memory is limited, and does not grow with the number of rows. What a cell means is up to the caller.
@@ -72,6 +72,9 @@ type Options struct {
 	// Header states that a text file has names of columns, even if they look like a row of numbers.
 	Header bool
 
+	// IsCSV states that the name or type of the file says CSV or TSV. Blanks then separate only columns of numbers.
+	IsCSV bool
+
 	// Hold counts the memory of the reader, and can stop it. The caller releases it. It may be nil.
 	Hold *meter.Hold
 }
@@ -120,7 +123,10 @@ func NewReader(file io.Reader, o Options) (*Reader, error) {
 		if IsMarkup(head) {
 			return nil, ErrFormat
 		}
-		r.source = &textFile{lines: newLines(in, o.Hold), options: o}
+		lines := newLines(in, o.Hold)
+		if r.source = (&textFile{lines: lines, options: o}); r.Format == Text && isRuled(lines) {
+			r.source = &fixedFile{lines: lines}
+		}
 	default:
 		return nil, ErrFormat
 	}
@@ -177,7 +183,24 @@ func (r *Reader) Next() (Row, error) {
 	return row, nil
 }
 
-// NextTable skips to the next table of a VOTable or FITS file, or returns io.EOF.
+// FinalNotes is Notes for a caller that takes only this table. It reads on, because a VOTable can report an error after
+// the table.
+func (r *Reader) FinalNotes() []string {
+	var further []string
+	err := r.NextTable()
+	if err == nil {
+		further = []string{"the file has further tables, which are left out"}
+	}
+	for err == nil && r.Format == VOTable {
+		err = r.NextTable()
+	}
+	if err != nil && err != io.EOF {
+		further = append(further, "the rest of the file cannot be read: "+err.Error())
+	}
+	return append(r.Notes(), further...)
+}
+
+// NextTable skips to the next table of the file, or returns io.EOF.
 func (r *Reader) NextTable() error {
 	r.err = r.source.nextTable(r)
 	r.rows = 0

@@ -114,6 +114,25 @@ var samples = map[string]struct{ content, want string }{
 	"other XML":      {"<?xml version='1.0'?>\n<job/>\n", table.ErrFormat.Error()},
 	"name of a mean": {"<z>,n\n1,2\n", "<z>¦n • 2:1¦2"},
 
+	"VizieR":           {"Name\tRA\n \tdeg\n----\t------\na\t010.68\n", "Name¦RA/deg • 4:a¦010.68"},
+	"VizieR, no units": {"Name;Sp\n ;\n----;--\na;\n", "Name¦Sp • 4:a¦"},
+	"VizieR, two tables": {strings.Repeat("#\n", 300) + "#Table\ta:\nName\n \n----\nM 31\n#INFO\tQUERY_STATUS=OVERFLOW\n\n" +
+		"#Table\tb:\nx|RA\n|\"h:m:s\"\n-|--\n1|2\n#END#\n",
+		"Name • 305:M 31 • x¦RA/h:m:s • 312:1¦2 • line 306 reports that rows may be missing: #INFO QUERY_STATUS=OVERFLOW"},
+	"SIMBAD": {"C.D.S.  -  SIMBAD4\n\nV < 2\n-----\n\nNumber of objects : 1\n\n# | identifier |Mag U\n--|------------|-----\n" +
+		"1 |* alf Lyr   |    ~\n==========\n", "#¦identifier¦Mag U • 10:1¦* alf Lyr¦"},
+	"IPAC": {"\\a = 1\n|name |  ra|\n|char |real|\n|     | deg|\n|null | -99|\n M 31   1.5\n #2     -99\n",
+		"name¦ra/deg • 6:M 31¦1.5 • 7:#2¦"},
+	"TOPCAT's text":    {"+------+---+\n| name | n |\n+------+---+\n| M 31 |   |\n+------+---+\n", "name¦n • 4:M 31¦"},
+	"one rule":         {"a b\n-----\n1 2\n", "a¦b • 3:1¦2 • line 2 is skipped as a rule"},
+	"hyphens as cells": {"a,b\n1,2\n---,---\n3,4\n", "a¦b • 2:1¦2 • 3:---¦--- • 4:3¦4"},
+	"row as a comment": {"t,ra\nM 31,10.6\n# M 33,23.4\n#M 81,1\n", "t¦ra • 2:M 31¦10.6 • 4:#M 81¦1 • " +
+		"line 3 is skipped as a comment • line 4 begins with # and is read as a row, not as a comment"},
+	"guessed names": {"# t flux\n# made today\n1.0 2.0\n",
+		"made¦today • 3:1.0¦2.0 • the names of the columns are guessed from line 2"},
+	"only names": {"M 31\nM 33\n", " • 1:M 31 • 2:M 33 • the file is read as one column of names • " +
+		"the first line is read as data, not as the names of the columns"},
+
 	"ECSV":             {ecsv + "a,2\n1.50,x y\n", "a/km / s/pos¦2 • 12:1.50¦x y"},
 	"ECSV, other name": {ecsv + "a,3\n", "line 11, column 2: the names of the columns are not those of the ECSV header"},
 

@@ -22,8 +22,9 @@ type textFile struct {
 	width     int
 	hasHeader bool // a line that is not a comment has the names
 
-	remarks                     []string
-	comments, empty, loneQuotes occurrences
+	lastComment                                  int64 // its line, before the table
+	remarks                                      []string
+	comments, rules, hashRows, empty, loneQuotes occurrences
 }
 
 // occurrences counts the lines of one kind.
@@ -44,6 +45,8 @@ func (o *occurrences) note(what string) []string {
 func (t *textFile) notes() []string {
 	return slices.Concat(t.remarks,
 		t.comments.note("is skipped as a comment"),
+		t.rules.note("is skipped as a rule"),
+		t.hashRows.note(`begins with # and is read as a row, not as a comment`),
 		t.empty.note("is skipped: it has no values"),
 		t.loneQuotes.note("has a quote that encloses no cell, and is read as text"))
 }
@@ -70,6 +73,12 @@ func (t *textFile) nextTable(r *Reader) error {
 	}
 
 	l := chooseLayout(t.lines, separators)
+	if r.Format != ECSV && l.isListOfNames(comments, t.options.IsCSV) {
+		l = newLayout(t.lines, oneColumn)
+		if !t.options.IsCSV {
+			t.remarks = append(t.remarks, "the file is read as one column of names")
+		}
+	}
 	t.separator = l.separator
 	if l.hasDoubt {
 		t.remarks = append(t.remarks, "the file is read as one column, because no separator fits all its lines")
@@ -101,7 +110,7 @@ func (t *textFile) readComments() ([]string, error) {
 			if err := t.options.Hold.Add(len(line) + 40); err != nil {
 				return nil, err
 			}
-			comments = append(comments, strings.TrimLeft(line, " "))
+			comments, t.lastComment = append(comments, strings.TrimLeft(line, " ")), t.lines.used+1
 			if size += len(line); size > maxComments {
 				return nil, fmt.Errorf("the comments before the table are longer than %d bytes", maxComments)
 			}
@@ -136,11 +145,17 @@ func (t *textFile) readHeader(r *Reader, l *layout, comments []string) error {
 		}
 	} else if columns == nil {
 		columns = make([]Column, t.width)
+		if slices.ContainsFunc(first, func(cell string) bool { return !isNumber(cell) && !isMissing(cell) }) {
+			t.remarks = append(t.remarks, "the first line is read as data, not as the names of the columns")
+		}
+	} else if !isCertain && len(comments) > 1 {
+		t.remarks = append(t.remarks, fmt.Sprintf("the names of the columns are guessed from line %d", t.lastComment))
 	}
 
 	for i := range columns {
 		columns[i].Numeric = isNumeric(rows, i)
 	}
+	markQuotedText(columns, rows)
 	// The sample has no rows that begin with #.
 	if t.hasHeader && slices.ContainsFunc(t.lines.ahead, isHashCell) {
 		columns[0].Numeric = false
@@ -181,7 +196,7 @@ func commentedColumns(comments []string, separator byte, width int) (columns []C
 
 	last := strings.TrimLeft(comments[len(comments)-1], "#")
 	for _, s := range []byte{separator, blanks} {
-		r, err := split(&Lines{ahead: []string{last}, err: io.EOF}, 0, s, 0)
+		r, err := splitLine(last, s)
 		if err == nil && len(r.cells) == width && !r.isEmpty() && s != oneColumn {
 			return namedColumns(r.cells), s != blanks && !strings.HasPrefix(last, " ")
 		}
@@ -216,6 +231,15 @@ func (t *textFile) next() ([]string, int64, error) {
 			continue
 		}
 
+		if isLongRule(line) {
+			t.rules.add(number)
+			t.lines.skip(1)
+			continue
+		}
+		if isComment(line) {
+			t.hashRows.add(number)
+		}
+
 		r, err := split(t.lines, 0, t.separator, t.width)
 		if err != nil {
 			return nil, number, err
@@ -233,7 +257,7 @@ func (t *textFile) next() ([]string, int64, error) {
 }
 
 // isRow reports whether the next line, which begins with #, is data: it follows a header and has all cells. With a
-// blank after the #, it also needs a number.
+// blank after the #, only a number may follow in the first cell.
 func (t *textFile) isRow(line string) bool {
 	if !t.hasHeader {
 		return false
@@ -242,7 +266,7 @@ func (t *textFile) isRow(line string) bool {
 	if err != nil || len(trimEmpty(r.cells, t.width)) != t.width {
 		return false
 	}
-	return isHashCell(line) || t.separator != blanks && slices.ContainsFunc(r.cells, isNumber)
+	return isHashCell(line) || t.separator != blanks && isNumber(strings.TrimPrefix(r.cells[0], "#")) && !t.options.Header
 }
 
 // isHashCell reports whether a line begins with a # that no blank follows.

@@ -32,6 +32,8 @@ type Publication struct {
 	Sites []string `json:"sites,omitempty"` // that are online and can run it
 	// SitesWithoutGrant are online, and may not read this draft or restricted code; see Client.GrantSite.
 	SitesWithoutGrant []string `json:"sitesWithoutGrant,omitempty"`
+	// SitesBehind run an earlier version, and not this one.
+	SitesBehind []string `json:"sitesBehind,omitempty"`
 }
 
 // DefinitionStatus is the body of PUT /api/v1/definitions/{name}[@version]/status.
@@ -42,6 +44,15 @@ type DefinitionStatus struct {
 
 // Publish uploads a definition. Repeating it changes nothing.
 func (c *Client) Publish(ctx context.Context, b *definition.Bundle, draft bool) (*Publication, error) {
+	return c.publish(ctx, b, url.Values{"draft": {strconv.FormatBool(draft)}})
+}
+
+// PublishWhenAllowed uploads a version that waits if sites run only earlier ones, until one of them allows it.
+func (c *Client) PublishWhenAllowed(ctx context.Context, b *definition.Bundle) (*Publication, error) {
+	return c.publish(ctx, b, url.Values{"when_allowed": {"true"}})
+}
+
+func (c *Client) publish(ctx context.Context, b *definition.Bundle, query url.Values) (*Publication, error) {
 	var uploads []Upload
 	check := UploadCheck{Definition: b.Definition.Name, Publish: true}
 	for _, f := range b.Files {
@@ -57,7 +68,7 @@ func (c *Client) Publish(ctx context.Context, b *definition.Bundle, draft bool) 
 	}
 	p := new(Publication)
 	return p, c.doAnySize(ctx, &request{
-		method: http.MethodPost, path: APIPrefix + "/definitions", query: url.Values{"draft": {strconv.FormatBool(draft)}},
+		method: http.MethodPost, path: APIPrefix + "/definitions", query: query,
 		header: http.Header{"Content-Type": {form.contentType}, "Accept": {"application/json, " + ProblemType}},
 		body:   form.reader, length: form.length, repeatable: true, consume: c.decodeInto(p),
 	}, 0)

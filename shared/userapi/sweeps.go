@@ -7,7 +7,7 @@ import (
 
 // SubmitSweep is the body of POST /api/v1/sweeps. It creates a sweep, or does what the sweep with this name lacks.
 //
-// A value of an input is a URL, consort:JOB/RESULT, sweep:NAME/RESULT, or "@" and a key of Files.
+// A value of an input is a URL, consort:JOB/RESULT, sweep:NAME/RESULT, sweep:NAME, or "@" and a key of Files.
 type SubmitSweep struct {
 	Name       string     `json:"name"`
 	Definition string     `json:"definition"`         // name, or name@version
@@ -15,6 +15,9 @@ type SubmitSweep struct {
 	Settings   Fields     `json:"settings,omitempty"` // by their fields of UWS, such as EXECUTIONDURATION
 	Each       []Each     `json:"each,omitempty"`     // there is a row for every combination
 	Rows       *RowsTable `json:"rows,omitempty"`     // each is combined with Each
+	// Pair joins the files and rows that Each gives to inputs by their names, instead of combining them.
+	Pair bool `json:"pair,omitempty"`
+	SweepLimits
 
 	Files map[string]SweepFile `json:"files,omitempty"` // by their paths; they were uploaded before
 
@@ -28,11 +31,18 @@ type SubmitSweep struct {
 	Key string `json:"-"`
 }
 
+// SweepLimits is a part of a submit and of a retry, and the body of POST /api/v1/sweeps/{name}/resume. A limit that is
+// absent stays as it is; 0 is none.
+type SweepLimits struct {
+	Parallel    *int `json:"parallel,omitempty"`    // rows whose jobs wait or run at once
+	MaxFailures *int `json:"maxFailures,omitempty"` // after so many new failures, no further row starts
+}
+
 // Each is a parameter, input or resource that varies. It has either Text or Values.
 type Each struct {
 	Name string `json:"name"`
-	// Text is lin:FROM:TO:COUNT, log:FROM:TO:COUNT, FROM..TO, values between commas, or sweep:NAME/RESULT for one row
-	// for each row of that sweep.
+	// Text is lin:FROM:TO:COUNT, log:FROM:TO:COUNT, FROM..TO, values between commas, sweep:NAME/RESULT for one row
+	// for each row of that sweep, or each:JOB/RESULT for one row for each file of that collection.
 	Text   string `json:"text,omitempty"`
 	Values Texts  `json:"values,omitempty"`
 	// Where takes only some rows of the sweep in Text. It is the Where of a SweepChange.
@@ -45,6 +55,12 @@ type RowsTable struct {
 	Columns []string    `json:"columns"`
 	Units   []string    `json:"units,omitempty"` // of the columns, if the table has them
 	Rows    []TableLine `json:"rows"`
+
+	// Column names the column for some parameters, inputs, resources or "row". Columns that the code does not know are
+	// then left out, with a note.
+	Column map[string]string `json:"column,omitempty"`
+	Keep   []string          `json:"keep,omitempty"`   // columns that go into the table of the sweep, and not to the code
+	Others []string          `json:"others,omitempty"` // columns that the client has left out, for that note
 }
 
 // TableLine is a row of a RowsTable.
@@ -87,10 +103,13 @@ type SweepChange struct {
 	Kept     int      `json:"kept"`     // completed, or on their way
 	Notes    []string `json:"notes,omitempty"`
 
+	// RowsFollow is set if the rows are known only when a job has ended. A new sweep has one placeholder until then.
+	RowsFollow bool `json:"rowsFollow,omitempty"`
+
 	// Where is a condition that selects the rows of a submit. It is absent if it would be too long for a URL.
 	Where string `json:"where,omitempty"`
 
-	// First are the first rows, after a dry run.
+	// First are the first rows that would run, after a dry run; if none would, the first of all.
 	First []SweepRow `json:"first,omitempty"`
 }
 
@@ -106,9 +125,10 @@ type Sweep struct {
 	Owner             string      `json:"owner,omitempty"`
 	Definition        string      `json:"definition"`
 	DefinitionVersion string      `json:"definitionVersion"`
-	Varies            string      `json:"varies"`  // such as "image, e_min"
-	Phase             string      `json:"phase"`   // QUEUED, EXECUTING; at the end HELD, ERROR, ABORTED or COMPLETED
-	Version           uint64      `json:"version"` // increases with each change, also of a row
+	HasVersions       bool        `json:"otherVersions,omitempty"` // a retry has left rows at other versions
+	Varies            string      `json:"varies"`                  // such as "image, e_min"
+	Phase             string      `json:"phase"`                   // QUEUED, EXECUTING; at the end HELD, ERROR, ABORTED or COMPLETED
+	Version           uint64      `json:"version"`                 // increases with each change, also of a row
 	Reason            string      `json:"reason,omitempty"`
 	Counts            SweepCounts `json:"counts"`
 	Created           time.Time   `json:"created"`
@@ -124,6 +144,21 @@ type Sweep struct {
 	Notes       []string       `json:"notes,omitempty"`       // on returned values, and on sources that have grown
 	Users       []string       `json:"users,omitempty"`       // who else can read it; only for its owner
 	Groups      []string       `json:"groups,omitempty"`
+
+	// DefinitionVersion is that of the rows that start from now on. Versions are those that all rows have.
+	Versions     []SweepVersion `json:"versions,omitempty"`
+	NewerVersion string         `json:"newerVersion,omitempty"` // than DefinitionVersion, if there is one
+
+	Paused      bool `json:"paused,omitempty"`
+	Parallel    int  `json:"parallel,omitempty"`
+	MaxFailures int  `json:"maxFailures,omitempty"` // if it is reached, the sweep ends although rows wait
+}
+
+// SweepVersion is a version of the code with which some rows run or ran.
+type SweepVersion struct {
+	Version string `json:"version"`
+	Rows    int    `json:"rows"`
+	Notice  string `json:"notice,omitempty"` // why it is deprecated or withdrawn
 }
 
 // SweepCounts counts the rows of a sweep.
@@ -152,6 +187,11 @@ type SweepFailure struct {
 	Row    string      `json:"row"` // the first
 	Job    string      `json:"job,omitempty"`
 	Shared []Parameter `json:"shared,omitempty"` // values that vary in the sweep, and are the same in these rows
+
+	Site           string `json:"site,omitempty"`           // if all these rows ran at one site
+	Node           string `json:"node,omitempty"`           // if all ran on one node
+	CompletedThere int    `json:"completedThere,omitempty"` // other rows of the sweep, at Site
+	Elsewhere      bool   `json:"elsewhere,omitempty"`      // another site could run these rows
 }
 
 // SweepList is one page of GET /api/v1/sweeps?cursor=&limit=: the caller's sweeps and those shared with it, newest
@@ -172,6 +212,8 @@ type SweepRow struct {
 	CoreSeconds float64           `json:"coreSeconds,omitempty"`
 	Results     []Result          `json:"results,omitempty"`
 	Expired     bool              `json:"expired,omitempty"` // the files of its job are deleted
+
+	DefinitionVersion string `json:"definitionVersion,omitempty"` // with which it runs or ran
 }
 
 // SweepRows is one page of GET /api/v1/sweeps/{name}/rows?where=&cursor=&limit=.
@@ -186,6 +228,10 @@ type RetrySweep struct {
 	Values   Fields   `json:"values,omitempty"`   // other parameters and resources for these rows
 	Settings Fields   `json:"settings,omitempty"` // likewise
 	Key      string   `json:"-"`                  // as in SubmitSweep
+
+	// Version is another version of the code for these rows, and for all rows that start later.
+	Version string `json:"version,omitempty"`
+	SweepLimits
 }
 
 // KeepSweep is the body of PUT /api/v1/sweeps/{name}/destruction.

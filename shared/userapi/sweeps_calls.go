@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"consort/shared/ids"
@@ -160,6 +161,8 @@ type TableQuery struct {
 	Format string // csv, ecsv, vot or fits
 	Where  []string
 	Stack  string // a result whose tables are joined; empty: the table of the rows
+
+	Columns []string // only these, in this order
 }
 
 // SweepTable writes the table of a sweep, and returns notes for its reader.
@@ -167,6 +170,9 @@ func (c *Client) SweepTable(ctx context.Context, name string, q TableQuery, to i
 	query := url.Values{"format": {q.Format}, "where": q.Where}
 	if q.Stack != "" {
 		query.Set("stack", q.Stack)
+	}
+	if len(q.Columns) > 0 {
+		query.Set("columns", strings.Join(q.Columns, ","))
 	}
 	var broken error // after the first bytes, a second try would repeat them
 	err = c.do(ctx, &request{
@@ -195,6 +201,16 @@ func (c *Client) RetrySweep(ctx context.Context, name string, r RetrySweep) (*Sw
 // AbortSweep aborts all rows of a sweep that have not ended.
 func (c *Client) AbortSweep(ctx context.Context, name string) error {
 	return c.postRepeatably(ctx, sweepPath(name)+"/abort", "", struct{}{}, nil)
+}
+
+// PauseSweep lets no further row of a sweep start.
+func (c *Client) PauseSweep(ctx context.Context, name string) error {
+	return c.postRepeatably(ctx, sweepPath(name)+"/pause", "", struct{}{}, nil)
+}
+
+// ResumeSweep ends a pause, or a stop after failures.
+func (c *Client) ResumeSweep(ctx context.Context, name string, limits SweepLimits) error {
+	return c.postRepeatably(ctx, sweepPath(name)+"/resume", "", limits, nil)
 }
 
 // DeleteSweep deletes a sweep and all its jobs.

@@ -20,6 +20,8 @@ type Job struct {
 	DefinitionVersion string      `json:"definitionVersion"`
 	DefinitionDigest  string      `json:"definitionDigest"`
 	DefinitionNotice  string      `json:"definitionNotice,omitempty"` // why this version is deprecated or withdrawn
+	NewerVersion      string      `json:"newerVersion,omitempty"`     // of the definition, if there is one
+	Outdated          bool        `json:"outdated,omitempty"`         // the source of an input has changed; a note says which
 	NodeNotice        string      `json:"nodeNotice,omitempty"`       // while its site suspects the node on which it has failed
 	Owner             string      `json:"owner,omitempty"`
 	Label             string      `json:"runId,omitempty"`
@@ -114,6 +116,7 @@ type Summary struct {
 	Reason     string    `json:"reason,omitempty"`
 	FormerID   string    `json:"formerId,omitempty"` // of an imported job, in the system that it comes from
 	Progress   Progress  `json:"progress,omitzero"`  // that the code reports while it runs
+	Value      *Value    `json:"value,omitempty"`    // the first that the code has returned
 }
 
 // JobList is one page of GET /api/v1/jobs, newest first. Query parameters: those of JobQuery in lower case, with phase
@@ -332,8 +335,10 @@ type DefinitionSummary struct {
 	Published time.Time `json:"published"`
 	URL       string    `json:"url"`              // its UWS job list
 	Closed    string    `json:"closed,omitempty"` // it takes no new jobs: a text for users that says so
-	Status    string    `json:"status"`           // draft, published, deprecated, withdrawn
+	Status    string    `json:"status"`           // draft, waiting, published, deprecated, withdrawn
 	Notice    string    `json:"notice,omitempty"` // it is deprecated or withdrawn: a text for users that says why
+
+	WaitsFor []string `json:"waitsFor,omitempty"` // it is published when one of these sites has allowed it
 }
 
 // DefinitionList is the response to GET /api/v1/definitions. Problems lists errors of definitions that the coordinator
@@ -350,7 +355,8 @@ type Definition struct {
 	Content any              `json:"content"` // JSON of definition.Definition
 	Source  string           `json:"source"`  // text of definition.toml
 
-	Versions []DefinitionVersion `json:"versions"` // newest first, drafts last
+	Versions     []DefinitionVersion `json:"versions"`               // newest first, drafts last
+	NewerVersion string              `json:"newerVersion,omitempty"` // than this one, if there is one
 }
 
 // DefinitionFile is one file of a definition.

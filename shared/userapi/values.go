@@ -3,9 +3,11 @@ package userapi
 import (
 	"cmp"
 	"encoding/json"
+	"strings"
 
 	"consort/shared/definition"
 	"consort/shared/returned"
+	"consort/shared/usertext"
 )
 
 // Value is a value that a code has returned.
@@ -80,4 +82,13 @@ func Measurements(values []Value) []Measurement {
 		}
 	}
 	return all
+}
+
+// Short returns the value for a list, such as "period = 11.03 yr". An ellipsis marks decimals that are left out.
+func (v Value) Short() string {
+	text := Measurement{Value: v}.String()
+	if v.Type.IsNumber() {
+		text = usertext.ShortenDecimals(text)
+	}
+	return strings.TrimSpace(v.Name + " = " + usertext.Shorten(text, 40) + " " + v.Unit)
 }

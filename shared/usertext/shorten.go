@@ -1,6 +1,9 @@
 package usertext
 
-import "unicode/utf8"
+import (
+	"regexp"
+	"unicode/utf8"
+)
 
 // Clip returns the start of a text: at most so many bytes, and only whole letters. It is for limits of storage, and
 // does not mark the cut.
@@ -39,3 +42,8 @@ func Shorten(text string, letters int) string {
 	}
 	return ClipLetters(text, letters-1) + "…"
 }
+
+var manyDecimals = regexp.MustCompile(`(\.0*[1-9]\d{3})\d{2,}`)
+
+// ShortenDecimals replaces the last decimals of each long number in a text by an ellipsis.
+func ShortenDecimals(text string) string { return manyDecimals.ReplaceAllString(text, "$1…") }

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
+
+	"consort/shared/usertext"
 )
 
 // sexagesimalPattern matches 05:35:17.3, 05 35 17.3, 05h35m17.3s and -05°23'28".
@@ -106,4 +109,27 @@ func CheckShape(xtype string, numbers []Number, onSky bool) error {
 		}
 	}
 	return nil
+}
+
+// Degrees converts an angle that a table declares with the unit h:m:s or d:m:s, as VizieR and SIMBAD do. Its last part
+// can be minutes with a fraction.
+func Degrees(text, unit string) (degrees string, ok bool) {
+	scale := map[string]float64{"h:m:s": 15, "h:m": 15, "d:m:s": 1, "d:m": 1}[strings.Trim(unit, `"`)]
+	text, isNegative := strings.CutPrefix(usertext.Plain(text), "-")
+	parts := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == ':' })
+	if scale == 0 || len(parts) < 2 || len(parts) > 3 {
+		return "", false
+	}
+	sum := 0.0
+	for i, part := range parts {
+		n, err := strconv.ParseFloat(part, 64)
+		if err != nil || n < 0 || i > 0 && n > 60 {
+			return "", false
+		}
+		sum, scale = sum+n*scale, scale/60
+	}
+	if isNegative {
+		sum = -sum
+	}
+	return strconv.FormatFloat(sum, 'g', 15, 64), math.Abs(sum) <= 360
 }

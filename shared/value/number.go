@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -202,4 +203,19 @@ func ParseBoolean(text string) (bool, error) {
 		return false, nil
 	}
 	return false, errors.New("must be true or false")
+}
+
+// LostDigits is the message for a number that HasLostDigits.
+const LostDigits = "lacks its last digits, as when a spreadsheet has saved a long identifier; give all digits"
+
+// HasLostDigits reports whether a whole number from 2^53 is written with a fraction and an exponent, and so without its
+// last digits: 3.81267E+17.
+func HasLostDigits(text string) bool {
+	mantissa, _, hasExponent := strings.Cut(strings.ToLower(text), "e")
+	if !hasExponent || !strings.ContainsAny(text, ".+") {
+		return false
+	}
+	n, err := ParseNumber(text)
+	written := len(strings.TrimLeft(strings.Replace(mantissa, ".", "", 1), " +-0"))
+	return err == nil && n.exponent < 20 && written <= n.exponent && math.Abs(n.Float(64)) >= 1<<53
 }

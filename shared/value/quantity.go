@@ -4,34 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 
+	"consort/shared/units"
 	"consort/shared/usertext"
 )
-
-// unitSpellings are the ways in which people write one unit. The first is that of VOUnits.
-var unitSpellings = [][]string{
-	{"deg", "°", "degree", "degrees"},
-	{"arcmin", "'"},
-	{"arcsec", `"`, "''"},
-	{"um", "µm", "μm", "micron", "microns"},
-	{"Angstrom", "angstrom", "\u00c5", "\u212b", "AA"},
-	{"s", "sec", "second", "seconds"},
-	{"min", "minute", "minutes"},
-	{"h", "hour", "hours"},
-	{"d", "day", "days"},
-	{"yr", "a", "year", "years"},
-	{"pix", "pixel", "pixels", "px"},
-}
-
-// SameUnit reports whether two texts name the same unit.
-func SameUnit(a, b string) bool {
-	return a == b || slices.ContainsFunc(unitSpellings, func(names []string) bool {
-		return slices.Contains(names, a) && slices.Contains(names, b)
-	})
-}
 
 // quantityPattern matches a number that is followed by a unit.
 var quantityPattern = regexp.MustCompile(`^([+-]?[0-9.,]*[0-9.](?:[eEdD][+-]?[0-9]+)?) ?([\pL°'"%].*)$`)
@@ -42,11 +20,14 @@ func WithoutUnit(text, unit string) (string, error) {
 	if _, err := ParseNumber(text); err == nil {
 		return text, nil
 	}
+	if number, rest, found := strings.Cut(text, " "); found && unit != "" && units.Same(rest, plainNumbers(unit)) {
+		return number, nil // a unit can begin with a factor
+	}
 	m := quantityPattern.FindStringSubmatch(text)
 	if m == nil {
 		return text, nil
 	}
-	if SameUnit(m[2], plainNumbers(unit)) {
+	if units.Same(m[2], plainNumbers(unit)) {
 		return m[1], nil
 	}
 	return "", wrongUnit(m[2], unit)
@@ -83,7 +64,7 @@ func SplitList(text, unit string) ([]string, error) {
 		if word = strings.Trim(word, ","); commaPattern.MatchString(word) {
 			return nil, errors.New("must have points in its numbers and blanks between them, such as 1.5 2.5")
 		}
-		if word == "" || len(all) > 0 && SameUnit(word, plainNumbers(unit)) {
+		if word == "" || len(all) > 0 && units.Same(word, plainNumbers(unit)) {
 			continue
 		}
 		all = append(all, strings.Split(word, ",")...)

@@ -2,34 +2,73 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/definition"
 	"consort/shared/userapi"
 )
 
 func (a *App) publishCommand() *cobra.Command {
-	var draft bool
+	var draft, whenAllowed bool
 	cmd := command("publish FOLDER", "Publish your code, or a new version of it",
 		`Upload definition.toml and the files that it lists. This needs the role author. Whoever publishes a name first is its
 author, and other authors cannot change it. NAME@VERSION is printed on standard output.
 
-A published version never changes: after a change, set a new version in definition.toml.
+A published version never changes: after a change, set a new version in definition.toml. Sites that have allowed
+only earlier versions do not run the new one. With --when-allowed, it is published when one of them has allowed it, and
+users get the earlier version until then. A terminal asks. To end the wait, publish again with --when-allowed=false.
 
 With --draft, only the authors of the code can see and run it, as NAME@draft, and only at sites that have access
 ("consort definition grant") and allow drafts. You can upload many drafts of one version. A draft without jobs expires
 after 30 days. The files of drafts and versions count towards your limit.`,
 		"  consort definition publish light-curve --draft\n  consort definition publish light-curve",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			return a.publish(cmd.Context(), args[0], draft)
+			if draft && whenAllowed {
+				return usageError(cmd, "--draft and --when-allowed cannot be used together")
+			}
+			in, _ := a.In.(*os.File)
+			asks := !draft && !cmd.Flags().Changed("when-allowed") && in != nil && isTerminal(in) && isTerminal(a.Err) && !a.quiet
+			return a.publish(cmd.Context(), args[0], func(c *userapi.Client, b *definition.Bundle) (*userapi.Publication, error) {
+				switch {
+				case asks:
+					return a.offerToWait(cmd.Context(), c, b)
+				case whenAllowed:
+					return c.PublishWhenAllowed(cmd.Context(), b)
+				}
+				return c.Publish(cmd.Context(), b, draft)
+			})
 		})
 	cmd.Flags().BoolVar(&draft, "draft", false, "upload a draft, which only you can run")
+	cmd.Flags().BoolVar(&whenAllowed, "when-allowed", false, "wait until a site that runs the code has allowed this version")
 	return cmd
 }
 
-func (a *App) publish(ctx context.Context, folder string, draft bool) error {
+// offerToWait lets a version wait until the user has answered, so that no job is without a site meanwhile.
+func (a *App) offerToWait(ctx context.Context, c *userapi.Client, b *definition.Bundle) (*userapi.Publication, error) {
+	p, err := c.PublishWhenAllowed(ctx, b)
+	if refusal, _ := errors.AsType[*userapi.Problem](err); refusal != nil && refusal.Status == http.StatusBadRequest {
+		return c.Publish(ctx, b, false) // the server may be too old
+	}
+	if err != nil || len(p.WaitsFor) == 0 {
+		return p, err
+	}
+	answer, err := a.ask(ctx, safeLine(fmt.Sprintf("These sites have not allowed %s yet: %s. Publish it only when one of them has? [Y/n] ",
+		p.Version, strings.Join(p.WaitsFor, ", "))))
+	if err != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "n") {
+		return p, nil
+	}
+	return c.Publish(ctx, b, false)
+}
+
+func (a *App) publish(
+	ctx context.Context, folder string, send func(*userapi.Client, *definition.Bundle) (*userapi.Publication, error),
+) error {
 	bundle, err := a.readOwnFolder(folder)
 	if err != nil {
 		return err
@@ -39,7 +78,7 @@ func (a *App) publish(ctx context.Context, folder string, draft bool) error {
 		return err
 	}
 	defer c.Close()
-	p, err := c.Publish(ctx, bundle, draft)
+	p, err := send(c, bundle)
 	if err != nil {
 		return err
 	}
@@ -53,24 +92,39 @@ func (a *App) publish(ctx context.Context, folder string, draft bool) error {
 		a.notify("Uploaded, but it takes no jobs: %s", p.Closed)
 		return nil
 	}
+	a.reportSites(ctx, c, p)
+	if a.output == jsonFormat {
+		return a.printJSON(p)
+	}
+	_, err = fmt.Fprintln(a.Out, safeLine(ref))
+	return err
+}
+
+// reportSites says where an uploaded version runs, and who gets it.
+func (a *App) reportSites(ctx context.Context, c *userapi.Client, p *userapi.Publication) {
+	ref := p.Name + "@" + p.Version
+	if len(p.WaitsFor) > 0 {
+		a.notify("Uploaded. It is published when one of these sites has allowed it: %s. Their administrators are asked to "+
+			"run: consort-agent allow %s", strings.Join(p.WaitsFor, ", "), ref)
+		return
+	}
 	a.notify("Uploaded. Run it with: consort job submit %s", ref)
 	if len(p.Sites) > 0 {
 		a.notify("These sites can run it: %s", strings.Join(p.Sites, ", "))
 	} else {
 		a.notify("Its jobs wait until a site allows it. Administrators of sites do that with: consort-agent allow %s", ref)
 	}
+	if len(p.SitesBehind) > 0 {
+		a.notify("Warning: these sites run an earlier version, and not this one: %s. Their administrators are asked to allow "+
+			"it. With --when-allowed, a new version waits for that.", strings.Join(p.SitesBehind, ", "))
+	}
 	if len(p.SitesWithoutGrant) > 0 {
 		a.notify("These sites have no access to it: %s. Grant it with: consort definition grant %s --site SITE",
 			strings.Join(p.SitesWithoutGrant, ", "), p.Name)
 	}
-	if current, err := c.Definition(ctx, p.Name); err == nil && !draft && current.Version != p.Version {
+	if current, err := c.Definition(ctx, p.Name); err == nil && p.Status != "draft" && current.Version != p.Version {
 		a.notify("Users who name no version still get %s, which is higher.", current.Version)
 	}
-	if a.output == jsonFormat {
-		return a.printJSON(p)
-	}
-	_, err = fmt.Fprintln(a.Out, safeLine(ref))
-	return err
 }
 
 func (a *App) deprecateCommand() *cobra.Command {

@@ -25,7 +25,7 @@ func ownFile(b *definition.Bundle, input, file string) agent.TryFile {
 	return agent.TryFile{Input: input, Name: path.Base(file), Content: content}
 }
 
-// addExamples gives each input that has no file its example.
+// addExamples gives each input and parameter its example, unless it is given.
 func addExamples(job *agent.TryJob) error {
 	d := job.Bundle.Definition
 	if !d.HasExample() {
@@ -35,9 +35,16 @@ func addExamples(job *agent.TryJob) error {
 	for _, f := range job.Files {
 		given = append(given, f.Input)
 	}
+	isGiven := func(name string) bool {
+		return slices.ContainsFunc(given, func(other string) bool { return strings.EqualFold(name, other) })
+	}
+	for _, p := range d.Parameters {
+		if p.Example != nil && !isGiven(p.Name) {
+			job.Values[p.Name] = []string{*p.Example}
+		}
+	}
 	for _, in := range d.Inputs {
-		isInput := func(name string) bool { return strings.EqualFold(name, in.Name) }
-		if in.Example != "" && !slices.ContainsFunc(given, isInput) {
+		if in.Example != "" && !isGiven(in.Name) {
 			job.Files = append(job.Files, ownFile(job.Bundle, in.Name, in.Example))
 		}
 	}

@@ -122,12 +122,18 @@ func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 		if bar := progressBar(j.Progress); bar != "" {
 			reason = strings.TrimSuffix(bar+"; "+reason, "; ")
 		}
+		if v := j.Value; v != nil && reason == "" && isTerminal(a.Out) {
+			reason = v.Short()
+		}
 		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, reason}
 		if showOwner {
 			rows[i] = slices.Insert(rows[i], 1, j.Owner)
 		}
 	}
 	heading := []string{"ID", "DEFINITION", "PHASE", "SITE", "CREATED (UTC)", "LABEL", "REASON"}
+	if isTerminal(a.Out) {
+		heading[len(heading)-1] = "REASON OR VALUE"
+	}
 	if showOwner {
 		heading = slices.Insert(heading, 1, "OWNER")
 	}
@@ -218,6 +224,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"job", j.ID},
 		{"definition", j.Definition + " " + j.DefinitionVersion},
 		{"warning", j.DefinitionNotice},
+		{"newer version", j.NewerVersion},
 		{"label", j.Label},
 		{"owner", j.Owner},
 		{"phase", j.Phase},

@@ -14,8 +14,7 @@ import (
 )
 
 func (a *App) logsCommand() *cobra.Command {
-	var follow, stderr bool
-	var attempt uint64
+	var f logFlags
 	cmd := command("logs ID", "Print what a job wrote",
 		`Print the standard output of a job, or its standard error with --stderr. With -f, continue until the job has ended.
 This is the log of the newest attempt. "consort job get" lists all attempts, such as the parts of a job with checkpoints.
@@ -35,20 +34,33 @@ While a job runs, only the last MiB is available. On a terminal, control charact
 			if err != nil {
 				return err
 			}
-			stream := "stdout"
-			if stderr {
-				stream = "stderr"
-			}
-			out, closeOut := a.rawOutput()
-			if err := a.copyLog(cmd.Context(), c, job.ID, attempt, stream, follow, out); err != nil {
-				return err
-			}
-			return closeOut()
+			return a.printLog(cmd.Context(), c, job.ID, f)
 		})
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "continue until the job has ended")
-	cmd.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
-	cmd.Flags().Uint64Var(&attempt, "attempt", 0, "print the log of the attempt with this `number`")
+	f.add(cmd)
 	return cmd
+}
+
+type logFlags struct {
+	follow, stderr bool
+	attempt        uint64
+}
+
+func (f *logFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&f.follow, "follow", "f", false, "continue until the job has ended")
+	cmd.Flags().BoolVar(&f.stderr, "stderr", false, "print standard error instead of standard output")
+	cmd.Flags().Uint64Var(&f.attempt, "attempt", 0, "print the log of the attempt with this `number`")
+}
+
+func (a *App) printLog(ctx context.Context, c *userapi.Client, job string, f logFlags) error {
+	stream := "stdout"
+	if f.stderr {
+		stream = "stderr"
+	}
+	out, closeOut := a.rawOutput()
+	if err := a.copyLog(ctx, c, job, f.attempt, stream, f.follow, out); err != nil {
+		return err
+	}
+	return closeOut()
 }
 
 // copyLog copies a log from its beginning. With follow, it continues until the log is complete. Attempt 0 is the newest.

@@ -21,7 +21,7 @@ its own values or files, and one job.
 NAME is one of your sweeps. For a sweep that somebody shares with you, write OWNER:NAME.`,
 		a.sweepSubmitCommand(), a.sweepListCommand(), a.sweepGetCommand(), a.sweepWaitCommand(), a.sweepRetryCommand(),
 		a.sweepTableCommand(), a.sweepResultsCommand(), a.sweepAbortCommand(), a.sweepRemoveCommand(), a.sweepKeepCommand(),
-		a.sweepShareCommand())
+		a.sweepShareCommand(), a.sweepPauseCommand(), a.sweepResumeCommand(), a.sweepLogsCommand())
 }
 
 // sweepAction makes a command whose first argument is the name of a sweep. most is the greatest number of arguments.
@@ -67,7 +67,7 @@ func (a *App) listSweeps(ctx context.Context, c *userapi.Client, _ []string) err
 	var rows [][]string
 	for _, s := range all {
 		rows = append(rows, []string{
-			s.Name, s.Definition + "@" + s.DefinitionVersion, s.Phase, strconv.Itoa(s.Counts.Rows), countsText(s.Counts),
+			s.Name, codeText(&s), s.Phase, strconv.Itoa(s.Counts.Rows), countsText(s.Counts),
 			s.Owner, timeText(s.Created),
 		})
 	}
@@ -117,7 +117,13 @@ func (a *App) sweepGetCommand() *cobra.Command {
 			if a.output == jsonFormat {
 				return a.printJSON(s)
 			}
-			return a.printSweep(s)
+			err = a.printSweep(s)
+			if s.Counts.Completed < s.Counts.Rows {
+				for _, line := range retryAdvice(s, args[0]) {
+					a.notify("%s", line)
+				}
+			}
+			return err
 		})
 }
 
@@ -127,7 +133,8 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 		used = roundSeconds(s.CoreSeconds)
 	}
 	err := a.printFacts([][2]string{
-		{"Sweep", s.Name}, {"Code", s.Definition + "@" + s.DefinitionVersion}, {"Owner", s.Owner}, {"Phase", s.Phase},
+		{"Sweep", s.Name}, {"Code", codeText(s)}, {"Versions", versionsText(s)}, {"Newer version", s.NewerVersion},
+		{"Owner", s.Owner}, {"Phase", s.Phase}, {"Limits", sweepLimitsText(s)},
 		{"Reason", s.Reason}, {"Rows", fmt.Sprint(s.Counts.Rows, ": ", countsText(s.Counts))}, {"Varies", s.Varies},
 		{"Inputs from", strings.Join(s.Sources, ", ")}, {"Time left", timeLeftText(s)}, {"Core time", used},
 		{"Created (UTC)", timeText(s.Created)}, {"Ended (UTC)", timeText(s.Ended)},
@@ -152,6 +159,35 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 	return a.printSection("Failures", []string{"ROWS", "--where", "ALL HAVE", "FIRST JOB", "REASON"}, failures)
 }
 
+// codeText says if rows have other versions than the sweep.
+func codeText(s *userapi.Sweep) string {
+	if s.HasVersions {
+		return s.Definition + "@" + s.DefinitionVersion + "+others"
+	}
+	return s.Definition + "@" + s.DefinitionVersion
+}
+
+func versionsText(s *userapi.Sweep) string {
+	var parts []string
+	for _, v := range s.Versions {
+		if s.HasVersions || v.Notice != "" {
+			parts = append(parts, strings.TrimSuffix(fmt.Sprintf("%s with %s (%s)", countRows(v.Rows), v.Version, v.Notice), " ()"))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func sweepLimitsText(s *userapi.Sweep) string {
+	var parts []string
+	if s.Parallel > 0 {
+		parts = append(parts, fmt.Sprint("--parallel ", s.Parallel))
+	}
+	if s.MaxFailures > 0 {
+		parts = append(parts, fmt.Sprint("--max-failures ", s.MaxFailures))
+	}
+	return strings.Join(parts, " ")
+}
+
 func valueText(v userapi.Parameter) string {
 	text := strings.TrimSpace(strings.Join(v.Values, " ") + " " + v.Unit)
 	switch {
@@ -167,6 +203,12 @@ func sharedText(f userapi.SweepFailure) string {
 	var parts []string
 	for _, v := range f.Shared {
 		parts = append(parts, v.Name+"="+strings.Join(v.Values, " "))
+	}
+	if f.Site != "" {
+		parts = append(parts, "site="+f.Site)
+	}
+	if f.Node != "" {
+		parts = append(parts, "node="+f.Node)
 	}
 	return strings.Join(parts, " ")
 }

@@ -115,6 +115,12 @@ func (s *sweepFiles) readEach(
 		each := userapi.Each{Name: name}
 		if d.Input(name) == nil || strings.HasPrefix(values, "sweep:") {
 			each.Text = values
+		} else if ref, isSplit := strings.CutPrefix(values, definition.EachScheme); isSplit {
+			ref = definition.ResultScheme + strings.TrimPrefix(ref, definition.ResultScheme)
+			if ref, err = completeReference(cmd, c, knownCode(d), text, ref); err != nil {
+				return nil, err
+			}
+			each.Text = definition.EachScheme + strings.TrimPrefix(ref, definition.ResultScheme)
 		} else if each.Values, err = s.eachInput(cmd, c, d, name, values); err != nil {
 			return nil, err
 		}
@@ -192,14 +198,15 @@ func matchingFiles(s system, pattern string) ([]string, error) {
 }
 
 // readRows reads a table of rows, and adds the files that it names.
-func (s *sweepFiles) readRows(d *definition.Definition, path string) (*userapi.RowsTable, error) {
+func (s *sweepFiles) readRows(choice sweep.Choice, path string) (*userapi.RowsTable, error) {
+	d := choice.Code
 	path = config.ExpandHome(strings.TrimPrefix(path, "@"))
 	file, size, err := s.app.openInput(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	table, notes, err := sweep.ReadRows(context.Background(), io.NewSectionReader(file, 0, size))
+	table, notes, err := sweep.ReadRows(context.Background(), io.NewSectionReader(file, 0, size), choice)
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,8 @@ func (a *App) sweepTableCommand() *cobra.Command {
 	)
 	cmd = a.sweepAction("table NAME", "Get the table of a sweep",
 		`Print the table of a sweep as CSV, or write it to a file. It has one line for each row: its name, what varies, the
-values that the code returned, phase, reason, job, core seconds, and links to the results.
+values that the code returned, phase, reason, job, core seconds, and links to the results. A terminal gets a short form with
+what varies and what was returned; --to - prints the CSV there. --columns chooses the columns in any form.
 
 --where selects rows by any of these columns; numbers are compared by their value. Put < and > in quotes. With several
 conditions, all must be true.
@@ -44,21 +45,25 @@ conditions, all must be true.
   consort sweep table scan --to scan.fits --where phase=COMPLETED
   consort sweep table nights --stack catalogue --to all.ecsv`, 1,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
+			isForPerson := to == "" && q.Stack == "" && isTerminal(a.Out)
 			if q.Format = tableFormats[strings.ToLower(filepath.Ext(to))]; to == "" || to == "-" {
 				q.Format, to = "csv", ""
 			}
 			switch {
 			case q.Format == "":
 				return usageError(cmd, "--to %s: the name must end with .csv, .ecsv, .vot or .fits", to)
-			case a.output == jsonFormat && (to != "" || q.Stack != ""):
-				return usageError(cmd, "-o json prints the rows, so it cannot be used with --to or --stack")
+			case a.output == jsonFormat && (to != "" || q.Stack != "" || q.Columns != nil):
+				return usageError(cmd, "-o json prints the rows, so it cannot be used with --to, --stack or --columns")
 			case a.output == jsonFormat:
 				return a.printRowsAsJSON(ctx, c, args[0], q.Where)
+			case isForPerson:
+				return a.printShortTable(ctx, c, args[0], q)
 			}
 			return a.getTable(ctx, c, args[0], q, config.ExpandHome(to))
 		})
 	cmd.Flags().StringVar(&to, "to", "", "write to this `file`; its ending chooses the format: .csv, .ecsv, .vot or .fits")
 	cmd.Flags().StringVar(&q.Stack, "stack", "", "join the tables of this `result` of all rows")
+	cmd.Flags().StringSliceVar(&q.Columns, "columns", nil, "only these columns, as `names` with commas")
 	addWhereFlag(cmd, &q.Where)
 	return cmd
 }

@@ -13,15 +13,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/definition"
+	"consort/shared/sweep"
 	"consort/shared/userapi"
 )
 
 // sweepFlags are the flags of sweep submit.
 type sweepFlags struct {
 	submitFlags
-	name, rows string
-	each       []string
-	replace    bool
+	name, rows          string
+	each, columns, keep []string
+	replace, pair       bool
 }
 
 func (a *App) sweepSubmitCommand() *cobra.Command {
@@ -37,10 +38,12 @@ Say what varies with --each. With several, there is a row for every combination:
   --each NAME=log:0.2:3.2:5      5 numbers at equal factors
   --each NAME=@'night-*.fits'    files or folders; the quotes keep the shell from expanding the pattern
   --each NAME=sweep:OTHER/RESULT the result of each row of another sweep, as soon as it is there
+  --each NAME=each:JOB/RESULT    each file of a collection, when JOB has completed
+With --pair, the files or rows of several inputs are joined by their names instead.
 
-Or give a table with --rows: CSV, ECSV, VOTable or FITS. Its columns are parameters, inputs, resources such as
+Or give a table with --rows: CSV, ECSV, VOTable, FITS or IPAC. Its columns are parameters, inputs, resources such as
 resource_memory, and "row" for the names of rows. Use it for values that contain commas. A cell of an input is the path
-of a file, a URL or consort:JOB/RESULT.
+of a file, a URL or consort:JOB/RESULT. For a catalogue with other names and more columns, use --column and --keep.
 
 Submitting again under the same name does only what is missing: completed and running rows stay, failed rows get a new
 job, and new rows are added. So you can simply run a script again. The sweep keeps its version of the code. If values or
@@ -49,6 +52,7 @@ all that depends on them.`,
 		`  consort sweep submit fold --name scan -f series=@sunspots.csv --each period=lin:9:13:200 --wait
   consort sweep submit periodogram --name stars --each series=@'star-*.csv'
   consort sweep submit periodogram --name targets --rows targets.csv --dry-run
+  consort sweep submit cutout --name gaia --rows gaia.vot --column ra=RA_ICRS --column row=source_id --keep Gmag
   consort sweep submit fold --name folded --each series=sweep:cleaned/series -p period=11`,
 		argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(_ context.Context, c *userapi.Client, args []string) error {
@@ -60,6 +64,10 @@ all that depends on them.`,
 	flags.StringVar(&f.name, "name", "", "`name` of the sweep")
 	flags.StringArrayVar(&f.each, "each", nil, "a parameter or input that varies, `NAME=VALUES`; repeatable")
 	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; - is standard input")
+	flags.StringArrayVar(&f.columns, "column", nil, "take a value from a column of --rows, `NAME=COLUMN`, and leave out unknown columns; repeatable")
+	flags.StringArrayVar(&f.keep, "keep", nil, "copy this `column` of --rows into the table of the sweep; repeatable")
+	flags.BoolVar(&f.pair, "pair", false, "join the files or rows of several --each by their names")
+	addLimitFlags(cmd)
 	flags.BoolVar(&f.replace, "replace", false, "run rows again whose values or files differ from those of the sweep")
 	flags.Lookup("like").Usage = "take the values of all rows from this `job`, except for what is given"
 	flags.Lookup("key").Usage = "idempotency `key`: a second submission with the same key does not even retry failed rows"
@@ -75,6 +83,8 @@ func (f *sweepFlags) check(cmd *cobra.Command) error {
 		return usageError(cmd, "the sweep needs a name: add --name NAME")
 	case len(f.each) == 0 && f.rows == "":
 		return usageError(cmd, "nothing varies: add --each NAME=VALUES or --rows FILE")
+	case len(f.columns)+len(f.keep) > 0 && f.rows == "":
+		return usageError(cmd, "--column and --keep need a table: add --rows FILE")
 	case f.draft:
 		return usageError(cmd, "a sweep cannot be a draft; to check it without running it, use --dry-run")
 	}
@@ -140,17 +150,34 @@ func (a *App) sweepRequest(
 	if err != nil {
 		return nil, nil, explainSubmitError(err, &s, "")
 	}
+	if old, _ := c.Sweep(cmd.Context(), f.name); old.Definition == published.Name && !strings.Contains(code, "@") &&
+		old.DefinitionVersion != published.Version { // the sweep keeps its version
+		if published, err = c.Definition(cmd.Context(), old.Definition+"@"+old.DefinitionVersion); err != nil {
+			return nil, nil, err
+		}
+	}
 	d, err := decodeContent(published)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	r := &userapi.SubmitSweep{Name: f.name, Definition: code, Replace: f.replace, Reuse: f.reuse, Key: f.key}
+	r := &userapi.SubmitSweep{
+		Name: f.name, Definition: code, Replace: f.replace, Reuse: f.reuse, Key: f.key, Pair: f.pair,
+		SweepLimits: readLimitFlags(cmd),
+	}
 	if r.Each, err = files.readEach(cmd, c, d, f.each); err != nil {
 		return nil, nil, err
 	}
 	if f.rows != "" {
-		if r.Rows, err = files.readRows(d, f.rows); err != nil {
+		choice := sweep.Choice{Code: d, Keep: f.keep}
+		for _, given := range slices.Concat(f.parameters, f.inputs, f.each) {
+			name, _, _ := strings.Cut(given, "=")
+			choice.Given = append(choice.Given, name)
+		}
+		if choice.Column, err = sweep.ParseColumns(f.columns); err != nil {
+			return nil, nil, usageError(cmd, "--column %v", err)
+		}
+		if r.Rows, err = files.readRows(choice, f.rows); err != nil {
 			return nil, nil, fmt.Errorf("--rows %s: %w", f.rows, err)
 		}
 	}
@@ -222,6 +249,9 @@ func fieldValues(fields []userapi.Field) map[string][]string {
 
 // changeText says what a change does to the rows, such as "3 new rows, 2 that had failed; 45 stay".
 func changeText(c *userapi.SweepChange) string {
+	if c.RowsFollow {
+		return "its rows are made when their files exist"
+	}
 	if c.Jobs() == 0 {
 		return "nothing is missing"
 	}
@@ -293,6 +323,9 @@ func (a *App) printFirstRows(name string, change *userapi.SweepChange) error {
 	var rows [][]string
 	for _, r := range change.First {
 		line := []string{r.Name}
+		if isTerminal(a.Out) {
+			line[0] = sweep.ShortName(r.Name)
+		}
 		for _, column := range columns {
 			line = append(line, r.Cells[column])
 		}
@@ -331,18 +364,23 @@ func firstJob(r *userapi.SubmitSweep, d *definition.Definition, change *userapi.
 
 func (a *App) sweepRetryCommand() *cobra.Command {
 	var (
-		f     submitFlags
-		where []string
-		cmd   *cobra.Command
+		f       submitFlags
+		where   []string
+		version string
+		cmd     *cobra.Command
 	)
 	cmd = a.sweepAction("retry NAME", "Give new jobs to the rows that failed",
 		`Give new jobs to the rows of a sweep that failed, were aborted or are HELD. Your jobs that failed only because of
 these rows get new jobs, too. The earlier jobs stay, with their logs and provenance.
 
 -p and the other flags change values for these rows. The table shows them, and they are no difference when you submit
-the sweep again. With --where, only some of the rows are retried; "consort sweep table --help" explains it.`,
+the sweep again. With --where, only some of the rows are retried; "consort sweep table --help" explains it.
+
+With --version, these rows and all that start later get another version of the code. Completed and running rows stay,
+and the table shows the version of each row.`,
 		`  consort sweep retry scan
   consort sweep retry scan -p resource_memory=4GiB --where e_min=0.2
+  consort sweep retry scan --version 1.0.1
   consort sweep retry scan --duration 4h --wait`, 1,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			var s userapi.Submission
@@ -354,7 +392,8 @@ the sweep again. With --where, only some of the rows are retried; "consort sweep
 				return err
 			}
 			change, err := c.RetrySweep(ctx, args[0], userapi.RetrySweep{
-				Where: where, Values: fieldValues(s.Fields), Settings: userapi.SettingTexts(settings),
+				Where: where, Values: fieldValues(s.Fields), Settings: userapi.SettingTexts(settings), Version: version,
+				SweepLimits: readLimitFlags(cmd),
 			})
 			if err != nil {
 				return err
@@ -363,7 +402,9 @@ the sweep again. With --where, only some of the rows are retried; "consort sweep
 		})
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "change a parameter or resource, `NAME=VALUE`; repeatable")
+	flags.StringVar(&version, "version", "", "`version` of the code for these rows and later ones")
 	addWhereFlag(cmd, &where)
+	addLimitFlags(cmd)
 	addSettingFlags(cmd)
 	must(errors.Join(flags.MarkHidden("notify"), flags.MarkHidden("destruction"))) // they are for a whole sweep
 	flags.BoolVarP(&f.wait, "wait", "w", false, `wait until all rows have ended; the exit status is as for "sweep wait"`)

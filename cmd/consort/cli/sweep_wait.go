@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/sweep"
 	"consort/shared/userapi"
 )
 
@@ -80,7 +81,7 @@ func sweepError(s *userapi.Sweep, name string) error {
 	const shown = 3
 	var lines []string
 	for _, f := range s.Failures[:min(len(s.Failures), shown)] {
-		lines = append(lines, fmt.Sprintf("  %s, such as %s: %s", countRows(f.Rows), f.Row, safeLine(f.Reason)))
+		lines = append(lines, fmt.Sprintf("  %s, such as %s: %s", countRows(f.Rows), sweep.ShortName(f.Row), safeLine(f.Reason)))
 	}
 	if len(s.Failures) > 0 {
 		lines = append(lines, "See more with: consort sweep get "+name)
@@ -89,6 +90,7 @@ func sweepError(s *userapi.Sweep, name string) error {
 		lines = append(lines, "Retry the earlier step that failed. These rows then get new jobs by themselves.")
 	} else {
 		lines = append(lines, "Give these rows new jobs with: consort sweep retry "+name)
+		lines = append(lines, retryAdvice(s, name)...)
 	}
 	text := fmt.Sprintf("sweep %s has ended: %s", s.Name, countsText(c))
 	return &advice{&statusError{status: status, message: text}, strings.Join(lines, "\n")}

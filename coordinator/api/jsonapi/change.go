@@ -82,6 +82,7 @@ func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload
 		return err
 	}
 	warnings = append(warnings, h.Usage.Warnings(request.Principal(c))...)
+	warnings = append(warnings, h.Notices.Warnings(request.Principal(c).Owner(), saved.Notify)...)
 	saved.Warnings, saved.Earlier = append(saved.Warnings, warnings...), created.Earlier.GetId()
 	c.Location(request.Base(c) + userapi.APIPrefix + request.EscapePath("jobs", created.ID))
 	return c.Status(http.StatusCreated).JSON(saved)

@@ -38,7 +38,9 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 		route.New("GET /definitions/:name/advice", "getAdvice", h.getAdvice, "Compare what jobs asked for and used").
 			Gives(userapi.ResourceAdvice{}),
 		route.New("POST /definitions", "publishDefinition", h.publishDefinition, "Publish a version").
-			With(route.Flag("draft", "only its authors can use it")).TakesFiles(route.FilesByPath).
+			With(route.Flag("draft", "only its authors can use it"),
+				route.Flag("when_allowed", "if sites run only earlier versions, it waits until one of them allows it")).
+			TakesFiles(route.FilesByPath).
 			Gives(userapi.Publication{}),
 		route.New("PUT /definitions/:name/status", "setDefinitionStatus", h.setDefinitionStatus,
 			"Deprecate or withdraw a version, or undo that").Takes(userapi.DefinitionStatus{}).GivesNothing(),
@@ -88,6 +90,7 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 	}
 
 	d := userapi.Definition{DefinitionSummary: definitionView(c, e), Content: e.Definition, Source: string(source)}
+	d.NewerVersion = h.Definitions.Newer(request.Principal(c), d.Name, d.Version)
 	for _, f := range e.Record.Files {
 		d.Files = append(d.Files, userapi.DefinitionFile{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
 	}
@@ -128,14 +131,10 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	if err := h.Definitions.AllowUpload(p); err != nil {
 		return err
 	}
-	query, err := request.Query(c)
-	if err != nil {
-		return err
-	}
-	text, given, err := query.Single("draft")
-	draft, wrong := value.ParseBoolean(text)
-	if err != nil || given && wrong != nil {
-		return cmp.Or(err, httperror.BadRequest("draft must be true or false"))
+	draft, err := queryBoolean(c, "draft")
+	whenAllowed, wrong := queryBoolean(c, "when_allowed")
+	if err != nil || wrong != nil || draft && whenAllowed {
+		return cmp.Or(err, wrong, httperror.BadRequest("a draft cannot wait for sites"))
 	}
 
 	if err := h.Definitions.CheckSize(p, request.DefinitionFileBytes(c)); err != nil {
@@ -150,15 +149,37 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	e, err := h.Definitions.Upload(request.Context(c), p, bundle, draft)
+	var e *definitions.Published
+	if whenAllowed {
+		e, err = h.SiteStatus.UploadWhenAllowed(request.Context(c), p, bundle)
+	} else {
+		e, err = h.Definitions.Upload(request.Context(c), p, bundle, draft)
+	}
+	if err != nil {
+		return err
+	}
+	behind, err := h.SiteStatus.SitesBehind(e)
 	if err != nil {
 		return err
 	}
 	needs := jobs.Plan(p, e, jobs.Request{}).Needs()
 	return c.JSON(userapi.Publication{
 		DefinitionSummary: definitionView(c, e), Sites: h.Scheduler.Sites(needs),
-		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs),
+		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs), SitesBehind: behind,
 	})
+}
+
+func queryBoolean(c *fiber.Ctx, name string) (bool, error) {
+	query, err := request.Query(c)
+	if err != nil {
+		return false, err
+	}
+	text, given, err := query.Single(name)
+	is, wrong := value.ParseBoolean(text)
+	if err != nil || given && wrong != nil {
+		return false, cmp.Or(err, httperror.BadRequest(name+" must be true or false"))
+	}
+	return is, nil
 }
 
 // readBundle reads a form with one part for each file. The name of a part is the path of its file.

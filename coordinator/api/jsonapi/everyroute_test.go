@@ -57,7 +57,9 @@ func (c *contract) useJobs() userapi.Job {
 	c.call(204, "PUT "+job+"/notify", `{"notify":"none"}`)
 	c.as(coordtest.Operator).call(204, "PUT "+job+"/first", `{"first":true}`)
 	c.complete(id, coordtest.MainOutput("42"), coordtest.Output{Output: "files", Path: "out/1", Data: []byte("1")})
-	for _, path := range []string{"/logs/stdout", "/results/answer", "/results/files/members", "/results/files/tar"} {
+	for _, path := range []string{
+		"/logs/stdout", "/results/answer", "/results/answer/table", "/results/files/members", "/results/files/tar",
+	} {
 		c.call(200, "GET "+job+path, "")
 	}
 	c.call(206, "GET "+job+"/results/result", "", "Range", "bytes=1-")
@@ -129,6 +131,8 @@ func (c *contract) useSweeps() {
 		c.call(200, "GET /sweeps"+path, "")
 	}
 	c.call(200, "POST /sweeps/scan/retry", `{"values":{"guess":3}}`)
+	c.call(204, "POST /sweeps/scan/pause", "")
+	c.call(204, "POST /sweeps/scan/resume", `{"parallel":2}`)
 	c.call(204, "POST /sweeps/scan/abort", "")
 	c.call(204, "PUT /sweeps/scan/destruction", "{}")
 	c.call(204, "PATCH /sweeps/scan/sharing", `{"addUsers":["bob"]}`)
@@ -244,6 +248,7 @@ func (c *contract) useCluster() {
 		c.call(200, "POST /cluster/"+path, "")
 	}
 	c.call(200, "POST /cluster/backup/files", `{"sha256":[]}`)
+	c.call(204, "PUT /cluster/backup/running", `{"time":"2026-01-31T12:00:00Z"}`)
 	c.call(204, "PUT /cluster/backup/last", `{"time":"2026-01-31T12:00:00Z"}`)
 
 	// Two nodes on a busy machine can be without a leader for a while, and then lose the answer to a change.

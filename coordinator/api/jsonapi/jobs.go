@@ -38,6 +38,8 @@ func (h *Handlers) jobRoutes() []*route.Route {
 			}}),
 		route.New("GET /jobs/:id/results/:result", "getResult", h.getResult, "Download a result that is one file").
 			Note("The main result is also called result.").GivesStoredFile(),
+		route.New("GET /jobs/:id/results/:result/table", "getResultTable", h.getResultTable, "Read a result as a table").
+			With(route.Text("path", "a file of a collection")).Gives(userapi.ResultTable{}),
 		route.New("GET /jobs/:id/results/:result/members", "listMembers", h.listMembers, "List the files of a collection").
 			With(byCursor).Gives(userapi.MemberList{}),
 		route.New("GET /jobs/:id/results/:result/tar", "getMembers", h.getMembersTar, "Download a collection").
@@ -62,8 +64,13 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 		return err
 	}
 	list := userapi.JobList{Jobs: []userapi.Summary{}, Next: page.Next}
-	for _, j := range page.Jobs {
+	values, err := h.Jobs.FirstValues(page.Jobs)
+	if err != nil {
+		return err
+	}
+	for i, j := range page.Jobs {
 		list.Jobs = append(list.Jobs, h.summaryView(request.Base(c), j))
+		list.Jobs[i].Value = values[j.Id]
 	}
 	return c.JSON(list)
 }
@@ -109,6 +116,12 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 	if err := h.addInputProvenance(c, &view); err != nil {
 		return view, httperror.HideForbidden(err)
 	}
+	outdated, err := h.Jobs.Outdated(request.Principal(c), j)
+	if err != nil {
+		return view, err
+	}
+	view.Notes, view.Outdated = append(outdated, view.Notes...), len(outdated) > 0
+	view.NewerVersion = h.Jobs.NewerVersion(request.Principal(c), j)
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
 	view.Progress = userapi.Progress(h.Jobs.Progress(j.Job))
 	if j.Failure != nil && len(attempts) > 0 {
@@ -118,18 +131,27 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 	return view, err
 }
 
-func (h *Handlers) getResult(c *fiber.Ctx) error {
+// readResult returns the job and the result in the path of a request.
+func (h *Handlers) readResult(c *fiber.Ctx) (*jobs.Job, *command.Output, error) {
 	j, err := h.readJob(c)
 	if err != nil {
-		return httperror.HideForbidden(err)
+		return nil, nil, httperror.HideForbidden(err)
 	}
 	result, err := request.Param(c, "result")
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	o := j.Output(result)
 	if o == nil {
-		return httperror.NotFound(fmt.Sprintf("the job is %s, and has no result %.64q", j.Phase, result))
+		return nil, nil, httperror.NotFound(fmt.Sprintf("the job is %s, and has no result %.64q", j.Phase, result))
+	}
+	return j, o, nil
+}
+
+func (h *Handlers) getResult(c *fiber.Ctx) error {
+	j, o, err := h.readResult(c)
+	if err != nil {
+		return err
 	}
 	if o.Collection {
 		return httperror.BadRequest("the result is a collection; add /members to the path to list it, or /tar to get it")

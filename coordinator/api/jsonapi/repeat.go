@@ -57,6 +57,10 @@ func (h *Handlers) repeatJob(c *fiber.Ctx) error {
 	for _, name := range again.Dropped {
 		warnings = append(warnings, fmt.Sprintf("%s is left out, because %s does not have it", name, r.Definition))
 	}
+	if newer := h.Definitions.Newer(p, published.Record.Name, published.Record.Version); newer != "" {
+		warnings = append(warnings, fmt.Sprintf(`this runs %s, and the newer version %s exists; to use it, give "definition"`,
+			published.Record.Ref(), newer))
+	}
 	r.ChangeJob = withFields(r.ChangeJob, again.Fields)
 	return h.create(c, userapi.CreateJob(r), files, warnings)
 }

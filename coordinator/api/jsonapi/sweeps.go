@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -16,6 +17,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/sweeps/export"
+	"consort/shared/setting"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -54,6 +56,7 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 			Gives(userapi.SweepRows{}),
 		route.New("GET /sweeps/:name/table", "getSweepTable", h.getSweepTable, "Download the table of a sweep").
 			With(route.Text("format", "csv (default), ecsv, vot or fits"), where,
+				route.Text("columns", "only these columns, with commas between their names"),
 				route.Text("stack", "a result that is a table: join the tables of all rows")).
 			Answer(route.Answer{Status: http.StatusOK, Types: export.ContentTypes(), Headers: notes}),
 		route.New("GET /sweeps/:name/results", "getSweepResults", h.getSweepResults, "Download the results of the rows").
@@ -62,6 +65,9 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("POST /sweeps/:name/retry", "retrySweep", onSweep(h.retrySweep), "Run the failed rows again").
 			Header(keyHeader).Takes(userapi.RetrySweep{}).Gives(userapi.SweepChange{}),
 		route.New("POST /sweeps/:name/abort", "abortSweep", onSweep(h.abortSweep), "Abort a sweep").GivesNothing(),
+		route.New("POST /sweeps/:name/pause", "pauseSweep", onSweep(h.pauseSweep), "Start no further rows").GivesNothing(),
+		route.New("POST /sweeps/:name/resume", "resumeSweep", onSweep(h.resumeSweep), "Continue a sweep, or change its limits").
+			Takes(userapi.SweepLimits{}).GivesNothing(),
 		route.New("PUT /sweeps/:name/destruction", "keepSweep", onSweep(h.keepSweep), "Set when its files are deleted").
 			Takes(userapi.KeepSweep{}).GivesNothing(),
 		route.New("PATCH /sweeps/:name/sharing", "shareSweep", onSweep(h.shareSweep), "Share a sweep, or end that").
@@ -73,6 +79,18 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 
 func (h *Handlers) abortSweep(c *fiber.Ctx, p auth.Principal, name string) error {
 	return sendSaved(c, false, h.Sweeps.Abort(request.Context(c), p, name))
+}
+
+func (h *Handlers) pauseSweep(c *fiber.Ctx, p auth.Principal, name string) error {
+	return sendSaved(c, false, h.Sweeps.Pause(request.Context(c), p, name))
+}
+
+func (h *Handlers) resumeSweep(c *fiber.Ctx, p auth.Principal, name string) error {
+	var limits userapi.SweepLimits
+	if err := request.StrictJSON(c, maxBody, &limits); err != nil {
+		return err
+	}
+	return sendSaved(c, false, h.Sweeps.Resume(request.Context(c), p, name, limits))
 }
 
 func (h *Handlers) deleteSweep(c *fiber.Ctx, p auth.Principal, name string) error {
@@ -153,6 +171,8 @@ func (h *Handlers) submitSweep(c *fiber.Ctx) error {
 		return err
 	}
 	change.Notes = append(change.Notes, h.Usage.Warnings(p)...)
+	notify := strings.Join(r.Settings[setting.NotifyField], "")
+	change.Notes = append(change.Notes, h.Notices.Warnings(p.Owner(), notify)...)
 	if !r.DryRun && change.New == change.Sweep.Counts.Rows {
 		c.Location(request.Base(c) + request.EscapePath("api", "v1", "sweeps", r.Name))
 		c.Status(http.StatusCreated)
@@ -188,6 +208,7 @@ func (h *Handlers) getSweep(c *fiber.Ctx) error {
 			return err
 		}
 		sheet.Narrow(&view, rows)
+		h.Sweeps.OfferOtherSites(sheet, &view)
 	}
 	return c.JSON(view)
 }
@@ -249,7 +270,7 @@ func (h *Handlers) listRows(c *fiber.Ctx) error {
 			break
 		}
 		view := sheet.RowView(i, columns)
-		j := &jobs.Job{Job: &state.Job{Id: view.Job, Definition: sheet.Record.Definition}, Definition: sheet.Definition}
+		j := &jobs.Job{Job: &state.Job{Id: view.Job, Definition: sheet.Record.Definition}, Definition: sheet.DefinitionOf(i)}
 		for _, o := range sheet.Row(i).Results {
 			view.Results = append(view.Results, resultView(c, j, o))
 		}

@@ -6,9 +6,11 @@ import (
 	"io"
 	"net/url"
 	"regexp"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/command"
@@ -66,11 +68,67 @@ func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	columns, err := queryValue(c, "columns")
+	if err != nil {
+		return err
+	}
 	sheet, rows, stack, err := h.openRows(c, "stack")
 	if err != nil {
 		return err
 	}
 
+	return streamTable(c, format.ContentType, heldMemory(sheet), func(ctx context.Context) (*export.File, error) {
+		table, err := h.sweepTable(ctx, c, sheet, rows, stack)
+		if err == nil && columns != "" {
+			err = table.Choose(strings.Split(columns, ","))
+		}
+		if err != nil {
+			return nil, err
+		}
+		file, err := table.In(format)
+		if err != nil {
+			return nil, err
+		}
+		if file.Codes, err = datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c)); err != nil {
+			return nil, err
+		}
+		describeDownload(c, sheet, stack, format.Name, file.Notes)
+		return file, nil
+	})
+}
+
+func (h *Handlers) getResultTable(c *fiber.Ctx) error {
+	j, o, err := h.readResult(c)
+	if err != nil {
+		return err
+	}
+	path, err := queryValue(c, "path")
+	if err != nil {
+		return err
+	}
+	if o.Collection == (path == "") {
+		return httperror.BadRequest("a collection needs the path of one file, and other results take no path")
+	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
+	if o.Collection {
+		f, err := h.Jobs.OpenMember(request.Context(c), j, o, path)
+		if err != nil {
+			return err
+		}
+		f.Close()
+		o = &command.Output{Id: o.Id, FileName: f.Name, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType}
+	}
+	return streamTable(c, fiber.MIMEApplicationJSON, 0, func(ctx context.Context) (*export.File, error) {
+		return export.OfResult(ctx, h.Jobs, j, o)
+	})
+}
+
+// streamTable sends the file that prepare returns. Both passes end when the client leaves. held is further memory.
+func streamTable(
+	c *fiber.Ctx, contentType string, held int64, prepare func(context.Context) (*export.File, error),
+) error {
 	ctx, stop := request.ClientContext(c)
 	isStreamed := false
 	defer func() {
@@ -78,24 +136,17 @@ func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 			stop()
 		}
 	}()
-	table, err := h.sweepTable(ctx, c, sheet, rows, stack)
+	file, err := prepare(ctx)
 	if err != nil {
 		return err
 	}
-	file, err := table.In(format)
+	memory, err := response.ReserveZipMemory(c, response.StreamMemory+file.Memory()+held)
 	if err != nil {
+		c.Response().Header.Del(fiber.HeaderContentDisposition)
 		return err
 	}
-	if file.Codes, err = datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c)); err != nil {
-		return err
-	}
-	memory, err := response.ReserveZipMemory(c, response.StreamMemory+file.Memory()+heldMemory(sheet))
-	if err != nil {
-		return err
-	}
-	describeDownload(c, sheet, stack, format.Name, file.Notes)
 	isStreamed = c.Method() != fiber.MethodHead
-	return memory.StreamWhole(c, format.ContentType, func(w io.Writer) error {
+	return memory.StreamWhole(c, contentType, func(w io.Writer) error {
 		defer stop()
 		return file.Write(w)
 	})

@@ -143,6 +143,6 @@ func definitionView(c *fiber.Ctx, d *definitions.Published) userapi.DefinitionSu
 	return userapi.DefinitionSummary{
 		Name: r.Name, Version: r.Version, Digest: r.Digest, Title: r.Title, Aliases: d.Aliases,
 		Published: state.Time(r.PublishedUs), URL: request.Base(c) + request.EscapePath("rest", r.Name),
-		Closed: d.Closed, Status: r.StatusWord(), Notice: r.Notice(),
+		Closed: d.Closed, Status: r.StatusWord(), Notice: r.Notice(), WaitsFor: r.WaitsFor,
 	}
 }

@@ -40,6 +40,9 @@ var phaseWords = map[uws.Phase]string{
 
 // PhaseWord returns the word for a phase.
 func PhaseWord(phase string) string {
+	if word := sweepWords[phase]; word != "" {
+		return word
+	}
 	if word := phaseWords[uws.Phase(phase)]; word != "" {
 		return word
 	}

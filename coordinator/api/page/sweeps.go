@@ -71,3 +71,25 @@ func CoreTime(seconds float64) string {
 	}
 	return fmt.Sprintf("%.1f core hours", seconds/3600)
 }
+
+// States of a sweep that pages show in place of its phase.
+const (
+	partlyDone = "PARTLY"
+	paused     = "PAUSED"
+	stopped    = "STOPPED"
+)
+
+// SweepPhase returns the phase of a sweep for PhaseWord. A sweep of which some rows have completed has not failed.
+func SweepPhase(s *state.Sweep) string {
+	switch {
+	case s.HasStopped() && s.WithoutJob() > 0:
+		return stopped
+	case s.Paused && s.HasWork():
+		return paused
+	case s.Phase() == uws.Error && s.Counts.GetCompleted() > 0:
+		return partlyDone
+	}
+	return string(s.Phase())
+}
+
+var sweepWords = map[string]string{partlyDone: "Partly completed", paused: "Paused", stopped: "Stopped"}

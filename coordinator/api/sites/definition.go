@@ -35,33 +35,33 @@ func (h *Handlers) getSelf(c *fiber.Ctx) error {
 	return c.JSON(siteapi.Self{Site: site, Time: time.Now().UTC()})
 }
 
-// findDefinition returns the version in the path, if the site may read it.
-func (h *Handlers) findDefinition(c *fiber.Ctx) (*state.Definition, error) {
+// findDefinition returns the version in the path, if the site may read it, and all versions that it may read.
+func (h *Handlers) findDefinition(c *fiber.Ctx) (*state.Definition, []*state.Definition, error) {
 	site, err := h.authenticate(c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ref, err := request.Param(c, "name")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	name, _, hasVersion := strings.Cut(ref, "@")
-	published, err := h.Definitions.ForSite(site, ref)
+	found, all, err := h.Definitions.ForSite(site, ref)
 	switch {
 	case errors.Is(err, definitions.ErrNotFound):
-		return nil, fmt.Errorf("%w; if it is a draft or a restricted code, ask its author or an operator for: %s",
+		return nil, nil, fmt.Errorf("%w; if it is a draft or a restricted code, ask its author or an operator for: %s",
 			err, shape.GrantCommand(usertext.Clip(name, 64), site))
 	case err != nil:
-		return nil, err
-	case published.Record.IsDraft() && !hasVersion:
-		return nil, httperror.NotFound(fmt.Sprintf("%[1]s is not published yet; its newest draft is %[1]s@draft", name))
+		return nil, nil, err
+	case found.IsDraft() && !hasVersion:
+		return nil, nil, httperror.NotFound(fmt.Sprintf("%[1]s is not published yet; its newest draft is %[1]s@draft", name))
 	}
-	return published.Record, nil
+	return found, all, nil
 }
 
 // getDefinition sends the list of the files of a definition or, to older agents, their content.
 func (h *Handlers) getDefinition(c *fiber.Ctx) error {
-	d, err := h.findDefinition(c)
+	d, all, err := h.findDefinition(c)
 	if err != nil {
 		return err
 	}
@@ -69,6 +69,9 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 		answer := siteapi.DefinitionFiles{Name: d.Name, Version: d.Version}
 		for _, f := range d.Files {
 			answer.List = append(answer.List, siteapi.File{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+		}
+		for _, other := range all {
+			answer.Versions = append(answer.Versions, siteapi.DefinitionVersion{Version: other.Version, Digest: other.Digest})
 		}
 		return c.JSON(answer)
 	}
@@ -103,7 +106,7 @@ func writeFiles(w io.Writer, d *state.Definition, files map[string]definition.Fi
 }
 
 func (h *Handlers) getDefinitionFile(c *fiber.Ctx) error {
-	d, err := h.findDefinition(c)
+	d, _, err := h.findDefinition(c)
 	if err != nil {
 		return err
 	}

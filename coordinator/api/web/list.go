@@ -249,10 +249,14 @@ func (l *jobList) tabs(ctx context.Context) ([]tab, error) {
 	return tabs, nil
 }
 
-// rows returns what the list shows of jobs. Completed ones have the values that their user gave, because these
-// distinguish the runs of a code.
+// rows returns what the list shows of jobs. Completed ones have a returned value, and the values that their user gave,
+// because these distinguish the runs of a code.
 func (l *jobList) rows(list []*state.Job) ([]row, error) {
 	given, err := l.Jobs.Given(l.user, list)
+	if err != nil {
+		return nil, err
+	}
+	returned, err := l.Jobs.FirstValues(list)
 	if err != nil {
 		return nil, err
 	}
@@ -262,6 +266,9 @@ func (l *jobList) rows(list []*state.Job) ([]row, error) {
 		r.Input = filesText(given[j.Id].Files)
 		if uws.Phase(j.Phase) == uws.Completed || r.Outcome == "" {
 			r.Outcome = valuesText(given[j.Id].Parameters)
+		}
+		if v := returned[j.Id]; v != nil {
+			r.Outcome = strings.TrimSuffix(v.Short()+" · "+r.Outcome, " · ")
 		}
 		rows = append(rows, r)
 	}

@@ -33,7 +33,7 @@ func (l *jobList) addSweeps(others []row, sweeps []*state.Sweep) (rows []row) {
 // sweepRow returns what the list shows of a sweep.
 func (l *jobList) sweepRow(s *state.Sweep) row {
 	r := row{
-		Phase: string(s.Phase()), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
+		Phase: page.SweepPhase(s), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
 		URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: s.Definition,
 		Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
 		Input: sweepInput(s), Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
@@ -68,7 +68,7 @@ func (o *overview) failedSweeps(ctx context.Context) (failed []attention, err er
 // sweepAttention returns what the first page shows of a sweep.
 func (o *overview) sweepAttention(s *state.Sweep) attention {
 	a := attention{
-		Phase: string(s.Phase()), URL: page.SweepPath(o.root, o.user.Owner(), s), Title: s.Name,
+		Phase: page.SweepPhase(s), URL: page.SweepPath(o.root, o.user.Owner(), s), Title: s.Name,
 		Reason: page.SweepProgress(s),
 	}
 	if s.HasWork() {

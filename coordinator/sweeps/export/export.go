@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/datalink"
 	"consort/shared/config"
 	"consort/shared/meter"
+	"consort/shared/sweep"
 	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/votable"
@@ -36,6 +37,39 @@ type Table struct {
 	notes []string
 
 	memory int // bytes that the second pass needs
+}
+
+// Choose leaves only some columns, in their order. A column with different units keeps the column of these.
+func (t *Table) Choose(names []string) error {
+	var all []string
+	for _, c := range t.columns {
+		all = append(all, c.name)
+	}
+	var places []int
+	var chosen []column
+	for len(names) > 0 {
+		i, err := sweep.FindColumn(all, names[0])
+		if names = names[1:]; err != nil {
+			return fmt.Errorf("%w: %w", command.ErrInvalid, err)
+		}
+		if slices.Contains(places, i) {
+			continue
+		}
+		if places, chosen = append(places, i), append(chosen, t.columns[i]); t.columns[i].hasMixedUnits {
+			names = append(names, all[i]+unitSuffix)
+		}
+	}
+
+	rows, some := t.rows, make([]string, len(places))
+	t.columns, t.rows = chosen, func(visit func([]string) error) error {
+		return rows(func(cells []string) error {
+			for n, i := range places {
+				some[n] = cells[i]
+			}
+			return visit(some)
+		})
+	}
+	return nil
 }
 
 // Format is a format of tables.

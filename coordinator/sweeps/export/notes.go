@@ -2,6 +2,7 @@ package export
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -88,15 +89,14 @@ func RowsWith(sheet *sweeps.Sheet, rows []int, result string) (found []int, note
 }
 
 func checkResult(sheet *sweeps.Sheet, result string) error {
-	d := sheet.Definition
-	if result == "" || d.Output(result) != nil {
-		return nil
-	}
 	var names []string
-	for _, o := range d.Outputs {
+	for _, o := range sheet.Outputs() {
 		names = append(names, o.Name)
 	}
-	return fmt.Errorf("%w: %s has no result %.70q; available: %s", command.ErrInvalid, d.Name, result,
+	if result == "" || slices.Contains(names, result) {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has no result %.70q; available: %s", command.ErrInvalid, sheet.Definition.Name, result,
 		strings.Join(names, ", "))
 }
 

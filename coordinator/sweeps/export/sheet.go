@@ -3,8 +3,11 @@ package export
 import (
 	"context"
 	"fmt"
+	"io"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/sweeps"
+	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/returned"
 )
@@ -57,6 +60,25 @@ func OfSweep(
 	return &t.Table, nil
 }
 
+// WriteInput writes the table of a sweep as a job gets it: as ECSV, with references in place of links.
+func WriteInput(ctx context.Context, service *sweeps.Service, p auth.Principal, id string, to io.Writer) error {
+	sheet, err := service.Open(ctx, p, id)
+	if err != nil {
+		return err
+	}
+	rows, _ := sheet.Select(nil) // only conditions can be wrong
+	table, err := OfSweep(ctx, sheet, rows, func(job, result string) string { return definition.ResultScheme + job + "/" + result })
+	if err != nil {
+		return err
+	}
+	ecsv, _ := FormatNamed("ecsv")
+	file, err := table.In(ecsv)
+	if err != nil {
+		return err
+	}
+	return file.Write(to)
+}
+
 func (t *sheetTable) add(c column, cell func(row int) string) {
 	t.columns, t.cells = append(t.columns, c), append(t.cells, cell)
 }
@@ -97,7 +119,7 @@ func (t *sheetTable) addState() {
 }
 
 func (t *sheetTable) addLinks(link func(job, result string) string) {
-	for _, o := range t.sheet.Definition.Outputs {
+	for _, o := range t.sheet.Outputs() {
 		c := column{name: o.Name + "_url", ucd: "meta.ref.url", description: "Result " + o.Name, declared: returned.Text}
 		c.result = &o
 		t.add(c, func(row int) string {

@@ -22,7 +22,6 @@ import (
 	"consort/shared/table"
 	"consort/shared/units"
 	"consort/shared/usertext"
-	"consort/shared/value"
 )
 
 // Limits of a stack.
@@ -102,11 +101,8 @@ func Stack(
 	if err != nil {
 		return nil, err
 	}
-	s := &stack{
-		Table: Table{name: result, columns: []column{rowColumn()}, notes: notes},
-		ctx:   ctx, jobs: service, result: result, places: map[columnKey]int{}, origins: make([]origin, 1),
-		hold: meter.NewHold(ctx), maxSize: freeSize,
-	}
+	s := newStack(ctx, service, result)
+	s.notes = notes
 	if err := meter.From(ctx).Take(partMemory * len(rows)); err != nil {
 		return nil, err
 	}
@@ -133,10 +129,23 @@ func Stack(
 		}
 		s.parts = append(s.parts, one)
 	}
+	return s.finish(), nil
+}
+
+func newStack(ctx context.Context, service *jobs.Service, result string) *stack {
+	return &stack{
+		Table: Table{name: result, columns: []column{rowColumn()}},
+		ctx:   ctx, jobs: service, result: result, places: map[columnKey]int{}, origins: make([]origin, 1),
+		hold: meter.NewHold(ctx), maxSize: freeSize,
+	}
+}
+
+// finish ends the first pass.
+func (s *stack) finish() *Table {
 	s.addNotes()
 	s.hold, s.rows = nil, s.eachRow
-	s.memory += partMemory*len(rows) + s.described
-	return &s.Table, nil
+	s.memory += partMemory*len(s.parts) + s.described
+	return &s.Table
 }
 
 // open calls read with the table of a part. An error that the content has caused wraps command.ErrInvalid.
@@ -151,7 +160,9 @@ func (s *stack) open(p part, read func(*table.Reader) error) error {
 	}
 	defer file.Close()
 
-	r, err := table.NewReader(untilDone{s.ctx, file}, table.Options{Hold: s.hold})
+	r, err := table.NewReader(untilDone{s.ctx, file}, table.Options{
+		IsCSV: table.NamesCSV(file.Name, file.ContentType), Hold: s.hold,
+	})
 	if err == nil && r.Name == "LDAC_IMHEAD" { // Source-Extractor has the header of its image before the catalogue
 		err = r.NextTable()
 	}
@@ -163,6 +174,9 @@ func (s *stack) open(p part, read func(*table.Reader) error) error {
 	}
 	if _, isLimit := errors.AsType[*meter.LimitError](err); err == nil || isLimit || content.IsUnreadable(err) || errors.Is(err, content.ErrAway) {
 		return err
+	}
+	if p.row == "" {
+		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	return fmt.Errorf("%w: result %s of row %s: %w", command.ErrInvalid, s.result, p.row, err)
 }
@@ -315,7 +329,7 @@ func (s *stack) addTable(row string, columns []table.Column, places []int) error
 			}
 			o.firstRow, c.unit = row, strings.Clone(unit)
 		}
-		if !value.SameUnit(c.unit, unit) && (units.FITS(unit) == "" || units.FITS(unit) != units.FITS(c.unit)) {
+		if !units.Same(c.unit, unit) {
 			return fmt.Errorf("column %.70s has the unit %.70q, but %.70q in row %s; select rows with the same units",
 				c.name, unit, c.unit, o.firstRow)
 		}
@@ -329,6 +343,8 @@ func isArray(c table.Column) bool {
 	return !c.Numeric && slices.Contains([]string{"unsignedByte", "short", "int", "long", "float", "double"}, c.Datatype)
 }
 
+const noLines = "the table has no lines"
+
 // noteFile collects the notes about a file that was read. Of those from the reader, the first few kinds are enough.
 func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
 	add := func(text string) {
@@ -340,7 +356,7 @@ func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
 			s.fileNotes[i].rows = append(rows, row)
 		}
 	}
-	for _, text := range r.Notes() {
+	for _, text := range r.FinalNotes() {
 		text = strings.Clone(usertext.Clip(text, maxNote))
 		isKnown := slices.ContainsFunc(s.fileNotes, func(n fileNote) bool { return n.text == text })
 		if !isKnown && len(s.fileNotes) >= maxFileNotes {
@@ -349,10 +365,7 @@ func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
 		add(text)
 	}
 	if isEmpty {
-		add("the table has no lines")
-	}
-	if r.NextTable() == nil {
-		add("the file has further tables, which are left out")
+		add(noLines)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/definitions"
 	"consort/coordinator/scheduler"
+	"consort/coordinator/sitestatus"
 	"consort/shared/definition"
 	"consort/shared/definition/starter"
 )
@@ -29,13 +30,14 @@ var templates embed.FS
 type Handlers struct {
 	definitions *definitions.Service
 	scheduler   *scheduler.Scheduler
+	sites       *sitestatus.Service
 	pages       *page.Templates
 }
 
 // New returns the handlers. It fails if a template has an error.
-func New(d *definitions.Service, s *scheduler.Scheduler) (*Handlers, error) {
+func New(d *definitions.Service, s *scheduler.Scheduler, sites *sitestatus.Service) (*Handlers, error) {
 	pages, err := page.Parse(templates)
-	return &Handlers{definitions: d, scheduler: s, pages: pages}, err
+	return &Handlers{definitions: d, scheduler: s, sites: sites, pages: pages}, err
 }
 
 // AddRoutes adds the routes.

@@ -213,13 +213,18 @@ func (h *Handlers) answer(c *fiber.Ctx, w *work) error {
 	if err == nil {
 		e.Warnings = append(e.Warnings, bundle.Warnings...)
 	}
-	switch next := map[string]string{"publish": "publish", "try": "codes"}[w.do]; {
+	switch next := map[string]string{"publish": "publish", "wait": "publish", "try": "codes"}[w.do]; {
 	case err != nil:
 	case next == "":
 		err = h.check(c, bundle, e)
 	default:
 		var made *definitions.Published
-		if made, err = h.definitions.Upload(request.Context(c), request.Principal(c), bundle, w.do == "try"); err == nil {
+		if w.do == "wait" {
+			made, err = h.sites.UploadWhenAllowed(request.Context(c), request.Principal(c), bundle)
+		} else {
+			made, err = h.definitions.Upload(request.Context(c), request.Principal(c), bundle, w.do == "try")
+		}
+		if err == nil {
 			return page.SeeOther(c, page.Path(c, next, made.Record.Ref()))
 		}
 	}

@@ -79,7 +79,7 @@ type versionPage struct {
 	Editor        *editor
 	Expires       time.Time // of a draft without jobs
 
-	Granted, WithoutGrant []string // sites
+	Granted, WithoutGrant, Behind []string // sites
 }
 
 func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
@@ -96,6 +96,9 @@ func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
 	}
 	for _, d := range all {
 		p.All = append(p.All, newVersion(c, d))
+	}
+	if p.Behind, err = h.sites.SitesBehind(s.Published); err != nil {
+		return err
 	}
 	if p.Expires, err = h.definitions.Expires(s.Record); err != nil {
 		return err

@@ -48,6 +48,7 @@ type answers struct {
 	name, count string // of the sweep
 	replace     bool
 	tally       *tally // nil unless something varies
+	options     sweepOptions
 }
 
 // read reads the fields of a form, which is empty afterwards.
@@ -61,6 +62,7 @@ func (f *codeForm) read(form *request.Form) *answers {
 	form.TakeAll("PHASE")
 	a.button = last(form.TakeAll("form.do"))
 	f.readSettings(a, form)
+	a.options = readSweepOptions(form)
 	f.readTable(a, form)
 	for i := range f.code.Inputs {
 		a.inputs[f.code.Inputs[i].Name] = f.readInput(a, &f.code.Inputs[i], form)

@@ -45,6 +45,9 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	if form.Values[nameField] == nil {
 		form.Add(nameField, e.Name)
 	}
+	if e.Pair {
+		form.Add("form.pair", "on")
+	}
 	e.addSettings()
 	for _, name := range slices.Sorted(maps.Keys(e.Values)) {
 		e.addValues(name, e.Values[name])
@@ -104,6 +107,13 @@ func (e *earlierSweep) addValues(name string, values []string) {
 func (e *earlierSweep) addEach(each userapi.Each) {
 	e.form.Add(each.Name+".vary", "on")
 	switch p := e.code.Parameter(each.Name); {
+	case isSplit([]string{each.Text}):
+		e.form.Add(each.Name+".from", string(definition.FromJob))
+		e.form.Add(each.Name+".ref", each.Text)
+	case each.Text != "" && p != nil && p.Type.Numeric():
+		e.form.Add(each.Name+".list", each.Text)
+	case each.Text != "" && !strings.HasPrefix(each.Text, definition.SweepScheme):
+		e.addEach(userapi.Each{Name: each.Name, Values: strings.Split(each.Text, ",")})
 	case each.Text != "":
 		id, result, _ := strings.Cut(strings.TrimPrefix(each.Text, "sweep:"), "/")
 		if source, err := e.Sweeps.Head(e.ctx, e.user, id); err == nil {
@@ -143,6 +153,8 @@ func (e *earlierSweep) addTable() {
 	w.Flush()
 
 	e.form.Add("form.rows", "table")
+	e.form.Add("form.carry", strings.Join(e.Rows.Keep, ", "))
+	e.form.Add("form.column", strings.Join(columnTexts(e.Rows.Column), ", "))
 	if text.Len() < maxText/2 { // browsers add a byte to each line
 		e.form.Add(tableField, text.String())
 	} else {

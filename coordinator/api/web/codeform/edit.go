@@ -38,6 +38,11 @@ type editor struct {
 
 // addExamples puts the examples of a code into a form, as files that it has already.
 func (f *codeForm) addExamples(form *request.Form) {
+	for _, p := range f.code.Parameters {
+		if p.Example != nil {
+			form.Add(p.Name, *p.Example)
+		}
+	}
 	for i := range f.code.Inputs {
 		if example := f.example(&f.code.Inputs[i]); example != nil {
 			form.Add(example.upload.Name+".keep", f.encrypt(example.upload.Name, keptUpload{*example.upload, time.Now()}))
@@ -54,7 +59,7 @@ func besidesExample(d *definition.Definition) string {
 		}
 	}
 	for _, p := range d.Parameters {
-		if p.Required {
+		if p.Required && p.Example == nil {
 			names = append(names, cmp.Or(p.Title, p.Name))
 		}
 	}

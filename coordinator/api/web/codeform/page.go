@@ -47,7 +47,8 @@ type formPage struct {
 	Programs     []program
 	Sweep        sweepFields
 
-	Root string // for links to the manual
+	Root  string // for links to the manual
+	Newer *link  // to the form of a newer version
 }
 
 // sweepFields are the fields that only a sweep needs.
@@ -58,6 +59,8 @@ type sweepFields struct {
 	TableErrors []string
 	Example     string // the first line of a table
 	Tally       *tally // nil unless something varies
+	CanPair     bool
+	sweepOptions
 }
 
 // earlierJob is the job that is run again.
@@ -121,7 +124,10 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		p.Inputs[len(p.Inputs)-1].MaxSize = int64(f.Jobs.UploadLimit(in))
 	}
 	p.Ref, p.CheckURL = f.ref, f.path("api", "v1", "uploads", "check")
-	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample()
+	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample() || besidesExample(f.code) == ""
+	if newer := f.Definitions.Newer(f.user, f.code.Name, f.code.Version); newer != "" {
+		p.Newer = &link{f.path("codes", f.code.Name+"@"+newer), newer}
+	}
 	p.BesidesExample, p.IsSent = besidesExample(f.code), f.store != nil
 	changes := f.changes(a)
 	for i := range f.code.Parameters {
@@ -145,6 +151,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 func (f *codeForm) addSweep(p *formPage, a *answers, problems []definition.Problem, nameError string) {
 	p.Sweep = sweepFields{
 		Replace: a.replace, Table: a.table, Tally: a.tally, Example: "row",
+		CanPair: len(f.code.Inputs) > 1, sweepOptions: a.options,
 		Name: field{ID: fieldID(nameField), Name: nameField, Value: a.name, Error: nameError},
 	}
 	for _, in := range f.code.Inputs[:min(len(f.code.Inputs), 1)] {

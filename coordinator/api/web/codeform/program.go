@@ -186,6 +186,21 @@ func (c *call) sweepLine(code *definition.Definition, s *submit) string {
 		}
 		flags = append(flags, "--each "+shellword.Quote(each.Name+"="+text))
 	}
+	for _, text := range columnTexts(s.choice.Column) {
+		flags = append(flags, "--column "+shellword.Quote(text))
+	}
+	for _, name := range s.choice.Keep {
+		flags = append(flags, "--keep "+shellword.Quote(strings.TrimSpace(name)))
+	}
+	if s.Pair {
+		flags = append(flags, "--pair")
+	}
+	if s.Parallel != nil {
+		flags = append(flags, fmt.Sprint("--parallel ", *s.Parallel))
+	}
+	if s.MaxFailures != nil {
+		flags = append(flags, fmt.Sprint("--max-failures ", *s.MaxFailures))
+	}
 	return c.submitLine("sweep", flags)
 }
 

@@ -2,6 +2,7 @@ package codeform
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,7 +16,7 @@ import (
 // the client itself, which shared/python/src/consort/_code.py has.
 var pythonReserved = strings.Fields(`False None True and as assert async await break class continue def del elif else
 	except finally for from global if import in is lambda nonlocal not or pass raise return try while with yield
-	name each rows params settings replace reuse`)
+	name each rows params settings replace reuse columns keep pair parallel max_failures`)
 
 var (
 	pythonName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
@@ -46,6 +47,25 @@ func (c *call) pythonSweep(code *definition.Definition, s *submit) string {
 	arguments = appendDictionary(arguments, "each", each)
 	if s.Rows != nil {
 		arguments = append(arguments, `rows=Table.read("rows.csv")`)
+	}
+	var columns []string
+	for _, name := range slices.Sorted(maps.Keys(s.choice.Column)) {
+		columns = append(columns, pythonQuote(name)+": "+pythonQuote(s.choice.Column[name]))
+	}
+	arguments = appendDictionary(arguments, "columns", columns)
+	if len(s.choice.Keep) > 0 {
+		arguments = append(arguments, "keep="+pythonList(s.choice.Keep, func(name string) string {
+			return pythonQuote(strings.TrimSpace(name))
+		}))
+	}
+	if s.Pair {
+		arguments = append(arguments, "pair=True")
+	}
+	if s.Parallel != nil {
+		arguments = append(arguments, fmt.Sprint("parallel=", *s.Parallel))
+	}
+	if s.MaxFailures != nil {
+		arguments = append(arguments, fmt.Sprint("max_failures=", *s.MaxFailures))
 	}
 	if s.Replace {
 		arguments = append(arguments, "replace=True")

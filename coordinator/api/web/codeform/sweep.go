@@ -16,6 +16,7 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
@@ -23,7 +24,9 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/setting"
+	"consort/shared/sweep"
 	"consort/shared/userapi"
+	"consort/shared/value"
 )
 
 // A sweep has these fields, besides those of vary.go and table.go:
@@ -31,10 +34,33 @@ import (
 //	form.name     its name
 //	form.replace  is set if rows that differ from those of the sweep with this name run again
 //	form.count    the number of jobs that the button Run names
+//	form.pair, form.parallel, form.failures  see sweepOptions
 const nameField = "form.name"
 
 // unsentSHA256 stands for a file that is not stored yet. Any SHA-256 will do for a count.
 var unsentSHA256 = strings.Repeat("0", 64)
+
+// sweepOptions are as the user has typed them.
+type sweepOptions struct {
+	Pair                  bool
+	Parallel, MaxFailures string
+}
+
+func readSweepOptions(form *request.Form) sweepOptions {
+	return sweepOptions{form.TakeAll("form.pair") != nil, last(form.TakeAll("form.parallel")), last(form.TakeAll("form.failures"))}
+}
+
+// limit returns nil for an empty field.
+func (s *submit) limit(title, text string) *int {
+	if strings.TrimSpace(text) == "" {
+		return nil
+	}
+	n, err := value.ParseWhole(text, 32)
+	if err != nil {
+		s.problems = append(s.problems, definition.Problem{Name: title, Why: err.Error()})
+	}
+	return new(int(n))
+}
 
 // isSweep reports whether something varies.
 func (f *codeForm) isSweep(a *answers) bool {
@@ -55,7 +81,8 @@ type submit struct {
 	userapi.SubmitSweep
 	problems  []definition.Problem // that only the form can see
 	notes     []string
-	hasUnsent bool // it has files of which only the names are known
+	hasUnsent bool         // it has files of which only the names are known
+	choice    sweep.Choice // that has given Rows
 }
 
 func (f *codeForm) newSubmit(a *answers) *submit {
@@ -63,8 +90,13 @@ func (f *codeForm) newSubmit(a *answers) *submit {
 		Name: a.name, Definition: f.ref, Replace: a.replace, Values: maps.Clone(a.request.Parameters),
 		Settings: map[string][]string{}, Files: map[string]userapi.SweepFile{},
 	}}
+	if s.Replace { // else the sweep keeps its version
+		s.Definition = f.published.Record.Ref()
+	}
+	s.Pair, s.choice = a.options.Pair, a.table.choice
+	s.Parallel, s.MaxFailures = s.limit("Rows at once", a.options.Parallel), s.limit("Stop after", a.options.MaxFailures)
 	if rows := a.table.rows; rows != nil {
-		s.Rows = &userapi.RowsTable{Columns: rows.Columns, Units: rows.Units, Rows: slices.Clone(rows.Rows)}
+		s.Rows = &userapi.RowsTable{Columns: rows.Columns, Units: rows.Units, Rows: slices.Clone(rows.Rows), Keep: rows.Keep}
 	}
 	for _, set := range setting.All {
 		if texts := set.Texts(&a.request.Values); len(texts) > 0 {
@@ -131,6 +163,8 @@ func (s *submit) addInput(in *definition.Input, a *answers) {
 	switch values = append(values, files...); {
 	case varies && answer.sweep != "" && slices.Equal(values, []string{answer.sweep}):
 		s.Each = append(s.Each, userapi.Each{Name: in.Name, Text: answer.sweep})
+	case varies && isSplit(values):
+		s.Each = append(s.Each, userapi.Each{Name: in.Name, Text: values[0]})
 	case varies && len(values) == 0:
 		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "choose its files, or a sweep"})
 	case varies && slices.Contains(values, answer.sweep):
@@ -218,7 +252,12 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 		return t
 	}
 	t.describe(change, append(s.notes, change.Notes...))
-	t.Estimate = f.estimate(a, t.Jobs)
+	if change.Version != f.code.Version {
+		t.Headline, t.Differs = t.Headline+" of version "+change.Version, true
+	}
+	if !change.RowsFollow {
+		t.Estimate = f.estimate(a, t.Jobs)
+	}
 	return t
 }
 
@@ -267,19 +306,24 @@ func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 			change.New, change.Again+change.Replaced, change.Kept)
 	}
 
+	if change.RowsFollow {
+		t.Headline, t.CanTry = "one job for each file", false
+		return
+	}
+
 	names := map[string]string{}
 	for _, row := range change.First {
 		maps.Copy(names, row.Cells)
 	}
 	t.Columns = slices.Sorted(maps.Keys(names))
 	for _, row := range change.First {
-		cells := []string{row.Name}
+		cells := []string{sweep.ShortName(row.Name)}
 		for _, name := range t.Columns {
 			cells = append(cells, row.Cells[name])
 		}
 		t.First = append(t.First, cells)
 	}
-	if more := change.Jobs() + change.Kept - len(t.First); more > 0 {
+	if more := cmp.Or(change.Jobs(), change.Kept) - len(t.First); more > 0 {
 		t.More = page.Count(more, "more row")
 	}
 }

@@ -2,6 +2,7 @@ package codeform
 
 import (
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,6 +19,8 @@ import (
 //	form.table        its text
 //	form.upload       its file, which counts in place of the text
 //	form.upload.keep  the file that the form has already
+//	form.column       NAME=COLUMN, with commas
+//	form.carry        the columns to keep, with commas
 const (
 	tableField  = "form.table"
 	tableUpload = "form.upload"
@@ -29,6 +32,9 @@ type tableAnswer struct {
 	Text string
 	File *choice // the uploaded one, as the form keeps it
 
+	Column, Keep string
+
+	choice sweep.Choice
 	unsent bool // the user has chosen a file that is not sent yet
 	rows   *userapi.RowsTable
 	notes  []string
@@ -37,8 +43,12 @@ type tableAnswer struct {
 func (f *codeForm) readTable(a *answers, form *request.Form) {
 	t, asInput := &a.table, &definition.Input{Name: tableUpload}
 	t.On, t.Text = last(form.TakeAll("form.rows")) == "table", last(form.TakeAll(tableField))
+	t.Column, t.Keep = last(form.TakeAll("form.column")), last(form.TakeAll("form.carry"))
 	if !t.On {
 		return
+	}
+	if err := t.readChoice(f.code, form); err != nil {
+		a.problems = append(a.problems, definition.Problem{Name: tableField, Why: err.Error()})
 	}
 	answer := f.readInput(a, asInput, form)
 	if t.unsent = len(answer.unsent) > 0; t.unsent {
@@ -61,9 +71,29 @@ func (f *codeForm) readTable(a *answers, form *request.Form) {
 	}
 
 	var err error
-	if t.rows, t.notes, err = sweep.ReadRows(f.ctx, source); err != nil {
+	if t.rows, t.notes, err = sweep.ReadRows(f.ctx, source, t.choice); err != nil {
 		a.problems = append(a.problems, definition.Problem{Name: tableField, Why: err.Error()})
 	}
+}
+
+func (t *tableAnswer) readChoice(code *definition.Definition, form *request.Form) (err error) {
+	list := func(text string) []string { return lines(strings.ReplaceAll(text, ",", "\n")) }
+	t.choice = sweep.Choice{Code: code, Keep: list(t.Keep)}
+	for _, p := range code.Parameters {
+		if form.Values[p.Name+".vary"] != nil {
+			t.choice.Given = append(t.choice.Given, p.Name)
+		}
+	}
+	t.choice.Column, err = sweep.ParseColumns(list(t.Column))
+	return err
+}
+
+// columnTexts returns NAME=COLUMN for each chosen column.
+func columnTexts(columns map[string]string) (texts []string) {
+	for _, name := range slices.Sorted(maps.Keys(columns)) {
+		texts = append(texts, name+"="+columns[name])
+	}
+	return texts
 }
 
 // column returns the number of the column for a parameter, input or resource; -1 if there is none.

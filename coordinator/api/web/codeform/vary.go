@@ -147,10 +147,13 @@ func (f *codeForm) sweepResults(in *definition.Input, chosen string) (all []choi
 
 // varies reports whether each file of an input gets a job of its own.
 func (answer *inputAnswer) varies(in *definition.Input) bool {
+	references, uploads := answer.chosen(in)
+	if isSplit(references) {
+		return true
+	}
 	if in.Multiplicity.Many() {
 		return answer.each
 	}
-	references, uploads := answer.chosen(in)
 	return answer.from == fromSweep || len(references)+len(uploads)+len(answer.unsentFiles()) > 1
 }
 
@@ -160,4 +163,8 @@ func (answer *inputAnswer) unsentFiles() []string {
 		return nil
 	}
 	return answer.unsent
+}
+
+func isSplit(values []string) bool {
+	return len(values) == 1 && strings.HasPrefix(values[0], definition.EachScheme)
 }

@@ -82,6 +82,7 @@ func TestEveryPageAndLink(t *testing.T) {
 	for file := range filesBelow(t, "../../../../docs", ".md") {
 		address := "/help/" + strings.TrimSuffix(file, ".md")
 		_, content, _ := strings.Cut(v.open(file, address), "<main")
+		content, _, _ = strings.Cut(content, "</main>")
 		if !strings.Contains(content, "</article>") || strings.Contains(content, "raw HTML omitted") {
 			t.Errorf("%s is not shown whole; write text with < between backticks", file)
 		}

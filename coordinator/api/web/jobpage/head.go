@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -36,10 +37,12 @@ type jobHead struct {
 	CanShare            bool
 	SharedBy            string // the owner, if the job is only shared with the user
 	Relatives           []relative
+	Newer               string // version of the code
+	Outdated            []string
 }
 
 func (d *jobData) title() string {
-	return cmp.Or(d.Row, d.Label, d.Definition.Title, d.Job.Job.Definition)
+	return cmp.Or(sweep.ShortName(d.Row), d.Label, d.Definition.Title, d.Job.Job.Definition)
 }
 
 func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
@@ -48,6 +51,11 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 		Phase: d.Phase, Title: d.title(), CodeURL: v.path("codes", code), Code: code, Version: d.DefinitionVersion,
 		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"), CodeNotice: v.Jobs.DefinitionNotice(d.Job),
 		Relatives: v.relatives(ctx, d),
+	}
+	h.Newer = v.Jobs.NewerVersion(v.user, d.Job)
+	outdated, _ := v.Jobs.Outdated(v.user, d.Job) // the job was just read from the same state
+	for _, note := range outdated {
+		h.Outdated = append(h.Outdated, page.Sentence(note))
 	}
 	if ids.IsDraft(d.DefinitionVersion) {
 		h.CodeURL = v.path("codes", code+"@"+ids.NewestDraft)

@@ -1,16 +1,19 @@
 package jobpage
 
 import (
+	"slices"
+
 	"consort/coordinator/api/page"
 	"consort/coordinator/usage"
 	"consort/shared/usagetext"
+	"consort/shared/userapi"
 )
 
 // useFact is what all attempts of a job have used.
 type useFact struct {
 	page.Use
 	HasGPUs    bool
-	Factors    []string // of each site
+	Factors    []string // of each site; nil if no site has some
 	LineageURL string
 }
 
@@ -25,6 +28,9 @@ func (v *jobView) useFact(d *jobData) *useFact {
 	f := &useFact{
 		Use: page.NewUse(footprint.Total), HasGPUs: footprint.Total.GPUHours > 0,
 		LineageURL: v.path("usage", "footprint") + "?job=" + d.Id,
+	}
+	if !slices.ContainsFunc(footprint.Parts, func(part userapi.FootprintPart) bool { return part.Factors != nil }) {
+		return f
 	}
 	for _, part := range footprint.Parts {
 		f.Factors = append(f.Factors, part.Site+": "+usagetext.Factors(part.Factors))

@@ -28,6 +28,8 @@ type change func(v *sweepView, ctx context.Context, form *request.Form) error
 var changes = map[string]change{
 	"retry":  (*sweepView).retry,
 	"abort":  (*sweepView).abort,
+	"pause":  (*sweepView).pause,
+	"resume": (*sweepView).resume,
 	"delete": (*sweepView).remove,
 	"keep":   (*sweepView).keep,
 	"share":  (*sweepView).share,
@@ -48,6 +50,8 @@ type changePage struct {
 
 // reader is a user or group with which a sweep is shared. The field with its name ends that.
 type reader struct{ Title, Field, Name string }
+
+const versionField = "form.version"
 
 // retryField is a value that a retry can change.
 type retryField struct{ Name, Title, About, Unit, Value, Has string }
@@ -140,7 +144,16 @@ func (v *sweepView) addRetry(p *changePage, typed *request.Form) error {
 		}
 		p.Fields = append(p.Fields, f)
 	}
-	d := v.Definition
+	d, about := v.Definition, "Rows that start later get it, too."
+	if newer := v.Definitions.Newer(v.user, d.Name, d.Version); newer != "" {
+		about = "The newer version " + newer + " exists. " + about
+	}
+	add(retryField{Name: versionField, Title: "Version of the code", About: about}, d.Version)
+	if typed != nil { // its parameters can be needed
+		if next, err := v.Definitions.Find(v.user, d.Name+"@"+cmp.Or(p.Fields[0].Value, d.Version)); err == nil {
+			d = next.Definition
+		}
+	}
 	for _, parameter := range d.Parameters {
 		if !parameter.Secret && !parameter.Multiplicity.Many() {
 			title := cmp.Or(parameter.Title, parameter.Name)
@@ -174,10 +187,14 @@ func (v *sweepView) valueOf(name string, rows []int, usual string) string {
 
 // retry gives new jobs to failed rows. Each field of the form that is not empty changes a value.
 func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
-	r := userapi.RetrySweep{Where: v.options["where"], Values: map[string][]string{}}
+	r := userapi.RetrySweep{Where: v.options["where"], Values: map[string][]string{}, Settings: map[string][]string{}}
 	for name, values := range form.Values {
 		switch text := strings.TrimSpace(values[0]); {
 		case text == "":
+		case name == versionField:
+			r.Version = text
+		case name == setting.AvoidSiteField:
+			r.Settings[name] = append(slices.Clone(v.Settings()[name]), text)
 		case name == setting.RunLimitField:
 			limit, typed := setting.Find(name), new(setting.Values)
 			if err := limit.SetTyped(typed, text); err != nil {
@@ -186,7 +203,7 @@ func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 			if most := v.Definition.Duration.Max; *typed.RunLimit > int64(most.Std().Seconds()) {
 				return httperror.BadRequest("the run limit must be at most " + most.Text())
 			}
-			r.Settings = map[string][]string{name: limit.Texts(typed)}
+			r.Settings[name] = limit.Texts(typed)
 		default:
 			r.Values[name] = values
 		}
@@ -197,6 +214,14 @@ func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 
 func (v *sweepView) abort(ctx context.Context, _ *request.Form) error {
 	return v.Sweeps.Abort(ctx, v.user, v.Record.Id)
+}
+
+func (v *sweepView) pause(ctx context.Context, _ *request.Form) error {
+	return v.Sweeps.Pause(ctx, v.user, v.Record.Id)
+}
+
+func (v *sweepView) resume(ctx context.Context, _ *request.Form) error {
+	return v.Sweeps.Resume(ctx, v.user, v.Record.Id, userapi.SweepLimits{})
 }
 
 func (v *sweepView) remove(ctx context.Context, _ *request.Form) error {

@@ -16,6 +16,7 @@ import (
 const (
 	groupVaried   = "Varied"
 	groupChanged  = "Changed by a retry"
+	groupKept     = "Kept from the table"
 	groupReturned = "Returned by the code"
 	groupJob      = "Job"
 )
@@ -42,7 +43,8 @@ func (c *column) number(row int) (float64, bool) {
 // the jobs.
 func (v *sweepView) columns() (all []*column) {
 	groups := map[sweeps.Kind]string{
-		sweeps.Varied: groupVaried, sweeps.Changed: groupChanged, sweeps.Returned: groupReturned,
+		sweeps.Varied: groupVaried, sweeps.Changed: groupChanged, sweeps.Kept: groupKept,
+		sweeps.Returned: groupReturned,
 	}
 	numbers := map[string]*column{}
 	for _, given := range v.Columns() {
@@ -59,6 +61,7 @@ func (v *sweepView) columns() (all []*column) {
 		}
 	}
 	all = slices.DeleteFunc(all, func(c *column) bool { return isError[c] })
+	slices.SortStableFunc(all, func(a, b *column) int { return cmp.Compare(a.Kind, b.Kind) }) // the version comes last there
 
 	ran := &column{id: "job.ran", group: groupJob, Column: sweeps.Column{
 		Name: "run time", Unit: "s", Type: returned.Number, Cell: func(row int) string {

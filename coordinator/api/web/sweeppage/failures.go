@@ -12,6 +12,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/setting"
+	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -36,6 +37,9 @@ type failure struct {
 	ChangeURL, Where  string
 	Cure              *cure // nil if no greater limit would help
 	IsFirst           bool
+	Place             string // where all have failed
+	Avoid             field  // for a retry at another site; it has no value if there is none
+	Newer             string // version of the code
 }
 
 // cure is a field for more memory or time.
@@ -72,6 +76,9 @@ func (v *sweepView) newFailure(id, where string, rows int) failure {
 	if rows == 1 {
 		f.RowsText, f.Button = "Show the row", "Retry it"
 	}
+	if f.Newer = v.Definitions.Newer(v.user, v.Definition.Name, v.Definition.Version); f.Newer != "" {
+		f.Button += " with " + v.Definition.Version
+	}
 	if v.may(auth.ChangeJob) {
 		f.RetryURL = v.below("retry")
 		f.ChangeURL = f.RetryURL + "?" + url.Values{"where": {where}}.Encode()
@@ -87,7 +94,13 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 	rows := page.Count(group.Rows, "row")
 	f.Title, f.Reason, f.Shared = rows+" ended with", page.PlainError(group.Reason), sharedText(group)
 	if group.Job != "" {
-		f.Row, f.JobURL = group.Row, v.path("jobs", group.Job)
+		f.Row, f.JobURL = sweep.ShortName(group.Row), v.path("jobs", group.Job)
+	}
+	if f.Place = group.Site; group.Node != "" {
+		f.Place += ", on the node " + group.Node
+	}
+	if group.Elsewhere {
+		f.Avoid = field{setting.AvoidSiteField, group.Site}
 	}
 	switch class := definition.Class(group.Class); {
 	case group.ID == userapi.InputFailed:
@@ -105,6 +118,10 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 			had, most := config.Size(j.Spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes()), v.Definition.Limits.Memory.Max
 			f.offer(definition.ResourcePrefix+"memory", "Memory", had.String(), max(had, min(2*had, most)).String())
 		}
+	case group.Elsewhere && group.CompletedThere == 0:
+		f.Advice = "No row has completed at that site, so it may lack something that the code needs."
+	case f.Newer != "":
+		f.Advice = "The newer version " + f.Newer + " exists."
 	case class == definition.ClassUser || class == definition.ClassDefinition:
 		f.Advice = "With the same values, a retry will probably fail again."
 	}

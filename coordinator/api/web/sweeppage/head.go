@@ -21,13 +21,24 @@ type head struct {
 	Phase, Name, Rows, Varies               string
 	Code, CodeURL, Version                  string
 	AgainURL, ShareURL, AbortURL, DeleteURL string
+	PauseURL, ResumeURL                     string
+	Notices                                 []string // of its versions
 }
 
-func (v *sweepView) head() head {
+func (v *sweepView) head(view *userapi.Sweep) head {
 	r := v.Record
 	h := head{
-		Phase: string(r.Phase()), Name: r.Name, Rows: page.Count(int(r.Rows), "row"), Varies: r.Varies,
-		Code: r.Definition, CodeURL: v.path("codes", r.Definition), Version: r.DefinitionVersion,
+		Phase: page.SweepPhase(r), Name: r.Name, Rows: page.Count(int(r.Rows), "row"), Varies: r.Varies,
+		Code: r.Definition, CodeURL: v.path("codes", r.Definition),
+	}
+	var versions []string
+	for _, version := range view.Versions {
+		if versions = append(versions, version.Version); version.Notice != "" {
+			h.Notices = append(h.Notices, version.Notice)
+		}
+	}
+	if h.Version = strings.Join(versions, " and "); view.NewerVersion != "" {
+		h.Version += " (" + view.NewerVersion + " is newer)"
 	}
 	if ids.IsDraft(r.DefinitionVersion) {
 		h.CodeURL = v.path("codes", r.Definition+"@"+ids.NewestDraft)
@@ -41,7 +52,12 @@ func (v *sweepView) head() head {
 	if r.Owner == v.user.Owner() {
 		h.AgainURL = h.CodeURL + "?from=" + r.Id
 	}
-	if r.HasWork() || r.Counts.GetHeld() > 0 {
+	if r.Paused || r.HasStopped() && r.WithoutJob() > 0 {
+		h.ResumeURL = v.below("resume")
+	} else if view.Counts.Waiting > 0 && !r.Aborting {
+		h.PauseURL = v.below("pause")
+	}
+	if !r.HasEnded() {
 		h.AbortURL = v.below("abort")
 	}
 	if !r.HasWork() {

@@ -9,14 +9,17 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/sweeps"
+	"consort/shared/returned"
+	"consort/shared/ticks"
 	"consort/shared/uws"
 )
 
 const (
-	maxPoints  = 1000 // a larger sweep is sampled
-	plotHeight = 300  // pixels, of the area with the values
-	laneHeight = 18
-	colours    = 5
+	maxPoints   = 1000 // a larger sweep is sampled
+	plotHeight  = 300  // pixels, of the area with the values
+	laneHeight  = 18
+	colours     = 5
+	labelDigits = 3
 )
 
 // plot shows one column against another.
@@ -34,6 +37,8 @@ type plot struct {
 	Lanes                        []*lane
 	LabelsY, TitleY, Height      int
 	HasLongLabels                bool
+
+	Map *cellMap // in place of points, for a grid
 }
 
 // columnList is a list from which the user chooses a column.
@@ -85,6 +90,12 @@ func sample(total int) []int {
 func (v *sweepView) plot() *plot {
 	columns, rows := v.columns(), sample(v.Len())
 	x, y, colour := v.chooseColumns(columns)
+	grid := v.chooseGrid(columns, x, y, rows)
+	if grid != nil {
+		if x, y = grid.x.column, grid.y.column; colour == nil || colour == x || colour == y || !v.options.Has("colour") {
+			colour = firstResult(columns)
+		}
+	}
 	p := &plot{
 		LogX: v.options.Has("logx"), LogY: v.options.Has("logy"), Kept: v.keptOptions(tableOptions...),
 		XTitle: strings.TrimSuffix(x.Name+", "+x.Unit, ", "), YName: y.Name, YUnit: y.Unit,
@@ -92,6 +103,10 @@ func (v *sweepView) plot() *plot {
 			{"x", "x", choices(columns, x)}, {"y", "y", choices(columns, y)},
 			{"colour", "Colour", append([]choice{{Value: "-", Title: "none"}}, choices(columns, colour)...)},
 		},
+	}
+	if grid != nil {
+		v.addMap(p, grid, colour)
+		return p
 	}
 	if !v.options.Has("x") && !v.options.Has("y") { // the form always sends them
 		p.LogX, p.LogY = p.LogX || spansDecades(x, rows), p.LogY || spansDecades(y, rows)
@@ -106,7 +121,7 @@ func (v *sweepView) plot() *plot {
 	if x.group == groupVaried && p.Sample == "" {
 		p.addTraces(points, slices.DeleteFunc(columns, func(c *column) bool { return c == x || c.group != groupVaried }))
 	}
-	p.addLabels(xAxis, yAxis)
+	p.addLabels(xAxis.ticks(), yAxis.ticks())
 	return p
 }
 
@@ -120,12 +135,18 @@ func (v *sweepView) chooseColumns(columns []*column) (x, y, colour *column) {
 		return nil
 	}
 	x = cmp.Or(findColumn(columns, v.options.Get("x")), columns[0])
-	y = cmp.Or(findColumn(columns, v.options.Get("y")),
-		first(func(c *column) bool { return c.isNumber() && (c.group == groupReturned || c.group == groupJob) }))
+	y = cmp.Or(findColumn(columns, v.options.Get("y")), firstResult(columns))
 	if v.options.Has("colour") {
 		return x, y, findColumn(columns, v.options.Get("colour"))
 	}
 	return x, y, first(func(c *column) bool { return c.group == groupVaried && c != x })
+}
+
+// firstResult returns the first returned number, or else the run time.
+func firstResult(columns []*column) *column {
+	return columns[slices.IndexFunc(columns, func(c *column) bool {
+		return c.isNumber() && (c.group == groupReturned || c.group == groupJob)
+	})]
 }
 
 func choices(columns []*column, chosen *column) (all []choice) {
@@ -149,15 +170,20 @@ func (p *plot) addLegend(c *column, rows []int) func(row int) int {
 	if c.isNumber() {
 		size = max(1, (len(texts)+colours-1)/colours)
 	}
+	short := texts
+	if c.Type == returned.Number {
+		short = ticks.Short(texts, labelDigits)
+	}
 	for some := range slices.Chunk(texts, size) {
 		if len(p.Legend) == colours {
 			p.Legend = append(p.Legend, legendEntry{0, "other"})
 			break
 		}
-		entry := legendEntry{len(p.Legend) + 1, some[0]}
+		entry := legendEntry{len(p.Legend) + 1, short[0]}
 		if len(some) > 1 {
-			entry.Text += " to " + some[len(some)-1]
+			entry.Text += " to " + short[len(some)-1]
 		}
+		short = short[len(some):]
 		for _, text := range some {
 			byText[text] = entry.Colour
 		}
@@ -259,12 +285,15 @@ func (p *plot) addTraces(points []point, others []*column) {
 	}
 }
 
-func (p *plot) addLabels(x, y *axis) {
-	for _, t := range y.ticks() {
+func (p *plot) addLabels(x, y []tick) {
+	for _, t := range y {
 		p.YTicks = append(p.YTicks, label{At: fmt.Sprint(pixels(t.at)), Text: t.label})
 		p.HasLongLabels = p.HasLongLabels || len(t.label) > 7
 	}
-	ticks := x.ticks()
+	p.XTicks = labelsAcross(x)
+}
+
+func labelsAcross(ticks []tick) (labels []label) {
 	for i, t := range ticks {
 		shown := label{At: percent(t.at), Text: t.label}
 		if t.at > 0.93 && len(t.label) > 4 {
@@ -273,6 +302,7 @@ func (p *plot) addLabels(x, y *axis) {
 		if i%2 == 1 && len(ticks) > 3 {
 			shown.Class += " wide-only"
 		}
-		p.XTicks = append(p.XTicks, shown)
+		labels = append(labels, shown)
 	}
+	return labels
 }

@@ -2,7 +2,7 @@
 //
 //	head.go      progress, chain and fixed values
 //	failures.go  failed rows by their reason, and what may cure them
-//	plot.go      the plot; axis.go places its values
+//	plot.go      the plot; axis.go places its values, and map.go draws a grid
 //	table.go     the rows; columns.go has what table and plot can show, numbers.go formats it
 //	change.go    the pages that ask before a retry, an abort and other changes
 //	link.go      the table for programs such as TOPCAT

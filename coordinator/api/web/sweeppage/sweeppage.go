@@ -167,7 +167,10 @@ func (h *Handlers) getSweepLive(c *fiber.Ctx) error {
 
 // parts makes the parts of the page that change, each as an element with an id. rows are those of the table.
 func (v *sweepView) parts(ctx context.Context, rows []int) (parts []live.Part, err error) {
-	view := v.View()
+	view, err := v.Sweeps.View(v.user, v.Sheet)
+	if err != nil {
+		return nil, err
+	}
 	facts, err := v.facts(&view)
 	if err != nil {
 		return nil, err
@@ -177,7 +180,7 @@ func (v *sweepView) parts(ctx context.Context, rows []int) (parts []live.Part, e
 		id      string
 		content any
 	}{
-		{"head", v.head()}, {"progress", v.progress(&view)}, {"failures", v.failures(ctx, &view)},
+		{"head", v.head(&view)}, {"progress", v.progress(&view)}, {"failures", v.failures(ctx, &view)},
 		{"plot-form", plot}, {"figure", plot}, {"facts", facts}, {"table", v.table(rows)},
 	} {
 		html, err := v.pages.Render("sweep", part.id, part.content)

@@ -238,3 +238,24 @@ func TestLargeSweep(t *testing.T) {
 		t.Errorf("the list of UWS has %d jobs, want also those of the rows", n)
 	}
 }
+
+func TestMapOfAGrid(t *testing.T) {
+	w := newWorld(t, "1 2 3")
+	w.alice.Submit("/codes/spectrum", "form.name", "scan", "form.count", "6", "energy.vary", "on",
+		"energy.list", "1 2 3", "angle.vary", "on", "angle.list", "0.5 0.666666666666667 1")
+	for i := range 8 {
+		w.complete(fmt.Sprint(i, ".123456789"))
+	}
+	w.Site.TakeLease().Fail(definition.ClassUser, "no events", siteapi.Facts{})
+	page := w.GetAs(coordtest.Alice, "/sweeps/scan").Text()
+	figure := find(t, page, `(?s)(<figure id="figure">.*?</figure>)`)
+	coordtest.CheckHas(t, page, "Partly completed")
+	coordtest.CheckHas(t, figure, `id="colour-bar"`, ">0.6667<", ">7.12<")
+	places := map[string]bool{}
+	for _, place := range regexp.MustCompile(`</title><rect x="\S+ y="\S+`).FindAllString(figure, -1) {
+		places[place] = true
+	}
+	if len(places) != 9 {
+		t.Errorf("the cells are at %v; want 9 places, also one for the failed row", places)
+	}
+}

@@ -17,6 +17,8 @@ import (
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
 	"consort/shared/returned"
+	"consort/shared/sweep"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -174,11 +176,12 @@ type header struct {
 }
 
 type tableRow struct {
-	Name, URL, Phase string
-	Given, Returned  []cell
-	Reason           string
-	Picture          string // its address
-	Ran, Site        string
+	Name, Short     string
+	URL, Phase      string
+	Given, Returned []cell
+	Reason          string
+	Picture         string // its address
+	Ran, Site       string
 }
 
 // cell is a value. Exact has all its digits if Text is rounded.
@@ -205,7 +208,13 @@ func (v *sweepView) table(rows []int) *table {
 	t.add(groupJob, v.header("job.ran", "Ran", "num "+t.Wide))
 	t.add(groupJob, v.header("job.site", "Site", t.Wide))
 
+	names := make([]string, len(rows))
 	for i, row := range rows {
+		names[i] = v.Name(row)
+	}
+	names = sweep.ShortNames(names)
+	for i, row := range rows {
+		t.Rows[i].Short = names[i]
 		r, shown := v.Row(row), &t.Rows[i]
 		shown.Name, shown.Phase, shown.Site, shown.Reason = v.Name(row), string(r.Phase), r.Site, page.PlainError(r.Reason)
 		if r.Job != "" {
@@ -274,6 +283,9 @@ func cellsOf(c *column, rows []int) (cells []cell, unit string) {
 		if x, ok := c.err.number(row); ok {
 			errors, shown.Error = append(errors, x), c.err.Cell(row)
 		}
+		if short := usertext.ShortenDecimals(shown.Text); c.group != groupReturned && c.isNumber() && len(shown.Text) > 12 {
+			shown.Text, shown.Exact = short, shown.Text
+		}
 		cells = append(cells, shown)
 	}
 	if c.group != groupReturned || c.Type != returned.Number {
@@ -306,7 +318,7 @@ const fitsImage = "image/fits"
 // pictureOutput returns the name of the output that the table shows as a picture: a preview if there is one.
 func pictureOutput(d *definition.Definition) (name string) {
 	for _, o := range d.Outputs {
-		if maxPicture[o.ContentType] == 0 || o.IsCollection() {
+		if maxPicture[o.TypeOf(o.File)] == 0 || o.IsCollection() {
 			continue
 		}
 		if o.Usage == "Preview" {

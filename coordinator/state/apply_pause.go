@@ -1,0 +1,58 @@
+package state
+
+import (
+	"consort/coordinator/command"
+	"consort/shared/uws"
+)
+
+// A sweep holds rows back by giving them no jobs. So the scheduler and the sites know nothing of its pause and limits.
+
+// HasStopped reports whether a sweep starts no further rows because too many have failed. Unlike a paused sweep, it
+// ends when its running rows do, so that whoever waits for it hears of the failures.
+func (s *Sweep) HasStopped() bool { return s.MaxFailures > 0 && s.NewFailures >= s.MaxFailures }
+
+// Room returns how many more jobs the pause and the limits of a sweep allow. It is negative if the sweep has too many.
+func (s *Sweep) Room() int64 {
+	limit := int64(MaxRows)
+	if s.Paused || s.HasStopped() {
+		limit = 0
+	} else if s.Parallel > 0 {
+		limit = int64(s.Parallel)
+	}
+	return limit - int64(s.Counts.GetQueued()+s.Counts.GetRunning())
+}
+
+// limit changes the limits of a sweep; l may be nil. Its pass takes back the jobs for which it has no room.
+func (s *Sweep) limit(l *command.SweepLimits) {
+	if l != nil && l.Parallel != nil {
+		s.Parallel = *l.Parallel
+	}
+	if l != nil && l.MaxFailures != nil {
+		s.MaxFailures = *l.MaxFailures
+	}
+	if s.Room() < 0 {
+		s.restartPass()
+	}
+}
+
+// countFailure counts a row that has just failed, unless only its input has.
+func (s *Sweep) countFailure(j *Job) {
+	if s.MaxFailures > 0 && j.FailedBy == "" && !s.Aborting {
+		s.NewFailures++
+		s.limit(nil)
+	}
+}
+
+// holdBack takes a job that has never run out of its row, if its sweep has too many jobs. It returns the job.
+func (t *tx) holdBack(j *Job) *Job {
+	if phase(j) != uws.Queued || j.StartedUs != 0 {
+		return j
+	}
+	s, r := t.sweep(j.Sweep), t.row(j.Sweep, j.RowIndex)
+	if s.Room() >= 0 || r.Job != j.Id {
+		return j
+	}
+	t.resetRow(s, r)
+	t.saveSweep(s)
+	return t.job(j.Id)
+}

@@ -1,0 +1,74 @@
+package sweeps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/userapi"
+)
+
+// Pause lets no further row start. Rows that run go on.
+func (s *Service) Pause(ctx context.Context, p auth.Principal, name string) error {
+	if err := s.checkLevel(command.LevelThirdRelease, "pauses of sweeps"); err != nil {
+		return err
+	}
+	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Paused: new(true)})
+}
+
+// Resume ends a pause, or a stop after failures, and changes the limits. Rows that have failed stay failed.
+func (s *Service) Resume(ctx context.Context, p auth.Principal, name string, limits userapi.SweepLimits) error {
+	if err := cmp.Or(s.checkLevel(command.LevelThirdRelease, "pauses of sweeps"), s.checkLimits(limits)); err != nil {
+		return err
+	}
+	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Paused: new(false), Limits: limitsOf(limits)})
+}
+
+// changeLimits is for a request that needs no new plan.
+func (s *Service) changeLimits(ctx context.Context, p auth.Principal, r *state.Sweep, limits userapi.SweepLimits) error {
+	if limitsOf(limits) == nil {
+		return nil
+	}
+	return s.change(ctx, p, r.Id, auth.ChangeJob, &command.ChangeSweep{Limits: limitsOf(limits)})
+}
+
+func (s *Service) checkLimits(l userapi.SweepLimits) error {
+	if limitsOf(l) == nil {
+		return nil
+	}
+	for _, n := range []*int{l.Parallel, l.MaxFailures} {
+		if n != nil && (*n < 0 || *n > state.MaxRows) {
+			return fmt.Errorf("%w: a limit of rows or of failures must be 1 to %d, or 0 for none", command.ErrInvalid,
+				state.MaxRows)
+		}
+	}
+	return s.checkLevel(command.LevelThirdRelease, "limits of sweeps")
+}
+
+// limitsOf returns nil if no limit changes.
+func limitsOf(l userapi.SweepLimits) *command.SweepLimits {
+	if l == (userapi.SweepLimits{}) {
+		return nil
+	}
+	convert := func(n *int) *uint32 {
+		if n == nil {
+			return nil
+		}
+		return new(uint32(*n))
+	}
+	return &command.SweepLimits{Parallel: convert(l.Parallel), MaxFailures: convert(l.MaxFailures)}
+}
+
+// whyHeldBack returns why no further row of a sweep starts until its owner acts, or "".
+func whyHeldBack(r *state.Sweep) string {
+	switch {
+	case r.HasStopped() && r.WithoutJob() > 0:
+		return fmt.Sprintf("it has stopped at its limit of %s; retry or resume it", count(int(r.MaxFailures), "failure"))
+	case r.Paused && r.HasWork():
+		return "it is paused; no further row starts until it is resumed"
+	}
+	return ""
+}

@@ -1,0 +1,168 @@
+package sweeps
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/definitions"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/returned"
+	"consort/shared/sweep"
+	"consort/shared/units"
+	"consort/shared/userapi"
+	"consort/shared/usertext"
+)
+
+// A row has the version of its job. Each new job gets the version of the sweep, so no plan stores one for a row.
+
+// DefinitionOf returns the version of the code with which a row runs or ran.
+func (s *Sheet) DefinitionOf(row int) *definition.Definition {
+	if s.current(row) == nil {
+		return s.Definition
+	}
+	return cmp.Or(s.rows[row].definition, s.Definition)
+}
+
+// countVersions notes the versions that the rows have, the oldest first.
+func (s *Sheet) countVersions() {
+	s.rowsOf = map[string]int{s.Definition.Version: s.Len()}
+	if s.versions = []*definition.Definition{s.Definition}; !s.plan.HasVersions {
+		return
+	}
+	s.versions, s.rowsOf = nil, map[string]int{}
+	for row := range s.Len() {
+		d := s.DefinitionOf(row)
+		if s.rowsOf[d.Version]++; s.rowsOf[d.Version] == 1 {
+			s.versions = append(s.versions, d)
+		}
+	}
+	slices.SortFunc(s.versions, func(a, b *definition.Definition) int { return sweep.CompareNames(a.Version, b.Version) })
+}
+
+// Outputs returns the outputs of all versions that the rows have.
+func (s *Sheet) Outputs() []definition.Output {
+	all := slices.Clip(s.Definition.Outputs)
+	for _, d := range s.versions {
+		for _, o := range d.Outputs {
+			if !slices.ContainsFunc(all, func(known definition.Output) bool { return known.Name == o.Name }) {
+				all = append(all, o)
+			}
+		}
+	}
+	return all
+}
+
+// hasOtherDefault reports whether the default of a parameter depends on the row's version.
+func (s *Sheet) hasOtherDefault(name string) bool {
+	return slices.ContainsFunc(s.versions, func(d *definition.Definition) bool {
+		return !slices.Equal(defaultOf(d, name), defaultOf(s.Definition, name))
+	})
+}
+
+// changedByVersions returns the parameters that nobody has given, and that still differ between rows.
+func (s *Sheet) changedByVersions() (names []string) {
+	for _, p := range s.Definition.Parameters {
+		if s.plan.HasVersions && !p.Secret && s.plan.Fixed[p.Name] == nil && !slices.Contains(s.plan.Columns, p.Name) &&
+			!slices.Contains(s.changed, p.Name) && s.hasOtherDefault(p.Name) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+const versionUCD = "meta.version"
+
+// versionColumn returns the column with the version of each row, under a name that the code does not use.
+func (s *Sheet) versionColumn(others []Column) Column {
+	name := "version"
+	for hasColumn(others, name) || s.Definition.Parameter(name) != nil || s.Definition.Input(name) != nil {
+		name = "code_" + name
+	}
+	return Column{
+		Name: name, Kind: Changed, Type: returned.Text, UCD: versionUCD, Description: "Version of the code",
+		Cell: func(row int) string { return s.DefinitionOf(row).Version },
+	}
+}
+
+func (s *Service) describeVersions(p auth.Principal, sheet *Sheet, view *userapi.Sweep) {
+	view.NewerVersion = s.cfg.Definitions.Newer(p, view.Definition, view.DefinitionVersion)
+	view.HasVersions = sheet.rowsOf[view.DefinitionVersion] < sheet.Len()
+	for _, d := range sheet.versions {
+		v := userapi.SweepVersion{Version: d.Version, Rows: sheet.rowsOf[d.Version]}
+		if published, err := s.cfg.Definitions.Get(d.Name + "@" + d.Version); err == nil {
+			v.Notice = published.Record.Notice()
+		}
+		view.Versions = append(view.Versions, v)
+	}
+}
+
+// notesOn returns what the user must know about the version and the pause of a sweep that is submitted or retried.
+func (s *Service) notesOn(p auth.Principal, n *saving) (notes []string) {
+	r := n.published.Record
+	if notice := r.Notice(); notice != "" {
+		notes = append(notes, notice)
+	}
+	if n.old == nil {
+		return notes
+	}
+	if newer := s.cfg.Definitions.Newer(p, r.Name, r.Version); newer != "" {
+		notes = append(notes, newerText(n.name, r, newer))
+	}
+	if n.old.Record.Paused {
+		notes = append(notes, "the sweep is paused; continue it with: consort sweep resume "+n.name)
+	}
+	return notes
+}
+
+func newerText(name string, r *state.Definition, newer string) string {
+	return fmt.Sprintf("the sweep runs %s %s, and the newer version %s exists. For the rows that failed or wait: "+
+		"consort sweep retry %s --version %[3]s. For all rows: submit %[1]s@%[3]s with --replace", r.Name, r.Version, newer, name)
+}
+
+// versionOfRetry returns the version that a retry names, or else that of the sweep.
+func (s *Service) versionOfRetry(old *Sheet, version string) (*definitions.Published, error) {
+	owner, name := s.cfg.Guard.ActingFor(old.Record.Owner), old.Record.Definition
+	if version = strings.TrimPrefix(usertext.Trim(version), name+"@"); version == "" {
+		return s.cfg.Definitions.Find(owner, versionOf(old.Record))
+	}
+	published, err := s.cfg.Definitions.Find(owner, name+"@"+version)
+	if errors.Is(err, definitions.ErrNotFound) {
+		return nil, fmt.Errorf("%w: %s has no version %.40q that you may run; see: consort definition show %[2]s",
+			command.ErrInvalid, name, version)
+	} else if err != nil {
+		return nil, err
+	}
+	for _, before := range old.Definition.Parameters {
+		now := published.Definition.Parameter(before.Name)
+		if now == nil {
+			continue
+		}
+		if now.Name != before.Name || now.Secret != before.Secret || before.Unit != "" && !units.Same(now.Unit, before.Unit) {
+			return nil, fmt.Errorf("%w: version %s has changed the unit, spelling or secrecy of %s, so one sweep cannot have "+
+				"rows of both versions; submit %s@%[2]s with --replace, or under another name",
+				command.ErrInvalid, published.Record.Version, before.Name, name)
+		}
+	}
+	return published, s.checkLevel(command.LevelThirdRelease, "retries with another version")
+}
+
+// isDropped reports whether all rows have a value for a name that a version of the code does not know.
+func (s *Sheet) isDropped(d *definition.Definition, name string) bool {
+	return s.plan.Fixed[name] != nil && !isResource(name) && d.Parameter(name) == nil && d.Input(name) == nil
+}
+
+// otherVersions counts the rows that keep a job of another version than the sweep gets.
+func (n *saving) otherVersions() (rows int) {
+	for i := 0; n.plan.HasVersions && i < n.old.Len(); i++ {
+		if n.plan.Rows[i].Since < n.generation && n.old.DefinitionOf(i).Version != n.published.Record.Version {
+			rows++
+		}
+	}
+	return rows
+}

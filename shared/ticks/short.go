@@ -1,0 +1,30 @@
+package ticks
+
+import (
+	"math"
+	"slices"
+	"strconv"
+)
+
+// Short rounds numbers to some significant digits. It keeps more if three digits of their spread need that, as with
+// Julian dates. Other texts stay as they are.
+func Short(texts []string, digits int) []string {
+	low, high := math.Inf(1), math.Inf(-1)
+	for _, text := range texts {
+		if x, err := strconv.ParseFloat(text, 64); err == nil && math.Abs(x) < 1e300 {
+			low, high = min(low, x), max(high, x)
+		}
+	}
+	if high > low {
+		digits = min(17, max(digits, Magnitude(max(high, -low))-Magnitude(high-low)+3))
+	}
+	short := slices.Clone(texts)
+	for i, text := range texts {
+		if x, err := strconv.ParseFloat(text, 64); err == nil {
+			if rounded := strconv.FormatFloat(x, 'g', digits, 64); len(rounded) < len(text) {
+				short[i] = rounded
+			}
+		}
+	}
+	return short
+}
