@@ -125,6 +125,23 @@ func (c *Config) CheckRule(rule *policy.Rule) error {
 	return batchSystems[c.Batch.System].checkPlacement(PlacementOf(rule))
 }
 
+// Rules reads the policy and its pins. Its result returns the first rule that allows a version of a code, or nil.
+func (c *Config) Rules() func(name, version, digest string) *policy.Rule {
+	p := openPolicy(c.Policy, c.State, func(batch.Placement) error { return nil }, slog.New(slog.DiscardHandler))
+	return func(name, stored, digest string) *policy.Rule {
+		version, _ := ids.SplitDraft(stored)
+		r := policy.Request{
+			Definition: name, Version: version, Digest: digest, Draft: ids.IsDraft(stored), Pinned: p.pins[name][stored],
+		}
+		for i := 0; p.readErr == nil && ids.ValidStoredVersion(stored) && i < len(p.policy.Allow); i++ {
+			if rule := &p.policy.Allow[i]; rule.AllowsCode(r) {
+				return rule
+			}
+		}
+		return nil
+	}
+}
+
 // current returns the policy, and reads it again if it has changed. The caller holds mu.
 func (p *policyFile) current() (*policy.Policy, error) {
 	if p.readErr == nil && !p.rulesFile.hasChanged() && !p.pinsFile.hasChanged() {

@@ -7,8 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/pelletier/go-toml/v2"
 
 	"consort/agent/attempt"
 	"consort/agent/batch"
@@ -33,11 +38,12 @@ const (
 type Trial struct {
 	Command   []string
 	Placement batch.Placement
-	Policy    *policy.Policy    // gives variables and software; its rules are not used. nil: it has none
-	Software  string            // name of the software that the job needs; empty: none
-	Resources siteapi.Resources // what is 0 is as small as the partition allows
-	RunLimit  time.Duration     // 0: a minute
-	MPI       bool              // the site's launcher starts the command once for each task
+	Policy    *policy.Policy     // gives variables and software; its rules are not used. nil: it has none
+	Software  string             // name of the software that the job needs; empty: none
+	Code      *definition.Bundle // in place of Software: the job gets its software, files and variables
+	Resources siteapi.Resources  // what is 0 is as small as the partition allows
+	RunLimit  time.Duration      // 0: a minute
+	MPI       bool               // the site's launcher starts the command once for each task
 }
 
 // BatchCheck examines the batch system of a site for package doctor. It works while the agent runs.
@@ -171,35 +177,59 @@ func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*attempt.R
 	})
 }
 
-// trialDefinition has the software, nodes, tasks, cores, GPUs, memory, seconds and launcher of a trial job.
+// trialDefinition has the nodes, tasks, cores, GPUs, memory, seconds and launcher of a trial job.
 const trialDefinition = `format = 2
 name = "` + trialName + `"
 version = "1"
 title = "Trial job"
-files = ["trial.sh"]
-software = [%s]
 resources = { nodes = %d, tasks = %d, cores = %d, gpus = %d, memory = "%d MiB" }
-duration = { default = "%[7]ds", max = "%[7]ds" }
+duration = { default = "%[6]ds", max = "%[6]ds" }
 output = [{ name = "none", main = true, file = "none" }]
 
 [run]
-command = ["/bin/sh", "trial.sh"]
+command = ["/bin/sh", "` + trialScript + `"]
 %s
 `
 
+const trialScript = "consort-trial.sh"
+
 // bundle returns the code of the trial job.
 func (t Trial) bundle() (*definition.Bundle, error) {
-	var software, launcher string
+	var head struct {
+		Files    []string            `toml:"files"`
+		Software []map[string]string `toml:"software,inline"`
+	}
+	var run struct {
+		Launcher    string            `toml:"launcher,omitempty"`
+		Environment map[string]string `toml:"environment,inline,omitempty"`
+	}
+	files := map[string]definition.File{}
 	if t.Software != "" {
-		software = fmt.Sprintf("{ name = %q }", t.Software)
+		head.Software = append(head.Software, map[string]string{"name": t.Software})
 	}
 	if t.MPI {
-		launcher = `launcher = "mpi"`
+		run.Launcher = "mpi"
+	}
+	if t.Code != nil {
+		files, run.Environment = maps.Clone(t.Code.ByPath()), maps.Clone(t.Code.Definition.Run.Environment)
+		delete(files, definition.MainFile)
+		maps.DeleteFunc(run.Environment, func(_, text string) bool { return strings.Contains(text, "{") }) // of a job
+		for _, s := range t.Code.Definition.Software {
+			head.Software = append(head.Software, map[string]string{"name": s.Name})
+		}
+	}
+	head.Files = append(slices.Sorted(maps.Keys(files)), trialScript)
+
+	text, headErr := toml.Marshal(head)
+	runText, err := toml.Marshal(run)
+	if err := errors.Join(headErr, err); err != nil {
+		return nil, err
 	}
 	r := t.Resources
-	text := fmt.Appendf(nil, trialDefinition, software, r.Nodes, r.TotalTasks(), max(1, r.Cores), r.GPUs,
-		max(1, cmp.Or(r.MemoryBytes, trialMemory)>>20), cmp.Or(t.RunLimit, trialRunLimit)/time.Second, launcher)
-	return definition.FromFiles(map[string][]byte{
-		definition.MainFile: text, "trial.sh": []byte("exec " + shellword.Join(t.Command) + "\n"),
-	})
+	text = fmt.Appendf(text, trialDefinition, r.Nodes, r.TotalTasks(), max(1, r.Cores), r.GPUs,
+		max(1, cmp.Or(r.MemoryBytes, trialMemory)>>20), cmp.Or(t.RunLimit, trialRunLimit)/time.Second, runText)
+	maps.Copy(files, definition.NewFiles(map[string][]byte{
+		definition.MainFile: text, trialScript: []byte("exec " + shellword.Join(t.Command) + "\n"),
+	}))
+	return definition.FromSources(files)
 }

@@ -127,7 +127,7 @@ func (job *TryJob) lease(cache *staging.Cache) (*siteapi.Lease, error) {
 		}
 	}
 	for _, f := range job.Bundle.Files {
-		if _, _, err := addToCache(cache, bytes.NewReader(f.Data)); err != nil {
+		if _, _, err := cache.Add(f.CopyTo); err != nil {
 			return nil, err
 		}
 		l.Definition.Files = append(l.Definition.Files, siteapi.File{Path: f.Path, SHA256: f.SHA256, Size: f.Size})

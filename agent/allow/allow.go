@@ -4,105 +4,23 @@ package allow
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sys/unix"
 
-	"consort/agent"
-	"consort/agent/client"
 	"consort/agent/policy"
 	"consort/shared/atomicfile"
-	"consort/shared/config"
-	"consort/shared/definition"
-	"consort/shared/ids"
-	"consort/shared/tlsconfig"
 )
 
 // ErrNotOwner means that this account may not write the policy. Somebody else must add the rule.
 var ErrNotOwner = errors.New("this account cannot change the policy")
-
-// Fetch fetches a definition from the coordinators. ref is a name, for the newest version, or NAME@VERSION. The digest
-// of the bundle is computed from the files, so the coordinators cannot show one code and send another one later. The
-// files are in spool.
-func Fetch(ctx context.Context, site agent.Config, ref string, spool *definition.Spool) (*definition.Bundle, error) {
-	key, err := site.LoadKey()
-	if err != nil {
-		return nil, err
-	}
-	conf, err := tlsconfig.Client(site.CAFile)
-	if err != nil {
-		return nil, err
-	}
-	c, err := client.New(client.Config{
-		Servers: site.Servers, Site: site.Site, ClusterID: site.Cluster, Key: key, Version: site.Version, TLS: conf,
-		NodesFile: site.NodesFile(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-
-	for range site.Servers { // each failed call selects the next server
-		files, callErr := fetchFiles(ctx, c, ref, spool)
-		if err = callErr; err == nil {
-			return check(ref, files)
-		}
-		if client.IsFinal(err) {
-			break
-		}
-	}
-	return nil, fmt.Errorf("fetch the definition %s: %w", ref, err)
-}
-
-func fetchFiles(
-	ctx context.Context, c *client.Client, ref string, spool *definition.Spool,
-) (map[string]definition.File, error) {
-	answer, err := c.Definition(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	files, left := definition.NewFiles(answer.Files), int64(definition.MaxTotalSize+config.MaxFile)
-	for _, f := range answer.List[:min(len(answer.List), definition.MaxFiles+1)] {
-		r, w := io.Pipe()
-		var fetching sync.WaitGroup
-		fetching.Go(func() { w.CloseWithError(c.DefinitionFile(ctx, answer.Name+"@"+answer.Version, f.SHA256, w)) })
-		file, err := spool.Add(f.Path, r, min(left, definition.SizeLimit(f.Path)))
-		r.Close()
-		fetching.Wait()
-		if err != nil {
-			return nil, err
-		}
-		if file.SHA256 != f.SHA256 {
-			return nil, fmt.Errorf("the file %.200q arrived incomplete or damaged", f.Path)
-		}
-		files[f.Path], left = file, left-file.Size
-	}
-	return files, nil
-}
-
-// check reads the files, and refuses a definition with another name or version than the requested ones.
-func check(ref string, files map[string]definition.File) (*definition.Bundle, error) {
-	bundle, err := definition.FromSources(files)
-	if err != nil {
-		return nil, fmt.Errorf("this program cannot read the definition %s: %w", ref, err)
-	}
-	d := bundle.Definition
-	wanted, _ := ids.SplitDraft(strings.TrimSuffix(ref, "@"+ids.NewestDraft))
-	if wanted != d.Name && wanted != d.Name+"@"+d.Version {
-		return nil, fmt.Errorf("the coordinators sent %s@%s instead of %s", d.Name, d.Version, ref)
-	}
-	return bundle, nil
-}
 
 // Text returns a rule as lines for policy.toml.
 func Text(rule policy.Rule) (string, error) {

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"consort/shared/definition"
+	"consort/shared/filediff"
 )
 
 // Show prints a definition: what it asks for, its text files, and the SHA-256 of the other files.
@@ -42,6 +43,17 @@ func Show(out io.Writer, b *definition.Bundle) error {
 		show(fmt.Appendf(nil, "  - %s\n", line))
 	}
 	return w.Flush()
+}
+
+// ShowChanges prints how a definition differs from a version that the site allows.
+func ShowChanges(out io.Writer, allowed, next *definition.Bundle) error {
+	diff, err := filediff.Compare(allowed.ByPath(), next.ByPath(), nil)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "\nWhat has changed since version %s, which this site allows:\n\n%s",
+		allowed.Definition.Version, strings.Map(printable, diff))
+	return err
 }
 
 // printable replaces characters that could hide a part of a file on a terminal, such as escape sequences and marks for

@@ -6,7 +6,7 @@
 //   - trials.go: the batch system, by trial jobs
 //   - protection.go: what a job sees, and what it can do with the agent's files
 //   - data.go: data folders
-//   - software.go: modules, conda environments and containers
+//   - software.go: modules, conda environments and containers; codes.go: the software of the allowed codes
 //   - report.go: what somebody needs to help
 package doctor
 

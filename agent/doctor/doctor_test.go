@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ func TestTrialOfEachPlacement(t *testing.T) {
 	}
 
 	cfg := Config{TrialTimeout: time.Minute, Batch: func(agent.Config) Batch { return queue{output: "node n7\n"} }}
-	all := checkBatch(t.Context(), cfg, site)
+	all := slices.DeleteFunc(checkBatch(t.Context(), cfg, site), func(r Result) bool { return r.Check == "code probe" })
 	if len(all) != 5 || all[1].OK || !strings.Contains(all[1].Fix, "rule 1") || all[2].Detail != "it ran on n7" ||
 		!strings.Contains(all[4].Detail, "rule 4") {
 		t.Errorf("%+v", all)

@@ -45,7 +45,7 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		default:
 			all, hasRun = slices.Concat(all, readTrial(site, output), t.checkSoftware(ctx)), true
 		}
-		all = append(all, t.runLarger(ctx, has)...)
+		all = slices.Concat(all, t.runLarger(ctx, has), t.checkCodes(ctx, site))
 	}
 	return all
 }

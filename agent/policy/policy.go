@@ -271,6 +271,13 @@ func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
 	return passed, "", ""
 }
 
+// AllowsCode reports whether the rule allows the files of a request, for some user and within some limits.
+func (rule *Rule) AllowsCode(r Request) bool {
+	files := Rule{Digests: rule.Digests, Versions: rule.Versions, Drafts: rule.Drafts}
+	_, clause, _ := files.firstRefusal(r)
+	return rule.Definition == r.Definition && clause == ""
+}
+
 // ByVersion reports whether the rule allows versions without naming digests. Their digests are pinned.
 func (rule *Rule) ByVersion() bool { return len(rule.Digests) == 0 }
 

@@ -2,15 +2,18 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"consort/agent"
 	"consort/agent/allow"
+	"consort/agent/doctor"
 	"consort/agent/policy"
 	"consort/shared/definition"
 	"consort/shared/flagvalue"
@@ -26,6 +29,7 @@ type allowFlags struct {
 	yes                               bool
 	rule                              policy.Rule
 	maxDuration, maxMemory, maxOutput string
+	wait                              time.Duration
 }
 
 func allowCommand() *cobra.Command {
@@ -35,7 +39,8 @@ func allowCommand() *cobra.Command {
 		Short: "Allow a code, after a look at it",
 		Long: `Fetch a job definition from the coordinators, show it with all of its files, and
 after your confirmation add a rule to policy.toml. The rule allows exactly these
-files, by their digest, which is computed here. A new version needs a new rule.
+files, by their digest, which is computed here. A new version needs a new rule,
+and the command shows what has changed. A trial job then looks for its software.
 NAME@draft allows the newest draft, and the same files when they are published.
 A draft or a restricted code needs access for this site, which its author or an
 operator gives with "consort definition grant".
@@ -59,6 +64,7 @@ owner of the file. The agent follows a change within seconds.`,
 	f.StringVar(&flags.rule.Account, "account", "", "account of the batch system that pays for the jobs")
 	f.StringArrayVar(&flags.rule.Options, "option", nil, "further `OPTION` of the submit command, such as --constraint=avx2")
 	f.StringVar(&flags.rule.QOS, "qos", "", "quality of service in the batch system")
+	f.Var(flagvalue.Duration(&flags.wait, 30*time.Second), "wait", "maximum `TIME` for the trial job; 0 runs none")
 	return cmd
 }
 
@@ -99,12 +105,60 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	if err := allow.Show(out, bundle); err != nil {
 		return err
 	}
+	showChanges(cmd, site, ref, bundle, flags.rule)
 	flags.warn(out, bundle.Definition)
 	fmt.Fprintf(out, "\nThe rule for %s:\n\n%s\n", site.Policy, text)
 	if !flags.yes && !confirm(cmd) {
 		return errNotConfirmed
 	}
-	return addRule(out, site.Policy, text)
+	if err := addRule(out, site.Policy, text); err != nil {
+		return err
+	}
+	return flags.trySoftware(cmd, site, bundle)
+}
+
+// showChanges compares a definition and its rule with the newest version that the policy allows, if there is one.
+func showChanges(cmd *cobra.Command, site agent.Config, ref string, next *definition.Bundle, rule policy.Rule) {
+	out := cmd.OutOrStdout()
+	spool, err := definition.NewSpool("")
+	var allowed *definition.Bundle
+	var old *policy.Rule
+	if err == nil {
+		defer spool.Close()
+		allowed, old, err = allow.FetchAllowed(cmd.Context(), site, ref, next.Digest, spool)
+	}
+	if err == nil && allowed != nil {
+		err = allow.ShowChanges(out, allowed, next)
+		rule.Digests, rule.Versions, rule.Drafts = old.Digests, old.Versions, old.Drafts
+		before, _ := allow.Text(*old)
+		if now, _ := allow.Text(rule); now != before {
+			fmt.Fprintf(out, "\nWarning: the rule of that version has other keys. To keep them, give their flags:\n\n%s", before)
+		}
+	}
+	if err != nil {
+		fmt.Fprintf(out, "\nWarning: the changes since the last allowed version cannot be shown: %v\n", err)
+	}
+}
+
+// trySoftware only warns, because the administrator may install the software next.
+func (f *allowFlags) trySoftware(cmd *cobra.Command, site agent.Config, code *definition.Bundle) error {
+	p, err := policy.Load(site.Policy)
+	if err != nil || f.wait == 0 || !doctor.HasReports(code.Definition) {
+		return err
+	}
+	out := cmd.OutOrStdout()
+	fmt.Fprintln(out, "Looking for its software.")
+	ctx, cancel := context.WithTimeout(cmd.Context(), f.wait)
+	defer cancel()
+	trial := agent.Trial{Policy: p, Code: code, Placement: agent.PlacementOf(&f.rule)}
+	for _, r := range doctor.TryReports(ctx, agent.NewBatchCheck(site), trial) {
+		if r.OK {
+			fmt.Fprintf(out, "%s: %s\n", r.Check, r.Detail)
+		} else {
+			fmt.Fprintf(out, "Warning: %s\nTo correct that, %s.\n", r.Problem, r.Fix)
+		}
+	}
+	return nil
 }
 
 func addRule(out io.Writer, policy, text string) error {
