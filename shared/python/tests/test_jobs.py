@@ -232,7 +232,7 @@ def test_new_version(c, name):
     first = old(name=name)
     publish("2.0.0", "echo 'Error: bad chi2'; echo RuntimeWarning >&2; exit 2")
     assert old(name=name + "-2")["out"].text() == "one\n"
-    with pytest.warns(consort.ConsortWarning, match="has version 1.0.0 .* 2.0.0, add replace=True"):
+    with pytest.warns(consort.ConsortWarning, match="versions 1.0.0, and the newer version 2.0.0 .*replace=True"):
         assert c["versions"](name=name).id == first.id
 
     both = r"(?s)(code|status) 2\b.*its stdout:\n  Error: bad chi2\n.*its stderr:\n  RuntimeWarning"

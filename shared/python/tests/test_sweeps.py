@@ -122,3 +122,29 @@ def test_call_has_only_its_rows(c, name):
     with pytest.raises(consort.Refused, match="so a single job cannot have its name"):
         c["probe"](name=name)
     c.sweep(name).abort()
+
+
+def test_catalogue_pause_and_table_as_input(c, name):
+    stars = Table({"id": [4472832130942575872, 7], "r": [1, 2] * u.arcmin, "G": [8.2, 9] * u.mag, "other": [0, 1]})
+    with pytest.warns(consort.ConsortWarning, match="left out: other"):
+        sweep = c["kinds"].sweep(name=name, rows=stars, columns={"row": "id", "radius": "r"}, keep=["G"], parallel=1)
+    figure = c["kinds"](any=sweep.as_table())
+    sweep.pause()
+    assert sweep.info["paused"]
+    table = sweep.resume().table()
+    assert list(table["row"]) == ["4472832130942575872", "7"] and list(table["radius"]) == [60, 120]
+    assert table["G"].unit == u.mag and "copy_url" in table.colnames
+    assert "radius" in str(table) and "copy_url" not in table._repr_html_()
+    (given,) = figure["copy"].files().values()
+    assert list(given.table()["flux"]) == [2.5, 2.5]
+
+
+def test_split_and_retry(c, name):
+    Path("a.csv").write_bytes(Path(SUNSPOTS).read_bytes())
+    Path("b.csv").write_bytes(Path(SUNSPOTS).read_bytes())
+    files = c["kinds"](any=[Path("a.csv"), Path("b.csv")])["copy"]
+    sweep = c["periodogram"].sweep(name=name, each={"series": files}, min_period=50, max_period=20)
+    with pytest.raises(consort.Failed):
+        sweep.wait()
+    table = sweep.retry(params={"min_period": 2}).table()
+    assert list(table["row"]) == ["a", "b"] and list(table["period"].round()) == [11, 11]

@@ -77,3 +77,21 @@ def test_missing_cells():
     assert len(_tables.read(b"a,b\nc,d", "it", "text/csv; header=absent")) == 2
     assert _tables.read(b"a\tb\tc\n1\t2\t\n3\t4\t5", "it")["c"].tolist() == [None, 5]
     assert list(_tables.read(b"flux density\n1.5\n2.5", "it", "text/csv")["flux density"]) == [1.5, 2.5]
+
+
+@pytest.mark.filterwarnings("ignore::consort.ConsortWarning")
+def test_results_are_read_by_the_server(c):
+    texts = {}
+    for encoding in ("utf-8-sig", "utf-16", "cp1252"):
+        for separator in ",;\t":
+            for end in ("\n", "\r\n", "\r"):
+                lines = [("étoile", "flux"), ("#1", "1.5"), ("Bételgeuse", "")]
+                texts[f"{len(texts)}.csv"] = "".join(separator.join(line) + end for line in lines).encode(encoding)
+    for file, data in texts.items():
+        Path(file).write_bytes(data)
+    results = c["kinds"](any=list(map(Path, texts)))["copy"].files()
+    assert len(results) == len(texts)
+    for file, result in results.items():
+        table = result.table()
+        assert table.colnames == ["étoile", "flux"], texts[Path(file).name]
+        assert table.as_array().tolist() == [("#1", 1.5), ("Bételgeuse", None)], texts[Path(file).name]

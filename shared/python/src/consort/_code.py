@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from . import _describe, _request
@@ -13,7 +13,7 @@ from ._errors import Refused, printable, warn
 from ._http import Json, path
 from ._job import Job
 from ._submit import SweepFiles, submit_job, submit_sweep
-from ._sweep import Sweep
+from ._sweep import Sweep, limits
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -64,6 +64,8 @@ class Code:
 
         request = {"definition": f"{self.name}@{self.version}", "reuse": reuse, "settings": _request.settings(settings)}
         info = submit_job(self._client._connection, request, self._fields.values(values, params or {}))
+        if info.get("newerVersion") and "@" not in self._reference:
+            warn([f"this runs {self.name} {self.version}; for the newer {info['newerVersion']}, use c[{self.name!r}]"])
         return self._client._watched(Job(self._client, info))
 
     def sweep(
@@ -77,6 +79,11 @@ class Code:
         settings: Mapping[str, object] | None = None,
         replace: bool = False,
         reuse: bool = False,
+        columns: Mapping[str, str] | None = None,
+        keep: Sequence[str] | None = None,
+        pair: bool | None = None,
+        parallel: int | None = None,
+        max_failures: int | None = None,
         **values: object,
     ) -> Sweep:
         """Start a job for each row, and return without waiting. A later call with the name does only what is missing.
@@ -84,6 +91,11 @@ class Code:
         each: values by name, such as {"seed": range(50), "a": "lin:1:2:11"}. There is a row for each combination.
         rows: a table with a line for each row. A column "row" has their names.
         replace: rows whose values differ from those of an earlier call run again, also for another version of the code.
+        columns: for a catalogue in `rows`, such as {"ra": "RA_ICRS", "row": "source_id"}. Unknown columns are left out.
+        keep: columns of `rows` that go into the table of the sweep.
+        pair: join the files or rows of several inputs in `each` by their names.
+        parallel, max_failures: run at most so many rows at once; start no more after so many failures.
+            If the code has a parameter with one of these five names, the argument sets it, unless `params` does.
 
         The sweep that is returned has only the rows of this call. client.sweep(name) has those of earlier calls, too.
         The other arguments are those of a single job, and apply to all rows.
@@ -92,10 +104,32 @@ class Code:
             params, name=name, each=each, rows=rows, settings=settings, replace=replace, reuse=reuse
         )
         request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
-        return self._client._watched(self._submit(request, [values, params or {}], each or {}, rows))
+        own: Json = {"columns": columns, "keep": keep, "pair": pair, "parallel": parallel, "max_failures": max_failures}
+        for argument, value in own.items():
+            if value is not None and argument in self._fields and argument not in (params or {}):
+                values[argument], own[argument] = value, None
+        request |= limits(own["parallel"], own["max_failures"]) | ({"pair": True} if own["pair"] else {})
+        kept = [own["keep"]] if isinstance(own["keep"], str) else own["keep"] or []
+        if (kept or own["columns"]) and rows is None:
+            raise TypeError("columns= and keep= need a table in rows=")
+        sweep = self._submit(request, [values, params or {}], each or {}, rows, own["columns"], kept)
+        return self._client._watched(sweep)
+
+    def _changes(self, params: Mapping[str, object], settings: Mapping[str, object] | None) -> Json:
+        """Return the values and settings of a retry. None takes a value away."""
+        given = self._fields.values({name: value for name, value in params.items() if value is not None})
+        values = {name: SweepFiles().texts(items) for name, items in given.items()}
+        unset = {name: [""] for name, value in params.items() if value is None}
+        return {"values": values | unset, "settings": _request.settings(settings)}
 
     def _submit(
-        self, request: Json, fixed: list[Mapping[str, object]], each: Mapping[str, object], rows: object
+        self,
+        request: Json,
+        fixed: list[Mapping[str, object]],
+        each: Mapping[str, object],
+        rows: object,
+        chosen: Mapping[str, str] | None = None,
+        keep: Sequence[str] = (),
     ) -> Sweep:
         files = SweepFiles()
         values = {name: files.texts(items) for name, items in self._fields.values(*fixed).items()}
@@ -106,14 +140,17 @@ class Code:
                 raise ValueError(f"each[{name!r}] has no values")
             choice = varied if isinstance(varied, dict) else {"values": files.texts(varied)}
             request["each"].append({"name": name, **choice})
-        if rows is not None:
+        if chosen or keep:
+            table, lines = self._fields.catalogue(rows, chosen or {}, keep)
+            request["rows"] = table | {"rows": [{"cells": files.texts(line)} for line in lines]}
+        elif rows is not None:
             columns, lines = self._fields.rows(rows)
             request["rows"] = {"columns": columns, "rows": [{"cells": files.texts(line)} for line in lines]}
 
-        self._check_no_secret_varies([*each, *request.get("rows", {}).get("columns", [])])
+        self._check_no_secret_varies([*each, *(chosen or ()), *request.get("rows", {}).get("columns", [])])
         change = submit_sweep(self._client._connection, request, files)
         info = change["sweep"]
-        if info["definitionVersion"] != self.version:
+        if info["definitionVersion"] != self.version and not info.get("newerVersion"):  # else the server has said so
             has = f"{info['name']} has version {info['definitionVersion']} of {self.name}"
             warn([f"{has}; to run it again with version {self.version}, add replace=True"])
         sweep = Sweep(self._client, info, change.get("where", ""))

@@ -29,7 +29,7 @@ def signature(fields: Fields, own: Signature, may_vary: bool) -> Signature:
     """Return the signature of a method, with the fields in place of its **values."""
     arguments = [_argument(spec, may_vary) for spec in _specs(fields) if _is_keyword_argument(spec["name"])]
     kept = [p.replace(annotation=Parameter.empty) for p in own.parameters.values() if p.kind == Parameter.KEYWORD_ONLY]
-    return Signature(arguments + kept)
+    return Signature(arguments + [p for p in kept if all(p.name != field.name for field in arguments)])
 
 
 def _argument(spec: Json, may_vary: bool) -> Parameter:

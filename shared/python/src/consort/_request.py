@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import numbers
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Union
 
 from . import _files, _tables, _values
@@ -61,9 +61,11 @@ class Fields:
         spec = self.find(name)
         if isinstance(values, Sweep):
             values = values["result"]
+        if isinstance(values, Result):
+            return {"text": "each:" + values.reference.removeprefix("consort:")}
         if isinstance(values, SweepResult):
             return {"text": values.reference, "where": values.sweep._where}
-        if isinstance(values, str) and ("from" not in spec or values.startswith("sweep:")):
+        if isinstance(values, str) and ("from" not in spec or values.startswith(("sweep:", "each:"))):
             return {"text": values} if values else []
         if not _values.is_sequence(values) or _files.is_one_file(values) or isinstance(values, Job):
             raise TypeError(f"each[{name!r}] must be a list of values, such as sorted(Path().glob('*.fits')) for files")
@@ -71,13 +73,46 @@ class Fields:
 
     def rows(self, table: Any) -> tuple[list[str], list[list[Item]]]:
         """Return the columns and the cells of a table, a dictionary of columns, or a list of dictionaries."""
-        columns = _columns(table)
+        columns = {name: _values.elements(column) for name, column in _whole_columns(table).items()}
         if len({len(column) for column in columns.values()}) > 1:
             raise ValueError("the columns of rows have different lengths")
         if unnamed := [name for name in columns if not isinstance(name, str)]:
             raise TypeError(f"the columns of rows need the names of parameters or inputs, not {unnamed[0]!r}")
-        specs = [{"name": name} if name.lower() == "row" else self.find(name) for name in columns]
+        specs = [self._spec(name) for name in columns]
         return list(columns), _lines(specs, list(columns.values()), "rows")
+
+    def catalogue(self, table: Any, chosen: Mapping[str, str], keep: Sequence[str]) -> tuple[Json, list[list[Item]]]:
+        """Return the description and the cells of a table of which the server takes only some columns."""
+        columns = {str(name): column for name, column in _whole_columns(table).items()}
+        for name in [*filter(None, chosen.values()), *keep]:
+            if name not in columns:
+                raise KeyError(f"rows has no column {name!r}; {suggestion(name, columns)}")
+        # A chosen column is sent under a name of its own, because it is converted to the unit of its parameter.
+        sent = {f"{to}={name}": (self._spec(to), columns[name]) for to, name in chosen.items() if name}
+        targets, units, others = {to.lower() for to in chosen}, {}, []
+        for name, column in columns.items():
+            is_known = name in self or name.lower() == "row"
+            is_used = is_known and name.lower() not in targets and name not in chosen.values()
+            if is_used or not chosen and name not in keep:
+                sent[name] = self._spec(name), column
+            elif name in keep:
+                units[name] = str(getattr(column, "unit", None) or "")
+                sent[name] = {"name": name}, column.value if units[name] else column
+            elif name not in chosen.values():
+                others.append(name)
+        cells = [_values.elements(column) for _, column in sent.values()]
+        if len(set(map(len, cells))) > 1:
+            raise ValueError("the columns of rows have different lengths")
+        return {
+            "columns": list(sent),
+            "units": [units.get(name, "") for name in sent],
+            "column": {to: name and f"{to}={name}" for to, name in chosen.items()},
+            "keep": [name for name in keep if chosen.get(name) != name],
+            "others": others,
+        }, _lines([{**spec, "default": None} if chosen else spec for spec, _ in sent.values()], cells, "rows")
+
+    def _spec(self, column: str) -> Json:
+        return {"name": column} if column.lower() == "row" else self.find(column)
 
 
 def settings(given: Mapping[str, object] | None) -> dict[str, list[str]]:
@@ -85,7 +120,7 @@ def settings(given: Mapping[str, object] | None) -> dict[str, list[str]]:
     return {name: _values.texts({"name": name, "unit": _SETTING_UNITS.get(name)}, named[name]) for name in named}
 
 
-def _columns(table: Any) -> dict[str, list[Any]]:
+def _whole_columns(table: Any) -> dict[str, Any]:
     if is_a(table, "pandas.DataFrame"):
         has_names = any(str(name).lower() == "row" for name in table.index.names)
         table = dict((table.reset_index([n for n in table.index.names if n]) if has_names else table).items())
@@ -94,7 +129,7 @@ def _columns(table: Any) -> dict[str, list[Any]]:
     if _tables.is_table(table):
         table = table.columns
     if isinstance(table, Mapping) and all(map(_values.is_sequence, table.values())):
-        return {name: _values.elements(column) for name, column in table.items()}
+        return dict(table)
     lines: list[Any] = list(table) if _values.is_sequence(table) else [None]
     if all(isinstance(line, Mapping) for line in lines):
         return {name: [line.get(name) for line in lines] for name in {name: None for line in lines for name in line}}

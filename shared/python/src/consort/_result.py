@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _download, _tables
 from ._errors import ConsortError, suggestion
-from ._http import Connection, Json, path
+from ._http import Connection, Json, path, read_json
 
 if TYPE_CHECKING:
     from ._job import Job
@@ -50,7 +50,14 @@ class Result:
     def table(self, **options: Any) -> Any:
         """Return an astropy.table.Table from VOTable, FITS, ECSV, CSV or text. Options go to Table.read."""
         _tables.table_class()  # before the wait
-        return _tables.read(self.bytes(), self.reference, self._file().get("contentType", ""), **options)
+        data, kind = self.bytes(), self._file().get("contentType", "")
+        if options:
+            return _tables.read(data, self.reference, kind, **options)
+        return _tables.read_like_server(data, self.reference, kind, self._cells)
+
+    def _cells(self) -> Json:
+        target, query = path("jobs", self.job.id, "results", self.name, "table"), {"path": self._member or None}
+        return self.job._connection.send("GET", target, read_json, params=query, timeout=(10, 600))
 
     def save(self, path: str | os.PathLike[str] = ".", *, replace: bool = False) -> Path:
         """Write it to a path, or into a folder that exists or ends with "/". Return where it is.

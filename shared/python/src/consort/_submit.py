@@ -14,6 +14,7 @@ from ._http import Connection, Json, new_key, path, read_json
 from ._multipart import Multipart, content_type
 from ._progress import Meter
 from ._request import Item
+from ._sweep import in_python, warn_of
 
 _CHECKED_SIZE = 1 << 20  # bytes from which asking first is cheaper than sending in vain
 
@@ -150,7 +151,7 @@ def submit_sweep(connection: Connection, request: Json, files: SweepFiles) -> Js
         _post_sweep(connection, {**request, "dryRun": True})
     files.send(connection, request["name"])
     change = _post_sweep(connection, request)
-    warn(f"{request['name']}: {note}" for note in change.get("notes", []))
+    warn_of(request["name"], change)
     return change
 
 
@@ -158,5 +159,5 @@ def _post_sweep(connection: Connection, request: Json) -> Json:
     try:  # a busy server needs minutes to check 100,000 rows, and is silent meanwhile
         return _resume.post_any_size(connection, path("sweeps"), request, timeout=(75, 600))
     except Refused as error:
-        error.args = (str(error).replace("Use --replace ", "Use replace=True "),)
+        error.args = (in_python(str(error)),)
         raise

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import operator
 import os
+import re
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
@@ -14,7 +16,7 @@ import requests
 
 from . import _download, _tables
 from ._errors import ConsortError, Failed, suggestion, warn
-from ._http import Json, path, read_body
+from ._http import Json, new_key, path, read_body
 from ._job import Job
 from ._progress import Progress, Status
 from ._result import save_into
@@ -24,6 +26,21 @@ if TYPE_CHECKING:
     from ._client import Client
 
 _COUNTED = ("running", "waiting", "held", "failed", "aborted")
+
+
+def limits(parallel: int | None, max_failures: int | None) -> Json:
+    given = {"parallel": parallel, "maxFailures": max_failures}
+    return {name: operator.index(limit) for name, limit in given.items() if limit is not None}
+
+
+def in_python(text: str) -> str:
+    """Return a message of the server with arguments in place of the flags of the command line."""
+    text = re.sub(r"consort sweep retry (\S+) --version (\S*\w)", r'c.sweep("\1").retry(version="\2")', text)
+    return text.replace("--replace", "replace=True")
+
+
+def warn_of(name: str, change: Json) -> None:
+    warn(f"{name}: {in_python(note)}" for note in change.get("notes", []))
 
 
 class Sweep(Task):
@@ -50,7 +67,43 @@ class Sweep(Task):
 
         If rows have failed, this raises Failed, unless `partial` is true.
         """
-        return self._table(where, partial, None)
+        table = self._table(where, partial, None)
+        _tables.show_briefly(table)
+        return table
+
+    def as_table(self, *, partial: bool = False) -> str:
+        """Return the value for an input that gives a job the table of this sweep as ECSV, without waiting."""
+        self._check_is_whole("as_table()")
+        return f"sweep:{self.id}" + (":partial" if partial else "")
+
+    def retry(
+        self,
+        where: str | Sequence[str] = (),
+        *,
+        version: str | None = None,
+        params: Mapping[str, object] | None = None,
+        settings: Mapping[str, object] | None = None,
+    ) -> Sweep:
+        """Give new jobs to the rows that failed, and return the sweep as a new future. Later rows get `version` too."""
+        code = self._client[f"{self._info['definition']}@{version or self.info['definitionVersion']}"]
+        request = self._query(where) | code._changes(params or {}, settings) | ({"version": version} if version else {})
+        change = self._connection.post(self._path("retry"), request, headers=new_key())
+        warn_of(self.name, change)
+        return self._renewed()
+
+    def pause(self) -> None:
+        """Let the running rows finish, and start no others."""
+        self._connection.send("POST", self._path("pause"), read_body)
+        self._refresh()
+
+    def resume(self, *, parallel: int | None = None, max_failures: int | None = None) -> Sweep:
+        """Continue after pause() or max_failures, and return the sweep as a new future. 0 removes a limit."""
+        self._connection.send("POST", self._path("resume"), read_body, json=limits(parallel, max_failures))
+        return self._renewed()
+
+    def _renewed(self) -> Sweep:
+        self._refresh()
+        return self._client._watched(Sweep(self._client, self._info, self._where))
 
     def save(self, path: str | os.PathLike[str], where: str | Sequence[str] = (), *, partial: bool = False) -> Path:
         """Write what table() returns to a file that ends in .csv, .ecsv, .vot or .fits. This needs no astropy."""
@@ -143,13 +196,19 @@ class Sweep(Task):
     def _failure(self) -> Failed:
         failures = self._info.get("failures", [])
         lines = [str(self._status())]
-        lines += [f"{group['rows']} like row {group['row']}: {group['reason']}" for group in failures[:5]]
+        for group in failures[:5]:
+            lines.append(f"{group['rows']} like row {group['row']}: {group['reason']}")
+            if group.get("elsewhere"):
+                retry = f'retry("failure={group["id"]}", settings={{"AVOIDSITE": "{group["site"]}"}})'
+                lines.append(f"  These failed only at {group['site']}. To try another site: {retry}")
         first = Failed("", cause=failures[0]["reason"] if failures else "")
         if failures and failures[0].get("job"):
             with contextlib.suppress(ConsortError):
                 first = Job(self._client, self._connection.get(path("jobs", failures[0]["job"])))._failure()
                 lines.append(str(first))
         lines.append("A call that has these rows runs them again. To do without them, use partial=True.")
+        if newer := self._info.get("newerVersion"):
+            lines.append(f'The newer version {newer} exists. To run these rows with it: retry(version="{newer}")')
         return Failed("\n".join(lines), first.job, self._info["phase"], first.cause, first.log)
 
 

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import csv
+import functools
 import gzip
 import io
 import itertools
 import re
+from collections.abc import Callable
 from typing import Any
 
-from ._errors import ConsortError, warn
+from ._errors import ConsortError, Refused, warn
 from ._http import Json
 from ._optional import is_a, load
 
@@ -26,6 +29,17 @@ _DELIMITED = ("ascii.basic", "ascii.csv", "ascii.no_header")  # formats for whic
 _NO_NAMES = ("", "na", "n/a", "null", "none", "--")  # words for missing values
 _NUMBER = re.compile(r"\s*[-+\u2212]?([.,]?\d[\d.,]*([ed][-+]?\d+)?|nan|inf)\s*", re.IGNORECASE)
 
+# Formats that declare their columns, by their first bytes. astropy reads these, and keeps their metadata.
+_DECLARED = re.compile(rb"SIMPLE  =|(\xef\xbb\xbf)?(\s*<(\?xml|!|(\w+:)?VOTABLE)|# %ECSV)")
+_DECLARED_TEXT = {
+    rb"#   1 \w": "sextractor",
+    rb"#[KN] \w+ +[=A-Z]": "daophot",
+    rb"\\begin\{tab": "latex",
+    rb"\\begin\{deluxe": "aastex",
+    rb"\\": "ipac",
+    rb"(?s:.*)\nByte-by-byte Description": "cds",
+}
+
 
 def is_table(value: object) -> bool:
     return is_a(value, "astropy.table.Table") or is_a(value, "pandas.DataFrame")
@@ -38,6 +52,85 @@ def table_class() -> Any:
             "tables need astropy: pip install astropy. Without it, use save(), text() or a sweep's rows()"
         )
     return module.Table
+
+
+def read_like_server(data: bytes, name: str, content_type: str, ask_server: Callable[[], Json]) -> Any:
+    """Read a table. The server reads text whose layout must be found, so that a stack of it has the same rows."""
+    head = data[: 1 << 16]
+    with contextlib.suppress(OSError, EOFError):
+        head = gzip.GzipFile(fileobj=io.BytesIO(data)).read(1 << 16)
+    declared = next(({"format": "ascii." + f} for start, f in _DECLARED_TEXT.items() if re.match(start, head)), {})
+    if declared or _DECLARED.match(head) or "header=absent" in content_type:
+        with contextlib.suppress(ConsortError):  # the server also knows other encodings
+            return read(data, name, content_type, **declared)
+    try:
+        found = ask_server()
+    except Refused as refusal:  # it is too old, or the table is too large or irregular
+        table = read(data, name, content_type)
+        warn([f"{name}: astropy has guessed its layout, because the server has not read it: {refusal}"])
+        return table
+    if not found["columns"]:
+        return read(data, name, content_type)
+
+    table = _from_cells(found)
+    if comments := re.findall(r"(?m)^#+ *(.*\S)", head.decode(errors="replace")):
+        table.meta["comments"] = comments
+    warn(f"{name}: {note}" for note in found.get("notes", []))
+    return table
+
+
+def _from_cells(found: Json) -> Any:
+    module, table = load("astropy.table"), table_class()()
+    for number, column in enumerate(found["columns"]):
+        kind: type = {"whole": int, "number": float}.get(column["type"], str)
+        cells = [row[number] for row in found["rows"]]
+        values, mask = [kind(cell) if cell else kind() for cell in cells], [not cell for cell in cells]
+        made = module.MaskedColumn(values, mask=mask) if any(mask) else module.Column(values)
+        made.description = column.get("description")
+        if column.get("unit"):
+            made.unit = load("astropy.units").Unit(column["unit"], parse_strict="silent")
+        table.add_column(made, name=column["name"], rename_duplicate=True)
+    if table.colnames[0] == "col1" and table.colnames[1:2] not in ([], ["col2"]):
+        table.rename_column("col1", "col0")  # astropy's name for the index that pandas and R write
+    return table
+
+
+def show_briefly(table: Any) -> None:
+    """Let the table of a sweep print what varies and what was returned. It keeps all its columns and digits."""
+    if "job" not in table.colnames:
+        return
+    hidden = [name for name in table.colnames[table.colnames.index("job") :] if not name.endswith("_unit")]
+    if "phase" in table.colnames and all(table["phase"] == "COMPLETED"):
+        hidden.append("phase")
+    table.__class__ = _brief_table()
+    table._hidden = [*hidden, "reason"]
+
+
+def _short_number(x: object) -> str:
+    if not isinstance(x, float):  # masked
+        return str(x)
+    return f"{x:.12g}" if 1e3 <= abs(x) < 1e10 else f"{x:.6g}"  # a Julian date needs its decimals
+
+
+@functools.cache
+def _brief_table() -> type:
+    """Return a class of tables that changes only their printing. Formats and pprint_exclude_names would be written."""
+    base = table_class()
+
+    def brief(self: Any) -> Any:
+        shown = base({n: self[n] for n in self.colnames if n not in vars(self).get("_hidden", ())})
+        for column in shown.itercols():
+            if vars(self).get("_hidden") and getattr(column, "dtype", None) == "float64" and not column.info.format:
+                column.info.format = _short_number
+        if "row" in shown.colnames and not shown["row"].info.format:
+            shown["row"].info.format = lambda name: re.sub(r"(\.0*[1-9]\d{3})\d{4,}", r"\1…", str(name))
+        return shown
+
+    methods: Json = {
+        name: lambda self, name=name: getattr(brief(self), name)() for name in ("__str__", "__repr__", "_repr_html_")
+    }
+    methods["__reduce_ex__"] = lambda self, _: (base, (base(self, copy=False),))
+    return type("Table", (base,), methods)
 
 
 def read(data: bytes, name: str, content_type: str = "", /, **options: Any) -> Any:
@@ -64,7 +157,7 @@ def _detect(data: bytes, content_type: str, options: Json, notes: list[str]) -> 
     if data.startswith(b"SIMPLE  ="):
         return io.BytesIO(data), {"format": "fits"}
     if data.lstrip(b"\xef\xbb\xbf \r\n").startswith(b"<"):
-        return io.BytesIO(data), {"format": "votable"}
+        return io.BytesIO(data), {"format": "votable", "use_names_over_ids": True}
     if not options.get("format", "ascii").startswith(("ascii", "csv")):
         return io.BytesIO(data), {}
 
@@ -80,7 +173,7 @@ def _detect(data: bytes, content_type: str, options: Json, notes: list[str]) -> 
 def _keep_rows_with_hash(lines: list[str], layout: Json) -> list[str]:
     """Quote the first cell of the rows that astropy would take for comments. The server has the same rule.
 
-    Such a line follows the header and has all cells. With a blank after the #, it also needs a number.
+    Such a line follows the header and has all cells. With a blank after the #, only a number may follow.
     """
     delimiter = layout.get("delimiter", " ")[-1]
 
@@ -98,7 +191,7 @@ def _keep_rows_with_hash(lines: list[str], layout: Json) -> list[str]:
     for line in lines[start:]:
         if not is_in_quotes and line.lstrip(" ").startswith("#"):
             cells, has_blank = cells_of(line), (line.strip() + " ").startswith("# ")
-            if len(cells) == len(names) and (not has_blank or (delimiter != " " and any(map(_is_number, cells)))):
+            if len(cells) == len(names) and (not has_blank or (delimiter != " " and _is_number(cells[0][1:]))):
                 first, mark, rest = line.lstrip(" ").partition(delimiter)
                 kept.append('"' + first.replace('"', '""') + '"' + mark + rest)
                 continue
