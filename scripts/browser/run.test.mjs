@@ -154,3 +154,20 @@ play("a wide table has a mark where it continues", async (open) => {
   assert.equal(await atRightEdge(0), "TR", "the mark must hide the cell that the edge cuts");
   assert.equal(await atRightEdge(10_000), "TD", "the end of the table must have no mark");
 });
+
+/** onFirstScreen checks that an element can be seen without scrolling: all of it, or its first 150 pixels. */
+async function onFirstScreen(element, what) {
+  const { y, height } = await element.boundingBox();
+  assert.ok(y + Math.min(height, 150) <= 800, `${what} begins at ${y} pixels`);
+}
+
+play("each example gives its result with one click, on the first screen", async (open) => {
+  const page = await open({ viewport: { width: 1280, height: 800 } });
+  for (const code of ["periodogram", "fold", "probe", "many"]) {
+    await page.goto(`/codes/${code}`);
+    await onFirstScreen(page.getByRole("button", { name: `Run ${code}` }), `Run ${code}`);
+    await page.getByRole("button", { name: "Try the example" }).click();
+    await page.locator("#head [data-phase=COMPLETED]").waitFor();
+    await onFirstScreen(page.locator("#results :is(pre, img, table)").first(), `the result of ${code}`);
+  }
+});

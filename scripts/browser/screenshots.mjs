@@ -26,7 +26,7 @@ const job = await run("periodogram", { series, RUNID: "Sunspots 1700–2008" });
 for (const period of [10.999, 10.5]) await run("fold", { series: `consort:${job.id}/cleaned`, period });
 await runSweep({
   name: "sunspot-periods", definition: "periodogram", values: { series: [`consort:${job.id}/cleaned`] },
-  each: [{ name: "max_period", text: "lin:3:14:12" }, { name: "oversampling", text: "1,8" }],
+  each: [{ name: "max_period", text: "lin:3:14:12" }, { name: "oversampling", text: "1..5" }],
 });
 const running = await waitFor(await submit("probe", { seconds: 600, RUNID: "Wait for ten minutes" }), "EXECUTING");
 
