@@ -171,6 +171,10 @@ func TestPauseAndLimitsOfASweep(t *testing.T) {
 		w.wantOpenJobs(0)
 		w.WantWords(w.get("/api/v1/sweeps/scan"), "stopped at its limit of 2 failures", `"phase":"ERROR"`)
 
+		figure := w.submit("step", "image", "sweep:scan:partial")
+		w.waitReason(figure, "waits for sweep scan; scan starts no more rows: resume or abort it")
+		w.change(figure, "/phase", "PHASE", "ABORT")
+
 		w.post(200, "/scan/retry", `{"parallel": 0}`)
 		w.wantOpenJobs(6)
 		w.finish("scan", 1, 0, 1, 2, 3, 4, 5)
@@ -223,6 +227,10 @@ func TestPairs(t *testing.T) {
 			"m33_sci", "m51_mask", "no partner")
 		w.WantWords(w.sweep(201, "both", `"pair": true,`, images, "mask="+of("m33_mask.fits", "m31_mask.fits")), `"new":2`)
 		w.WantWords(w.get("/api/v1/jobs/"+w.jobOf("both", 1)), "m33_sci.fits", "m33_mask.fits")
+
+		w.sweep(201, "one", `"pair": true,`, "image="+of("m31_sci.fits"), "mask="+of("m31_mask.fits"))
+		w.sweep(400, "objects", `"pair": true,`, "image="+of("m31_g", "m31_r"), "mask="+of("m33_g", "m33_r"))
+		w.sweep(400, "bands", `"pair": true,`, "image="+of("m31_g.fits"), "mask="+of("m31_r.fits"))
 
 		w.sweep(201, "next", "", "mask=sweep:both/flags")
 		w.finish("both", 1, 0, 1)
@@ -289,5 +297,56 @@ func TestColumnsOfACatalogue(t *testing.T) {
 		w.WantWords(w.sweep(201, "gaia", rows(`"column": {"x": "RA_ICRS", "row": "source"}, "keep": ["Gmag"],`)),
 			"left out: imgae", "choose image=imgae")
 		w.wantTable("gaia", "row,x,Gmag", "4472832130942575872,269.4,8.2")
+	})
+}
+
+func TestSplitThatIsReplacedByFewerFiles(t *testing.T) {
+	inStudy(t, func(w study) {
+		first := w.submit("step")
+		w.complete(first, frames("a", "b")...)
+		w.sweep(201, "each", "", "image=each:"+first+"/frames")
+		w.finish("each", 1, 0, 1)
+		second := w.submit("step")
+		w.sweep(200, "each", `"replace": true,`, "image=each:"+second+"/frames")
+		w.complete(second, frames("a")...)
+		w.finish("each", 2, 0)
+		w.wantTable("each", "row,y,phase", "a,2,COMPLETED", "b,,ERROR")
+
+		w.sweep(200, "each", `"replace": true,`, "image=each:"+first+"/frames")
+		w.finish("each", 3, 1)
+		w.wantTable("each", "row,y", "a,2", "b,3") // both files a have the same content
+	})
+}
+
+func TestSweepThatHasGatheredAPart(t *testing.T) {
+	inStudy(t, func(w study) {
+		const table = `"values": {"image": ["sweep:scan:partial"]},`
+		w.sweep(201, "scan", "", "x=1,2")
+		w.sweep(201, "figure", table, "x=1")
+		w.finish("scan", 1, 0)
+		w.fail(w.jobOf("scan", 1))
+		w.finish("figure", 1, 0)
+		w.WantWords(w.sweep(200, "figure", table+`"replace": true,`, "x=1"), `"kept":1`)
+
+		w.post(200, "/scan/retry", "{}")
+		w.finish("scan", 1, 1)
+		w.WantWords(w.get("/api/v1/sweeps/figure/table?format=ecsv"), "out of date")
+		w.WantWords(w.sweep(200, "figure", table, "x=1"), `"kept":1`, "out of date")
+		w.WantWords(w.sweep(200, "figure", table+`"replace": true,`, "x=1"), `"replaced":1`)
+	})
+}
+
+func TestRenamedParameterKeepsBothColumns(t *testing.T) {
+	inStudy(t, func(w study) {
+		w.publish("2", `{ name = "area", default = "5" }`)
+		w.sweep(201, "scan", `"values": {"area": ["20"]},`, "x=1,2")
+		w.finish("scan", 1, 0)
+		w.fail(w.jobOf("scan", 1))
+		w.publish("3", `{ name = "least" }`)
+		w.post(200, "/scan/retry", `{"version": "3", "values": {"area": [""], "least": ["9"]}}`)
+		w.sweep(200, "scan", `"values": {"least": ["9"]},`, "x=1,2,3")
+		w.wantTable("scan", "row,area,least", "1,20,", "2,,9", "3,,9")
+		w.sendJSON(http.MethodPut, "/definitions/step@2/status", `{"status": "withdrawn", "reason": "wrong counts"}`)
+		w.WantWords(w.get("/api/v1/sweeps/scan/table?format=ecsv"), "wrong counts")
 	})
 }

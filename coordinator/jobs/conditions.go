@@ -23,6 +23,7 @@ type condition struct {
 	unsure   bool
 	failure  string
 	failedBy string // the source, if a new job or new rows of it could help
+	advice   string // if it is pending until somebody acts
 }
 
 // outlook is the condition of all inputs of a job.
@@ -56,9 +57,10 @@ func (s *Service) outlookOf(v *state.View, p auth.Principal, inputs []*command.I
 			return &outlook{condition: c}, nil
 		case c.pending:
 			o.pending, o.unsure, pending = true, o.unsure || c.unsure, append(pending, o.inputs[i])
+			o.advice = cmp.Or(o.advice, c.advice)
 		}
 	}
-	o.reason = state.WaitReason(pending)
+	o.reason = state.WaitReason(pending) + o.advice
 	return o, nil
 }
 
@@ -139,6 +141,8 @@ func (s *Service) conditionOfSweep(v *state.View, p auth.Principal, in *command.
 		return condition{failure: fmt.Sprintf("sweep %s was deleted", g.Name)}, nil
 	case !s.mayReadSweep(p, sweep):
 		return condition{failure: fmt.Sprintf("you may not read sweep %s any more", g.Name)}, nil
+	case (sweep.Paused || sweep.HasStopped()) && sweep.WithoutJob() > 0:
+		return condition{pending: true, advice: "; " + g.Name + " starts no more rows: resume or abort it"}, nil
 	case !sweep.HasEnded():
 		return condition{pending: true}, nil
 	}

@@ -104,7 +104,8 @@ func (s *Service) sourcesOfTable(
 			return nil, err
 		}
 		for _, o := range results.Outputs {
-			if declared := d.Output(o.Id); declared != nil && declared.Values && !o.Collection && uws.Phase(j.Phase) != uws.Archived {
+			if declared := d.Output(o.Id); declared != nil && declared.Values && !o.Collection &&
+				uws.Phase(j.Phase) != uws.Archived {
 				source := resultFile(table.Name, j.Id, o.Id, "", o.Sha256, o.Size, o.ContentType)
 				source.Upload, sources = table.Upload, append(sources, source)
 			}

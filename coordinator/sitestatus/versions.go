@@ -161,7 +161,8 @@ func (s *Service) Attention(context.Context) (lines []userapi.Attention, _ error
 			}
 			lines = append(lines, userapi.Attention{
 				Kind: kindSiteVersion, Urgency: userapi.Soon, Site: site, Code: r.Name, Link: "/help/sites/allow#a-new-version",
-				Title: fmt.Sprintf("%s %s waits for site %s, which runs an earlier version", r.Name, r.Version, site), Effect: effect,
+				Title:  fmt.Sprintf("%s %s waits for site %s, which runs an earlier version", r.Name, r.Version, site),
+				Effect: effect,
 				Action: fmt.Sprintf(`At the site, "consort-agent allow %s" shows what has changed, and asks. `+
 					"If the agent cannot read that version, upgrade it.", r.Ref()),
 			})

@@ -65,9 +65,14 @@ func (s *Service) retry(
 	}
 
 	change := &userapi.SweepChange{Version: n.published.Record.Version, Kept: len(rows), Notes: s.notesOn(p, n)}
+	if i := slices.IndexFunc(rows, func(i int) bool { return old.plan.Rows[i].IsSurplus }); i >= 0 {
+		change.Notes = append(change.Notes, "row "+old.Name(rows[i])+" is not retried: "+surplusReason)
+	}
 	isNewVersion := change.Version != old.Record.DefinitionVersion
 	waitersChange := isNewVersion || old.Record.HasStopped() // else they would fail like the first rows
-	rows = slices.DeleteFunc(rows, func(i int) bool { return !old.Row(i).HasFailed() && (!waitersChange || !old.Row(i).isUnstarted()) })
+	rows = slices.DeleteFunc(rows, func(i int) bool {
+		return old.plan.Rows[i].IsSurplus || !old.Row(i).HasFailed() && (!waitersChange || !old.Row(i).isUnstarted())
+	})
 	if len(changes)+len(r.Settings) == 0 && !isNewVersion {
 		if rows, err = s.withoutFailedInputs(p, old, rows, change); err != nil {
 			return nil, err

@@ -99,8 +99,8 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 	if name == setting.RunLimitField {
 		return s.runLimitColumn()
 	}
-	c := Column{Name: name, Kind: kind, Type: typeOf(s.Definition, name)}
-	if p := s.Definition.Parameter(name); p != nil {
+	c := Column{Name: name, Kind: kind, Type: typeOf(s.declaring(name), name)}
+	if p := s.declaring(name).Parameter(name); p != nil {
 		c.Unit, c.UCD, c.Description = p.Unit, p.UCD, cmp.Or(p.Title, p.Description)
 	}
 	if in := s.Definition.Input(name); in != nil {
@@ -108,10 +108,14 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 	}
 	c.Cell = func(row int) string {
 		d := s.DefinitionOf(row)
-		if d != s.Definition && !isResource(name) && d.Parameter(name) == nil && d.Input(name) == nil {
+		if s.plan.HasVersions && !isResource(name) && d.Parameter(name) == nil && d.Input(name) == nil {
 			return ""
 		}
-		switch items := s.plan.value(&s.plan.Rows[row], name); len(items) {
+		items := s.plan.value(&s.plan.Rows[row], name)
+		if _, isChanged := s.plan.Rows[row].Changes[name]; len(items) == 0 && !isChanged && d != s.Definition {
+			items = s.plan.Former[name]
+		}
+		switch len(items) {
 		case 0:
 			return strings.Join(defaultOf(d, name), " ")
 		case 1:
@@ -123,7 +127,7 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 			return strings.Join(s.texts(name, items), " ")
 		}
 	}
-	if p, asSent := s.Definition.Parameter(name), c.Cell; p != nil && p.Verbatim { // the column has a type
+	if p, asSent := s.declaring(name).Parameter(name), c.Cell; p != nil && p.Verbatim { // the column has a type
 		c.Cell = func(row int) string { return p.Standard(asSent(row)) }
 	}
 	return c

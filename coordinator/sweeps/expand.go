@@ -174,7 +174,8 @@ func errTooManyCells(rows, columns int) error {
 
 func (e *expansion) sameNameProblem(p *plan, first, second int, name string) string {
 	if e.places[first] != e.places[second] {
-		return fmt.Sprintf("the row %q is in %s, too; remove one, or give them different names in a column %q",
+		return fmt.Sprintf("the row %q is in %s, too; remove one, or give them different names in a column %q "+
+			"(--column row=COLUMN)",
 			name, e.places[first], rowColumn)
 	}
 	if p.Rows[first].Cells == p.Rows[second].Cells {

@@ -65,7 +65,8 @@ func (s *Sheet) failuresOf(selected []int) []failure {
 func (s *Sheet) sharedValues(rows []int) (shared []userapi.Parameter) {
 	for _, c := range s.Columns() {
 		first := c.Cell(rows[0])
-		if (c.Kind == Varied || c.UCD == versionUCD) && !slices.ContainsFunc(rows, func(row int) bool { return c.Cell(row) != first }) {
+		if (c.Kind == Varied || c.UCD == versionUCD) &&
+			!slices.ContainsFunc(rows, func(row int) bool { return c.Cell(row) != first }) {
 			shared = append(shared, userapi.Parameter{Name: c.Name, Values: []string{first}, Unit: c.Unit})
 		}
 	}

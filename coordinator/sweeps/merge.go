@@ -24,6 +24,7 @@ type merger struct {
 	namesVersion bool                   // and may replace rows, so all rows must have that version
 	keepsFailed  bool                   // the request is the leader's
 	values       *sameValues
+	isStale      func(*Row) bool // see staleTest
 	meter        *meter.Meter
 
 	next    *plan
@@ -56,12 +57,12 @@ func (m *merger) merge(mayReplace bool) error {
 		if err := cmp.Or(m.alignColumns(), m.alignKept()); err != nil {
 			return err
 		}
-		next.HasVersions = m.old.plan.HasVersions
+		next.HasVersions, next.Former = m.old.plan.HasVersions, m.old.formerValues(m.definition)
 		m.keepNames()
 		for i, r := range m.asked.Rows {
 			asked[r.Name] = i
 		}
-		if err := m.mergeOldRows(asked); err != nil {
+		if err := m.mergeOldRows(asked, mayReplace); err != nil {
 			return err
 		}
 	}
@@ -170,11 +171,11 @@ func (m *merger) cellsOf(p *plan, r *planRow) cells {
 }
 
 // mergeOldRows adds the rows that the sweep has, and removes them from asked.
-func (m *merger) mergeOldRows(asked map[string]int) error {
+func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 	old, unnamed, unnamedReplaced := m.old.plan, 0, 0
 	isFixedSame := slices.Equal(old.Columns, m.next.Columns) && maps.EqualFunc(old.Fixed, m.next.Fixed, equalItems)
 
-	shared := sharedChanges{}
+	shared, lacksFile := sharedChanges{}, m.asked.lacksFile()
 	for i := range old.Rows {
 		if err := cmp.Or(m.values.err, m.meter.Err()); err != nil {
 			return err
@@ -186,12 +187,22 @@ func (m *merger) mergeOldRows(asked map[string]int) error {
 			delete(asked, r.Name)
 		} else {
 			r.Cells = m.cellsOf(old, before)
+			if r.IsSurplus || mayReplace && lacksFile(r.Cells) {
+				m.addSurplus(r)
+				continue
+			}
 			unnamed++
 		}
+		r.IsSurplus = false
 
-		runsAgain := origin >= 0 && state.HasFailed() && !m.keepsFailed
+		runsAgain := origin >= 0 && (state.HasFailed() && !m.keepsFailed || before.IsSurplus)
 		isSame := m.hasVersion(i) && (isFixedSame && before.Cells.equal(r.Cells) ||
 			m.compare(before, &r, m.old.DefinitionOf(i), state.Job != "" && !runsAgain))
+		if isSame && !runsAgain && !m.keepsFailed && m.isStale(state) {
+			if isSame = !mayReplace; isSame {
+				m.note(staleNote)
+			}
+		}
 		switch {
 		case !isSame:
 			m.change.Replaced++

@@ -46,7 +46,11 @@ func (e *expansion) findPartners(a, b *axis) []int {
 	}
 	partners, lone := match(a, b, a.names(), b.names())
 	if len(lone) == len(a.choices)+len(b.choices) {
-		if partners, lone = match(a, b, withoutCommonWords(a.names()), withoutCommonWords(b.names())); lone == nil {
+		ofA, ofB := withoutCommonWords(a.names()), withoutCommonWords(b.names())
+		if len(ofA) == 1 || len(ofB) == 1 {
+			ofA, ofB = withoutLastWord(a.names()), withoutLastWord(b.names())
+		}
+		if partners, lone = match(a, b, ofA, ofB); lone == nil {
 			e.note(fmt.Sprintf("%s and %s are paired by the part of their names that varies, such as %s with %s",
 				a.columns[0], b.columns[0], a.choices[0].tag, b.choices[partners[0]].tag))
 		}
@@ -101,7 +105,9 @@ func withoutCommonWords(names []string) []string {
 		words[i] = word.FindAllString(name, -1)
 	}
 	for range 2 {
-		differs := func(of []string) bool { return len(of) < 2 || of[0] != words[0][0] }
+		differs := func(of []string) bool { // a number names an object, as in m31_g and m33_g
+			return len(of) < 2 || of[0] != words[0][0] || strings.ContainsAny(of[0], "0123456789")
+		}
 		for !slices.ContainsFunc(words, differs) {
 			for i := range words {
 				words[i] = words[i][1:]
@@ -118,3 +124,13 @@ func withoutCommonWords(names []string) []string {
 }
 
 var word = regexp.MustCompile(`\pL+|\d+|.`)
+
+// withoutLastWord removes endings such as "_sci", for a side whose only name does not show what varies.
+func withoutLastWord(names []string) []string {
+	for i, name := range names {
+		names[i] = lastWord.ReplaceAllString(name, "")
+	}
+	return names
+}
+
+var lastWord = regexp.MustCompile(`[-_.]\pL{3,}$`) // a band such as "_g" is a part of the name

@@ -40,10 +40,11 @@ type plan struct {
 	Folders  map[string]filelist.List `json:"folders,omitempty"` // by their SHA-256
 
 	// These are from feature level 12.
-	Kept        []keptColumn `json:"kept,omitempty"`
-	HasVersions bool         `json:"versions,omitempty"` // a retry has changed the version
-	IsPaired    bool         `json:"paired,omitempty"`
-	Split       *split       `json:"split,omitempty"`
+	Kept        []keptColumn      `json:"kept,omitempty"`
+	HasVersions bool              `json:"versions,omitempty"` // a retry has changed the version
+	IsPaired    bool              `json:"paired,omitempty"`
+	Split       *split            `json:"split,omitempty"`
+	Former      map[string][]item `json:"former,omitempty"` // fixed values that only rows of earlier versions have
 }
 
 type planRow struct {
@@ -56,6 +57,8 @@ type planRow struct {
 	// What retries have changed: parameters and resources, and settings. Rows share these maps.
 	Changes  map[string][]string `json:"changes,omitempty"`
 	Settings map[string][]string `json:"settings,omitempty"`
+
+	IsSurplus bool `json:"surplus,omitempty"` // a split has been replaced by one without its file
 }
 
 // item is one value: a text, an uploaded file, or the result of a row of another sweep. The zero item is no value.

@@ -11,6 +11,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/returned"
 	"consort/shared/userapi"
 )
 
@@ -50,13 +51,13 @@ func (s *Sheet) repeat() userapi.SubmitSweep {
 	}
 	table := s.ownTable(own, r.Files)
 	r.Pair = s.plan.IsPaired && len(r.Each) > 0 // a table keeps the pairs of files
-	if each := combined(table); each != nil && !s.hasOwnNames() || len(own) == 0 {
+	if each := combined(table); each != nil && !s.hasOwnNames() && table.Keep == nil || len(table.Columns) == 0 {
 		r.Each = append(r.Each, each...)
 		return r
 	}
 
 	if r.Rows = table; len(table.Rows) == s.Len() && len(r.Each) == 0 {
-		table.Columns = slices.Insert(table.Columns, 0, rowColumn)
+		table.Columns, table.Units = slices.Insert(table.Columns, 0, rowColumn), slices.Insert(table.Units, 0, "")
 		for i := range table.Rows {
 			table.Rows[i].Cells = slices.Insert(table.Rows[i].Cells, 0, s.outline.Name(i))
 		}
@@ -76,6 +77,13 @@ func (s *Sheet) ownTable(columns []int, files map[string]userapi.SweepFile) *use
 	for _, column := range columns {
 		table.Columns = append(table.Columns, s.plan.Columns[column])
 	}
+	table.Units = make([]string, len(columns))
+	for _, k := range s.plan.Kept {
+		table.Columns, table.Units = append(table.Columns, k.Name), append(table.Units, k.Unit)
+		if table.Keep = append(table.Keep, k.Name); k.Type == returned.Text {
+			table.Text = append(table.Text, k.Name)
+		}
+	}
 	for _, row := range s.plan.Rows {
 		var cells []string
 		for _, column := range columns {
@@ -85,6 +93,9 @@ func (s *Sheet) ownTable(columns []int, files map[string]userapi.SweepFile) *use
 				it.Text, files[key] = "@"+key, s.plan.fileView(it)
 			}
 			cells = append(cells, cmp.Or(it.URL, it.Text))
+		}
+		for i := range s.plan.Kept {
+			cells = append(cells, row.Kept.at(i).Text)
 		}
 		if line := sha256.Sum256(fmt.Appendf(nil, "%q", cells)); !seen[line] || len(columns) == len(s.plan.Columns) {
 			seen[line], table.Rows = true, append(table.Rows, userapi.TableLine{Cells: cells})

@@ -34,6 +34,10 @@ type Sheet struct {
 	failures      func() []failure
 	secondsPerRow func() float64
 	valuesNote    func() string
+
+	// Doubts says why completed rows may be wrong: their inputs are out of date, or their version has a notice.
+	// Open sets it.
+	Doubts func() []string
 }
 
 // Row is the state of a row.

@@ -58,7 +58,7 @@ func (s *split) size() (bytes int) {
 		add(append(slices.Clip(each.Values), each.Text))
 	}
 	if t := s.Request.Rows; t != nil {
-		add(slices.Concat(t.Columns, t.Units, t.Others))
+		add(slices.Concat(t.Columns, t.Units, t.Text, t.Others))
 		for _, line := range t.Rows {
 			add(line.Cells)
 		}
@@ -231,6 +231,8 @@ func (m *merger) mergePending(mayReplace bool) error {
 	m.next.Split, m.next.Key, m.next.Settings, m.next.Rows, m.next.Secrets = &pending, m.asked.Key, m.asked.Settings, nil, nil
 	for i, r := range old.Rows {
 		switch {
+		case r.IsSurplus:
+			m.addSurplus(r)
 		case !isSame:
 			m.change.Replaced++
 			m.start(r, -1)
@@ -321,4 +323,41 @@ func (s *split) waitsFor() string {
 		}
 	}
 	return "its rows are made when the sweep before it has its rows"
+}
+
+// surplusReason is why a row fails whose file a new split lacks. A sweep cannot lose rows, because others name them by
+// their places. If the row stayed completed, a gather would mix the old and the new files.
+const surplusReason = "the new collection has no file for this row; gather with --partial, or use a new sweep"
+
+// lacksFile returns a function that reports whether a row has a file which the splits of p do not give.
+func (p *plan) lacksFile() func(cells) bool {
+	files := map[int]map[string]bool{} // by column
+	for column, name := range p.Columns {
+		isSplit := func(each userapi.Each) bool {
+			return strings.EqualFold(each.Name, name) && strings.HasPrefix(usertext.Trim(each.Text), definition.EachScheme)
+		}
+		if p.Split != nil && slices.ContainsFunc(p.Split.Request.Each, isSplit) {
+			files[column] = map[string]bool{}
+			for i := range p.Rows {
+				files[column][p.Rows[i].Cells.at(column).Text] = true
+			}
+		}
+	}
+	return func(row cells) bool {
+		for column, has := range files {
+			if !has[row.at(column).Text] {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+func (m *merger) addSurplus(r planRow) {
+	if !r.IsSurplus {
+		r.IsSurplus, r.Since = true, m.generation
+		m.change.Replaced++
+	}
+	m.next.Rows = append(m.next.Rows, r)
+	m.note("rows whose files the new collection lacks count as failed, so that no gather has their old results")
 }

@@ -111,7 +111,9 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 
 	row := &command.RowOfSweep{Index: uint32(i), Name: r.Name}
 	failure, failedBy := st.addSources(r, &request, row)
-	if st.failure != "" {
+	if r.IsSurplus {
+		failure, failedBy = surplusReason, ""
+	} else if st.failure != "" {
 		failure, failedBy = st.failure, ""
 	}
 	var body *command.CreateJob

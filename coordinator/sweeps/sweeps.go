@@ -104,7 +104,9 @@ func (s *Service) Open(ctx context.Context, p auth.Principal, name string) (*She
 	if err != nil {
 		return nil, err
 	}
-	return s.forReader(p, sheet), nil
+	opened := *s.forReader(p, sheet)
+	opened.Doubts = func() []string { return s.doubts(sheet) }
+	return &opened, nil
 }
 
 // Wait is Open as soon as the sweep has another version, or after a timeout of at most jobs.MaxWait. With the version

@@ -62,6 +62,9 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 		}
 		if slices.Contains(t.Keep, typed) {
 			column := keptColumn{Name: usertext.Clip(typed, 200), Unit: usertext.Clip(unitOf(t, i), 200)}
+			if slices.Contains(t.Text, typed) {
+				column.Type = returned.Text
+			}
 			e.plan.Kept, kept = append(e.plan.Kept, column), append(kept, i)
 			continue
 		}

@@ -65,15 +65,46 @@ func (s *Sheet) hasOtherDefault(name string) bool {
 	})
 }
 
-// changedByVersions returns the parameters that nobody has given, and that still differ between rows.
+// declaring returns a version that has a parameter: that of the sweep, unless only other rows have it.
+func (s *Sheet) declaring(name string) *definition.Definition {
+	for _, d := range s.versions {
+		if s.Definition.Parameter(name) == nil && d.Parameter(name) != nil {
+			return d
+		}
+	}
+	return s.Definition
+}
+
+// isOfSomeVersions reports whether a name is a parameter that the versions of some rows lack.
+func (s *Sheet) isOfSomeVersions(name string) bool {
+	return s.declaring(name).Parameter(name) != nil &&
+		slices.ContainsFunc(s.versions, func(d *definition.Definition) bool { return d.Parameter(name) == nil })
+}
+
+// changedByVersions returns the parameters that differ between rows only because their versions do.
 func (s *Sheet) changedByVersions() (names []string) {
-	for _, p := range s.Definition.Parameters {
-		if s.plan.HasVersions && !p.Secret && s.plan.Fixed[p.Name] == nil && !slices.Contains(s.plan.Columns, p.Name) &&
-			!slices.Contains(s.changed, p.Name) && s.hasOtherDefault(p.Name) {
-			names = append(names, p.Name)
+	for _, d := range s.versions {
+		for _, p := range d.Parameters {
+			differs := s.isOfSomeVersions(p.Name) || s.plan.Fixed[p.Name] == nil && s.hasOtherDefault(p.Name)
+			if differs && !p.Secret && !slices.Contains(slices.Concat(s.plan.Columns, s.changed, names), p.Name) {
+				names = append(names, p.Name)
+			}
 		}
 	}
 	return names
+}
+
+// formerValues returns plan.Former for a plan of another version.
+func (s *Sheet) formerValues(next *definition.Definition) map[string][]item {
+	former := map[string][]item{}
+	for _, values := range []map[string][]item{s.plan.Former, s.plan.Fixed} {
+		for name, items := range values {
+			if s.plan.HasVersions && next.Parameter(name) == nil && s.declaring(name).Parameter(name) != nil {
+				former[name] = items
+			}
+		}
+	}
+	return former
 }
 
 const versionUCD = "meta.version"
@@ -93,13 +124,18 @@ func (s *Sheet) versionColumn(others []Column) Column {
 func (s *Service) describeVersions(p auth.Principal, sheet *Sheet, view *userapi.Sweep) {
 	view.NewerVersion = s.cfg.Definitions.Newer(p, view.Definition, view.DefinitionVersion)
 	view.HasVersions = sheet.rowsOf[view.DefinitionVersion] < sheet.Len()
+	view.Versions = s.codeVersions(sheet)
+}
+
+func (s *Service) codeVersions(sheet *Sheet) (all []userapi.SweepVersion) {
 	for _, d := range sheet.versions {
 		v := userapi.SweepVersion{Version: d.Version, Rows: sheet.rowsOf[d.Version]}
 		if published, err := s.cfg.Definitions.Get(d.Name + "@" + d.Version); err == nil {
 			v.Notice = published.Record.Notice()
 		}
-		view.Versions = append(view.Versions, v)
+		all = append(all, v)
 	}
+	return all
 }
 
 // notesOn returns what the user must know about the version and the pause of a sweep that is submitted or retried.
@@ -122,7 +158,8 @@ func (s *Service) notesOn(p auth.Principal, n *saving) (notes []string) {
 
 func newerText(name string, r *state.Definition, newer string) string {
 	return fmt.Sprintf("the sweep runs %s %s, and the newer version %s exists. For the rows that failed or wait: "+
-		"consort sweep retry %s --version %[3]s. For all rows: submit %[1]s@%[3]s with --replace", r.Name, r.Version, newer, name)
+		"consort sweep retry %s --version %[3]s. For all rows: submit %[1]s@%[3]s with --replace",
+		r.Name, r.Version, newer, name)
 }
 
 // versionOfRetry returns the version that a retry names, or else that of the sweep.

@@ -87,7 +87,7 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 			all = append(all, userapi.Parameter{Name: name, Values: s.texts(name, s.plan.Fixed[name])})
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(p userapi.Parameter) bool { return s.isOfSomeVersions(p.Name) })
 }
 
 // measurePace returns the seconds from the end of one row to that of the next, since the first job of this run of the
@@ -136,6 +136,7 @@ func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 	view, r := sheet.View(), sheet.Record
 	s.describeVersions(p, sheet, &view)
 	s.OfferOtherSites(sheet, &view)
+	view.Notes = append(view.Notes, s.staleNotes(sheet)...)
 	sources, _, err := s.Chain(p, r)
 	for _, source := range sources {
 		view.Sources = append(view.Sources, source.Name)

@@ -128,6 +128,9 @@ func (c Choice) choose(from *userapi.RowsTable) (*selection, error) {
 		}
 		s.take(i, name)
 		s.table.Keep = append(s.table.Keep, name)
+		if slices.Contains(from.Text, from.Columns[i]) {
+			s.table.Text = append(s.table.Text, name)
+		}
 	}
 	return s, nil
 }
@@ -137,7 +140,8 @@ func (s *selection) take(place int, name string) {
 	if place < len(s.from.Units) {
 		unit = s.from.Units[place]
 	}
-	s.places, s.table.Columns, s.table.Units = append(s.places, place), append(s.table.Columns, name), append(s.table.Units, unit)
+	s.places = append(s.places, place)
+	s.table.Columns, s.table.Units = append(s.table.Columns, name), append(s.table.Units, unit)
 }
 
 // names returns those that a column can give.

@@ -25,6 +25,9 @@ func ReadRows(ctx context.Context, file io.Reader, choice Choice) (rows *userapi
 	rows = new(userapi.RowsTable)
 	for _, c := range r.Columns {
 		rows.Columns, rows.Units = append(rows.Columns, c.Name), append(rows.Units, c.Unit)
+		if c.Datatype != "" && !c.Numeric && !strings.HasPrefix(c.Datatype, "bool") {
+			rows.Text = append(rows.Text, c.Name)
+		}
 	}
 
 	s, err := choice.choose(rows)

@@ -57,7 +57,8 @@ func findRuledHeader(head []string) (header []string, first int) {
 func headerAbove(lines []string, rule string) []string {
 	top := len(lines)
 	if strings.HasPrefix(strings.TrimSpace(lines[top-1]), "#") { // SIMBAD's first column has this name
-		if i := strings.IndexAny(rule, "|\t;"); i >= 0 && strings.Count(lines[top-1], rule[i:i+1]) == strings.Count(rule, rule[i:i+1]) {
+		if i := strings.IndexAny(rule, "|\t;"); i >= 0 &&
+			strings.Count(lines[top-1], rule[i:i+1]) == strings.Count(rule, rule[i:i+1]) {
 			return lines[top-1:]
 		}
 	}
@@ -82,7 +83,8 @@ func headerAbove(lines []string, rule string) []string {
 func (f *fixedFile) nameColumns(r *Reader, header, above []string) {
 	names, _ := f.cut(header[0])
 	r.Columns = namedColumns(names)
-	isSimbad, isVizieR := strings.Contains(above[0], "SIMBAD") || slices.Index(names, "#") == 0, slices.ContainsFunc(above, startsTable)
+	isSimbad := strings.Contains(above[0], "SIMBAD") || slices.Index(names, "#") == 0
+	isVizieR := slices.ContainsFunc(above, startsTable)
 	if isSimbad {
 		f.nulls = slices.Repeat([]string{"~"}, len(names))
 	}
@@ -178,11 +180,13 @@ func (f *fixedFile) readIPAC(r *Reader, head []string) int {
 	start := 0
 	for i, name := range parts[0] {
 		c := Column{Name: strings.Trim(name, "- "), Unit: strings.Trim(part(2, i, ""), "- ")}
-		if kind := strings.ToLower(strings.Trim(part(1, i, ""), "- ")); strings.HasPrefix(kind, "c") || strings.HasPrefix(kind, "da") {
+		kind := strings.ToLower(strings.Trim(part(1, i, ""), "- "))
+		if strings.HasPrefix(kind, "c") || strings.HasPrefix(kind, "da") {
 			c.Datatype = textType
 		}
 		end := start + 1 + len([]rune(name))
-		r.Columns, f.spans, f.nulls = append(r.Columns, c), append(f.spans, span{start + 1, end}), append(f.nulls, part(3, i, "null"))
+		r.Columns = append(r.Columns, c)
+		f.spans, f.nulls = append(f.spans, span{start + 1, end}), append(f.nulls, part(3, i, "null"))
 		start = end
 	}
 	r.Format, f.isIPAC = Ruled, true

@@ -28,3 +28,14 @@ func Short(texts []string, digits int) []string {
 	}
 	return short
 }
+
+// Distinct is Short with as many digits as keep different numbers different.
+func Distinct(texts []string, digits int) []string {
+	count := func(all []string) int { return len(slices.Compact(slices.Sorted(slices.Values(all)))) }
+	for want := count(texts); digits < 17; digits++ {
+		if short := Short(texts, digits); count(short) == want {
+			return short
+		}
+	}
+	return texts
+}

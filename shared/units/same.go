@@ -35,6 +35,7 @@ var definedAs = map[string]string{
 	"Jy": "1e-26 W/m2/Hz", "mas": "1e-3 arcsec", "marcsec": "mas", "uas": "1e-6 arcsec", "uarcsec": "uas",
 	"ka": "kyr", "Ma": "Myr", "Ga": "Gyr", "hr": "h", "ly": "lyr", "Gauss": "G", "gauss": "G", "radian": "rad",
 	"parsec": "pc", "Kelvin": "K", "kelvin": "K", "meter": "m", "Jansky": "Jy", "jansky": "Jy", "pct": "percent",
+	"arcsecond": "arcsec", "arcminute": "arcmin", "milliarcsecond": "mas", "magnitude": "mag", "kilometer": "km",
 	"electrons": "electron", "photons": "photon", "cts": "count",
 	"Mjup": "jupiterMass", "M_jup": "jupiterMass", "jovMass": "jupiterMass",
 	"Rjup": "jupiterRad", "R_jup": "jupiterRad", "jovRad": "jupiterRad",

@@ -60,6 +60,7 @@ type RowsTable struct {
 	// then left out, with a note.
 	Column map[string]string `json:"column,omitempty"`
 	Keep   []string          `json:"keep,omitempty"`   // columns that go into the table of the sweep, and not to the code
+	Text   []string          `json:"text,omitempty"`   // kept columns that are text, even if they look like numbers
 	Others []string          `json:"others,omitempty"` // columns that the client has left out, for that note
 }
 

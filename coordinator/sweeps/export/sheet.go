@@ -30,7 +30,8 @@ type sheetTable struct {
 func OfSweep(
 	ctx context.Context, sheet *sweeps.Sheet, rows []int, link func(job, result string) string,
 ) (*Table, error) {
-	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows)), notes: sheet.Notes()}, sheet: sheet}
+	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows))}, sheet: sheet}
+	t.notes = append(sheet.Doubts(), sheet.Notes()...)
 	t.add(rowColumn(), sheet.Name)
 	t.addValues()
 	t.addState()
@@ -67,7 +68,9 @@ func WriteInput(ctx context.Context, service *sweeps.Service, p auth.Principal, 
 		return err
 	}
 	rows, _ := sheet.Select(nil) // only conditions can be wrong
-	table, err := OfSweep(ctx, sheet, rows, func(job, result string) string { return definition.ResultScheme + job + "/" + result })
+	table, err := OfSweep(ctx, sheet, rows, func(job, result string) string {
+		return definition.ResultScheme + job + "/" + result
+	})
 	if err != nil {
 		return err
 	}

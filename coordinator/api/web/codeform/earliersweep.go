@@ -2,6 +2,7 @@ package codeform
 
 import (
 	"encoding/csv"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -133,6 +134,7 @@ func (e *earlierSweep) addEach(each userapi.Each) {
 
 func (e *earlierSweep) addTable() {
 	var text strings.Builder
+	text.WriteString(ecsvHeader(e.Rows))
 	w, added := csv.NewWriter(&text), map[string]bool{}
 	_ = w.Write(e.Rows.Columns) // writing to memory cannot fail
 	for _, line := range e.Rows.Rows {
@@ -160,4 +162,23 @@ func (e *earlierSweep) addTable() {
 	} else {
 		e.addProblem(tableField, "the table of that sweep is too large for this field; upload it")
 	}
+}
+
+// ecsvHeader returns the lines that give CSV the units and the text columns of a table, if it has any.
+func ecsvHeader(t *userapi.RowsTable) string {
+	if t.Text == nil && strings.Join(t.Units, "") == "" {
+		return ""
+	}
+	lines := []string{"# %ECSV 1.0", "# ---", "# delimiter: ','", "# datatype:"}
+	for i, name := range t.Columns {
+		about := "string"
+		if slices.Contains(t.Keep, name) && !slices.Contains(t.Text, name) {
+			about = "float64" // the cells decide which kind of value
+		}
+		if i < len(t.Units) && t.Units[i] != "" {
+			about += fmt.Sprintf(", unit: %q", t.Units[i])
+		}
+		lines = append(lines, fmt.Sprintf("# - {name: %q, datatype: %s}", name, about))
+	}
+	return strings.Join(lines, "\n") + "\n"
 }

@@ -47,7 +47,8 @@ type sweepOptions struct {
 }
 
 func readSweepOptions(form *request.Form) sweepOptions {
-	return sweepOptions{form.TakeAll("form.pair") != nil, last(form.TakeAll("form.parallel")), last(form.TakeAll("form.failures"))}
+	return sweepOptions{form.TakeAll("form.pair") != nil,
+		last(form.TakeAll("form.parallel")), last(form.TakeAll("form.failures"))}
 }
 
 // limit returns nil for an empty field.
@@ -96,7 +97,8 @@ func (f *codeForm) newSubmit(a *answers) *submit {
 	s.Pair, s.choice = a.options.Pair, a.table.choice
 	s.Parallel, s.MaxFailures = s.limit("Rows at once", a.options.Parallel), s.limit("Stop after", a.options.MaxFailures)
 	if rows := a.table.rows; rows != nil {
-		s.Rows = &userapi.RowsTable{Columns: rows.Columns, Units: rows.Units, Rows: slices.Clone(rows.Rows), Keep: rows.Keep}
+		s.Rows = new(*rows)
+		s.Rows.Rows = slices.Clone(rows.Rows)
 	}
 	for _, set := range setting.All {
 		if texts := set.Texts(&a.request.Values); len(texts) > 0 {
@@ -222,6 +224,8 @@ type tally struct {
 	TriedURL string // of the sweep, if the first row has just started
 	Differs  bool   // the sweep with this name has other values
 
+	KeepsVersion bool // which is not that of the form
+
 	Columns []string
 	First   [][]string // rows
 	More    string
@@ -254,6 +258,7 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 	t.describe(change, append(s.notes, change.Notes...))
 	if change.Version != f.code.Version {
 		t.Headline, t.Differs = t.Headline+" of version "+change.Version, true
+		t.KeepsVersion = true
 	}
 	if !change.RowsFollow {
 		t.Estimate = f.estimate(a, t.Jobs)

@@ -80,7 +80,9 @@ func (t *tableAnswer) readChoice(code *definition.Definition, form *request.Form
 	list := func(text string) []string { return lines(strings.ReplaceAll(text, ",", "\n")) }
 	t.choice = sweep.Choice{Code: code, Keep: list(t.Keep)}
 	for _, p := range code.Parameters {
-		if form.Values[p.Name+".vary"] != nil {
+		typed := strings.Fields(last(form.Values[p.Name]))
+		isChanged := len(typed) > 0 && !slices.Equal(typed, strings.Fields(strings.Join(p.Default, " ")))
+		if form.Values[p.Name+".vary"] != nil || isChanged && p.Type != definition.Boolean { // a box is never empty
 			t.choice.Given = append(t.choice.Given, p.Name)
 		}
 	}

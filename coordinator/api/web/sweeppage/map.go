@@ -72,7 +72,7 @@ func (s *side) thin(n int) {
 func (s *side) ticks(most int) (all []tick) {
 	labels := s.texts
 	if s.Type == returned.Number {
-		labels = ticks.Short(labels, labelDigits)
+		labels = ticks.Distinct(labels, labelDigits)
 	}
 	if slices.ContainsFunc(labels, func(text string) bool { return len(text) > 7 }) {
 		most = min(most, 7)
@@ -152,7 +152,12 @@ func (v *sweepView) addMap(p *plot, g *grid, colour *column) {
 	}
 	plain := &column{Column: colour.Column} // without its errors
 	scale := newAxis(plain, rows, spansDecades(plain, rows))
-	p.Map, p.LegendTitle = &cellMap{BarTicks: labelsAcross(scale.ticks())}, strings.TrimSuffix(colour.Name+", "+colour.Unit, ", ")
+	bar := scale.ticks()
+	if len(bar) > 2 && slices.ContainsFunc(bar, func(t tick) bool { return len(t.label) > 9 }) {
+		bar = []tick{bar[0], bar[len(bar)-1]}
+	}
+	p.Map = &cellMap{BarTicks: labelsAcross(bar)}
+	p.LegendTitle = strings.TrimSuffix(colour.Name+", "+colour.Unit, ", ")
 	p.addLabels(g.x.ticks(12), g.y.ticks(15))
 
 	texts := make([]string, len(rows))
@@ -172,7 +177,8 @@ func (v *sweepView) addMap(p *plot, g *grid, colour *column) {
 
 	steps := float64(min(cmp.Or(len(scale.texts), 50), 50))
 	for i := 0.0; i < steps; i++ {
-		p.Map.Bar = append(p.Map.Bar, mapCell{X: percent(i / steps), Width: percent(1 / steps), Fill: colourAt((i + 0.5) / steps)})
+		p.Map.Bar = append(p.Map.Bar,
+			mapCell{X: percent(i / steps), Width: percent(1 / steps), Fill: colourAt((i + 0.5) / steps)})
 	}
 }
 

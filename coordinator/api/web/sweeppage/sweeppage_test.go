@@ -259,3 +259,17 @@ func TestMapOfAGrid(t *testing.T) {
 		t.Errorf("the cells are at %v; want 9 places, also one for the failed row", places)
 	}
 }
+
+func TestKeptColumnsSurviveTheForm(t *testing.T) {
+	w := newWorld(t, "1")
+	table, column := "|E     |KOI  |G     |angle |\n|double|char |double|double|\n|TeV   |     |mag   |      |\n"+
+		" 2      2D3   8.5    5\n", "energy=E"
+	for _, name := range []string{"first", "again"} {
+		w.alice.Submit("/codes/spectrum", "form.name", name, "form.count", "1", "form.rows", "table", "form.table", table,
+			"form.column", column, "form.carry", "KOI, G", "angle", "7")
+		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, "/api/v1/sweeps/"+name+"/table").Text(), "2,2,2D3,8.5,", ",mag")
+		link := find(t, w.GetAs(coordtest.Alice, "/sweeps/"+name).Text(), `href="([^"]*)">Run again`)
+		form := w.GetAs(coordtest.Alice, html.UnescapeString(link)).Text()
+		table, column = strings.TrimSpace(html.UnescapeString(find(t, form, `name="form.table"[^>]*>([^<]*)`))), ""
+	}
+}
