@@ -58,7 +58,8 @@ func (a *App) offerToWait(ctx context.Context, c *userapi.Client, b *definition.
 	if err != nil || len(p.WaitsFor) == 0 {
 		return p, err
 	}
-	answer, err := a.ask(ctx, safeLine(fmt.Sprintf("These sites have not allowed %s yet: %s. Publish it only when one of them has? [Y/n] ",
+	answer, err := a.ask(ctx, safeLine(fmt.Sprintf("These sites have not allowed %s yet: %s. "+
+		"Publish it only when one of them has? [Y/n] ",
 		p.Version, strings.Join(p.WaitsFor, ", "))))
 	if err != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "n") {
 		return p, nil

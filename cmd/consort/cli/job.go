@@ -137,7 +137,7 @@ func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 	if showOwner {
 		heading = slices.Insert(heading, 1, "OWNER")
 	}
-	return a.printTable(heading, rows)
+	return a.printTable(a.makeRoom(heading, rows, "CREATED (UTC)", "SITE"), rows)
 }
 
 func (a *App) jobGetCommand() *cobra.Command {

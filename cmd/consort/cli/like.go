@@ -25,7 +25,8 @@ func (a *App) addEarlierJob(
 		return err
 	}
 	if job.NewerVersion != "" && r.New.Version == r.Old.Version && r.New.Name == r.Old.Name {
-		a.notify("Warning: this runs %s %s, and the newer version %s exists. To use it: consort job submit %[1]s@%[3]s --like %s",
+		a.notify("Warning: this runs %s %s, and the newer version %s exists. "+
+			"To use it: consort job submit %[1]s@%[3]s --like %s",
 			job.Definition, job.DefinitionVersion, job.NewerVersion, job.ID)
 	}
 	for _, name := range unset {

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -182,4 +184,33 @@ type runFunc func(cmd *cobra.Command, args []string) error
 // command makes a command with the fields that nearly all commands of this package need.
 func command(use, short, long, example string, args cobra.PositionalArgs, run runFunc) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Long: long, Example: example, Args: args, RunE: run}
+}
+
+// leastReason is how many characters of a reason a terminal should show.
+const leastReason = 30
+
+// makeRoom removes spare columns from the rows until a terminal shows the last column, and returns the new heading.
+func (a *App) makeRoom(heading []string, rows [][]string, spare ...string) []string {
+	for _, name := range spare {
+		needed := 0
+		for i, title := range heading {
+			width := len(title)
+			for _, row := range rows {
+				width = max(width, utf8.RuneCountInString(row[i]))
+			}
+			if i == len(heading)-1 {
+				width = min(width, leastReason)
+			}
+			needed += width + 2
+		}
+		if !isTerminal(a.Out) || needed-2 <= cmp.Or(a.terminalWidth(a.Out), needed) {
+			break
+		}
+		at := slices.Index(heading, name)
+		heading = slices.Delete(heading, at, at+1)
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], at, at+1)
+		}
+	}
+	return heading
 }

@@ -156,7 +156,8 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 	if err := a.printSection("Values of all rows", []string{"NAME", "VALUE"}, values); err != nil {
 		return err
 	}
-	return a.printSection("Failures", []string{"ROWS", "--where", "ALL HAVE", "FIRST JOB", "REASON"}, failures)
+	heading := a.makeRoom([]string{"ROWS", "--where", "ALL HAVE", "FIRST JOB", "REASON"}, failures, "FIRST JOB", "--where")
+	return a.printSection("Failures", heading, failures)
 }
 
 // codeText says if rows have other versions than the sweep.
@@ -171,7 +172,8 @@ func versionsText(s *userapi.Sweep) string {
 	var parts []string
 	for _, v := range s.Versions {
 		if s.HasVersions || v.Notice != "" {
-			parts = append(parts, strings.TrimSuffix(fmt.Sprintf("%s with %s (%s)", countRows(v.Rows), v.Version, v.Notice), " ()"))
+			parts = append(parts,
+				strings.TrimSuffix(fmt.Sprintf("%s with %s (%s)", countRows(v.Rows), v.Version, v.Notice), " ()"))
 		}
 	}
 	return strings.Join(parts, ", ")

@@ -17,7 +17,8 @@ import (
 
 func addLimitFlags(cmd *cobra.Command) {
 	cmd.Flags().Var(flagvalue.Whole(new(int), 0), "parallel", "run at most this `number` of rows at once; 0 removes the limit")
-	cmd.Flags().Var(flagvalue.Whole(new(int), 0), "max-failures", "start no further row after this `number` of failures; 0 removes the limit")
+	cmd.Flags().Var(flagvalue.Whole(new(int), 0), "max-failures",
+		"start no further row after this `number` of failures; 0 removes the limit")
 }
 
 // readLimitFlags leaves out the limits that the user has not given.
@@ -55,6 +56,11 @@ func (a *App) sweepResumeCommand() *cobra.Command {
 				return err
 			}
 			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string {
+				for _, v := range s.Versions {
+					if v.Notice != "" {
+						a.notify("Warning: %s", v.Notice)
+					}
+				}
 				if s.NewerVersion != "" && !s.HasEnded() {
 					a.notify("Warning: %s", newerAdvice(s, args[0]))
 				}
@@ -110,7 +116,8 @@ func findRow(ctx context.Context, c *userapi.Client, name, wanted string) (*user
 }
 
 func newerAdvice(s *userapi.Sweep, name string) string {
-	return fmt.Sprintf("The newer version %s exists. Use it with: consort sweep retry %s --version %[1]s", s.NewerVersion, name)
+	return fmt.Sprintf("The newer version %s exists. Use it with: consort sweep retry %s --version %[1]s",
+		s.NewerVersion, name)
 }
 
 // retryAdvice returns what the user can do about the rows that have not completed.
@@ -118,7 +125,8 @@ func retryAdvice(s *userapi.Sweep, name string) (lines []string) {
 	for _, f := range s.Failures {
 		if f.Elsewhere {
 			lines = append(lines, fmt.Sprintf("%s failed only at %s, where %d completed. Try another site with: "+
-				"consort sweep retry %s --where failure=%s --avoid-site %[2]s", countRows(f.Rows), f.Site, f.CompletedThere, name, f.ID))
+				"consort sweep retry %s --where failure=%s --avoid-site %[2]s",
+				countRows(f.Rows), f.Site, f.CompletedThere, name, f.ID))
 		}
 	}
 	if s.NewerVersion != "" {

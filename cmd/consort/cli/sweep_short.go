@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -23,7 +24,7 @@ type shownColumn struct {
 	cells []string
 }
 
-// printShortTable prints what varies and what was returned, as far as the terminal has room.
+// printShortTable prints what varies and what was returned. Columns for which the terminal has no room follow below.
 func (a *App) printShortTable(ctx context.Context, c *userapi.Client, name string, q userapi.TableQuery) error {
 	var file bytes.Buffer
 	q.Format = "ecsv"
@@ -39,34 +40,40 @@ func (a *App) printShortTable(ctx context.Context, c *userapi.Client, name strin
 		columns = shortColumns(columns)
 	}
 
-	var heading, hidden []string
-	rows, room := make([][]string, len(columns[0].cells)), cmp.Or(a.terminalWidth(a.Out), math.MaxInt)
-	for i, column := range columns {
+	for rest := columns[1:]; ; fmt.Fprintln(a.Out) {
+		if rest, err = a.printColumns(columns[0], rest); err != nil || len(rest) == 0 {
+			break
+		}
+	}
+	a.warnAll(slices.DeleteFunc(notes, func(note string) bool { return strings.HasPrefix(note, "written as the standard") }))
+	if q.Columns == nil {
+		a.notify("All columns and digits are in a pipe, or with --to FILE.")
+	}
+	return err
+}
+
+// printColumns prints the first column with as many others as fit, and returns the rest.
+func (a *App) printColumns(first shownColumn, others []shownColumn) (rest []shownColumn, _ error) {
+	var heading []string
+	rows, room := make([][]string, len(first.cells)), cmp.Or(a.terminalWidth(a.Out), math.MaxInt)
+	for i, column := range append([]shownColumn{first}, others...) {
 		title := strings.TrimSuffix(column.Name+" ["+column.Unit+"]", " []")
 		width := utf8.RuneCountInString(title)
 		for _, cell := range column.cells {
-			if column.Name != "reason" || i < len(columns)-1 { // a reason can be cut, and a number cannot
-				width = max(width, utf8.RuneCountInString(cell))
-			}
+			width = max(width, utf8.RuneCountInString(cell))
 		}
-		if width > room && i > 0 {
-			hidden = append(hidden, column.Name)
-			continue
+		if column.Name == "reason" && i == len(others) { // a reason can be cut, and a number cannot
+			width = min(width, leastReason)
+		}
+		if width > room && i > 1 {
+			break
 		}
 		heading, room = append(heading, title), room-width-2
 		for n, cell := range column.cells {
 			rows[n] = append(rows[n], cell)
 		}
 	}
-	err = a.printTable(heading, rows)
-	a.warnAll(slices.DeleteFunc(notes, func(note string) bool { return strings.HasPrefix(note, "written as the standard") }))
-	if hidden != nil {
-		a.notify("No room for: %s. Choose with --columns.", strings.Join(hidden, ", "))
-	}
-	if q.Columns == nil {
-		a.notify("All columns and digits are in a pipe, or with --to FILE.")
-	}
-	return err
+	return others[len(heading)-1:], a.printTable(heading, rows)
 }
 
 func readShownColumns(file io.Reader) (columns []shownColumn, _ error) {

@@ -64,7 +64,8 @@ all that depends on them.`,
 	flags.StringVar(&f.name, "name", "", "`name` of the sweep")
 	flags.StringArrayVar(&f.each, "each", nil, "a parameter or input that varies, `NAME=VALUES`; repeatable")
 	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; - is standard input")
-	flags.StringArrayVar(&f.columns, "column", nil, "take a value from a column of --rows, `NAME=COLUMN`, and leave out unknown columns; repeatable")
+	flags.StringArrayVar(&f.columns, "column", nil,
+		"take a value from a column of --rows, `NAME=COLUMN`, and leave out unknown columns; repeatable")
 	flags.StringArrayVar(&f.keep, "keep", nil, "copy this `column` of --rows into the table of the sweep; repeatable")
 	flags.BoolVar(&f.pair, "pair", false, "join the files or rows of several --each by their names")
 	addLimitFlags(cmd)
