@@ -60,7 +60,7 @@ var contents = map[string]string{
 	"1.1": "1c58cd9dce23dfe4",
 	"1.2": "a520a2c9937ff9ea",
 	"1.3": "b61f9abb15aed851",
-	"1.4": "acf5d68588ba3112",
+	"1.4": "98524d45eef365d8",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }

@@ -148,3 +148,12 @@ def test_split_and_retry(c, name):
         sweep.wait()
     table = sweep.retry(params={"min_period": 2}).table()
     assert list(table["row"]) == ["a", "b"] and list(table["period"].round()) == [11, 11]
+
+
+def test_kept_text_and_units_that_astropy_lacks(c, name):
+    stars = Table({"t": [1.0, 2.0], "KOI": ["10.10", "10.1"]}, units={"t": "minutes"})
+    table = c["kinds"].sweep(name=name, rows=stars, columns={"exposure": "t"}, keep=["KOI"]).table()
+    assert list(table["exposure"]) == [1, 2] and list(table["KOI"]) == ["10.10", "10.1"]
+    stars["t"].unit = "hours"
+    with pytest.raises(consort.Refused, match="hours"):
+        c["kinds"].sweep(name=name, rows=stars, columns={"exposure": "t"})

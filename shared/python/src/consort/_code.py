@@ -140,12 +140,10 @@ class Code:
                 raise ValueError(f"each[{name!r}] has no values")
             choice = varied if isinstance(varied, dict) else {"values": files.texts(varied)}
             request["each"].append({"name": name, **choice})
-        if chosen or keep:
-            table, lines = self._fields.catalogue(rows, chosen or {}, keep)
+        if rows is not None:
+            is_catalogue = chosen or keep
+            table, lines = self._fields.catalogue(rows, chosen or {}, keep) if is_catalogue else self._fields.rows(rows)
             request["rows"] = table | {"rows": [{"cells": files.texts(line)} for line in lines]}
-        elif rows is not None:
-            columns, lines = self._fields.rows(rows)
-            request["rows"] = {"columns": columns, "rows": [{"cells": files.texts(line)} for line in lines]}
 
         self._check_no_secret_varies([*each, *(chosen or ()), *request.get("rows", {}).get("columns", [])])
         change = submit_sweep(self._client._connection, request, files)

@@ -71,15 +71,17 @@ class Fields:
             raise TypeError(f"each[{name!r}] must be a list of values, such as sorted(Path().glob('*.fits')) for files")
         return [line[0] for line in _lines([spec], [_values.elements(values)], f"each[{name!r}]")]
 
-    def rows(self, table: Any) -> tuple[list[str], list[list[Item]]]:
-        """Return the columns and the cells of a table, a dictionary of columns, or a list of dictionaries."""
-        columns = {name: _values.elements(column) for name, column in _whole_columns(table).items()}
+    def rows(self, table: Any) -> tuple[Json, list[list[Item]]]:
+        """Return the description and the cells of a table, a dictionary of columns, or a list of dictionaries."""
+        split = {name: _cells_and_unit(column) for name, column in _whole_columns(table).items()}
+        columns = {name: cells for name, (cells, _) in split.items()}
         if len({len(column) for column in columns.values()}) > 1:
             raise ValueError("the columns of rows have different lengths")
         if unnamed := [name for name in columns if not isinstance(name, str)]:
             raise TypeError(f"the columns of rows need the names of parameters or inputs, not {unnamed[0]!r}")
         specs = [self._spec(name) for name in columns]
-        return list(columns), _lines(specs, list(columns.values()), "rows")
+        units = [unit for _, unit in split.values()]
+        return {"columns": list(columns), "units": units}, _lines(specs, list(columns.values()), "rows")
 
     def catalogue(self, table: Any, chosen: Mapping[str, str], keep: Sequence[str]) -> tuple[Json, list[list[Item]]]:
         """Return the description and the cells of a table of which the server takes only some columns."""
@@ -100,12 +102,14 @@ class Fields:
                 sent[name] = {"name": name}, column.value if units[name] else column
             elif name not in chosen.values():
                 others.append(name)
-        cells = [_values.elements(column) for _, column in sent.values()]
+        split = {name: _cells_and_unit(column) for name, (_, column) in sent.items()}
+        cells = [column for column, _ in split.values()]
         if len(set(map(len, cells))) > 1:
             raise ValueError("the columns of rows have different lengths")
         return {
             "columns": list(sent),
-            "units": [units.get(name, "") for name in sent],
+            "units": [units.get(name, split[name][1]) for name in sent],
+            "text": [name for name in units if any(isinstance(cell, (str, bytes)) for cell in split[name][0])],
             "column": {to: name and f"{to}={name}" for to, name in chosen.items()},
             "keep": [name for name in keep if chosen.get(name) != name],
             "others": others,
@@ -118,6 +122,14 @@ class Fields:
 def settings(given: Mapping[str, object] | None) -> dict[str, list[str]]:
     named = {name.upper(): value for name, value in (given or {}).items() if value is not None}
     return {name: _values.texts({"name": name, "unit": _SETTING_UNITS.get(name)}, named[name]) for name in named}
+
+
+def _cells_and_unit(column: Any) -> tuple[list[Any], str]:
+    """Return the cells of a column, and its unit if only the server may know it, such as "h:m:s"."""
+    unit = column.unit if is_a(column, "astropy.table.Column") else None
+    if unit is not None and (is_a(unit, "astropy.units.UnrecognizedUnit") or column.dtype.kind in "SU"):
+        return list(column), str(unit)
+    return _values.elements(column), ""
 
 
 def _whole_columns(table: Any) -> dict[str, Any]:

@@ -157,6 +157,8 @@ class Sweep(Task):
 
     def _finish(self, partial: bool) -> None:
         self._refresh()  # another submit may have added rows
+        if self._info.get("paused") and not self._has_ended():
+            warn([f"{self.name} is paused, so this waits until somebody resumes it"])
         if partial:
             self._wait_for_end()
         else:
