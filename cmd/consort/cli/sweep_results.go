@@ -135,6 +135,11 @@ add the rows that have completed since.`,
 func (a *App) getSweepResults(
 	ctx context.Context, c *userapi.Client, name string, results, where []string, f *getFlags,
 ) error {
+	s, err := c.Sweep(ctx, name)
+	if err != nil {
+		return err
+	}
+	a.warnAll(s.Notes)
 	var rows []userapi.SweepRow
 	for row, err := range c.SweepRows(ctx, name, where) {
 		if err != nil {
