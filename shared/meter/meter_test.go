@@ -69,6 +69,7 @@ func TestUsersTakeTurns(t *testing.T) {
 				mustTake(t, m, 20<<20) // a part is held while it waits for the rest
 				mustTake(t, m, large)
 				order = append(order, user)
+				time.Sleep(time.Millisecond) // simulated work, in which others that got their part ask for the rest
 			}()
 			synctest.Wait()
 		}
@@ -79,6 +80,7 @@ func TestUsersTakeTurns(t *testing.T) {
 		modestOne.Close()
 
 		first.Close()
+		time.Sleep(time.Second)
 		synctest.Wait()
 		if want := []string{"bob", "carol", "alice", "bob", "alice", "alice"}; !slices.Equal(order, want) {
 			t.Errorf("order of the turns: %v, want %v", order, want)
