@@ -30,6 +30,7 @@ func (o *observatory) says(command string, words ...string) {
 // TestStudyOfTwoDays has REBOUND at the site old, whose agent is that of the last release. The site bare lacks it.
 func TestStudyOfTwoDays(t *testing.T) {
 	testenv.Slow(t)
+	testenv.Need(t, "script")
 	prefix, released := testenv.NeedRebound(t), testenv.Releases(t)[1].Programs(t)
 	t.Parallel()
 	o := &observatory{T: t, old: programs(t)}
@@ -85,6 +86,10 @@ func TestStudyOfTwoDays(t *testing.T) {
 	o.asOperator("sweep", "retry", "grid", "--version", "1.1", "--wait")
 	o.says(consort+"sweep table grid --where 'e>0' --columns job,megno", completed)
 	o.says(consort+"sweep table grid --columns row,version,Vmag", "P 1_0,1.1,8.10", "P 2_0.05,1.0,,")
+	shown := o.shell("script -qc 'stty cols 30; " + consort + "sweep table grid' /dev/null")
+	if !strings.Contains(shown, "a [AU]") || !strings.Contains(shown, "megno") || strings.Contains(shown, "_url") {
+		t.Errorf("a narrow terminal shows\n%s\nwant what varies and what was returned, without links", shown)
+	}
 
 	o.says(consort+"job get "+early, "out of date")
 	figure := o.asOperator("job", "submit", "figure", "-f", "table=sweep:grid", "--wait")
