@@ -230,17 +230,14 @@ func TestWebhook(t *testing.T) {
 }
 
 func TestUserReadsThatAMailWasRefused(t *testing.T) {
-	port, _, stop := brokenServer(t)
-	stop()
-	testenv.NewMailServer(t, port)
-	w := coordtest.NewWorld(t, withMail(port))
+	w := coordtest.NewWorld(t, withMail(testenv.NewMailServer(t, 0).Port))
 	send(w, coordtest.Operator, http.MethodPatch, "/users/alice", 204, userapi.SaveUser{Email: new("unknown@example.org")})
 	runAs(w, "mail", "", func(a *coordtest.Attempt) { a.Fail("user", "no stars", siteapi.Facts{}) })
 	const problem = "mail to unknown@example.org was not sent"
 	isShown := func() bool { return strings.Contains(w.GetAs(coordtest.Alice, "/account").Text(), problem) }
 	testenv.WaitFor(t, "a warning on the page of the account", isShown)
 	w.WantWords(send(w, coordtest.Alice, http.MethodPost, "/jobs", http.StatusCreated,
-		map[string]string{"definition": "trial", "notify": "mail"}).Text(), problem)
+		json.RawMessage(`{"definition": "trial", "settings": {"NOTIFY": ["mail"]}}`)).Text(), problem)
 	if addMailAddress(w); isShown() {
 		t.Error("the warning stays with a new address")
 	}
