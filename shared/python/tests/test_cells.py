@@ -66,6 +66,6 @@ def test_more_kinds_of_rows():
     records = np.array([(b"a", 0.1)], dtype=[("row", "S1"), ("gain", "f4")])
     frame = pd.DataFrame({"gain": np.float32([0.1])}, index=pd.Index(["a"], name="row"))
     for rows in records, records.view(np.recarray), frame, frame.astype("Float32"):
-        assert FIELDS.rows(rows) == (["row", "gain"], [["a", "0.1"]])
+        assert FIELDS.rows(rows) == ({"columns": ["row", "gain"], "units": ["", ""]}, [["a", "0.1"]])
     with pytest.raises(TypeError, match="need the names of parameters"):
         FIELDS.rows(pd.DataFrame(np.ones((2, 2))))

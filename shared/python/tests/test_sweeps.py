@@ -150,6 +150,7 @@ def test_split_and_retry(c, name):
     assert list(table["row"]) == ["a", "b"] and list(table["period"].round()) == [11, 11]
 
 
+@pytest.mark.filterwarnings("ignore:name= is an argument")
 def test_kept_text_and_units_that_astropy_lacks(c, name):
     stars = Table({"t": [1.0, 2.0], "KOI": ["10.10", "10.1"]}, units={"t": "minutes"})
     table = c["kinds"].sweep(name=name, rows=stars, columns={"exposure": "t"}, keep=["KOI"]).table()
