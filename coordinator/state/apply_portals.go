@@ -78,6 +78,7 @@ func (t *tx) applicationGroup(name string) (*Group, *command.Result) {
 	g := new(Group)
 	if !t.get(keyGroup(name), g) {
 		g = &Group{Name: name, Title: "Users of the application " + name, CreatedUs: t.now, Application: true}
+		g.SharedMonth = int32(t.lastUseOf(name))
 		t.saveAccount(keyGroup(name), g)
 	}
 	if !g.Application {
