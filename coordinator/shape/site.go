@@ -63,16 +63,23 @@ func (s *Site) Excludes(definition, owner string) (excluded bool) {
 // Loses reports whether the site runs one version of a code for some owner, and would not run another version for that
 // owner: its policy does not allow that version, or its agent is too old.
 func (s *Site) Loses(current, next Code, currentLevel, nextLevel int) bool {
-	if s.Poll.Level() < currentLevel {
-		return false
+	return slices.ContainsFunc(s.ownersWhoRun(current, currentLevel), func(owner string) bool {
+		return s.Poll.Level() < nextLevel || !s.Allows(next, owner)
+	})
+}
+
+// Runs reports whether the site runs a version of a code for some owner.
+func (s *Site) Runs(code Code, level int) bool { return len(s.ownersWhoRun(code, level)) > 0 }
+
+func (s *Site) ownersWhoRun(code Code, level int) []string {
+	if s.Poll.Level() < level {
+		return nil
 	}
 	owners := []string{""} // whom only rules without owners allow
 	for i := range s.Poll.Accepts {
-		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == current.Definition {
+		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == code.Definition {
 			owners = append(owners, rule.Owners...)
 		}
 	}
-	return slices.ContainsFunc(owners, func(owner string) bool {
-		return s.Allows(current, owner) && (s.Poll.Level() < nextLevel || !s.Allows(next, owner))
-	})
+	return slices.DeleteFunc(owners, func(owner string) bool { return !s.Allows(code, owner) })
 }

@@ -1,7 +1,6 @@
 package sitestatus
 
 import (
-	"math"
 	"slices"
 
 	"consort/coordinator/definitions"
@@ -36,7 +35,7 @@ func (s *Service) compare(from, to version) (c change, err error) {
 			c.unknown = append(c.unknown, site.Name)
 		case site.Loses(from.Code, to.Code, from.level, to.level):
 			c.losing = append(c.losing, site.Name)
-		case site.Loses(to.Code, to.Code, to.level, math.MaxInt): // it would lose that version to a level that nobody has
+		case site.Runs(to.Code, to.level):
 			c.ready = append(c.ready, site.Name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// Pause lets no further row start. Rows that run go on.
+// Pause stops new rows from starting. Running rows continue.
 func (s *Service) Pause(ctx context.Context, p auth.Principal, name string) error {
 	if err := s.checkLevel(command.LevelThirdRelease, "pauses of sweeps"); err != nil {
 		return err

@@ -35,7 +35,7 @@ type split struct {
 
 	IsPending bool     `json:"pending,omitempty"` // the rows are not those of Request yet, and must not run
 	IsEmpty   bool     `json:"empty,omitempty"`   // the sweep has no rows yet but one placeholder
-	Notes     []string `json:"notes,omitempty"`   // of the leader's submit, which nobody else has read
+	Notes     []string `json:"notes,omitempty"`   // warnings from the leader's submit, kept for the owner
 }
 
 // unknownFile is the name of the placeholder's row, and of its file.
