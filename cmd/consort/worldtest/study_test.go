@@ -74,7 +74,7 @@ func TestStudyOfTwoDays(t *testing.T) {
 	// The second day: the correction reaches a site, and then only the failed rows.
 	o.says(`sed -i 's,0.1 / e,0.1 / (e + 1e-9),; s,"1.0","1.1",' megno/*`)
 	o.says(consort+"definition publish megno --when-allowed", "bare", "old", "allow megno@1.1")
-	o.says(consort+"cluster attention", "megno 1.1 waits for site old")
+	waitUntil("megno 1.1 waits for site old", "cluster", "attention") // the checks are cached for a second
 	o.says("echo no | "+agent["bare"]+"allow megno@1.1", "+sim.dt = min(0.2, 0.1 / (e + 1e-9))")
 	if got := o.field(o.asOperator("definition", "show", "megno", "-o", "json"), "version"); got != "1.0" {
 		t.Fatalf("version %s is current before a site has allowed it", got)
