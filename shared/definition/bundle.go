@@ -238,7 +238,7 @@ func (l *lint) newBundle(d *Definition, files map[string]File) (*Bundle, error) 
 			}
 		}
 	}
-	if err := l.checkLineEnds(d, files); err != nil {
+	if err := errors.Join(l.checkLineEnds(d, files), l.readLock(d, files)); err != nil {
 		return nil, err
 	}
 	if err := l.errs.Err(); err != nil {

@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/packages"
 )
 
 // Format is the newest version of the definition format. This package reads all versions from 1.
@@ -66,6 +67,10 @@ type Definition struct {
 	Outputs     []Output      `toml:"output" json:"outputs"`
 	Opus        *Opus         `toml:"opus" json:"opus,omitempty"`
 	Tests       []Test        `toml:"-" json:"tests,omitempty"`
+
+	Packages *packages.Table `toml:"-" json:"packages,omitempty"`
+	// Lock is nil without Packages, and before it is made. Parse does not set it.
+	Lock *packages.Lock `toml:"-" json:"-"`
 
 	// FilePatterns are the entries of "files" that are folders or patterns.
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`

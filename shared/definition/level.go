@@ -21,7 +21,8 @@ const (
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
 	switch {
-	case d.Run.Pack != nil, slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Example != nil }),
+	case d.Packages != nil, d.Run.Pack != nil,
+		slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Example != nil }),
 		slices.ContainsFunc(d.Outputs, func(o Output) bool { return slices.ContainsFunc(o.Described, ReturnedValue.isText) }):
 		return LevelThirdRelease
 	case d.needsSecondRelease():

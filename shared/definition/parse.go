@@ -75,7 +75,7 @@ func Parse(file string, text []byte, paths ...string) (*Definition, error) {
 func parse(file string, text []byte, files fileSource, isNew bool) (*Definition, *lint, error) {
 	l := &lint{file: file, isNew: isNew}
 	var doc document
-	ignored, err := config.SplitIgnored(config.Decode(file, text, &doc))
+	ignored, err := config.SplitIgnored(decode(file, text, &doc))
 	if err != nil {
 		l.errs = config.List(err)
 		if slices.ContainsFunc(l.errs, func(e *config.Error) bool { return !e.Unknown }) {
@@ -96,6 +96,7 @@ func parse(file string, text []byte, files fileSource, isNew bool) (*Definition,
 		return nil, nil, config.Errors{{File: file, Problem: fmt.Sprintf("a list has more than %d entries", maxList)}}
 	}
 	l.expandFiles(d, files)
+	l.checkPackages(d, files)
 	l.checkDefinition(d)
 	l.addTests(d, doc.Test)
 	return d, l, nil

@@ -189,7 +189,8 @@ func (r *Report) addLostKeys(b *definition.Bundle) error {
 	}
 
 	d := b.Definition
-	add("job", "", "title", "aliases", "cite", "licence", "config", "software", "resources", "duration.max", "retention",
+	add("job", "", "title", "aliases", "cite", "licence", "config", "software", "packages", "resources",
+		"duration.max", "retention",
 		"retry", "run.launcher", "run.exit")
 	for i, p := range d.People {
 		add(p.Name, fmt.Sprintf("people[%d].", i), "role", "orcid")

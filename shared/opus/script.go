@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/packages"
 	"consort/shared/uws"
 )
 
@@ -40,6 +41,9 @@ func exportScript(b *definition.Bundle, report *Report) (string, error) {
 
 	var out strings.Builder
 	for _, name := range d.Files {
+		if d.Packages != nil && name == packages.LockFile {
+			continue
+		}
 		if err := writeFile(&out, b.File(name), report); err != nil {
 			return "", err
 		}

@@ -1,0 +1,211 @@
+package packages
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/ids"
+)
+
+const (
+	// LockFile is the name of the lock in a definition's folder.
+	LockFile = "packages.lock"
+	// LockFormat is the version of its format.
+	LockFormat = 1
+	// MaxPackages is the most that one platform can have.
+	MaxPackages = 1500
+
+	maxSize = 1 << 40 // so that no sum overflows
+)
+
+// The kinds of packages.
+const (
+	Conda     = "conda"
+	Wheel     = "wheel"
+	Image     = "image"
+	Installer = "installer" // the conda package of micromamba, which is no part of the environment
+)
+
+// Unverified tells readers of a list of packages what it proves.
+const Unverified = "Names, versions and channels are the author's statement. Sites check only the SHA-256 of each file."
+
+// Lock names every file that a site installs. It has no URL.
+type Lock struct {
+	Format       int           `toml:"format"`
+	Table        string        `toml:"table"` // Table.Fingerprint
+	From         string        `toml:"from"`  // fingerprint of the list in the file Table.From
+	Environments []Environment `toml:"environment"`
+
+	SHA256 string `toml:"-"` // of the file
+}
+
+// Environment has the packages for one platform.
+type Environment struct {
+	Platform string    `toml:"platform"`
+	Glibc    string    `toml:"glibc"`           // the oldest that fits; empty for an image
+	Bytes    int64     `toml:"installed_bytes"` // an estimate
+	Files    int64     `toml:"installed_files"` // an estimate, with folders
+	Packages []Package `toml:"packages"`        // in the order of their installation
+
+	ID string `toml:"-"` // equal for all locks that install the same files under the same names
+}
+
+// Package is one file of a lock.
+type Package struct {
+	Kind    string `toml:"kind"`
+	Name    string `toml:"name"`
+	Version string `toml:"version"`
+	Build   string `toml:"build"`
+	Channel string `toml:"channel"`
+	File    string `toml:"file"`
+	Size    int64  `toml:"size"`
+	SHA256  string `toml:"sha256"`
+	Python  string `toml:"python"` // its name for pip, if that is another: astropy for astropy-base
+	Source  string `toml:"source"` // fingerprint of the file, folder or URL that the list names
+}
+
+// Label returns what distinguishes packages of one name, for people.
+func (p Package) Label() string {
+	return strings.Join(strings.Fields(fmt.Sprintf("%s %s %s %.12s", p.Version, p.Build, p.Channel, p.SHA256)), " ")
+}
+
+// Is reports whether the package has a name, in conda or for pip.
+func (p Package) Is(name string) bool {
+	return name != "" && (Normal(p.Name) == Normal(name) || p.Python == Normal(name))
+}
+
+// ParseLock reads and checks a lock. Its names are safe in paths, commands and terminals.
+func ParseLock(text []byte) (*Lock, error) {
+	l := &Lock{SHA256: fmt.Sprintf("%x", sha256.Sum256(text))}
+	err := config.Decode(LockFile, text, l)
+	switch {
+	case l.Format > LockFormat:
+		return nil, fmt.Errorf("%s has format %d, which needs a newer program", LockFile, l.Format)
+	case err != nil:
+		return nil, err
+	case l.Format != LockFormat || len(l.Environments) == 0 || !word.MatchString(l.Table+l.From):
+		return nil, fmt.Errorf("%s has no environment, or its first lines are malformed", LockFile)
+	}
+	sizes := map[string]int64{}
+	for i := range l.Environments {
+		e := &l.Environments[i]
+		if Machines[e.Platform] == "" || l.For(e.Platform) != e {
+			return nil, fmt.Errorf("%s: the platform %.40q is unknown or repeated", LockFile, e.Platform)
+		}
+		if err := e.check(sizes); err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", LockFile, e.Platform, err)
+		}
+		files := []string{e.Platform}
+		for _, p := range e.Packages {
+			files = append(files, p.Kind, p.File, p.SHA256, p.Name, p.Version, p.Build, p.Channel, p.Python)
+		}
+		e.ID = Fingerprint(files)
+	}
+	return l, nil
+}
+
+var (
+	word      = regexp.MustCompile(`^(\w[\w.+!=/-]{0,199})?$`)
+	condaFile = regexp.MustCompile(`^[^/]+(\.conda|\.tar\.bz2)$`)
+	fileNames = map[string]*regexp.Regexp{
+		Conda: condaFile, Installer: condaFile,
+		Wheel: regexp.MustCompile(`^[^/]+\.whl$`), Image: regexp.MustCompile(`^[^/]+\.sif$`),
+	}
+)
+
+// check also compares the sizes with those of earlier packages, by their SHA-256.
+func (e *Environment) check(sizes map[string]int64) error {
+	if len(e.Packages) > MaxPackages {
+		return fmt.Errorf("it has %d packages; the limit is %d", len(e.Packages), MaxPackages)
+	}
+	kinds, files := map[string]int{}, map[string]bool{}
+	for _, p := range e.Packages {
+		if !p.isValid() || files[p.File] || cmp.Or(sizes[p.SHA256], p.Size) != p.Size {
+			return fmt.Errorf("the package %.80q is malformed or repeated", p.Name)
+		}
+		files[p.File], sizes[p.SHA256] = true, p.Size
+		kinds[p.Kind]++
+	}
+	switch {
+	case min(e.Bytes, e.Files) < 0 || max(e.Bytes, e.Files) > maxSize:
+		return errors.New("installed_bytes or installed_files is out of range")
+	case e.IsImage() && e.Glibc == "":
+	case kinds[Image] > 0 || kinds[Installer] != 1 || kinds[Conda] == 0 || !ValidGlibc(e.Glibc):
+		return errors.New("it needs either one image, or glibc, one installer and conda packages")
+	}
+	return nil
+}
+
+func (p Package) isValid() bool {
+	for _, text := range []string{p.Name, p.Version, p.Build, p.Channel, p.File, p.Python, p.Source} {
+		if !word.MatchString(text) {
+			return false
+		}
+	}
+	return p.Name != "" && fileNames[p.Kind] != nil && fileNames[p.Kind].MatchString(p.File) &&
+		ids.ValidSHA256(p.SHA256) && p.Size > 0 && p.Size <= maxSize
+}
+
+// Text returns the file, with one line for each package, so that a diff is easy to read.
+func (l *Lock) Text() []byte {
+	text := fmt.Appendf(nil, "# Written by \"consort definition lock\". Keep it with the code, and do not edit it.\n"+
+		"format = %d\ntable = %q\nfrom = %q\n", LockFormat, l.Table, l.From)
+	for _, e := range l.Environments {
+		text = fmt.Appendf(text, "\n[[environment]]\nplatform = %q\nglibc = %q\ninstalled_bytes = %d\n"+
+			"installed_files = %d\npackages = [\n", e.Platform, e.Glibc, e.Bytes, e.Files)
+		for _, p := range e.Packages {
+			text = append(text, "  { "...)
+			for _, field := range [][2]string{
+				{"name", p.Name}, {"version", p.Version}, {"build", p.Build}, {"kind", p.Kind}, {"channel", p.Channel},
+				{"python", p.Python}, {"source", p.Source}, {"file", p.File}, {"sha256", p.SHA256},
+			} {
+				if field[1] != "" {
+					text = fmt.Appendf(text, "%s = %q, ", field[0], field[1])
+				}
+			}
+			text = fmt.Appendf(text, "size = %d },\n", p.Size)
+		}
+		text = append(text, "]\n"...)
+	}
+	return text
+}
+
+// For returns the environment of a platform, or nil. l may be nil.
+func (l *Lock) For(platform string) *Environment {
+	return l.find(func(e Environment) bool { return e.Platform == platform })
+}
+
+// WithID returns the environment with an id, or nil. l may be nil.
+func (l *Lock) WithID(id string) *Environment {
+	return l.find(func(e Environment) bool { return e.ID == id })
+}
+
+func (l *Lock) find(match func(Environment) bool) *Environment {
+	for i := 0; l != nil && i < len(l.Environments); i++ {
+		if match(l.Environments[i]) {
+			return &l.Environments[i]
+		}
+	}
+	return nil
+}
+
+// All returns the packages of all platforms, each content once. l may be nil.
+func (l *Lock) All() (all []Package) {
+	seen := map[string]bool{}
+	for i := 0; l != nil && i < len(l.Environments); i++ {
+		for _, p := range l.Environments[i].Packages {
+			if !seen[p.SHA256] {
+				all, seen[p.SHA256] = append(all, p), true
+			}
+		}
+	}
+	return all
+}
+
+// IsImage reports whether the environment is an image of Apptainer.
+func (e *Environment) IsImage() bool { return len(e.Packages) == 1 && e.Packages[0].Kind == Image }

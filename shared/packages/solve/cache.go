@@ -1,0 +1,157 @@
+package solve
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/ids"
+	"consort/shared/packages"
+	"consort/shared/packages/wanted"
+)
+
+// Path returns the file of a package after Fetch.
+func (p *Project) Path(pkg packages.Package) string {
+	return cmp.Or(p.paths[pkg.SHA256], filepath.Join(p.Cache, "packages", pkg.SHA256))
+}
+
+// has reports whether a file is here. It reads each file once, so a damaged one is fetched again.
+func (p *Project) has(sha string) bool {
+	if p.paths[sha] == "" && ids.ValidSHA256(sha) {
+		path := p.Path(packages.Package{SHA256: sha})
+		if sum, _, err := hashFile(path); err == nil && sum == sha {
+			p.paths[sha] = path
+		}
+	}
+	return p.paths[sha] != ""
+}
+
+func hashFile(path string) (sha string, size int64, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", 0, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	size, err = io.Copy(h, f)
+	return hex.EncodeToString(h.Sum(nil)), size, err
+}
+
+func copyFile(to, from string) error {
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return writeFile(to, f)
+}
+
+func writeFile(path string, r io.Reader) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, r)
+	return errors.Join(err, f.Close())
+}
+
+// Keep puts the content of a package into the cache. It checks the SHA-256, or sets it if there is none.
+func (p *Project) Keep(pkg *packages.Package, content io.Reader) error {
+	dir, err := p.scratch()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	path, h := filepath.Join(dir, "package"), sha256.New()
+	if err := writeFile(path, io.TeeReader(content, h)); err != nil {
+		return fmt.Errorf("copy %s: %w", pkg.File, err)
+	}
+	sum := hex.EncodeToString(h.Sum(nil))
+	if pkg.SHA256 = cmp.Or(pkg.SHA256, sum); pkg.SHA256 != sum {
+		return fmt.Errorf("%s has the SHA-256 %s, not %s", pkg.File, sum, pkg.SHA256)
+	}
+	return os.Rename(path, filepath.Join(p.Cache, "packages", sum))
+}
+
+func (p *Project) keepFile(pkg *packages.Package, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return p.Keep(pkg, f)
+}
+
+// download brings a file into the cache, unless it is there.
+func (p *Project) download(ctx context.Context, c *choice) error {
+	if p.has(c.SHA256) {
+		return nil
+	}
+	if strings.HasPrefix(c.url, "file:") {
+		return p.keepFile(&c.Package, wanted.LocalPath(c.url))
+	}
+	p.notef("Downloading %s.", c.File)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Accept-Encoding", "identity")
+	req.URL.User = cmp.Or(req.URL.User, p.loginFor(req.URL))
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("download %s: %s answers %s; if it needs a login, put that into ~/.netrc",
+			c.File, req.URL.Host, resp.Status)
+	}
+	return p.Keep(&c.Package, resp.Body)
+}
+
+// loginFor returns the login in the URL of an index at the same server, or in .netrc, or nil. uv prints URLs without it.
+func (p *Project) loginFor(file *url.URL) *url.Userinfo {
+	indexes := strings.Fields(os.ExpandEnv("$UV_DEFAULT_INDEX $UV_INDEX $UV_INDEX_URL $UV_EXTRA_INDEX_URL"))
+	for _, text := range slices.Concat(cmp.Or(p.tools, new(tools)).options, indexes) {
+		u, err := url.Parse(text[max(0, strings.Index(text, "http")):])
+		if err == nil && u.User != nil && u.Scheme == file.Scheme && u.Host == file.Host {
+			return u.User
+		}
+	}
+	text, _ := os.ReadFile(cmp.Or(os.Getenv("NETRC"), config.ExpandHome("~/.netrc"))) // most people have none
+	entry, words := map[string]string{}, strings.Fields(string(text))
+	for i := 0; i+1 < len(words); i++ {
+		if words[i] == "machine" || words[i] == "default" {
+			clear(entry)
+		}
+		entry[words[i]] = strings.Trim(words[i+1], `"`)
+		if entry["machine"] == file.Hostname() && entry["login"] != "" && entry["password"] != "" {
+			return url.UserPassword(entry["login"], entry["password"])
+		}
+	}
+	return nil
+}
+
+func fileURL(path string) string {
+	return (&url.URL{Scheme: "file", Path: "/" + strings.TrimPrefix(filepath.ToSlash(path), "/")}).String()
+}
+
+// fileName returns the last part of a URL or path.
+func fileName(address string) string {
+	if u, err := url.Parse(address); err == nil {
+		address = u.Path
+	}
+	return path.Base(address)
+}

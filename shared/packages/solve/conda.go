@@ -1,0 +1,206 @@
+package solve
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/shared/packages"
+)
+
+// usualPython is for wheels, unless the list needs another version. The newest Python has few wheels.
+const usualPython = "3.13.*"
+
+// create runs "micromamba create", and returns the packages in the order of their installation.
+func (p *Project) create(ctx context.Context, env []string, args ...string) ([]choice, error) {
+	program, err := micromamba()
+	if err != nil {
+		return nil, err
+	}
+	var answer struct {
+		Actions struct {
+			Link []struct{ Name, Version, Build, Channel, Subdir, Fn, URL, SHA256 string }
+		}
+		Log []struct{ Level, Message string } `json:"log_history"`
+	}
+	out, err := p.run(ctx, env, program, slices.Concat([]string{"create", "--yes", "--json"}, args)...)
+	unreadable := json.Unmarshal(out, &answer)
+	if err != nil {
+		words := ""
+		for _, line := range answer.Log {
+			if !strings.Contains(words, line.Message) {
+				words += "\n" + line.Message
+			}
+		}
+		if words = cmp.Or(strings.TrimSpace(words), err.Error()); strings.Contains(words, "Could not solve") {
+			return nil, &conflict{installer + ": " + words}
+		}
+		return nil, fmt.Errorf("%s: %s", installer, words)
+	}
+	if unreadable != nil && slices.Contains(args, "--dry-run") {
+		return nil, fmt.Errorf("read the answer of %s: %w", installer, unreadable)
+	}
+
+	var all []choice
+	for _, l := range answer.Actions.Link {
+		all = append(all, choice{url: l.URL, Package: packages.Package{
+			Kind: packages.Conda, Name: l.Name, Version: l.Version, Build: l.Build, File: l.Fn, SHA256: l.SHA256,
+			Channel: channelName(strings.TrimSuffix(l.Channel, "/"+l.Subdir)),
+		}})
+	}
+	return all, nil
+}
+
+var plainChannel = regexp.MustCompile(`^(?:\w+://[^/]*(?:/.*)?/)?(\w[\w/-]*)$`)
+
+// channelName returns a name without the host and the token that a channel's URL may have.
+func channelName(channel string) string {
+	if m := plainChannel.FindStringSubmatch(channel); m != nil && !strings.HasSuffix(channel, "/t/"+m[1]) {
+		return m[1]
+	}
+	return "unnamed"
+}
+
+// channelOptions leaves the channels to the author's settings if the list has none. Only conda-forge has the installer.
+func (p *Project) channelOptions() (options []string) {
+	if len(p.list.Channels) == 0 {
+		return nil
+	}
+	for _, channel := range p.list.Channels {
+		options = append(options, "--channel="+os.ExpandEnv(channel))
+	}
+	if !strings.Contains(strings.Join(options, " "), "conda-forge") {
+		options = append(options, "--channel=conda-forge")
+	}
+	return append(options, "--override-channels")
+}
+
+// solveConda solves for the oldest machine that the environment is for, never for this one.
+func (p *Project) solveConda(ctx context.Context, e *packages.Environment, pins []pin, args ...string) ([]choice, error) {
+	var pinned []string
+	for _, pin := range pins {
+		pinned = append(pinned, strings.TrimSuffix(pin.name+"=="+pin.version+"="+pin.build, "="))
+	}
+	env := []string{
+		"CONDA_OVERRIDE_GLIBC=" + e.Glibc, "CONDA_OVERRIDE_CUDA=" + p.Bundle.Definition.Packages.CUDA,
+		"CONDA_OVERRIDE_ARCHSPEC=" + packages.Machines[e.Platform], "CONDA_OVERRIDE_LINUX=4.18",
+	}
+	if len(pinned) > 0 {
+		env = append(env, "MAMBA_PINNED_PACKAGES="+strings.Join(pinned, ","))
+	}
+	return p.create(ctx, env, slices.Concat([]string{
+		"--dry-run", "--platform=" + e.Platform, "--prefix", filepath.Join(p.Cache, "unused"),
+	}, p.channelOptions(), args)...)
+}
+
+// addConda adds the conda packages and their installer. It returns the Python packages in them.
+func (p *Project) addConda(ctx context.Context, e *packages.Environment) (provided []distribution, err error) {
+	specs := []string{installer + ">=2"}
+	for _, r := range p.list.Conda {
+		specs = append(specs, r.Text)
+	}
+	if len(p.list.Pip) > 0 {
+		specs = append(specs, "python", "pip")
+	}
+	chosen, err := keeping(p.condaPins(e.Platform), func(pins []pin) ([]choice, error) {
+		return p.solveConda(ctx, e, pins, specs...)
+	})
+	if err != nil {
+		return nil, explain(err, p.list.Conda, "Correct the name, allow other versions, add a channel, or move the package to pip.")
+	}
+	if err := p.downloadConda(ctx, e.Platform, chosen); err != nil {
+		return nil, err
+	}
+
+	for _, c := range chosen {
+		if c.Name == installer {
+			c.Kind = packages.Installer
+		}
+		inside, err := p.add(e, c.Package)
+		if err != nil {
+			return nil, err
+		}
+		provided = append(provided, inside...)
+		for _, r := range p.list.Conda {
+			if packages.NameIn(r.Text) == c.Name && cmp.Or(r.Preferred, c.Version) != c.Version {
+				p.notef("Warning: %s: %s is %s, not %s, on %s.", r.Where, c.Name, c.Version, r.Preferred, e.Platform)
+			}
+		}
+	}
+	return provided, nil
+}
+
+// condaPins returns the versions to keep, the most important first: Python, then each package before what it needs.
+func (p *Project) condaPins(platform string) (pins []pin) {
+	for _, r := range p.list.Conda {
+		if r.Preferred != "" {
+			pins = append(pins, pin{name: packages.NameIn(r.Text), version: r.Preferred})
+		}
+	}
+	for _, pkg := range slices.Backward(p.locked(platform)) {
+		if pkg.Kind == packages.Conda || pkg.Kind == packages.Installer {
+			pins = append(pins, pin{pkg.Name, pkg.Version, ""}, pin{pkg.Name, pkg.Version, pkg.Build})
+		}
+	}
+	pins = slices.Compact(pins)
+	i := slices.IndexFunc(pins, func(p pin) bool { return p.name == "python" })
+	if i >= 0 { // if its version is gone, another one of the same series fits the other packages
+		series := strings.SplitN(pins[i].version, ".", 3)
+		return slices.Insert(pins, 0, pin{name: "python", version: strings.Join(series[:min(2, len(series))], ".") + ".*"})
+	}
+	if len(p.list.Pip) > 0 {
+		pins = append(pins, pin{name: "python", version: usualPython})
+	}
+	return pins
+}
+
+// downloadConda brings packages into the cache, and sets the SHA-256 of those for which a channel has none.
+func (p *Project) downloadConda(ctx context.Context, platform string, all []choice) error {
+	list, remote := "@EXPLICIT\n", map[string]*choice{}
+	for i := range all {
+		if c := &all[i]; !p.has(c.SHA256) && !strings.HasPrefix(c.url, "file:") {
+			list, remote[c.File] = list+c.url+"\n", c
+		} else if err := p.download(ctx, c); err != nil {
+			return err
+		}
+	}
+	if len(remote) == 0 {
+		return nil
+	}
+
+	p.notef("Downloading %d of %d conda packages.", len(remote), len(all))
+	dir, err := p.scratch()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if err := os.WriteFile(filepath.Join(dir, "list.txt"), []byte(list), 0o600); err != nil {
+		return err
+	}
+	_, failed := p.create(ctx, []string{"CONDA_PKGS_DIRS=" + filepath.Join(dir, "pkgs")}, "--download-only",
+		"--platform="+platform, "--prefix", filepath.Join(dir, "unused"), "--file", filepath.Join(dir, "list.txt"))
+
+	// What has arrived is kept after a failure, too. micromamba also unpacks each package, which may fail on Windows.
+	var wrong error
+	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if c := remote[filepath.Base(path)]; err == nil && c != nil && (failed == nil || c.SHA256 != "") {
+			if err := p.keepFile(&c.Package, path); err != nil {
+				wrong = err
+			} else {
+				delete(remote, c.File)
+			}
+		}
+		return nil
+	})
+	for file := range remote {
+		return cmp.Or(failed, wrong, fmt.Errorf("%s has not downloaded %s into %s", installer, file, dir))
+	}
+	return nil
+}

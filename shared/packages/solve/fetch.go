@@ -1,0 +1,96 @@
+package solve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"consort/shared/packages"
+)
+
+// Fetch makes Path valid for some packages of the lock. A lock has no URL, so the solvers look for those that are not
+// here in this author's channels and indexes. last gets each that they cannot find, and calls Keep; it may be nil.
+func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last func(packages.Package) error) error {
+	var problems []error
+	for _, e := range p.Bundle.Definition.Lock.Environments {
+		var conda, wheels []packages.Package
+		for _, pkg := range e.Packages {
+			switch {
+			case !slices.Contains(needed, pkg) || pkg.Kind == packages.Image || p.has(pkg.SHA256):
+			case pkg.Kind == packages.Wheel:
+				wheels = append(wheels, pkg)
+			default:
+				conda = append(conda, pkg)
+			}
+		}
+		problems = append(problems, p.fetchConda(ctx, &e, conda), p.fetchWheels(ctx, &e, wheels))
+	}
+	for _, pkg := range needed {
+		if p.has(pkg.SHA256) || last != nil && last(pkg) == nil {
+			continue
+		}
+		if err := errors.Join(problems...); errors.Is(err, errNoMicromamba) || ctx.Err() != nil {
+			return cmp.Or(ctx.Err(), errNoMicromamba)
+		}
+		return errors.Join(append(problems, fmt.Errorf("cannot get %s (from %s) with the bytes that %s names; "+
+			"to use what is available, run: consort definition lock %s --update %s",
+			pkg.File, pkg.Channel, packages.LockFile, p.Dir, pkg.Name))...)
+	}
+	return nil
+}
+
+func (p *Project) fetchConda(ctx context.Context, e *packages.Environment, missing []packages.Package) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	args, channels := []string{"--no-deps", "--no-channel-priority"}, map[string]bool{}
+	for _, pkg := range missing {
+		args, channels["--channel="+pkg.Channel] = append(args, pkg.Name+"=="+pkg.Version+"="+pkg.Build), true
+	}
+	found, err := p.solveConda(ctx, e, nil, args...)
+	if isConflict(err) { // the channels may have been in the settings of the lock's author
+		if again, other := p.solveConda(ctx, e, nil, slices.AppendSeq(args, maps.Keys(channels))...); other == nil {
+			found, err = again, nil
+		}
+	}
+	if half := len(missing) / 2; isConflict(err) && half > 0 { // so that only what is gone is reported
+		if err := p.fetchConda(ctx, e, missing[:half]); err != nil {
+			return err
+		}
+		return p.fetchConda(ctx, e, missing[half:])
+	}
+	var located []choice
+	for _, c := range found {
+		if i := slices.IndexFunc(missing, func(pkg packages.Package) bool { return pkg.Name == c.Name }); i >= 0 {
+			located = append(located, choice{missing[i], c.url[:strings.LastIndex(c.url, "/")+1] + missing[i].File})
+		}
+	}
+	return errors.Join(err, p.downloadConda(ctx, e.Platform, located))
+}
+
+func (p *Project) fetchWheels(ctx context.Context, e *packages.Environment, missing []packages.Package) error {
+	var problems []error
+	for _, pkg := range missing {
+		if pkg.Source != "" {
+			continue
+		}
+		found, err := p.solveWheels(ctx, e, []string{pkg.Name + "==" + pkg.Version}, nil, "--no-deps")
+		for i := range found {
+			err = errors.Join(err, p.getWheel(ctx, e, &found[i]))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, r := range p.list.Pip {
+		if r.Source != "" && slices.ContainsFunc(missing, func(pkg packages.Package) bool { return !p.has(pkg.SHA256) }) {
+			_, err := p.wheelOf(ctx, e, r)
+			problems = append(problems, err)
+		}
+	}
+	return errors.Join(problems...)
+}

@@ -1,0 +1,130 @@
+package solve
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/textproto"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"consort/shared/packages"
+)
+
+// contents is what a package installs.
+type contents struct {
+	Bytes, Files  int64
+	Distributions []distribution
+}
+
+// distribution is a Python package in a conda package.
+type distribution struct {
+	Name, Version string
+	Extras        string // the lines of its metadata about optional dependencies
+}
+
+// add adds a package of the cache to an environment, and returns the Python packages in it.
+func (p *Project) add(e *packages.Environment, pkg packages.Package) ([]distribution, error) {
+	path := p.Path(pkg)
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	pkg.Size = info.Size()
+
+	var c contents
+	if known, _ := os.ReadFile(path + ".json"); json.Unmarshal(known, &c) != nil && pkg.Kind != packages.Installer {
+		if c, err = inspect(path, pkg); err != nil {
+			return nil, fmt.Errorf("read %s: %w", pkg.File, err)
+		}
+		known, _ = json.Marshal(c)
+		_ = os.WriteFile(path+".json", known, 0o600) // or it is read again
+	}
+	if len(c.Distributions) == 1 && !pkg.Is(c.Distributions[0].Name) {
+		pkg.Python = c.Distributions[0].Name
+	}
+	e.Packages, e.Bytes, e.Files = append(e.Packages, pkg), e.Bytes+c.Bytes, e.Files+c.Files
+	return c.Distributions, nil
+}
+
+var metadataPath = regexp.MustCompile(`(^|/)site-packages/[^/]+(\.dist-info/METADATA|\.egg-info(/PKG-INFO)?)$`)
+
+func inspect(file string, pkg packages.Package) (c contents, err error) {
+	paths := map[string]bool{}
+	count := func(name string, size int64) {
+		if strings.HasSuffix(name, ".pyc") {
+			return // a site compiles each module, and the result is about as large
+		}
+		if strings.HasSuffix(name, ".py") {
+			paths[name+"c"], paths[path.Dir(name)+"/__pycache__"], size = true, true, 2*size
+		}
+		for c.Bytes += size; !paths[name]; name = path.Dir(name) {
+			paths[name] = true
+		}
+		c.Files = int64(len(paths))
+	}
+	if pkg.Kind == packages.Wheel {
+		wheel, err := zip.OpenReader(file)
+		if err != nil {
+			return c, err
+		}
+		for _, f := range wheel.File {
+			count(f.Name, f.FileInfo().Size())
+		}
+		return c, wheel.Close()
+	}
+	err = packages.WalkConda(file, pkg, func(h *tar.Header, r io.Reader) error {
+		if count(h.Name, h.Size); h.Typeflag == tar.TypeReg && metadataPath.MatchString(h.Name) {
+			c.Distributions = append(c.Distributions, readMetadata(r, pkg))
+		}
+		return nil
+	})
+	return c, err
+}
+
+var pythonVersion = regexp.MustCompile(`^(\d+!)?\d+(\.\d+)*((a|b|rc)\d+)?(\.post\d+)?(\.dev\d+)?(\+[a-z0-9.]+)?`)
+
+func readMetadata(r io.Reader, pkg packages.Package) distribution {
+	head, _ := textproto.NewReader(bufio.NewReader(io.LimitReader(r, 1<<20))).ReadMIMEHeader() // what it has read counts
+	d := distribution{
+		Name: packages.Normal(cmp.Or(packages.NameIn(head.Get("Name")), pkg.Name)), Version: pythonVersion.FindString(head.Get("Version")),
+	}
+	if strings.Trim(d.Version, "0.") == "" { // built without its git tags
+		d.Version = cmp.Or(pythonVersion.FindString(pkg.Version), "0")
+	}
+	for _, key := range []string{"Provides-Extra", "Requires-Dist"} {
+		for _, text := range head.Values(key) {
+			if key == "Provides-Extra" || strings.Contains(text, "extra ==") {
+				d.Extras += key + ": " + text + "\n"
+			}
+		}
+	}
+	return d
+}
+
+// writeWheel writes a wheel that has only the metadata, and returns its path. With it, uv takes conda's version as given,
+// even if no index has that version.
+func (d distribution) writeWheel(dir string) (string, error) {
+	name := strings.ReplaceAll(d.Name, "-", "_") + "-" + d.Version
+	var packed bytes.Buffer
+	wheel := zip.NewWriter(&packed)
+	for file, text := range map[string]string{
+		"METADATA": fmt.Sprintf("Metadata-Version: 2.1\nName: %s\nVersion: %s\n%s", d.Name, d.Version, d.Extras),
+		"WHEEL":    "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+		"RECORD":   "",
+	} {
+		w, _ := wheel.Create(name + ".dist-info/" + file) // a buffer has no errors
+		fmt.Fprint(w, text)
+	}
+	_ = wheel.Close()
+	file := filepath.Join(dir, name+"-py3-none-any.whl")
+	return file, os.WriteFile(file, packed.Bytes(), 0o600)
+}

@@ -1,0 +1,222 @@
+// Package solve makes the lock of a definition on its author's machine, and finds the files that a lock names. It has no
+// solver: micromamba chooses conda packages and uv chooses wheels, with the author's channels, mirrors and logins.
+//
+//   - solve.go: when a lock is renewed; keep.go: which versions stay
+//   - conda.go, wheels.go: the two solvers; inspect.go: what a package contains
+//   - sources.go: packages from a file, folder or URL; image.go: a SIF file
+//   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go: the programs
+package solve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/shared/atomicfile"
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/packages"
+	"consort/shared/packages/wanted"
+)
+
+// Project is the folder of a definition. It is not safe for concurrent use.
+type Project struct {
+	Dir    string
+	Bundle *definition.Bundle // Lock replaces it
+	Cache  string             // a folder that all projects share; empty: Lock chooses one in the user's cache
+	Note   func(text string)  // gets sentences for the author
+
+	list   *wanted.List
+	update *Update
+	paths  map[string]string // of files outside the cache, by SHA-256
+	tools  *tools
+}
+
+// Update lets packages leave their locked versions.
+type Update struct {
+	Names []string // empty: all
+}
+
+func (u *Update) frees(p packages.Package) bool {
+	return u != nil && (len(u.Names) == 0 || slices.ContainsFunc(u.Names, p.Is))
+}
+
+func (p *Project) notef(format string, args ...any) { p.Note(fmt.Sprintf(format, args...)) }
+
+// path returns the absolute form of a path of the list.
+func (p *Project) path(name string) string {
+	if name = config.ExpandHome(filepath.FromSlash(name)); !filepath.IsAbs(name) {
+		name, _ = filepath.Abs(filepath.Join(p.Dir, name)) // the definition was read by this path
+	}
+	return name
+}
+
+// Lint returns warnings and mistakes of the list. It starts no program.
+func (p *Project) Lint() (warnings []string, err error) {
+	d := p.Bundle.Definition
+	if d.Packages == nil {
+		return nil, nil
+	}
+	list, err := p.readList()
+	if errors.Is(err, wanted.ErrOutdated) {
+		warnings = append(list.Notes, "packages: "+err.Error()+"; lock, try and publish make it")
+	} else if err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"openmpi", "mpich", "mvapich", "impi_rt", "mpi4py"} {
+		isIt := func(pkg packages.Package) bool { return pkg.Kind == packages.Conda && pkg.Name == name }
+		if isNamed(list.Conda, name) || slices.ContainsFunc(d.Lock.All(), isIt) {
+			return append(warnings, "packages: "+name+" brings an MPI library from conda, which may not fit the launcher and "+
+				"the network of a site: each task may then run alone. Name the site's MPI in software instead"), nil
+		}
+	}
+	return warnings, nil
+}
+
+func (p *Project) readList() (*wanted.List, error) {
+	return wanted.Read(p.Bundle, func(name string) ([]byte, error) {
+		f, err := os.Open(p.path(name))
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		return io.ReadAll(io.LimitReader(f, config.MaxFile+1))
+	})
+}
+
+// Lock writes the lock if it is missing, if its list or a local package has changed, or if update is not nil. It must be
+// called before Fetch.
+func (p *Project) Lock(ctx context.Context, update *Update) (err error) {
+	if p.Bundle.Definition.Packages == nil {
+		return nil
+	}
+	if p.Cache == "" {
+		dir, err := os.UserCacheDir()
+		if err != nil {
+			return fmt.Errorf("find a folder for packages: %w", err)
+		}
+		p.Cache = filepath.Join(dir, "consort")
+	}
+	old := p.Bundle.Definition.Lock
+	p.update, p.paths = update, map[string]string{}
+	for _, name := range cmp.Or(update, new(Update)).Names {
+		if !slices.ContainsFunc(old.All(), func(pkg packages.Package) bool { return pkg.Is(name) }) {
+			return fmt.Errorf("%s has no package %q", packages.LockFile, name)
+		}
+	}
+	if isCurrent, err := p.isCurrent(ctx); err != nil || isCurrent && update == nil {
+		return err
+	}
+	if p.list.Missing != nil {
+		return p.list.Missing
+	}
+
+	lock, err := p.newLock(ctx)
+	if err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	text := lock.Text()
+	if _, err := packages.ParseLock(text); err != nil {
+		return err
+	}
+	path := filepath.Join(p.Dir, packages.LockFile)
+	if err := atomicfile.Write(path, text, 0o644); err != nil {
+		return err
+	}
+	for _, e := range lock.Environments {
+		p.notef("Wrote %s for %s.", path, e.Summary())
+	}
+	if old != nil {
+		for _, line := range packages.Changes(old, lock) {
+			p.Note("  " + line)
+		}
+	}
+	p.Bundle, err = definition.Load(os.DirFS(p.Dir), ".")
+	return err
+}
+
+// isCurrent reads the list, and reports whether the lock fits it.
+func (p *Project) isCurrent(ctx context.Context) (_ bool, err error) {
+	if p.list, err = p.readList(); errors.Is(err, wanted.ErrOutdated) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	d := p.Bundle.Definition
+	if p.list.Missing != nil {
+		p.noteMissing(d.Packages.From)
+	}
+	if d.Packages.Image != "" {
+		e, err := p.image()
+		if errors.Is(err, fs.ErrNotExist) {
+			p.noteMissing(d.Packages.Image)
+			return true, nil
+		}
+		return err == nil && e.Packages[0].SHA256 == d.Lock.All()[0].SHA256, err
+	}
+	return p.areSourcesLocked(ctx)
+}
+
+func (p *Project) noteMissing(name string) {
+	p.notef("Note: %s is not here, so it is not compared with %s.", name, packages.LockFile)
+}
+
+func (p *Project) newLock(ctx context.Context) (*packages.Lock, error) {
+	table := p.Bundle.Definition.Packages
+	lock := &packages.Lock{Table: table.Fingerprint(), From: p.list.From}
+	if table.Image != "" {
+		e, err := p.image()
+		lock.Environments = append(lock.Environments, e)
+		return lock, err
+	}
+	for _, note := range p.list.Notes {
+		p.notef("Note: %s.", note)
+	}
+	platforms := table.Platforms
+	if len(platforms) == 0 {
+		platforms = []string{packages.X86}
+	}
+	for _, platform := range platforms {
+		p.notef("Choosing the packages for %s.", platform)
+		e := packages.Environment{Platform: platform, Glibc: cmp.Or(table.Glibc, packages.DefaultGlibc)}
+		provided, err := p.addConda(ctx, &e)
+		if err == nil && len(p.list.Pip) > 0 {
+			err = p.addWheels(ctx, &e, provided)
+		}
+		if err != nil {
+			return nil, err
+		}
+		lock.Environments = append(lock.Environments, e)
+	}
+	return lock, nil
+}
+
+// locked returns the packages that are to keep their versions. A new platform gets the versions of the first one.
+func (p *Project) locked(platform string) []packages.Package {
+	lock := p.Bundle.Definition.Lock
+	if lock == nil {
+		return nil
+	}
+	e := cmp.Or(lock.For(platform), &lock.Environments[0])
+	all := slices.DeleteFunc(slices.Clone(e.Packages), p.update.frees)
+	if e.Platform == platform {
+		return all
+	}
+	all = slices.DeleteFunc(all, func(pkg packages.Package) bool {
+		return pkg.Kind != packages.Wheel && pkg.Name != "python" && !isNamed(p.list.Conda, pkg.Name)
+	})
+	for i := range all {
+		all[i].Build = ""
+	}
+	return all
+}
+
+func isNamed(list []wanted.Requirement, name string) bool {
+	return slices.ContainsFunc(list, func(r wanted.Requirement) bool { return packages.NameIn(r.Text) == name })
+}

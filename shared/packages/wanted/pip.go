@@ -1,0 +1,156 @@
+package wanted
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/packages"
+	"consort/shared/usertext"
+)
+
+var (
+	comment    = regexp.MustCompile(`(^|\s)#.*`)
+	hashOption = regexp.MustCompile(`\s+--hash[= ]\s*sha256:([0-9a-f]{64})`)
+	option     = regexp.MustCompile(`^(--[a-z-]+|-[a-z])[= ]?\s*(.*)$`)
+	byName     = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*\s*(\[[\w\s,.-]*\])?\s*` +
+		`\(?((===?|[<>]=?|[!~]=)\s*[\w.*+!-]+[\s,]*)*\)?\s*(;.*)?$`)
+	// bySource has extras, a path or URL, extras again, and markers.
+	bySource = regexp.MustCompile(`^(?:[\w.-]+\s*(\[[^]]*\])?\s*@\s*)?([^;]+?)(\[[^]]*\])?\s*(;.*)?$`)
+	isSource = regexp.MustCompile(`^\.|[/\\]|\.(whl|zip|tar\.gz)$`)
+	// ofPip matches packages that conda installs with pip. No wheel may replace them.
+	ofPip = regexp.MustCompile(`^(pip|setuptools|wheel|packaging)\s*[<>=!~][<>=!~\d.,*\s]+$`)
+	// buildFolder matches what "pip freeze" prints for a conda package.
+	buildFolder = regexp.MustCompile(`^file://.*/work(/dist/.*)?$`)
+)
+
+func (r *reader) readRequirements(file, text string, into *[]Requirement) {
+	lines := strings.Split(text, "\n")
+	for i := 0; i < len(lines); i++ {
+		at := place{file, i + 1}
+		var joined strings.Builder
+		for ; ; i++ {
+			line, continues := strings.CutSuffix(strings.TrimRight(comment.ReplaceAllString(lines[i], ""), " \t"), `\`)
+			if joined.WriteString(line); !continues || i+1 == len(lines) {
+				break
+			}
+		}
+		if line := usertext.Trim(joined.String()); line != "" {
+			r.addPip(at, line, into)
+		}
+	}
+}
+
+// addPip adds a line of a requirements.txt.
+func (r *reader) addPip(at place, text string, into *[]Requirement) {
+	req := Requirement{Text: usertext.Trim(hashOption.ReplaceAllString(text, "")), Where: at.String()}
+	for _, m := range hashOption.FindAllStringSubmatch(text, -1) {
+		req.Hashes = append(req.Hashes, m[1])
+	}
+	name, flag, source := packages.NameIn(req.Text), option.FindStringSubmatch(req.Text), bySource.FindStringSubmatch(req.Text)
+	switch {
+	case flag != nil:
+		r.addOption(at, flag[1], strings.Trim(flag[2], `"'`), into)
+	case source != nil && buildFolder.MatchString(source[2]):
+		r.refuse(at, "%s names the folder in which conda built it; write the file with: pip list --format=freeze", name)
+	case source != nil && isSource.MatchString(source[2]) && into == &r.Pip:
+		req.Source, req.Text = at.resolve(LocalPath(source[2])), source[1]+source[3]+source[4]
+		*into = append(*into, req)
+	case !byName.MatchString(req.Text):
+		r.refuse(at, `%.60q is no requirement such as "emcee", "emcee==3.1.6" or "./mylib"`, req.Text)
+	case name == "python":
+		r.refuse(at, `pip cannot install Python; write conda = ["python=3.13"] in [packages]`)
+	case otherSystem.MatchString(name) && strings.HasPrefix(name, "py") && !strings.Contains(req.Text, ";"):
+		r.leaveOut(at, name)
+	case ofPip.MatchString(req.Text) && into == &r.Pip:
+		r.addConda(at, strings.ReplaceAll(req.Text, " ", ""), false)
+	default:
+		*into = append(*into, req)
+	}
+}
+
+// LocalPath returns the path of a file: URL, and any other text as it is.
+func LocalPath(text string) string {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "file" {
+		return text
+	}
+	if len(u.Path) > 2 && u.Path[2] == ':' { // a drive of Windows
+		return u.Path[1:]
+	}
+	return cmp.Or(u.Path, u.Opaque)
+}
+
+func (r *reader) addOption(at place, name, value string, into *[]Requirement) {
+	switch name {
+	case "-c", "--constraint":
+		into = &r.Constraints
+		fallthrough
+	case "-r", "--requirement":
+		if file, text, ok := r.open(at, value); ok {
+			r.readRequirements(file, text, into)
+		}
+	case "-e", "--editable":
+		if !isSource.MatchString(value) || strings.HasPrefix(value, "-") {
+			value = "./" + value
+		}
+		r.addPip(at, value, into)
+	case "-i", "--index-url":
+		r.Options = append(r.Options, "--index-url="+value)
+	case "-f", "--find-links":
+		r.Options = append(r.Options, "--find-links="+at.resolve(value))
+	case "--extra-index-url", "--trusted-host":
+		r.Options = append(r.Options, name+"="+value)
+	case "--no-index", "--pre":
+		r.Options = append(r.Options, name)
+	case "--prefer-binary", "--only-binary", "--require-hashes": // each lock is made like that
+	default:
+		r.refuse(at, "the option %s cannot be used; remove it, or build the wheel yourself and name its file", name)
+	}
+}
+
+var scriptBlock = regexp.MustCompile(`(?m)^# /// script[ \t]*\n((?:#.*\n)*?)# ///[ \t]*$`)
+
+// readScript reads the metadata of PEP 723.
+func (r *reader) readScript(file, text string) {
+	blocks := scriptBlock.FindAllStringSubmatchIndex(text, 2)
+	if len(blocks) != 1 {
+		r.refuse(place{file, 1}, `the script needs one block from "# /// script" to "# ///"; or list its packages in pip`)
+		return
+	}
+	source := []byte(strings.Repeat("\n", strings.Count(text[:blocks[0][2]], "\n"))) // so that lines keep their numbers
+	for line := range strings.Lines(text[blocks[0][2]:blocks[0][3]]) {
+		source = append(source, line[1:]...)
+	}
+	var doc struct {
+		Python       string                    `toml:"requires-python"`
+		Dependencies []string                  `toml:"dependencies"`
+		Tool         map[string]map[string]any `toml:"tool"`
+	}
+	if err := config.Decode(file, source, &doc); err != nil {
+		r.errs = append(r.errs, config.List(err)...)
+		return
+	}
+	positions, _ := config.Locate(source) // Decode has read it
+	at := func(key string) place {
+		line, _ := positions.Find(key)
+		return place{file, line}
+	}
+
+	r.addConda(at("requires-python"), "python"+strings.ReplaceAll(doc.Python, " ", ""), false)
+	for i, text := range doc.Dependencies {
+		r.addPip(at(fmt.Sprintf("dependencies[%d]", i)), text, &r.Pip)
+	}
+	for _, key := range slices.Sorted(maps.Keys(doc.Tool["uv"])) {
+		if date, isText := doc.Tool["uv"][key].(string); isText && key == "exclude-newer" {
+			r.Options = append(r.Options, "--exclude-newer="+date)
+		} else {
+			r.refuse(at("tool.uv."+key), "tool.uv.%.40s cannot be used; name a file from: uv export --script %s", key, file)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+// Package wanted reads which packages an author asks for: from the table [packages], an environment.yml, a
+// requirements.txt, or the metadata of a script (PEP 723). It finds what cannot be used, and leaves the meaning of
+// versions to the solvers.
+package wanted
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/packages"
+	"consort/shared/usertext"
+)
+
+// List is all that a definition asks for. Paths are relative to its folder, or absolute.
+type List struct {
+	Conda, Pip  []Requirement
+	Constraints []Requirement // for pip
+	Channels    []string
+	Options     []string // of uv, as --name or --name=value
+	Notes       []string // what is left out or changed
+	From        string   // for packages.Lock
+	Missing     error    // a file of the list does not exist, so the list is not complete
+}
+
+// Requirement is one entry of a list.
+type Requirement struct {
+	Text      string   // for the solver; with a Source, only extras and markers
+	Source    string   // for pip: a path or URL; empty: the package comes from an index
+	Preferred string   // for conda: a version that another operating system had
+	Hashes    []string // for pip: the allowed SHA-256; empty: all
+	Where     string   // FILE:LINE
+}
+
+// IsLocal reports whether the requirement is a file or folder.
+func (r Requirement) IsLocal() bool { return r.Source != "" && !strings.Contains(r.Source, "://") }
+
+// ReadFile reads a file by a path of a List.
+type ReadFile func(path string) ([]byte, error)
+
+// place is a line of a file.
+type place struct {
+	file string
+	line int
+}
+
+func (p place) String() string { return fmt.Sprintf("%s:%d", p.file, p.line) }
+
+// resolve returns the path of a List for one that is relative to the file.
+func (p place) resolve(name string) string {
+	if name = strings.ReplaceAll(name, `\`, "/"); path.IsAbs(name) || strings.Contains(name, ":/") {
+		return name
+	}
+	return path.Join(path.Dir(p.file), name)
+}
+
+type reader struct {
+	List
+	read  ReadFile
+	files []string // that were read
+	errs  config.Errors
+}
+
+const maxProblems = 50
+
+func (r *reader) refuse(at place, format string, args ...any) {
+	if len(r.errs) < maxProblems {
+		r.errs = append(r.errs, &config.Error{File: at.file, Line: at.line, Problem: fmt.Sprintf(format, args...)})
+	}
+}
+
+func readList(b *definition.Bundle, read ReadFile) (*List, error) {
+	table, r := b.Definition.Packages, &reader{read: read}
+	positions, err := config.Locate(b.File(definition.MainFile).Data)
+	if err != nil {
+		return nil, err
+	}
+	at := func(key string, args ...any) place {
+		line, _ := positions.Find("packages." + fmt.Sprintf(key, args...))
+		return place{definition.MainFile, line}
+	}
+
+	if table.From != "" {
+		r.readFrom(at("from"), table.From)
+		r.From = r.fingerprint()
+	}
+	for i, text := range table.Conda {
+		r.addConda(at("conda[%d]", i), text, false)
+	}
+	for i, text := range table.Pip {
+		r.addPip(at("pip[%d]", i), text, &r.Pip)
+	}
+	r.Channels = slices.Concat(table.Channels, r.Channels)
+	if len(r.Conda)+len(r.Pip)+len(r.errs) == 0 && table.Image == "" && r.Missing == nil {
+		r.refuse(at("from"), "the list has no packages")
+	}
+	return &r.List, r.errs.Err()
+}
+
+// fingerprint leaves out comments, the order of packages, and the addresses of indexes, which may have a password.
+func (l *List) fingerprint() string {
+	var lines []string
+	for i, list := range [][]Requirement{l.Conda, l.Pip, l.Constraints} {
+		for _, r := range list {
+			lines = append(lines, fmt.Sprintln(i, r.Text, r.Source, r.Preferred, r.Hashes))
+		}
+	}
+	slices.Sort(lines)
+	return packages.Fingerprint(append(lines, l.Channels...))
+}
+
+func (r *reader) readFrom(at place, name string) {
+	file, text, ok := r.open(at, name)
+	switch ending := strings.ToLower(path.Ext(name)); {
+	case !ok:
+	case ending == ".yml" || ending == ".yaml":
+		r.readEnvironment(file, text)
+	case ending == ".py" || strings.HasPrefix(text, "#!") || scriptBlock.MatchString(text):
+		r.readScript(file, text)
+	case slices.Contains([]string{".toml", ".lock", ".cfg", ".ipynb"}, ending):
+		r.refuse(at, `from must be an environment.yml, a requirements.txt or a script; for a project, write pip = ["."]`)
+	case strings.Contains(text, "# $ conda create --name"):
+		r.readCondaExport(file, text)
+	default:
+		r.readRequirements(file, text, &r.Pip)
+	}
+}
+
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ")
+
+// open returns the text of a file that another file names. It reads each file once.
+func (r *reader) open(at place, name string) (file, text string, ok bool) {
+	if file = at.resolve(name); slices.Contains(r.files, file) {
+		return file, "", false
+	}
+	r.files = append(r.files, file)
+	switch data, err := r.read(file); {
+	case errors.Is(err, fs.ErrNotExist):
+		r.Missing = config.Errors{{File: at.file, Line: at.line, Problem: file + " does not exist"}}
+	case err != nil:
+		r.refuse(at, "%v", err)
+	case len(data) > config.MaxFile:
+		r.refuse(at, "%s is larger than %s", file, config.Size(config.MaxFile))
+	default:
+		return file, lineEnds.Replace(usertext.Decode(data)), true
+	}
+	return file, "", false
+}
+
+// ErrOutdated means that a definition has no lock for its present list.
+var ErrOutdated = errors.New(packages.LockFile + " is missing, or was made for another list of packages")
+
+// Read returns the list of a definition that has packages, with ErrOutdated if the lock does not fit it. Mistakes are
+// config.Errors. The file of "from" is not published unless "files" has it, so it may be missing if there is a lock.
+func Read(b *definition.Bundle, read ReadFile) (*List, error) {
+	d := b.Definition
+	list, err := readList(b, read)
+	switch {
+	case err != nil:
+		return nil, err
+	case d.Lock == nil || d.Lock.Table != d.Packages.Fingerprint():
+		return list, cmp.Or(list.Missing, ErrOutdated)
+	case list.Missing == nil && d.Lock.From != list.From:
+		return list, ErrOutdated
+	}
+	return list, nil
+}
