@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/shared/ids"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
@@ -99,6 +100,11 @@ func (s *Service) filesOf(ctx context.Context, a Attempt) (*neededFiles, error) 
 // openNeeded opens a file of a job. It fails with ErrNotFound if the job does not need it, or with a MissingFile.
 func (s *Service) openNeeded(files *neededFiles, sha256 string) (*content.Reader, error) {
 	file, err := files.describe(sha256)
+	if d := files.definition; d.Lock != "" && errors.Is(err, command.ErrNotFound) {
+		if pkg := s.packageOf(d, sha256); pkg != "" {
+			file, err = definitionFile(d, &command.BundleFile{Path: pkg}), nil
+		}
+	}
 	var in *command.Input // that has the file as data
 	if i := slices.IndexFunc(files.inputs, func(in *command.Input) bool {
 		return in.Sha256 == sha256 && in.HasStayedFile()
@@ -125,6 +131,27 @@ func (s *Service) openNeeded(files *neededFiles, sha256 string) (*content.Reader
 	}
 	file.Err = err
 	return nil, file
+}
+
+// packageOf returns the file name of a package of a version, or "".
+func (s *Service) packageOf(record *state.Definition, sha256 string) string {
+	all := s.packagesOf(record)
+	if i := slices.IndexFunc(all, func(p packages.Package) bool { return p.SHA256 == sha256 }); i >= 0 {
+		return all[i].File
+	}
+	return ""
+}
+
+// packagesOf returns none if the lock cannot be read, which is reported like any other file of the definition.
+func (s *Service) packagesOf(record *state.Definition) []packages.Package {
+	if record.PackagesOf == nil {
+		return nil
+	}
+	d, err := s.cfg.Definitions.OfJob(record.Name, record.Version)
+	if err != nil {
+		return nil
+	}
+	return d.Lock.All()
 }
 
 // describe returns the error to report if a file is missing. It fails with ErrNotFound if no record names the file.

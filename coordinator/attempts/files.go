@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -60,7 +61,11 @@ func (s *Service) returnForMissingFile(ctx context.Context, a Attempt, missing *
 
 // CheckDefinition fails with a MissingFile if no job of a definition can start, because one of its files is missing.
 func (s *Service) CheckDefinition(d *state.Definition) error {
-	for _, f := range d.Files {
+	files := slices.Clone(d.Files)
+	for _, p := range s.packagesOf(d) {
+		files = append(files, &command.BundleFile{Path: p.File, Sha256: p.SHA256})
+	}
+	for _, f := range files {
 		if err := s.checkFile(definitionFile(d, f), f.Sha256); err != nil {
 			return err
 		}

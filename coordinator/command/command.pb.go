@@ -570,6 +570,9 @@ type Command struct {
 	//	*Command_DeleteDraft
 	//	*Command_FreeAlias
 	//	*Command_GrantSites
+	//	*Command_HoldPackages
+	//	*Command_ReleasePackages
+	//	*Command_DeletePackages
 	//	*Command_ResolveJob
 	//	*Command_GatherRows
 	//	*Command_HoldSweepFiles
@@ -1285,6 +1288,33 @@ func (x *Command) GetGrantSites() *GrantSites {
 	return nil
 }
 
+func (x *Command) GetHoldPackages() *HoldPackages {
+	if x != nil {
+		if x, ok := x.Body.(*Command_HoldPackages); ok {
+			return x.HoldPackages
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetReleasePackages() *ReleasePackages {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ReleasePackages); ok {
+			return x.ReleasePackages
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeletePackages() *DeletePackages {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeletePackages); ok {
+			return x.DeletePackages
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetResolveJob() *ResolveJob {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ResolveJob); ok {
@@ -1718,6 +1748,18 @@ type Command_GrantSites struct {
 	GrantSites *GrantSites `protobuf:"bytes,143,opt,name=grant_sites,json=grantSites,proto3,oneof"`
 }
 
+type Command_HoldPackages struct {
+	HoldPackages *HoldPackages `protobuf:"bytes,680,opt,name=hold_packages,json=holdPackages,proto3,oneof"`
+}
+
+type Command_ReleasePackages struct {
+	ReleasePackages *ReleasePackages `protobuf:"bytes,681,opt,name=release_packages,json=releasePackages,proto3,oneof"`
+}
+
+type Command_DeletePackages struct {
+	DeletePackages *DeletePackages `protobuf:"bytes,682,opt,name=delete_packages,json=deletePackages,proto3,oneof"`
+}
+
 type Command_ResolveJob struct {
 	ResolveJob *ResolveJob `protobuf:"bytes,150,opt,name=resolve_job,json=resolveJob,proto3,oneof"`
 }
@@ -1923,6 +1965,12 @@ func (*Command_DeleteDraft) isCommand_Body() {}
 func (*Command_FreeAlias) isCommand_Body() {}
 
 func (*Command_GrantSites) isCommand_Body() {}
+
+func (*Command_HoldPackages) isCommand_Body() {}
+
+func (*Command_ReleasePackages) isCommand_Body() {}
+
+func (*Command_DeletePackages) isCommand_Body() {}
 
 func (*Command_ResolveJob) isCommand_Body() {}
 
@@ -2804,6 +2852,8 @@ type PublishDefinition struct {
 	ByOperator    bool         `protobuf:"varint,140,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`
 	ReturnsValues bool         `protobuf:"varint,160,opt,name=returns_values,json=returnsValues,proto3" json:"returns_values,omitempty"` // not set any more: needs_folders says the same
 	WaitsFor      []string     `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                 // sites; it is published when one of them has allowed it
+	Lock          string       `protobuf:"bytes,680,opt,name=lock,proto3" json:"lock,omitempty"`                                         // SHA-256 of packages.lock; INCOMPLETE unless the principal holds its packages
+	Packages      int32        `protobuf:"varint,681,opt,name=packages,proto3" json:"packages,omitempty"`                                // how many these are
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2934,6 +2984,20 @@ func (x *PublishDefinition) GetWaitsFor() []string {
 		return x.WaitsFor
 	}
 	return nil
+}
+
+func (x *PublishDefinition) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *PublishDefinition) GetPackages() int32 {
+	if x != nil {
+		return x.Packages
+	}
+	return 0
 }
 
 // SetDefinitionStatus deprecates or withdraws one version of a definition, or undoes that.
@@ -11223,6 +11287,173 @@ func (x *FormerUser) GetGroups() []string {
 	return nil
 }
 
+// HoldPackages keeps some packages of a lock for the principal. Each counts once for its quota, like an input.
+type HoldPackages struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lock          string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`   // SHA-256
+	Files         []*File                `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"` // at most 150, with only SHA-256 and size
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldPackages) Reset() {
+	*x = HoldPackages{}
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldPackages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldPackages) ProtoMessage() {}
+
+func (x *HoldPackages) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
+func (*HoldPackages) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+}
+
+func (x *HoldPackages) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *HoldPackages) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// ReleasePackages ends a part of such a hold, unless a version needs it. It is repeated until the result is done.
+type ReleasePackages struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Lock          string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
+	BeforeUs      int64                  `protobuf:"varint,3,opt,name=before_us,json=beforeUs,proto3" json:"before_us,omitempty"` // a later hold stays, because its version is about to be published
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleasePackages) Reset() {
+	*x = ReleasePackages{}
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleasePackages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleasePackages) ProtoMessage() {}
+
+func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
+func (*ReleasePackages) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+}
+
+func (x *ReleasePackages) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ReleasePackages) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *ReleasePackages) GetBeforeUs() int64 {
+	if x != nil {
+		return x.BeforeUs
+	}
+	return 0
+}
+
+// DeletePackages lets a withdrawn version give up its packages. Publishing the same files again brings them back.
+type DeletePackages struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletePackages) Reset() {
+	*x = DeletePackages{}
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletePackages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletePackages) ProtoMessage() {}
+
+func (x *DeletePackages) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
+func (*DeletePackages) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *DeletePackages) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeletePackages) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
 type ResetRows_Row struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -11234,7 +11465,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11246,7 +11477,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11294,7 +11525,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11306,7 +11537,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11382,7 +11613,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\x9b1\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\x9a3\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -11481,7 +11712,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"free_alias\x18\x8e\x01 \x01(\v2\x1d.consort.command.v1.FreeAliasB\x04\x80\xb5\x18\vH\x00R\tfreeAlias\x12H\n" +
 	"\vgrant_sites\x18\x8f\x01 \x01(\v2\x1e.consort.command.v1.GrantSitesB\x04\x80\xb5\x18\vH\x00R\n" +
-	"grantSites\x12H\n" +
+	"grantSites\x12N\n" +
+	"\rhold_packages\x18\xa8\x05 \x01(\v2 .consort.command.v1.HoldPackagesB\x04\x80\xb5\x18\fH\x00R\fholdPackages\x12W\n" +
+	"\x10release_packages\x18\xa9\x05 \x01(\v2#.consort.command.v1.ReleasePackagesB\x04\x80\xb5\x18\fH\x00R\x0freleasePackages\x12T\n" +
+	"\x0fdelete_packages\x18\xaa\x05 \x01(\v2\".consort.command.v1.DeletePackagesB\x04\x80\xb5\x18\fH\x00R\x0edeletePackages\x12H\n" +
 	"\vresolve_job\x18\x96\x01 \x01(\v2\x1e.consort.command.v1.ResolveJobB\x04\x80\xb5\x18\vH\x00R\n" +
 	"resolveJob\x12H\n" +
 	"\vgather_rows\x18\x97\x01 \x01(\v2\x1e.consort.command.v1.GatherRowsB\x04\x80\xb5\x18\vH\x00R\n" +
@@ -11599,7 +11833,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xf6\x03\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb4\x04\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -11616,7 +11850,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vby_operator\x18\x8c\x01 \x01(\bB\x04\x80\xb5\x18\vR\n" +
 	"byOperator\x12,\n" +
 	"\x0ereturns_values\x18\xa0\x01 \x01(\bB\x04\x80\xb5\x18\vR\rreturnsValues\x12\"\n" +
-	"\twaits_for\x18\x94\x05 \x03(\tB\x04\x80\xb5\x18\fR\bwaitsFor\"\x80\x02\n" +
+	"\twaits_for\x18\x94\x05 \x03(\tB\x04\x80\xb5\x18\fR\bwaitsFor\x12\x19\n" +
+	"\x04lock\x18\xa8\x05 \x01(\tB\x04\x80\xb5\x18\fR\x04lock\x12!\n" +
+	"\bpackages\x18\xa9\x05 \x01(\x05B\x04\x80\xb5\x18\fR\bpackages\"\x80\x02\n" +
 	"\x13SetDefinitionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
@@ -12420,7 +12656,17 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1a\n" +
 	"\bdisabled\x18\x03 \x01(\bR\bdisabled\x12\x16\n" +
-	"\x06groups\x18\x04 \x03(\tR\x06groups:5\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\"R\n" +
+	"\fHoldPackages\x12\x12\n" +
+	"\x04lock\x18\x01 \x01(\tR\x04lock\x12.\n" +
+	"\x05files\x18\x02 \x03(\v2\x18.consort.command.v1.FileR\x05files\"X\n" +
+	"\x0fReleasePackages\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x1b\n" +
+	"\tbefore_us\x18\x03 \x01(\x03R\bbeforeUs\">\n" +
+	"\x0eDeletePackages\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion:5\n" +
 	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\rR\x05level:D\n" +
 	"\vvalue_level\x12!.google.protobuf.EnumValueOptions\x18І\x03 \x01(\rR\n" +
 	"valueLevelB\x1dZ\x1bconsort/coordinator/commandb\x06proto3"
@@ -12438,7 +12684,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -12571,10 +12817,13 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*ImportOutcome)(nil),                 // 128: consort.command.v1.ImportOutcome
 	(*ImportUser)(nil),                    // 129: consort.command.v1.ImportUser
 	(*FormerUser)(nil),                    // 130: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),                 // 131: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 132: consort.command.v1.RowOfSweep.Source
-	(*descriptorpb.FieldOptions)(nil),     // 133: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 134: google.protobuf.EnumValueOptions
+	(*HoldPackages)(nil),                  // 131: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 132: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 133: consort.command.v1.DeletePackages
+	(*ResetRows_Row)(nil),                 // 134: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 135: consort.command.v1.RowOfSweep.Source
+	(*descriptorpb.FieldOptions)(nil),     // 136: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 137: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -12646,110 +12895,114 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	31,  // 69: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	32,  // 70: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	116, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	117, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	118, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	120, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	121, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	122, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	51,  // 77: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	52,  // 78: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	93,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	124, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	127, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	129, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	19,  // 83: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	39,  // 84: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	40,  // 85: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 86: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	128, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	12,  // 88: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 89: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	21,  // 90: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	28,  // 91: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 92: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 93: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	33,  // 94: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	30,  // 95: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	29,  // 96: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	29,  // 97: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	63,  // 98: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 99: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 100: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 101: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 102: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 103: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 104: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 105: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	123, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	28,  // 107: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 108: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 109: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 110: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	53,  // 111: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	50,  // 112: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	55,  // 113: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	56,  // 114: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	57,  // 115: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	59,  // 116: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	60,  // 117: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	61,  // 118: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	63,  // 119: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	66,  // 120: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 121: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	63,  // 122: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	72,  // 123: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 124: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 125: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 126: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 127: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 128: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	70,  // 129: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 130: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	72,  // 131: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	71,  // 132: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	65,  // 133: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	112, // 134: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 135: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 136: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 137: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 138: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 139: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	88,  // 140: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	88,  // 141: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 142: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	104, // 143: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 144: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 145: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	63,  // 146: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	63,  // 147: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	63,  // 148: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 149: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	119, // 150: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	107, // 151: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	119, // 152: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	131, // 153: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 154: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	132, // 155: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	125, // 156: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 157: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 158: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	65,  // 159: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	126, // 160: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	63,  // 161: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	126, // 162: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 163: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	130, // 164: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	92,  // 165: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	133, // 166: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	134, // 167: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	168, // [168:168] is the sub-list for method output_type
-	168, // [168:168] is the sub-list for method input_type
-	168, // [168:168] is the sub-list for extension type_name
-	166, // [166:168] is the sub-list for extension extendee
-	0,   // [0:166] is the sub-list for field type_name
+	131, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	132, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	133, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	31,  // 72: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	32,  // 73: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	116, // 74: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	117, // 75: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	118, // 76: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	120, // 77: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	121, // 78: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	122, // 79: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	51,  // 80: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	52,  // 81: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	93,  // 82: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	124, // 83: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	127, // 84: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	129, // 85: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	19,  // 86: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	39,  // 87: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	40,  // 88: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 89: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	128, // 90: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	12,  // 91: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 92: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	21,  // 93: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	28,  // 94: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 95: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 96: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	33,  // 97: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	30,  // 98: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	29,  // 99: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	29,  // 100: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	63,  // 101: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 102: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	38,  // 103: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 104: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 105: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 106: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	37,  // 107: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 108: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	123, // 109: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	28,  // 110: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 111: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 112: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	41,  // 113: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	53,  // 114: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	50,  // 115: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	55,  // 116: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	56,  // 117: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	57,  // 118: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	59,  // 119: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	60,  // 120: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	61,  // 121: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	63,  // 122: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	66,  // 123: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 124: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	63,  // 125: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	72,  // 126: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 127: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 128: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 129: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 130: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 131: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	70,  // 132: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 133: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	72,  // 134: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	71,  // 135: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	65,  // 136: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	112, // 137: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 138: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 139: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 140: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 141: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 142: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	88,  // 143: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	88,  // 144: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 145: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	104, // 146: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 147: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 148: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	63,  // 149: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	63,  // 150: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	63,  // 151: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 152: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	119, // 153: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	107, // 154: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	119, // 155: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	134, // 156: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 157: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	135, // 158: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	125, // 159: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 160: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 161: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	65,  // 162: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	126, // 163: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	63,  // 164: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	126, // 165: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 166: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	130, // 167: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	92,  // 168: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	63,  // 169: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	136, // 170: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	137, // 171: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	172, // [172:172] is the sub-list for method output_type
+	172, // [172:172] is the sub-list for method input_type
+	172, // [172:172] is the sub-list for extension type_name
+	170, // [170:172] is the sub-list for extension extendee
+	0,   // [0:170] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -12827,6 +13080,9 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteDraft)(nil),
 		(*Command_FreeAlias)(nil),
 		(*Command_GrantSites)(nil),
+		(*Command_HoldPackages)(nil),
+		(*Command_ReleasePackages)(nil),
+		(*Command_DeletePackages)(nil),
 		(*Command_ResolveJob)(nil),
 		(*Command_GatherRows)(nil),
 		(*Command_HoldSweepFiles)(nil),
@@ -12860,7 +13116,7 @@ func file_coordinator_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   125,
+			NumMessages:   128,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

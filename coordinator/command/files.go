@@ -25,6 +25,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, withoutStayed(c.GetStageManifest().GetFiles()))
 	files = addFiles(files, []*File{c.GetFinishUpload().GetFile()})
 	files = addFiles(files, withoutStayed(c.GetHoldFolder().GetFiles()))
+	files = addFiles(files, c.GetHoldPackages().GetFiles())
 	files = addFiles(files, c.GetChangeStay().GetFiles())
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
 	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})

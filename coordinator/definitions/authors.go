@@ -50,7 +50,7 @@ func (s *Service) Upload(
 	body := &command.PublishDefinition{
 		Draft: draft, Claim: s.AllowChange(p, name) != nil, ByOperator: s.stops(p), WaitsFor: waitsFor,
 	}
-	if err := s.publish(ctx, p.Command(body), b); err != nil {
+	if err := s.publish(ctx, p.Command(body), b, nil); err != nil {
 		return nil, err
 	}
 
@@ -84,6 +84,9 @@ func (s *Service) CheckUpload(p auth.Principal, b *definition.Bundle, draft bool
 	d := b.Definition
 	if err := d.Ignored.Err(); err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	if err := checkLock(b); err != nil {
+		return err
 	}
 	switch known, err := s.Get(d.Name); {
 	case errors.Is(err, ErrNotFound):

@@ -78,12 +78,12 @@ func New(log command.Log, st State, files Files, guard *auth.Guard) *Service {
 
 // Publish publishes a version of a definition. If it is published already with the same files, nothing changes. Publish
 // fails with ErrRefused if the version exists with other files, or if another definition has the name.
-func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error {
-	return s.publish(ctx, command.New(command.PrincipalLeader, new(command.PublishDefinition)), bundle)
+func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle, from PackageFiles) error {
+	return s.publish(ctx, command.New(command.PrincipalLeader, new(command.PublishDefinition)), bundle, from)
 }
 
 // publish stores the files of a bundle, describes it in the PublishDefinition of c, and proposes c.
-func (s *Service) publish(ctx context.Context, c *command.Command, bundle *definition.Bundle) error {
+func (s *Service) publish(ctx context.Context, c *command.Command, bundle *definition.Bundle, from PackageFiles) error {
 	d, body := bundle.Definition, c.GetPublishDefinition()
 	body.NeedsFolders = d.Level() > definition.LevelFirstRelease // the field means: newer than the first release
 	body.ExactNumbers = body.NeedsFolders || s.state.Level() >= command.LevelSecondRelease
@@ -96,6 +96,9 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 		return err
 	}
 	if err := checkSchemas(ctx, bundle); err != nil {
+		return err
+	}
+	if err := s.holdPackages(ctx, c, bundle, from); err != nil {
 		return err
 	}
 	for _, f := range bundle.Files {
@@ -377,6 +380,9 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	d, err := definition.Parse(record.Name+"/"+definition.MainFile, source, paths...)
 	if err != nil {
 		return nil, fmt.Errorf("parse published definition: %w", err)
+	}
+	if err := s.readLock(record, d); err != nil {
+		return nil, err
 	}
 	if !record.ExactNumbers {
 		d = d.WithFirstSpelling()

@@ -68,7 +68,7 @@ func TestKeysNeedTheirLevels(t *testing.T) {
 			if _, err := command.Do(t.Context(), l, raise); err != nil {
 				t.Fatal(err)
 			}
-			if err := s.Publish(t.Context(), bundle); (err == nil) != (level == needed) {
+			if err := s.Publish(t.Context(), bundle, nil); (err == nil) != (level == needed) {
 				t.Errorf("publish %s at level %d: %v; want success only from level %d", key, level, err, needed)
 			}
 		}
@@ -86,7 +86,7 @@ func TestGetAfterPublish(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Publish(t.Context(), bundle); err != nil {
+		if err := s.Publish(t.Context(), bundle, nil); err != nil {
 			t.Fatal(err)
 		}
 		for _, ref := range []string{"one", "one", "one@" + version} {

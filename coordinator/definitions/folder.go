@@ -19,6 +19,8 @@ type Folder struct {
 	// BuiltIn is set if the definitions come with the program. Their new versions come unasked, so these wait
 	// until no site loses a code by them.
 	BuiltIn bool
+	// Packages are those of the definitions. Without them, earlier versions must have all that a lock names.
+	Packages PackageFiles
 }
 
 // PublishAll publishes all definitions in the folders. It skips those with errors, and LoadErrors returns these errors.
@@ -28,7 +30,7 @@ func (s *Service) PublishAll(ctx context.Context, folders ...Folder) error {
 	var loadErrors, warnings []string
 	var waiting []waitingDefinition
 	for _, f := range folders {
-		dirs, err := f.definitionDirs()
+		dirs, err := f.DefinitionDirs()
 		if err != nil {
 			loadErrors = append(loadErrors, f.errorLines(".", err)...)
 		}
@@ -46,7 +48,7 @@ func (s *Service) PublishAll(ctx context.Context, folders ...Folder) error {
 				waiting = append(waiting, w)
 				continue
 			}
-			switch err := s.Publish(ctx, bundle); {
+			switch err := s.Publish(ctx, bundle, f.Packages); {
 			case errors.Is(err, errLevel):
 				waiting = append(waiting, w)
 			case errors.Is(err, ErrRefused):
@@ -70,8 +72,8 @@ func (s *Service) LoadWarnings() []string {
 	return s.loadWarnings
 }
 
-// definitionDirs returns the folders of the definitions, relative to f. It is "." if f itself is a definition.
-func (f Folder) definitionDirs() ([]string, error) {
+// DefinitionDirs returns the folders of the definitions, relative to f. It is "." if f itself is a definition.
+func (f Folder) DefinitionDirs() ([]string, error) {
 	entries, err := fs.ReadDir(f.FS, ".")
 	if err != nil {
 		return nil, fmt.Errorf("cannot be read: %w", err)

@@ -55,6 +55,8 @@ func (s *Service) DeleteDraft(ctx context.Context, p auth.Principal, ref string)
 	for wait := 50 * time.Millisecond; ; wait *= 2 { // jobs that were just deleted are purged in the background
 		err := s.change(ctx, p, body)
 		switch {
+		case err == nil && d.Lock != "":
+			return ReleasePackages(ctx, s.log, s.state.View, 0)
 		case !errors.Is(err, command.ErrChanged):
 			return err
 		case wait > maxPurgeWait || retry.Sleep(ctx, wait) != nil:

@@ -84,7 +84,7 @@ func (s *Service) tryPublish(ctx context.Context, w *waitingDefinition, losing L
 		}
 	}
 
-	err := s.Publish(ctx, w.bundle)
+	err := s.Publish(ctx, w.bundle, w.folder.Packages)
 	if errors.Is(err, errLevel) || !errors.Is(err, ErrRefused) {
 		return err == nil
 	}

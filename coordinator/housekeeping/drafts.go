@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"consort/coordinator/command"
+	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 )
 
-// expireDrafts deletes the drafts of definitions that were not used for state.DraftLife.
+// expireDrafts deletes the drafts of definitions that were not used for state.DraftLife, and unused packages.
 func (h *Housekeeper) expireDrafts(ctx context.Context, now time.Time) error {
 	passed, isCertain := h.certainlyPassed(now)
 	if !isCertain {
@@ -31,5 +32,8 @@ func (h *Housekeeper) expireDrafts(ctx context.Context, now time.Time) error {
 	for i := 0; err == nil && i < len(due); i++ {
 		err = command.DoIfCurrent(ctx, h.cfg.Log, due[i])
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return definitions.ReleasePackages(ctx, h.cfg.Log, h.cfg.State.View, passed.Add(-24*time.Hour).UnixMicro())
 }

@@ -1,6 +1,7 @@
 package provenance
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/packages"
 )
 
 // Diff is a comparison of two jobs.
@@ -25,10 +27,13 @@ const (
 	SectionInput      = "input"    // by SHA-256
 	SectionResource   = "resource" // what the job asked for
 	SectionOutput     = "output"   // by SHA-256
-	SectionRun        = "run"      // phase, exit code, site, image, software
+	SectionPackage    = "package"
+	SectionRun        = "run" // phase, exit code, site, image, software
 )
 
-var sections = []string{SectionDefinition, SectionParameter, SectionInput, SectionResource, SectionOutput, SectionRun}
+var sections = []string{
+	SectionDefinition, SectionParameter, SectionInput, SectionResource, SectionOutput, SectionPackage, SectionRun,
+}
 
 // Line compares one property of two jobs. The side of a job without that property is empty.
 type Line struct {
@@ -155,6 +160,15 @@ func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, erro
 		}
 	}
 
+	if lock := j.Definition.Lock; lock != nil {
+		used := &lock.Environments[0]
+		for _, a := range stored.attempts {
+			used = cmp.Or(EnvironmentOf(lock, a), used)
+		}
+		for _, p := range used.Packages {
+			side.add(SectionPackage, p.Name, p.Label())
+		}
+	}
 	side.addRun(stored)
 	return side, nil
 }
@@ -176,6 +190,8 @@ func (s *diffSide) addRun(stored *storedJob) {
 		s.add(SectionRun, "image", facts.GetImage())
 	}
 	for _, software := range facts.GetSoftware() {
-		s.add(SectionRun, "software "+software.Name, software.Version)
+		if software.Name != packages.AsSoftware {
+			s.add(SectionRun, "software "+software.Name, software.Version)
+		}
 	}
 }

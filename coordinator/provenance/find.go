@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -205,16 +206,25 @@ func (s *Service) forEachJob(
 	}
 
 	return s.view(ctx, func(v *state.View) error {
+		lists, software := [][]string{values}, [][]string(nil)
+		if f.Software != "" {
+			if software, err = s.softwareWith(v, f.Software); err != nil {
+				return err
+			}
+		}
+		if property == state.BySoftware {
+			lists = software
+		}
 		count := 0
 		for read := 0; read < maxScannedJobs; {
 			// Reads at most what the page has room for, so that the next page begins after the last job read.
-			found, after, err := v.SearchJobs(property, values, position, pageSize(limit)-count)
+			found, after, err := v.SearchAny(property, lists, position, pageSize(limit)-count)
 			if err != nil {
 				return err
 			}
 			read += len(found) + 1
 			for _, one := range found {
-				j, err := s.matchJob(v, p, f, one)
+				j, err := s.matchJob(v, p, f, software, one)
 				if err != nil {
 					return err
 				}
@@ -302,7 +312,9 @@ func (f *JobFilter) isBeforeSince(found []state.FoundJob) bool {
 }
 
 // matchJob reads a found job, and returns nil if it does not match the filter. The index checked one criterion only.
-func (s *Service) matchJob(v *state.View, p auth.Principal, f JobFilter, found state.FoundJob) (*state.Job, error) {
+func (s *Service) matchJob(
+	v *state.View, p auth.Principal, f JobFilter, software [][]string, found state.FoundJob,
+) (*state.Job, error) {
 	created := state.Time(found.CreatedUs)
 	if !f.Since.IsZero() && created.Before(f.Since) || !f.Until.IsZero() && created.After(f.Until) {
 		return nil, nil
@@ -327,20 +339,20 @@ func (s *Service) matchJob(v *state.View, p auth.Principal, f JobFilter, found s
 	}
 
 	attempts, err := v.Attempts(j.Id)
-	if err != nil || !f.matchesAttempts(attempts) {
+	if err != nil || !f.matchesAttempts(attempts, software) {
 		return nil, err
 	}
 	return j, nil
 }
 
 // matchesAttempts reports whether the attempts of a job match site, image and software.
-func (f *JobFilter) matchesAttempts(attempts []*state.Attempt) bool {
+func (f *JobFilter) matchesAttempts(attempts []*state.Attempt, wanted [][]string) bool {
 	site, image, software := f.Site == "", f.Image == "", f.Software == ""
 	for _, a := range attempts {
 		site = site || a.Site == f.Site
 		image = image || a.GetFacts().GetImage() == f.Image
 		for _, s := range a.GetFacts().GetSoftware() {
-			software = software || s.Name+"@"+s.Version == f.Software
+			software = software || slices.ContainsFunc(wanted, func(w []string) bool { return w[0] == s.Name && w[1] == s.Version })
 		}
 	}
 	return site && image && software

@@ -200,7 +200,7 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 			attempt.MemoryChange = j.Spec.MemoryChange(a.RaisedMemory)
 		}
 		for _, program := range reported.GetSoftware() {
-			attempt.Software = append(attempt.Software, prov.Dependency{Name: program.Name, Version: program.Version})
+			attempt.Software = append(attempt.Software, describeSoftware(j.Definition.Lock, program))
 		}
 		if reported != nil && reported.ExitCode != nil {
 			attempt.Exit = reported.ExitCode

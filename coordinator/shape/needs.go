@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
@@ -46,6 +47,7 @@ type resources struct {
 	shortestPart int64  // seconds; 0: the job has no checkpoints
 	features     string // siteapi.Feature… and requirements of Features, each with a line break at its end
 	software     string // names of all software of the code, if there are several; see joinLines
+	lock         *packages.Lock
 }
 
 // Of returns what a job needs.
@@ -82,7 +84,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 	}
 }
 
-// AddDefinition adds what is not in the records of the job: the names of the software that its code needs, and the
+// AddDefinition adds what is not in the records of the job: the software and packages that its code needs, and the
 // agent that the names of its inputs need. It returns n. With a nil definition, only the agent checks whether a site
 // can provide the software together.
 func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
@@ -93,6 +95,7 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 	}
 
 	r := n.resources.Value()
+	r.lock = d.Lock
 	if len(d.Software) > 1 {
 		var names []string
 		for _, s := range d.Software {

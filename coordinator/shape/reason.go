@@ -37,6 +37,7 @@ const (
 	RuleScratch   Rule = "scratch"
 	RuleFeature   Rule = "feature" // such as MPI
 	RuleSoftware  Rule = "software"
+	RulePackages  Rule = "packages"
 	RuleURL       Rule = "url" // the site may not fetch an input
 	RuleSlots     Rule = "slots"
 
@@ -97,7 +98,7 @@ func seconds(n int64) string { return config.Duration(time.Duration(n) * time.Se
 func (r *Reason) Text() string {
 	need, limit := r.Values()
 	switch r.Rule {
-	case RuleProblem, RuleBudget:
+	case RuleProblem, RuleBudget, RulePackages:
 		return usertext.Clip(r.what, maxProblem)
 	case RuleDrain:
 		return "it takes no new jobs at the moment"

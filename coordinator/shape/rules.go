@@ -186,5 +186,6 @@ func SameAnswers(a, b *siteapi.PollRequest) bool {
 	return a.Drain == b.Drain && a.Problem == b.Problem && a.Total == b.Total && slices.Equal(a.Tags, b.Tags) &&
 		slices.Equal(a.URLs, b.URLs) && slices.Equal(a.Data, b.Data) && maps.Equal(a.Software, b.Software) &&
 		maps.Equal(a.Images, b.Images) && reflect.DeepEqual(a.Capabilities, b.Capabilities) &&
-		reflect.DeepEqual(a.Accepts, b.Accepts) && a.Unprotected == b.Unprotected
+		reflect.DeepEqual(a.Accepts, b.Accepts) && a.Unprotected == b.Unprotected &&
+		reflect.DeepEqual(a.Packages, b.Packages) && slices.Equal(a.Environments, b.Environments)
 }

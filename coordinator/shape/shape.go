@@ -155,6 +155,9 @@ func (s *Shape) check(site *Site) Reason {
 	if r := s.checkPolicy(&needs, p, false); r.Rule != "" {
 		return r
 	}
+	if why := p.Packages.Refusal(needs.lock); why != "" {
+		return Reason{Rule: RulePackages, what: why}
+	}
 	if inside, outside := p.Images.Conflict(eachLine(needs.software)); inside != "" {
 		return Reason{Rule: RuleFeature, what: inside + " together with " + outside + ", which is not in the same container"}
 	}

@@ -3,6 +3,7 @@ package shape
 import (
 	"slices"
 
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
@@ -60,21 +61,38 @@ func (s *Site) Excludes(definition, owner string) (excluded bool) {
 	return excluded
 }
 
+// EnvironmentAt returns what a site has of the packages of the jobs.
+func (s *Shape) EnvironmentAt(site *Site) siteapi.Environment {
+	return site.Poll.EnvironmentOf(s.resources.Value().lock)
+}
+
+// Version is what decides whether a site runs a version of a code.
+type Version struct {
+	Code
+	Level int
+	Lock  *packages.Lock
+}
+
 // Loses reports whether the site runs one version of a code for some owner, and would not run another version for that
-// owner: its policy does not allow that version, or its agent is too old.
-func (s *Site) Loses(current, next Code, currentLevel, nextLevel int) bool {
-	return slices.ContainsFunc(s.ownersWhoRun(current, currentLevel), func(owner string) bool {
-		return s.Poll.Level() < nextLevel || !s.Allows(next, owner)
+// owner: its policy does not allow that version or its packages, or its agent is too old.
+func (s *Site) Loses(current, next Version) bool {
+	return slices.ContainsFunc(s.ownersWhoRun(current), func(owner string) bool {
+		return !s.supports(next) || !s.Allows(next.Code, owner)
 	})
 }
 
 // Runs reports whether the site runs a version of a code for some owner.
-func (s *Site) Runs(code Code, level int) bool { return len(s.ownersWhoRun(code, level)) > 0 }
+func (s *Site) Runs(v Version) bool { return len(s.ownersWhoRun(v)) > 0 }
 
-func (s *Site) ownersWhoRun(code Code, level int) []string {
-	if s.Poll.Level() < level {
+func (s *Site) supports(v Version) bool {
+	return s.Poll.Level() >= v.Level && s.Poll.Packages.Refusal(v.Lock) == ""
+}
+
+func (s *Site) ownersWhoRun(v Version) []string {
+	if !s.supports(v) {
 		return nil
 	}
+	code := v.Code
 	owners := []string{""} // whom only rules without owners allow
 	for i := range s.Poll.Accepts {
 		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == code.Definition {

@@ -9,14 +9,9 @@ import (
 	"consort/shared/siteapi"
 )
 
-// version is what decides whether a site runs a version of a code.
-type version struct {
-	shape.Code
-	level int
-}
-
-func versionOf(d *definition.Definition, digest string) version {
-	return version{shape.Code{Definition: d.Name, Version: d.Version, Digest: digest}, d.Level()}
+func versionOf(d *definition.Definition, digest string) shape.Version {
+	code := shape.Code{Definition: d.Name, Version: d.Version, Digest: digest}
+	return shape.Version{Code: code, Level: d.Level(), Lock: d.Lock}
 }
 
 // change sorts the sites by what a new version means for them.
@@ -26,16 +21,16 @@ type change struct {
 	unknown []string // this node does not know their policy
 }
 
-func (s *Service) compare(from, to version) (c change, err error) {
+func (s *Service) compare(from, to shape.Version) (c change, err error) {
 	all, err := s.cfg.Sites.All()
 	for _, record := range all {
 		switch site := (shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}); {
 		case record.EnrolledUs == 0 || record.RevokedUs > 0:
 		case !showsPolicy(site.Poll):
 			c.unknown = append(c.unknown, site.Name)
-		case site.Loses(from.Code, to.Code, from.level, to.level):
+		case site.Loses(from, to):
 			c.losing = append(c.losing, site.Name)
-		case site.Runs(to.Code, to.level):
+		case site.Runs(to):
 			c.ready = append(c.ready, site.Name)
 		}
 	}

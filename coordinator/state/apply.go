@@ -247,6 +247,12 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.putFirst(body.PutFirst)
 	case *command.Command_ChangeStay:
 		return t.changeStay(body.ChangeStay)
+	case *command.Command_HoldPackages:
+		return t.holdPackages(body.HoldPackages)
+	case *command.Command_ReleasePackages:
+		return t.releasePackages(body.ReleasePackages)
+	case *command.Command_DeletePackages:
+		return t.deletePackages(body.DeletePackages)
 	case *command.Command_HoldFolder:
 		return t.holdFolder(body.HoldFolder)
 	case *command.Command_BeginUpload:

@@ -46,6 +46,12 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 			return refuse(command.Result_REFUSED, "%s@%s is already published with other content; publish it as a new version",
 				c.Name, c.Version)
 		}
+		if old.LacksPackages() && c.Lock != "" {
+			if refusal := t.takePackages(old, c); refusal != nil {
+				return refusal
+			}
+			t.saveVersion(old)
+		}
 		if old.IsWaiting() && !d.IsWaiting() {
 			if refusal := t.checkStops(c, others); refusal != nil {
 				return refusal
@@ -63,6 +69,9 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 		return refuse(command.Result_REFUSED, "a definition has at most %d versions, and as many drafts", maxVersions)
 	}
 	if refusal := cmp.Or(t.checkAliases(c), t.checkStops(c, others), t.countVersion(d, others)); refusal != nil {
+		return refusal
+	}
+	if refusal := t.takePackages(d, c); refusal != nil {
 		return refusal
 	}
 	t.addVersion(d)
@@ -170,6 +179,8 @@ func (t *tx) setDefinitionStatus(c *command.SetDefinitionStatus) *command.Result
 		return new(command.Result) // repeated
 	case d.WithdrawnByOperator && !c.ByOperator:
 		return refuse(command.Result_STOPPED, "%s; only an operator can change that", d.Notice())
+	case d.LacksPackages() && c.Status != command.SetDefinitionStatus_WITHDRAWN:
+		return refuse(command.Result_REFUSED, "the packages of %s were deleted; publish the same files again first", d.Ref())
 	}
 
 	d.Status, d.StatusReason, d.WithdrawnByOperator = c.Status, c.Reason, isStop

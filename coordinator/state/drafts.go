@@ -84,6 +84,7 @@ func (t *tx) removeDraft(d *Definition) {
 	t.delete(keyDraftUse(d.Name, d.Version))
 	delete(t.batch.versions, versionKey{d.Name, d.Version})
 
+	t.giveUpPackages(d)
 	others := t.versions(d.Name)
 	if d.Counted {
 		t.addBytes(d.PublishedBy, 0, -UncountedBytes(d.PublishedBy, d.Files, others))

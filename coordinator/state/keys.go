@@ -29,7 +29,8 @@ const Format = 5
 //	holder  the owner of a reference to a file: "j" id u64 (inputs of a job: epoch 0; outputs of an attempt: its epoch),
 //	        "l" id u64 (logs of an attempt), "d" text (files of a definition: its digest),
 //	        "f" sha (files of a folder: its list), "s" id kind (plan, secrets and inputs of a sweep),
-//	        "u" text (finished uploads: their owner), "8" text (secrets of credentials: their user)
+//	        "u" text (finished uploads: their owner), "8" text (secrets of credentials: their user),
+//	        "p" text sha (packages: their owner and lock)
 //
 // The comments show the parts and, after them, the value. Keys that list something have no value: they are indexes.
 // TestKeys fixes the bytes.
@@ -125,6 +126,9 @@ const (
 	tagUpload      = '6' // 6 text:id                                        Upload
 	tagOwnerUpload = '7' // 7 text:owner text:id                             uploads of one owner; the id
 
+	// Packages of definitions; from level 12.
+	tagPackageSet = '9' // 9 text:owner sha:lock                             PackageSet
+
 	// Results that stay at their sites; from level 11.
 	tagStay = '?' // ? text:site id                                      jobs of whose results the site has a copy
 
@@ -160,6 +164,7 @@ const (
 	holderFolder     = 'f'
 	holderSweep      = 's'
 	holderUploads    = 'u'
+	holderPackages   = 'p'
 	holderUser       = '8'
 )
 

@@ -95,6 +95,7 @@ func TestKeys(t *testing.T) {
 		{"notice", keyNotice("mail", "al", 1, id), "6f6d61696c0001616c0001" + one + idHex},
 		{"usage", keyUsage("al"), "42616c0001"},
 		{"content", keyContent(sum), "63" + sum},
+		{"package set", keyPackageSet("a", sum), "39610001" + sum},
 		{"folder", keyFolder(sum), "35" + sum},
 		{"stay", keyStay("a", "j"), "3f" + "610001" + "6a"},
 		{"reference of a folder", keyReferenceOf(folderHolder(sum), sum), "4866" + sum + sum},

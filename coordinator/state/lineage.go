@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -83,6 +84,30 @@ func (v *View) SearchJobs(kind SearchProperty, values []string, cursor []byte, l
 // JobsByRequest returns the COMPLETED jobs with the RequestDigest, newest first.
 func (v *View) JobsByRequest(digest []byte, cursor []byte, limit int) ([]FoundJob, []byte, error) {
 	return v.findJobs(prefixComputed(digest), cursor, limit)
+}
+
+// SearchAny is SearchJobs for jobs that have one of several lists of values.
+func (v *View) SearchAny(
+	kind SearchProperty, lists [][]string, cursor []byte, limit int,
+) (all []FoundJob, next []byte, _ error) {
+	tail := func(j FoundJob) []byte { return key(nil).newest(j.CreatedUs).raw(j.Job) }
+	hasMore := false
+	for _, values := range lists {
+		found, more, err := v.SearchJobs(kind, values, cursor, limit)
+		if err != nil {
+			return nil, nil, err
+		}
+		all = append(all, found...)
+		slices.SortFunc(all, func(a, b FoundJob) int {
+			return cmp.Or(cmp.Compare(b.CreatedUs, a.CreatedUs), cmp.Compare(a.Job, b.Job))
+		})
+		all = slices.Compact(all)
+		hasMore, all = hasMore || more != nil || len(all) > limit, all[:min(len(all), max(1, limit))]
+	}
+	if hasMore {
+		next = tail(all[len(all)-1])
+	}
+	return all, next, nil
 }
 
 func (v *View) findJobs(prefix key, cursor []byte, limit int) (found []FoundJob, next []byte, err error) {

@@ -2237,8 +2237,10 @@ type Definition struct {
 	StatusReason        string                             `protobuf:"bytes,11,opt,name=status_reason,json=statusReason,proto3" json:"status_reason,omitempty"`
 	ExactNumbers        bool                               `protobuf:"varint,20,opt,name=exact_numbers,json=exactNumbers,proto3" json:"exact_numbers,omitempty"` // as in PublishDefinition
 	WithdrawnByOperator bool                               `protobuf:"varint,12,opt,name=withdrawn_by_operator,json=withdrawnByOperator,proto3" json:"withdrawn_by_operator,omitempty"`
-	Counted             bool                               `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"`                   // its files count for the limit of published_by; not for those from before level 11
-	WaitsFor            []string                           `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"` // as in PublishDefinition; empty when it is published
+	Counted             bool                               `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"`                               // its files count for the limit of published_by; not for those from before level 11
+	WaitsFor            []string                           `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`             // as in PublishDefinition; empty when it is published
+	Lock                string                             `protobuf:"bytes,680,opt,name=lock,proto3" json:"lock,omitempty"`                                     // as in PublishDefinition
+	PackagesOf          *string                            `protobuf:"bytes,681,opt,name=packages_of,json=packagesOf,proto3,oneof" json:"packages_of,omitempty"` // the owner of its PackageSet; absent after DeletePackages
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2376,6 +2378,20 @@ func (x *Definition) GetWaitsFor() []string {
 		return x.WaitsFor
 	}
 	return nil
+}
+
+func (x *Definition) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *Definition) GetPackagesOf() string {
+	if x != nil && x.PackagesOf != nil {
+		return *x.PackagesOf
+	}
+	return ""
 }
 
 // DefinitionName is what belongs to the name of a definition, and stays when all its drafts are deleted.
@@ -5485,6 +5501,83 @@ func (x *SweepRow) GetGone() bool {
 	return false
 }
 
+// PackageSet holds the packages of one lock for one owner.
+type PackageSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Lock          string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
+	Files         int32                  `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`                 // that it holds
+	Versions      int32                  `protobuf:"varint,4,opt,name=versions,proto3" json:"versions,omitempty"`           // that need it
+	HeldUs        int64                  `protobuf:"varint,5,opt,name=held_us,json=heldUs,proto3" json:"held_us,omitempty"` // of the last HoldPackages; 0 after its last version has gone
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PackageSet) Reset() {
+	*x = PackageSet{}
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PackageSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PackageSet) ProtoMessage() {}
+
+func (x *PackageSet) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PackageSet.ProtoReflect.Descriptor instead.
+func (*PackageSet) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *PackageSet) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *PackageSet) GetLock() string {
+	if x != nil {
+		return x.Lock
+	}
+	return ""
+}
+
+func (x *PackageSet) GetFiles() int32 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *PackageSet) GetVersions() int32 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *PackageSet) GetHeldUs() int64 {
+	if x != nil {
+		return x.HeldUs
+	}
+	return 0
+}
+
 var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
@@ -5718,7 +5811,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05notes\x18\x04 \x03(\tR\x05notes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
-	"valueNotes\"\xb7\x04\n" +
+	"valueNotes\"\x83\x05\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -5736,7 +5829,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rexact_numbers\x18\x14 \x01(\bR\fexactNumbers\x122\n" +
 	"\x15withdrawn_by_operator\x18\f \x01(\bR\x13withdrawnByOperator\x12\x18\n" +
 	"\acounted\x18\r \x01(\bR\acounted\x12\x1c\n" +
-	"\twaits_for\x18\x94\x05 \x03(\tR\bwaitsFor\"n\n" +
+	"\twaits_for\x18\x94\x05 \x03(\tR\bwaitsFor\x12\x13\n" +
+	"\x04lock\x18\xa8\x05 \x01(\tR\x04lock\x12%\n" +
+	"\vpackages_of\x18\xa9\x05 \x01(\tH\x00R\n" +
+	"packagesOf\x88\x01\x01B\x0e\n" +
+	"\f_packages_of\"n\n" +
 	"\x0eDefinitionName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\rdeleted_draft\x18\x02 \x01(\x05R\fdeletedDraft\x12#\n" +
@@ -6067,7 +6164,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"generation\x12\x12\n" +
 	"\x04from\x18\a \x03(\tR\x04from\x12\x18\n" +
 	"\aearlier\x18\b \x01(\tR\aearlier\x12\x12\n" +
-	"\x04gone\x18\t \x01(\bR\x04goneB\x1bZ\x19consort/coordinator/stateb\x06proto3"
+	"\x04gone\x18\t \x01(\bR\x04gone\"\x81\x01\n" +
+	"\n" +
+	"PackageSet\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
+	"\x05files\x18\x03 \x01(\x05R\x05files\x12\x1a\n" +
+	"\bversions\x18\x04 \x01(\x05R\bversions\x12\x17\n" +
+	"\aheld_us\x18\x05 \x01(\x03R\x06heldUsB\x1bZ\x19consort/coordinator/stateb\x06proto3"
 
 var (
 	file_coordinator_state_record_proto_rawDescOnce sync.Once
@@ -6082,7 +6186,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -6140,88 +6244,89 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*RowCounts)(nil),                       // 53: consort.state.v1.RowCounts
 	(*SweepPass)(nil),                       // 54: consort.state.v1.SweepPass
 	(*SweepRow)(nil),                        // 55: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 56: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 57: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 58: consort.command.v1.Comparison
-	(*command.Checkpoint)(nil),              // 59: consort.command.v1.Checkpoint
-	(*command.RaisedMemory)(nil),            // 60: consort.command.v1.RaisedMemory
-	(*command.Input)(nil),                   // 61: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 62: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 63: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 64: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 65: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 66: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 67: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 68: consort.command.v1.Energy
-	(*command.File)(nil),                    // 69: consort.command.v1.File
-	(*command.Output)(nil),                  // 70: consort.command.v1.Output
-	(*command.Value)(nil),                   // 71: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 72: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 73: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 74: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 75: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 76: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 77: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 78: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 79: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 80: consort.command.v1.ShareJob
+	(*PackageSet)(nil),                      // 56: consort.state.v1.PackageSet
+	(*command.FeatureLevel)(nil),            // 57: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 58: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 59: consort.command.v1.Comparison
+	(*command.Checkpoint)(nil),              // 60: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 61: consort.command.v1.RaisedMemory
+	(*command.Input)(nil),                   // 62: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 63: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 64: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 65: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 66: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 67: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 68: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 69: consort.command.v1.Energy
+	(*command.File)(nil),                    // 70: consort.command.v1.File
+	(*command.Output)(nil),                  // 71: consort.command.v1.Output
+	(*command.Value)(nil),                   // 72: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 73: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 74: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 75: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 76: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 77: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 78: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 79: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 80: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 81: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	56, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	57, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	57, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	58, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	58, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	59, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
 	49, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	59, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
-	60, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	61, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	62, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	61, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	63, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	64, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	60, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	61, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	62, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	63, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	62, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	64, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	65, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 14: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	65, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	61, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	66, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	61, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	67, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	59, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	60, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	66, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	62, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	67, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	62, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	68, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	60, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	61, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
 	16, // 22: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	68, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	69, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	70, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	71, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	72, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	62, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	73, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	69, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	70, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	71, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	72, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	73, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	63, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	74, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 30: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
 	29, // 31: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	68, // 32: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	74, // 33: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	69, // 32: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	75, // 33: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
 	32, // 34: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
 	32, // 35: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
 	32, // 36: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	75, // 37: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	76, // 38: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	76, // 37: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	77, // 38: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	1,  // 39: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
 	40, // 40: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
 	42, // 41: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	77, // 42: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	78, // 43: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	78, // 42: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	79, // 43: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
 	19, // 44: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
 	45, // 45: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	79, // 46: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	80, // 46: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
 	50, // 47: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	69, // 48: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	70, // 48: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
 	53, // 49: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
 	54, // 50: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
 	49, // 51: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	60, // 52: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	65, // 53: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	80, // 54: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	61, // 52: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	66, // 53: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	81, // 54: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
 	55, // [55:55] is the sub-list for method output_type
 	55, // [55:55] is the sub-list for method input_type
 	55, // [55:55] is the sub-list for extension type_name
@@ -6235,6 +6340,7 @@ func file_coordinator_state_record_proto_init() {
 		return
 	}
 	file_coordinator_state_record_proto_msgTypes[10].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[20].OneofWrappers = []any{}
 	file_coordinator_state_record_proto_msgTypes[50].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -6242,7 +6348,7 @@ func file_coordinator_state_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

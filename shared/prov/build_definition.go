@@ -143,6 +143,11 @@ func softwareAttributes(s *Dependency, version QName) attrList {
 	l.addText(version, s.Version)
 	l.addText(fedTerm("image"), s.Image)
 	l.addText(fedTerm("digest"), s.Digest)
+	l.addText(voprovTerm("comment"), s.Comment)
+	for _, p := range s.Packages {
+		spec := strings.TrimRight(p.Channel+"::"+p.Name+"="+p.Version+"="+p.Build, "=")
+		l.addText(fedTerm("package"), spec+" sha256:"+p.SHA256)
+	}
 	return l
 }
 

@@ -103,6 +103,9 @@ type Dependency struct {
 	// Image is a container image, Digest the digest of the image or the program.
 	Image  string `json:"image,omitempty"`
 	Digest string `json:"digest,omitempty"`
+
+	Packages []Package `json:"packages,omitempty"` // of an environment
+	Comment  string    `json:"comment,omitempty"`
 }
 
 // ConfigDescription is the ConfigFileDescription of ProvDM 1.0. It describes a file that is made for each job from a
@@ -334,4 +337,13 @@ type Program struct {
 type Failure struct {
 	Class   string `json:"class,omitempty"`
 	Message string `json:"message,omitempty"`
+}
+
+// Package is a file of a lock.
+type Package struct {
+	Name    string `json:"name"`
+	Version string `json:"version,omitempty"`
+	Build   string `json:"build,omitempty"`
+	Channel string `json:"channel,omitempty"`
+	SHA256  string `json:"sha256"`
 }

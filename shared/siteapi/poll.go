@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"consort/shared/definition"
+	"consort/shared/packages"
 )
 
 // EnrolRequest registers the site's public key. It needs a one-time token from the coordinator's administrator.
@@ -68,6 +69,11 @@ type PollRequest struct {
 	Energy *Energy `json:"energy,omitempty"`
 	// Images says where the software of the site's policy is. A site without containers leaves it out.
 	Images Images `json:"images,omitempty"`
+	// Packages is what the site installs. Without it, it gets no jobs of codes with packages.
+	Packages *packages.Offer `json:"packages,omitempty"`
+	// Environments are those that were used last.
+	Environments []Environment `json:"environments,omitempty"`
+
 	// Tests is set if the site runs test jobs. It changes with the site's policy.
 	Tests string `json:"tests,omitempty"`
 	// Suspects are the nodes that may be broken; at most MaxSuspects.

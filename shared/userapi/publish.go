@@ -101,15 +101,11 @@ func (c *Client) GrantSite(ctx context.Context, name, site string, granted bool)
 
 // Bundle fetches the files of a definition. It checks their paths and the digest.
 func (c *Client) Bundle(ctx context.Context, d *Definition) (*definition.Bundle, error) {
-	folder := APIPrefix + "/definitions/" + url.PathEscape(d.Name+"@"+d.Version) + "/files/"
 	contents, left := map[string][]byte{}, int64(definition.MaxTotalSize)
 	for _, f := range d.Files {
-		err := c.do(ctx, &request{
-			method: http.MethodGet, path: folder + url.PathEscape(f.SHA256), repeatable: true,
-			consume: func(resp *http.Response) (err error) {
-				contents[f.Path], err = io.ReadAll(io.LimitReader(resp.Body, left))
-				return err
-			},
+		err := c.ReadDefinitionFile(ctx, d.Name+"@"+d.Version, f.SHA256, func(r io.Reader) (err error) {
+			contents[f.Path], err = io.ReadAll(io.LimitReader(r, left))
+			return err
 		})
 		if err != nil {
 			return nil, fmt.Errorf("fetch %s: %w", f.Path, err)

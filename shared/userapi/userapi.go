@@ -357,6 +357,8 @@ type Definition struct {
 
 	Versions     []DefinitionVersion `json:"versions"`               // newest first, drafts last
 	NewerVersion string              `json:"newerVersion,omitempty"` // than this one, if there is one
+
+	Installations []Installation `json:"installations,omitempty"` // of its packages; only for its authors
 }
 
 // DefinitionFile is one file of a definition.

@@ -134,6 +134,7 @@ var rules = []rule{
 	{uws.ErrInvalid, http.StatusBadRequest, "invalid"},
 	{command.ErrNotFound, http.StatusNotFound, "not-found"},
 	{definitions.ErrNotFound, http.StatusNotFound, "not-found"},
+	{definitions.ErrPackagesMissing, http.StatusConflict, userapi.CodePackagesMissing},
 	{definitions.ErrRefused, http.StatusConflict, "conflict"},
 	{provenance.ErrNotFound, http.StatusNotFound, "not-found"},
 	{sites.ErrNotFound, http.StatusNotFound, "not-found"},

@@ -30,7 +30,7 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 		route.New("GET /definitions/:name/schema", "getSchema", h.getSchema, "Read the JSON Schema of a request for a job").
 			Answer(route.Answer{Status: http.StatusOK, JSON: schema{}, Types: []string{schemaType}}),
 		route.New("GET /definitions/:name/files/:sha256", "getDefinitionFile", h.getDefinitionFile,
-			"Download a file of a definition").GivesStoredFile(),
+			"Download a file or package of a definition").GivesStoredFile(),
 		route.New("POST /definitions/:name/check", "checkJob", h.checkJob, "Check a job without creating it").
 			Takes(userapi.Trial{}).Gives(userapi.SiteAnswers{}),
 		route.New("POST /uploads/check", "checkUpload", h.checkUpload, "Check the sizes of files before they are sent").
@@ -45,6 +45,10 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 		route.New("PUT /definitions/:name/status", "setDefinitionStatus", h.setDefinitionStatus,
 			"Deprecate or withdraw a version, or undo that").Takes(userapi.DefinitionStatus{}).GivesNothing(),
 		route.New("DELETE /definitions/:name", "deleteDraft", h.deleteDraft, "Delete a draft").GivesNothing(),
+		route.New("POST /definitions/:name/packages/check", "checkPackages", h.checkPackages,
+			"Find the packages that must be uploaded").Takes(userapi.PackageList{}).Gives(userapi.PackageList{}),
+		route.New("DELETE /definitions/:name/packages", "deletePackages", h.deletePackages,
+			"Free the packages of a withdrawn version").GivesNothing(),
 		route.New("PUT /definitions/:name/sites/:site", "grantSite", h.grantSite,
 			"Let a site read the drafts and restricted versions").GivesNothing(),
 		route.New("DELETE /definitions/:name/sites/:site", "endGrant", h.grantSite, "End the grant of a site").
@@ -104,6 +108,9 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 			Expires: expires,
 		})
 	}
+	if d.Installations, err = h.SiteStatus.Installations(request.Principal(c), e); err != nil {
+		return err
+	}
 	return c.JSON(d)
 }
 
@@ -121,6 +128,11 @@ func (h *Handlers) getDefinitionFile(c *fiber.Ctx) error {
 			return err
 		}
 		return response.SendFile(c, &jobs.File{Reader: file, Name: path.Base(f.Path), SHA256: f.Sha256, Size: f.Size})
+	}
+	for _, p := range e.Definition.Lock.All() {
+		if p.SHA256 == c.Params("sha256") {
+			return h.sendPackage(c, e.Record, p)
+		}
 	}
 	return httperror.NotFound("the definition has no file with this SHA-256")
 }

@@ -13,6 +13,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
@@ -177,6 +178,18 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 	c.call(204, "DELETE /definitions/small/sites/paris", "")
 	c.call(204, "DELETE /definitions/small@"+draft.Version, "")
 	c.call(204, "PUT /definitions/small@1/status", `{"status":"withdrawn","reason":"wrong"}`)
+	c.call(200, "POST /definitions/small/packages/check", `{"packages":[{"path":"a","size":1,"sha256":"`+small.Digest+`"}]}`)
+	image, err := c.API().Upload(c.T.Context(), userapi.Upload{Content: strings.NewReader("sif"), Size: 3}, userapi.UploadOptions{})
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	lock := packages.Lock{Table: packages.Table{Image: "a.sif"}.Fingerprint(), Environments: []packages.Environment{{
+		Platform: packages.X86,
+		Packages: []packages.Package{{Kind: packages.Image, Name: "a", File: "a.sif", Size: 3, SHA256: image.SHA256}},
+	}}}
+	c.upload(200, "POST /definitions", source("4", `packages.image = "a.sif"`), part{packages.LockFile, "lock", string(lock.Text())})
+	c.call(204, "PUT /definitions/small@4/status", `{"status":"withdrawn","reason":"large"}`)
+	c.call(204, "DELETE /definitions/small@4/packages", "")
 	c.call(204, "DELETE /aliases/tiny", "")
 	c.call(204, "PUT /closed", `{"kind":"definition","name":"small","closed":true}`)
 	c.call(204, "PUT /access", `{"kind":"definition","name":"small","users":["alice"]}`)

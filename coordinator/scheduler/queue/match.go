@@ -116,15 +116,15 @@ func (q *Queue) firstFitting(s *site, ls *lines, now time.Time) *entry {
 	return l.jobs[0]
 }
 
-// failedAt reports whether jobs or the test of their code failed at a site, while a better site accepts them.
+// failedAt reports whether jobs, their packages or their test failed at a site, while a better site accepts them.
 func (q *Queue) failedAt(s *site, key lineKey) bool {
-	if key.failed == "" && len(s.FailedTests) == 0 {
+	if key.failed == "" && len(s.FailedTests) == 0 && !key.kind.shape.EnvironmentAt(&s.Site).Paused {
 		return false
 	}
 	failed, code := strings.Split(key.failed, "\n"), key.kind.shape.Code()
 	doubt := func(s *site) int {
 		switch {
-		case s.FailsTest(code):
+		case s.FailsTest(code), key.kind.shape.EnvironmentAt(&s.Site).Paused:
 			return 2
 		case slices.Contains(failed, s.Name):
 			return 1

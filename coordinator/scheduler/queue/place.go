@@ -3,6 +3,8 @@ package queue
 import (
 	"slices"
 	"time"
+
+	"consort/shared/siteapi"
 )
 
 // Place gives jobs that have just come into the queue to sites with free room. Without it, they would wait until a site
@@ -90,10 +92,13 @@ func (q *Queue) canStart(e *entry, s *site, now time.Time) bool {
 	return !s.plan(now) || s.holds == e || s.leavesRoom(k.room, e.Needs.RunLimit, now)
 }
 
-// isBetter reports whether a site suits a job better than another one: it has more inputs in data folders, more of the
-// large inputs in its cache, or more room.
+// isBetter reports whether a site suits a job better than another one: it has more inputs in data folders, the
+// packages of the code, more of the large inputs in its cache, or more room.
 func (s *site) isBetter(other *site, e *entry) bool {
 	if mine, its := e.line.kind.shape.DataAt(&s.Site), e.line.kind.shape.DataAt(&other.Site); mine != its {
+		return mine > its
+	}
+	if mine, its := s.readiness(e.line.kind), other.readiness(e.line.kind); mine != its {
 		return mine > its
 	}
 	if mine, its := s.inputs.count(e.Inputs), other.inputs.count(e.Inputs); mine != its {
@@ -103,4 +108,9 @@ func (s *site) isBetter(other *site, e *entry) bool {
 		return s.free.Slots > other.free.Slots
 	}
 	return s.Name < other.Name
+}
+
+// readiness grows as a site gets the packages of some jobs.
+func (s *site) readiness(k *kind) int {
+	return slices.Index([]string{siteapi.Installing, siteapi.Installed}, k.shape.EnvironmentAt(&s.Site).State)
 }

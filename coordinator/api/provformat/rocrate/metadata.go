@@ -282,7 +282,13 @@ func (p *plan) addSoftware(g *entityWriter) []string {
 		e := newEntity(id, "SoftwareApplication")
 		e["name"], e["url"], e["softwareVersion"] = s.Name, id, cmp.Or(s.Version, "unknown")
 		e.put("sha256", strings.TrimPrefix(s.Digest, "sha256:"))
+		e.put("description", s.Comment)
 		ids = append(ids, g.add(e))
+		for _, pkg := range s.Packages {
+			e := newEntity(id+"/"+pkg.SHA256, "SoftwareApplication")
+			e["name"], e["url"], e["softwareVersion"], e["sha256"] = pkg.Name, id, cmp.Or(pkg.Version, "unknown"), pkg.SHA256
+			ids = append(ids, g.add(e))
+		}
 	}
 	return ids
 }

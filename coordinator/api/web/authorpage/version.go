@@ -18,6 +18,7 @@ import (
 	"consort/shared/filediff"
 	"consort/shared/meter"
 	"consort/shared/opus"
+	"consort/shared/userapi"
 )
 
 // version is a stored version in a list.
@@ -80,6 +81,8 @@ type versionPage struct {
 	Expires       time.Time // of a draft without jobs
 
 	Granted, WithoutGrant, Behind []string // sites
+
+	Installations []userapi.Installation
 }
 
 func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
@@ -96,6 +99,9 @@ func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
 	}
 	for _, d := range all {
 		p.All = append(p.All, newVersion(c, d))
+	}
+	if p.Installations, err = h.sites.Installations(user, s.Published); err != nil {
+		return err
 	}
 	if p.Behind, err = h.sites.SitesBehind(s.Published); err != nil {
 		return err

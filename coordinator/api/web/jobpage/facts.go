@@ -10,7 +10,9 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/jobs"
+	"consort/coordinator/provenance"
 	"consort/coordinator/state"
+	"consort/shared/packages"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -38,6 +40,9 @@ type jobFacts struct {
 	Use                *useFact
 	FormerID           string // of an imported job
 	Logs               []logFact
+
+	Lock         *packages.Lock
+	Environments []packages.Environment // of the lock; after the start, only the one that the site has used
 }
 
 // parameterFact is the value of a parameter.
@@ -105,6 +110,12 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 	f.AvoidSites = strings.Join(d.Spec.SiteChoice.GetAvoided(), ", ")
 	f.Notify = v.notifyFact(d)
 	f.Use = v.useFact(d)
+	if f.Lock = d.Definition.Lock; f.Lock != nil {
+		f.Environments = f.Lock.Environments
+		if used := provenance.EnvironmentOf(f.Lock, d.Attempt); used != nil {
+			f.Environments = []packages.Environment{*used}
+		}
+	}
 	return f, v.addInputs(ctx, d, f)
 }
 
