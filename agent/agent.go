@@ -39,6 +39,7 @@ import (
 	"consort/agent/audit"
 	"consort/agent/batch"
 	"consort/agent/client"
+	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/staging"
 	"consort/agent/stay"
@@ -195,6 +196,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 	rt.Batch, rt.Submitted, a.policy.batchProblem = a.batch, a.policy.refusals.submitted, a.batch.Problem
+	rt.Environments.Batch = a.batch
 	a.openSuspects()
 	return opened.closeAll, nil
 }
@@ -204,14 +206,16 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 	return &attempt.Runtime{
 		Downtime: a.downtime.get,
 		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
-		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
-		Private:     a.cfg.PrivatePaths(),
-		IsLocal:     a.cfg.Batch.System == systemLocal,
-		Definitions: &attempt.Definitions{},
-		Logger:      a.logger,
-		SlotFreed:   a.reofferSlots,
-		WaitForSlot: a.waitForSlot,
-		Wrapper:     batchSystems[a.cfg.Batch.System].wrapper, Capabilities: a.capabilities,
+		Downloader:    &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
+		Private:       a.cfg.PrivatePaths(),
+		IsLocal:       a.cfg.Batch.System == systemLocal,
+		Definitions:   &attempt.Definitions{},
+		Environments:  &environment.Store{IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger},
+		PackageFolder: a.cfg.CreatePackageFolder,
+		Logger:        a.logger,
+		SlotFreed:     a.reofferSlots,
+		WaitForSlot:   a.waitForSlot,
+		Wrapper:       batchSystems[a.cfg.Batch.System].wrapper, Capabilities: a.capabilities,
 	}
 }
 
@@ -256,6 +260,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.reportStatus(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
 	a.wg.Go(func() { a.watchSuspects(ctx) })
+	a.wg.Go(func() { a.watchEnvironments(ctx) })
 	a.wg.Go(func() {
 		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
 	})

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"consort/agent/client"
+	"consort/agent/policy"
 	"consort/shared/atomicfile"
 	"consort/shared/config"
 	"consort/shared/siteapi"
@@ -159,7 +160,8 @@ func writeEnrolment(
 		f.SFTP = append(f.SFTP, sftpTable{Address: s.Address, HostKey: s.HostKey})
 	}
 
-	if err := atomicfile.Create(enrolled.PolicyFile, []byte(emptyPolicy), 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
+	first := []byte(emptyPolicy + policy.UsualPackages(filepath.Join(cmp.Or(cfg.Work, dir), "packages")).Text())
+	if err := atomicfile.Create(enrolled.PolicyFile, first, 0o600); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
 

@@ -58,6 +58,7 @@ func (a *Agent) totalCapacity() siteapi.Capacity {
 func (a *Agent) offer() policySummary {
 	s := a.policy.summary()
 	s.exposure, s.suspects = a.knownExposure(), a.suspectedNodes()
+	s.environments = a.rt.Environments.Known()
 	if drained, reason := status.Drained(a.cfg.State); drained {
 		s.drain, s.problem = true, siteapi.ProblemDrained
 		if reason != "" {

@@ -10,6 +10,7 @@ import (
 	"consort/agent/agenttest"
 	"consort/agent/attempt"
 	"consort/agent/batch"
+	"consort/agent/environment"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -36,7 +37,8 @@ func TestPartitionRules(t *testing.T) {
 	go tracker.Run(t.Context())
 	testenv.WaitFor(t, "the partitions", func() bool { return len(tracker.Capacity().Partitions) > 0 })
 	a := &Agent{
-		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker, rt: &attempt.Runtime{Dir: dir},
+		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker,
+		rt:     &attempt.Runtime{Dir: dir, Environments: new(environment.Store)},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),
 	}
 	a.policy.capabilities, a.policy.batchProblem = a.capabilities, tracker.Problem

@@ -15,12 +15,14 @@ import (
 
 	"consort/agent/attempt"
 	"consort/agent/batch"
+	"consort/agent/environment"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/stay"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
@@ -46,6 +48,7 @@ type policyFile struct {
 	policy  *policy.Policy // the last one that could be read
 	pins    policy.Pins
 	readErr error // of the last reading; nil: there was none
+	offer   *packages.Offer
 }
 
 // openPolicy reads the policy at path. The file with the pinned digests is next to it, or in the folder state if this
@@ -111,7 +114,7 @@ func (p *policyFile) read() error {
 			p.logger.Warn(warning)
 		}
 	}
-	p.policy, p.pins = now, pinned
+	p.policy, p.pins, p.offer = now, pinned, environment.Offer(now)
 	return nil
 }
 
@@ -239,17 +242,21 @@ func (p *policyFile) problem(definition string, where batch.Placement) string {
 // permissionOf returns what a policy gives to a code under any rule.
 func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permission, error) {
 	var names []string
-	for _, s := range d.Software {
+	for _, s := range softwareOf(d) {
 		names = append(names, s.Name)
 	}
 	installed, image := p.Installed(names...)
-	setup, err := software.Choose(p, d.Software)
+	setup, err := software.Choose(p, softwareOf(d))
+	var offer *packages.Offer
+	if d.Packages != nil {
+		offer = environment.Offer(p)
+	}
 	var room stay.Room
 	room.Bytes, room.Seconds = p.Stay.Room()
 	return attempt.Permission{
 		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
-		Cache: p.Cache, StayRoom: room,
+		Cache: p.Cache, StayRoom: room, Packages: p.Packages, Offer: offer,
 	}, err
 }
 
@@ -270,6 +277,10 @@ type policySummary struct {
 	problem    string // why
 	exposure   Exposure
 	suspects   []siteapi.Suspect
+
+	packages     *policy.Packages
+	installs     *packages.Offer
+	environments []siteapi.Environment
 }
 
 func (r policySummary) equal(other policySummary) bool { return reflect.DeepEqual(r, other) }
@@ -294,7 +305,7 @@ func (p *policyFile) summary() policySummary {
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
 		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images(),
-		energy: now.Energy.Factors(), tests: p.testsVersion()}
+		energy: now.Energy.Factors(), tests: p.testsVersion(), packages: now.Packages, installs: p.offer}
 }
 
 // testsVersion returns a text that changes with the policy, or "" if the site runs no tests. It is not a hash, because a

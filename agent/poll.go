@@ -179,6 +179,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
 		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
 		Energy: ready.energy, Tests: ready.tests, Suspects: ready.suspects, Start: a.start, Number: a.polls.Add(1),
+		Packages: ready.installs, Environments: ready.environments,
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes

@@ -22,6 +22,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
@@ -35,6 +36,9 @@ type TryJob struct {
 	Log    io.Writer      // gets what the code prints
 
 	RunLimit time.Duration // 0: the default of the definition
+
+	// OpenPackage is called for each package, at the same time, unless the folder of Policy.Packages has the environment.
+	OpenPackage func(packages.Package) (*os.File, error)
 }
 
 // TryFile is a file for an input.
@@ -58,7 +62,7 @@ func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
 	// A small machine can try a code that asks for a large node.
 	resources, _ := job.Bundle.Definition.Resources(job.Values) // job.lease reports wrong ones
 	asked := siteapi.Resources(resources)
-	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = asked.TotalCores(), asked.MemoryBytes
+	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = asked.TotalCores(), max(asked.MemoryBytes, attempt.InstallMemory)
 	a.cfg.Batch.MPI = []string{"mpirun", "-n", strconv.Itoa(asked.TotalTasks())}
 	if err := a.openAlone(ctx, state, job.Dir, &opened); err != nil {
 		return nil, err
@@ -71,7 +75,13 @@ func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return attempt.Try(ctx, a.rt, *lease, job.Log)
+	unlock, err := a.lockEnvironments(ctx, &job)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	a.rt.OpenPackage = job.OpenPackage
+	return attempt.Try(ctx, a.rt, *lease, job.Log, unlock)
 }
 
 // openAlone opens what an attempt needs that has no coordinators and no journal: a cache and the batch system. The
@@ -89,7 +99,7 @@ func (a *Agent) openAlone(ctx context.Context, state, work string, opened *close
 	if err := a.openBatch(filepath.Join(state, "batch"), opened); err != nil {
 		return err
 	}
-	a.rt.Batch = a.batch
+	a.rt.Batch, a.rt.Environments.Batch = a.batch, a.batch
 
 	var tracker sync.WaitGroup
 	tracking, stop := context.WithCancel(context.WithoutCancel(ctx))

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
 
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filediff"
+	"consort/shared/packages"
 )
 
 // Show prints a definition: what it asks for, its text files, and the SHA-256 of the other files.
@@ -24,6 +27,9 @@ func Show(out io.Writer, b *definition.Bundle) error {
 	show(fmt.Appendf(nil, "%s %s: %s\ndigest %s\n\n", d.Name, d.Version, d.Title, b.Digest))
 	var hidden []string
 	for _, f := range b.Files {
+		if d.Lock != nil && f.Path == packages.LockFile && isPlainLock(b) {
+			continue
+		}
 		data, err := f.Bytes()
 		if err != nil {
 			return err
@@ -38,6 +44,7 @@ func Show(out io.Writer, b *definition.Bundle) error {
 		}
 	}
 
+	showPackages(w, d.Lock)
 	w.WriteString("This code would run here with the rights of the agent's account. It asks for:\n")
 	for _, line := range requests(d, hidden) {
 		show(fmt.Appendf(nil, "  - %s\n", line))
@@ -47,9 +54,19 @@ func Show(out io.Writer, b *definition.Bundle) error {
 
 // ShowChanges prints how a definition differs from a version that the site allows.
 func ShowChanges(out io.Writer, allowed, next *definition.Bundle) error {
-	diff, err := filediff.Compare(allowed.ByPath(), next.ByPath(), nil)
+	before, after := allowed.ByPath(), next.ByPath()
+	if next.Definition.Lock != nil && isPlainLock(next) {
+		delete(before, packages.LockFile)
+		delete(after, packages.LockFile)
+	}
+	diff, err := filediff.Compare(before, after, nil)
 	if err != nil {
 		return err
+	}
+	if changes := packages.Changes(allowed.Definition.Lock, next.Definition.Lock); changes != nil {
+		diff += "Packages:\n" + strings.Join(changes, "\n") + "\n"
+	} else if next.Definition.Lock != nil {
+		diff += "The packages are the same.\n"
 	}
 	_, err = fmt.Fprintf(out, "\nWhat has changed since version %s, which this site allows:\n\n%s",
 		allowed.Definition.Version, strings.Map(printable, diff))
@@ -76,6 +93,11 @@ func requests(d *definition.Definition, hidden []string) []string {
 	for _, path := range hidden { // a shell also runs a script with a NUL byte
 		all = append(all, fmt.Sprintf("the file %s, which is not shown above; it can be a program, so look at it first",
 			path))
+	}
+	if d.Lock != nil {
+		for _, e := range d.Lock.Environments {
+			all = append(all, "programs that are not shown above, for "+e.Summary())
+		}
 	}
 	for _, s := range d.Software {
 		line := fmt.Sprintf("the software %s %s", s.Name, s.Version)
@@ -129,4 +151,24 @@ func describeResources(l definition.Limits) string {
 		text += ", and access to the network"
 	}
 	return text
+}
+
+// isPlainLock reports whether showPackages shows all of a lock. A code could run the comments of an edited one.
+func isPlainLock(b *definition.Bundle) bool {
+	return bytes.Equal(b.File(packages.LockFile).Data, b.Definition.Lock.Text())
+}
+
+func showPackages(w io.Writer, lock *packages.Lock) {
+	if lock == nil {
+		return
+	}
+	for _, e := range lock.Environments {
+		fmt.Fprintf(w, "----- packages for %s\n", e.Platform)
+		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		for _, p := range e.ByName() {
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Name, p.Kind, config.Size(p.Size).Decimal(), p.Label())
+		}
+		_ = table.Flush() // w keeps its error
+	}
+	fmt.Fprintf(w, "%s\n\n", packages.Unverified)
 }

@@ -35,6 +35,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/client"
+	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/journal/wal"
 	"consort/shared/definition"
@@ -451,6 +452,7 @@ func (a *Attempt) currentOrder() order {
 // removeFolder deletes the attempt's folder.
 func (a *Attempt) removeFolder() error {
 	if a.rt.Keep {
+		environment.Release(string(a.dir))
 		return nil
 	}
 	return a.dir.remove(string(a.dir))

@@ -94,7 +94,7 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 	if err := a.checkLane(bundle); err != nil {
 		return err
 	}
-	if err := a.failureOf(*end, bundle.Definition); err != nil {
+	if err := a.checkPackages(a.failureOf(*end, bundle.Definition)); err != nil {
 		return err
 	}
 

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"consort/agent/jobfile"
 	"consort/shared/siteapi"
@@ -105,34 +104,5 @@ func (dir folder) createMissing() error {
 	return nil
 }
 
-// remove removes the attempt's folder, or a directory in it, even if the code has changed the modes of directories.
-func (dir folder) remove(path string) error {
-	work, name, err := jobfile.OpenWork(string(dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("remove the attempt's folder: %w", err)
-	}
-	defer work.Close()
-
-	path = filepath.Join(name, strings.TrimPrefix(path, string(dir)))
-	if work.RemoveAll(path) == nil {
-		return nil
-	}
-	unlocked := unlock(work, name)
-	if err := work.RemoveAll(path); err != nil {
-		return fmt.Errorf("remove the attempt's folder: %w", errors.Join(err, unlocked))
-	}
-	return nil
-}
-
-// unlock restores the agent's rights to all directories of the attempt with a name in the work folder.
-func unlock(work *os.Root, name string) error {
-	return fs.WalkDir(jobfile.FS(work), name, func(p string, d fs.DirEntry, err error) error {
-		if d != nil && d.IsDir() && err == nil {
-			return work.Chmod(p, 0o700) // called before the directory is read
-		}
-		return nil
-	})
-}
+// remove removes the attempt's folder, or a directory in it.
+func (dir folder) remove(path string) error { return jobfile.RemoveAll(string(dir), path) }

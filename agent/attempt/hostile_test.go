@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"testing"
 
-	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -60,13 +59,7 @@ func TestReplacedFolders(t *testing.T) {
 		t.Error("the manifest was read")
 	}
 	a.deleteSecrets()
-	work, name, err := jobfile.OpenWork(string(a.dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer work.Close()
-	if err := errors.Join(a.copyEntry(), a.dir.write(a.dir.ownFile(manifestFile), []byte("[]")),
-		unlock(work, name)); err != nil {
+	if err := errors.Join(a.copyEntry(), a.dir.write(a.dir.ownFile(manifestFile), []byte("[]"))); err != nil {
 		t.Error(err)
 	}
 	if err := a.dir.create(); err == nil {

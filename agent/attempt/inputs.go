@@ -30,6 +30,7 @@ type placedInputs struct {
 	// see them at the same paths, read-only.
 	dataFolders []string
 	linked      []linkedFile
+	packages    string // see entryData
 }
 
 // input is one file of the lease while it is placed.

@@ -167,7 +167,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.placeDefinitionFiles(bundle); err != nil {
 		return nil, err
 	}
-	in, err := a.placeInputsSharingSlot(ctx, bundle, permission)
+	in, err := a.placeInputsSharingSlot(ctx, bundle, &permission)
 	if err != nil {
 		return nil, err
 	}
@@ -198,8 +198,12 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	}
 
 	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)
+	if in.packages != "" {
+		readOnly = append(readOnly, in.packages)
+	}
+	hidden := a.hiddenPackages(&permission)
 	return func(d *entryData) {
-		d.MayRun = true
+		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork

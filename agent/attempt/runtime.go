@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/ed25519"
 	"log/slog"
+	"os"
 	"sync/atomic"
 	"time"
 
 	"consort/agent/audit"
 	"consort/agent/batch"
 	"consort/agent/client"
+	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/policy"
 	"consort/agent/software"
@@ -17,6 +19,7 @@ import (
 	"consort/agent/stay"
 	"consort/agent/suspect"
 	"consort/shared/definition"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
@@ -56,7 +59,13 @@ type Runtime struct {
 
 	// Allow decides by the site's policy whether a job may run. The error names the clause that refuses, or is
 	// ErrUndecided.
-	Allow func(d *definition.Definition, lease *siteapi.Lease) (Permission, error)
+	Allow        func(d *definition.Definition, lease *siteapi.Lease) (Permission, error)
+	Environments *environment.Store
+	// PackageFolder creates and returns the site's folder for environments.
+	PackageFolder func(*policy.Packages) (environment.Folder, error)
+	// OpenPackage replaces the coordinators as the source of packages. It may be nil.
+	OpenPackage func(packages.Package) (*os.File, error)
+
 	// Silence returns for how long no coordinator has answered. Its clock stops while the machine is suspended.
 	Silence func() time.Duration
 	// Capabilities returns what one attempt may use in a part of the batch system.
@@ -100,4 +109,7 @@ type Permission struct {
 	Setup     software.Setup     // how the code gets its software
 	Placement batch.Placement    // where the batch system runs the job
 	Image     string             // digest of the container image that the code runs in, for provenance
+
+	Packages *policy.Packages // nil: the site installs none
+	Offer    *packages.Offer  // only for a code with packages
 }

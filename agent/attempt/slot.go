@@ -21,20 +21,25 @@ const (
 	slotAwaited       // the inputs are complete; the attempt gets the next free slot
 )
 
-// placeInputsSharingSlot calls placeInputs. If that takes long, the attempt releases its slot, and waits for another
-// one afterwards.
+// placeInputsSharingSlot provides packages and inputs. If that takes long, the attempt releases its slot, and waits for
+// another one afterwards.
 func (a *Attempt) placeInputsSharingSlot(
-	ctx context.Context, bundle *definition.Bundle, permission Permission,
+	ctx context.Context, bundle *definition.Bundle, permission *Permission,
 ) (*placedInputs, error) {
 	slow := time.AfterFunc(maxSlotHold, func() {
 		a.ReleaseSlot()
 		a.rt.SlotFreed()
 	})
 	defer slow.Stop()
-	in, err := a.placeInputs(ctx, bundle, permission)
+	installed, err := a.providePackages(ctx, bundle.Definition, permission)
 	if err != nil {
 		return nil, err
 	}
+	in, err := a.placeInputs(ctx, bundle, *permission)
+	if err != nil {
+		return nil, err
+	}
+	in.packages = installed
 	slow.Stop()
 	if a.mustAwaitSlot() {
 		err = a.rt.WaitForSlot(ctx, a)

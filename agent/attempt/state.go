@@ -46,6 +46,8 @@ type entryData struct {
 	Part          part              `json:"part,omitzero"`
 	Linked        []linkedFile      `json:"linked,omitempty"`
 	Image         software.Image    `json:"image,omitzero"`
+	Packages      string            `json:"packages,omitempty"`  // the folder of their installation
+	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
 }
 
 func (a *Attempt) stage() journal.Stage {

@@ -37,14 +37,16 @@ type TriedOutput struct {
 // must have all files of the lease, and the lease the values of secrets. What the code prints is copied to log.
 //
 // The result is nil if the code did not start. The error is a Failure if a job would have failed.
-func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer) (*Tried, error) {
+func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, onPrepared func()) (*Tried, error) {
 	a := withoutJournal(rt, lease)
 	defer a.deleteSecrets()
 	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
+		_, _ = log.Write(a.dir.readEnd(stderrFile, 0, maxSearched)) // of an installation
 		return nil, err
 	}
 	prepared(&a.data)
+	onPrepared()
 
 	defer a.leaveBatchJob()
 	if err := a.batchJob().Submit(ctx, func(string) {}); err != nil {

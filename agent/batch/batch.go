@@ -56,6 +56,8 @@ type Spec struct {
 	// CacheDir is the cache folder of the job's owner, absolute and without links; may be empty. Its parent is one of
 	// DataFolders. A sandbox makes it writable, and hides the folders next to it.
 	CacheDir string
+	// HiddenDir is a folder of which a sandbox shows only the DataFolders in it; absolute and without links, or empty.
+	HiddenDir string `json:",omitempty"`
 	// CutNetwork asks a sandbox for a network that has only the loopback interface.
 	CutNetwork bool `json:",omitempty"`
 	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get

@@ -78,9 +78,10 @@ report() {
 }
 `
 
-// HasReports reports whether TryReports has something to try.
+// HasReports reports whether TryReports has something to try. With packages, the software may be among them.
 func HasReports(d *definition.Definition) bool {
-	return slices.ContainsFunc(d.Software, func(s definition.Software) bool { return len(s.Report) > 0 })
+	return d.Packages == nil &&
+		slices.ContainsFunc(d.Software, func(s definition.Software) bool { return len(s.Report) > 0 })
 }
 
 // TryReports runs the commands by which the software of t.Code reports its version, in one trial job. They are programs

@@ -32,7 +32,7 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 			continue
 		}
 
-		output, err := t.runPlain(ctx, has, trialCommand(site))
+		output, err := t.runPlain(ctx, has, t.withPackages(site, trialCommand(site)))
 		switch {
 		case errors.Is(err, attempt.ErrNotShared):
 			return append(all, ok("trial job", "it was accepted"), problem("work folder", err.Error(),
@@ -43,7 +43,7 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		case hasRun:
 			all = append(all, ok("trial job", "it also ran"+t.forRule()))
 		default:
-			all, hasRun = slices.Concat(all, readTrial(site, output), t.checkSoftware(ctx)), true
+			all, hasRun = slices.Concat(all, readTrial(site, output), t.checkPackages(site, output), t.checkSoftware(ctx)), true
 		}
 		all = slices.Concat(all, t.runLarger(ctx, has), t.checkCodes(ctx, site))
 	}

@@ -45,6 +45,7 @@ type Policy struct {
 	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
 	Cache       Cache               `toml:"cache,omitempty"`       // where codes keep what they download
 	Stay        *Stay               `toml:"stay,omitempty"`        // room for results that stay here; missing: none do
+	Packages    *Packages           `toml:"packages,omitempty"`    // missing: codes with packages do not run
 	Energy      *Energy             `toml:"energy,omitempty"`      // factors for the estimate of energy; missing: it is unknown
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
 
@@ -336,6 +337,7 @@ func (p *Policy) problems() []problem {
 	all = append(all, dataProblems(p.Data)...)
 	all = append(all, p.Cache.problems()...)
 	all = append(all, p.Energy.problems()...)
+	all = append(all, p.Packages.problems()...)
 	all = append(all, environmentProblems("environment", p.Environment)...)
 	return append(all, p.softwareProblems()...)
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -66,6 +67,7 @@ func (p *Policy) unexpanded() []problem {
 	checkVariables("environment", p.Environment)
 	check("modules_init", p.ModulesInit)
 	check("cache.path", p.Cache.Path)
+	check("packages.path", cmp.Or(p.Packages, new(Packages)).Path)
 	for i, d := range p.Data {
 		check(fmt.Sprintf("data[%d].path", i), d.Path)
 	}

@@ -36,6 +36,16 @@ consort_conda() {
 	done
 }
 
+# The code's own environment comes first, also before a kept PATH and before the Python packages of modules.
+consort_first=
+consort_own() {
+	consort_first=$1/bin
+	unset PYTHONHOME
+	for consort_modules in "$1"/lib/python3.*/site-packages; do
+		[ -z "$PYTHONPATH" ] || [ ! -d "$consort_modules" ] || PYTHONPATH=$consort_modules:$PYTHONPATH
+	done
+}
+
 export USER=${USER:-$(/usr/bin/id -un)} # modules use it in paths
 export LOGNAME=${LOGNAME:-$USER}
 consort_work=$PWD
@@ -45,4 +55,5 @@ while [ "$1" != -- ]; do
 done
 shift
 for consort_variable in ${consort_kept[@]+"${consort_kept[@]}"}; do consort_set "$consort_variable"; done
+[ -z "$consort_first" ] || [ "${PATH%%:*}" = "$consort_first" ] || PATH=$consort_first:$PATH
 cd "$consort_work" && exec -- "$@"

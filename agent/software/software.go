@@ -25,6 +25,7 @@ type Setup struct {
 	modules     []string
 	conda       []string
 	container   policy.Software // its Container is empty if there is none
+	own         string          // the environment that the code has brought
 }
 
 // Choose returns the Setup for the software of a definition, or why the site cannot provide it.
@@ -69,6 +70,19 @@ func checkImage(need definition.Software, has policy.Software) error {
 
 // Mount adds folders of the site to those that a container gets.
 func (s *Setup) Mount(dirs []string) { s.container.Bind = slices.Concat(s.container.Bind, dirs) }
+
+// UseEnvironment puts a code's own environment before all software of the site. A container mounts the folder of all
+// environments, because some runtimes need each mount point in the image.
+func (s *Setup) UseEnvironment(prefix, folder string) {
+	s.conda, s.own = append(s.conda, prefix), prefix
+	s.container.Path = slices.Concat([]string{prefix + "/bin"}, s.container.Path)
+	s.Mount([]string{folder})
+}
+
+// UseImage runs a code in the SIF file that it has brought. That replaces a container of the site.
+func (s *Setup) UseImage(file, digest string) {
+	s.container = policy.Software{Container: policy.Apptainer, From: file, Image: digest}
+}
 
 // Job is what modules and containers must know about a job.
 type Job struct {
@@ -157,6 +171,9 @@ func (s Setup) activate(keep []string) []string {
 			steps = append(steps, "set", name+"="+variables[name])
 		}
 		steps = append(steps, "conda", prefix)
+	}
+	if s.own != "" {
+		steps = append(steps, "own", s.own)
 	}
 	if len(steps) == 0 {
 		return nil

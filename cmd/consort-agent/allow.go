@@ -107,6 +107,7 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	}
 	showChanges(cmd, site, ref, bundle, flags.rule)
 	flags.warn(out, bundle.Definition)
+	warnOfPackages(out, site, bundle.Definition.Lock)
 	fmt.Fprintf(out, "\nThe rule for %s:\n\n%s\n", site.Policy, text)
 	if !flags.yes && !confirm(cmd) {
 		return errNotConfirmed

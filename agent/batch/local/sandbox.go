@@ -162,7 +162,8 @@ func (s *Sandbox) loginFolders() []string {
 type jobView struct {
 	options []string // of bubblewrap
 	folders []string // of the attempt; the job can change them
-	hidden  []string // in these folders
+	hidden  []string // empty for the job
+	inPlace []string // cannot be renamed, like data
 	data    []string // read-only
 	cache   string
 }
@@ -171,7 +172,7 @@ type jobView struct {
 func (s *Sandbox) command(job jobView, argv ...string) []string {
 	// The user namespace prevents the job from reading the agent's files through /proc/PID/root.
 	all := []string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}
-	all = slices.Concat(all, s.protectingMounts(job.data), job.options, mounts("--bind", job.folders))
+	all = slices.Concat(all, s.protectingMounts(slices.Concat(job.data, job.inPlace)), job.options, mounts("--bind", job.folders))
 	for _, dir := range job.hidden {
 		all = append(all, "--tmpfs", dir)
 	}
@@ -203,6 +204,9 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 			return nil, err
 		}
 		job.hidden = []string{dir}
+	}
+	if spec.HiddenDir != "" && !covers(s.hidden, spec.HiddenDir) {
+		job.hidden, job.inPlace = append(job.hidden, spec.HiddenDir), []string{spec.HiddenDir}
 	}
 	if s.tmp != "" && spec.TmpDir != "" {
 		job.options = []string{"--bind", spec.TmpDir, s.tmp}

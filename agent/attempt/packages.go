@@ -1,0 +1,146 @@
+package attempt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/environment"
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/packages"
+	"consort/shared/siteapi"
+)
+
+// What an installation asks of the batch system, if the partition and the rule allow that much.
+const (
+	InstallMemory = 2 << 30
+	installTime   = time.Hour
+)
+
+// providePackages waits for the environment of a code, and adds it to a Permission. It returns the folder of the
+// installation, or "" for a code without packages.
+func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition, site *Permission) (string, error) {
+	if d.Packages == nil {
+		return "", nil
+	}
+	if d.Lock == nil {
+		return "", failf(definition.ClassDefinition, "the code has no %s", packages.LockFile)
+	}
+	if why := site.Offer.Refusal(d.Lock); why != "" { // the policy may have changed since the poll
+		return "", failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", a.rt.Site, why)
+	}
+	folder, err := a.rt.PackageFolder(site.Packages)
+	if err != nil {
+		return "", preparationFailure(err)
+	}
+
+	e := d.Lock.For(site.Offer.Platform)
+	dir, err := a.rt.Environments.Provide(ctx, environment.Request{
+		Folder: folder, Environment: e, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
+		Code: d.Name + "@" + a.lease.Definition.Version, Attempt: string(a.dir), Job: a.installJob(site),
+		Fetch:       a.fetchPackage,
+		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.rt.Journal == nil },
+	})
+	if err != nil {
+		return "", cmp.Or(context.Cause(ctx), a.installFailure(err))
+	}
+
+	site.Software = slices.Insert(site.Software, 0, siteapi.Software{Name: packages.AsSoftware, Version: e.ID})
+	if prefix := environment.Prefix(dir); e.IsImage() {
+		site.Image = "sha256:" + e.Packages[0].SHA256
+		site.Setup.UseImage(filepath.Join(prefix, e.Packages[0].File), site.Image)
+	} else {
+		site.Setup.UseEnvironment(prefix, folder.Dir)
+	}
+	return dir, nil
+}
+
+// installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
+func (a *Attempt) installJob(site *Permission) batch.Spec {
+	has, asked := a.rt.Capabilities(site.Placement), a.lease.Resources
+	return batch.Spec{
+		Owner: a.lease.Owner, Placement: site.Placement,
+		DataFolders: a.readOnlyFolders(nil, site), CutNetwork: a.rt.CutsNetwork,
+		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)),
+		Resources: siteapi.Resources{
+			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),
+			MemoryBytes: min(InstallMemory, cmp.Or(has.NodeMemoryBytes, InstallMemory)),
+		},
+	}
+}
+
+func (a *Attempt) fetchPackage(ctx context.Context, p packages.Package, w io.Writer) error {
+	hasBegun := false
+	copyFrom := func(src *os.File) error {
+		hasBegun = true
+		return staging.CopyVerified(ctx, w, src, p.SHA256)
+	}
+	if a.rt.OpenPackage != nil {
+		src, err := a.rt.OpenPackage(p)
+		if err != nil {
+			return err
+		}
+		defer src.Close()
+		return copyFrom(src)
+	}
+	for { // in a small cache, one package can evict another
+		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), p.SHA256, p.Size); err != nil {
+			return fmt.Errorf("fetch %s: %w", p.File, err)
+		}
+		if err := a.rt.Cache.Use(p.SHA256, copyFrom); hasBegun || !errors.Is(err, staging.ErrNotCached) {
+			return err
+		}
+	}
+}
+
+// installFailure makes the log of an installation the attempt's standard error. The job then goes to another site.
+func (a *Attempt) installFailure(err error) error {
+	failure, hasFailed := errors.AsType[*environment.Failure](err)
+	if _, isOfDisk := errors.AsType[syscall.Errno](err); isOfDisk {
+		return preparationFailure(err)
+	} else if !hasFailed {
+		return err
+	}
+	log := failure.Log
+	if a.rt.Journal != nil {
+		log += fmt.Sprintf("consort: the site tries to install the packages again for jobs after %s\n",
+			failure.Until.UTC().Format("15:04 UTC"))
+	}
+	_ = a.dir.write(a.dir.metaFile(stderrFile), []byte(log)) // the disk may be full
+	return a.softwareFailure("the installation of its packages failed: " + failure.Problem)
+}
+
+// hiddenPackages returns the folder of all environments if a sandbox must hide it from the job, or "".
+func (a *Attempt) hiddenPackages(site *Permission) string {
+	if site.Packages == nil || !a.rt.Sandboxed {
+		return ""
+	}
+	folder, _ := a.rt.PackageFolder(site.Packages) // only codes with packages need it
+	return folder.Dir
+}
+
+// checkPackages looks whether the packages of an ended job have changed. Then its results get a note. A failure of the
+// code becomes one of the site, so that another attempt gets a new installation.
+func (a *Attempt) checkPackages(result error) error {
+	failure, _ := errors.AsType[*Failure](result)
+	mayBeCause := failure != nil && slices.Contains(
+		[]definition.Class{definition.ClassDefinition, definition.ClassUser, definition.ClassSiteTransient}, failure.Class)
+	if a.data.Packages == "" || !errors.Is(a.rt.Environments.Check(a.data.Packages, mayBeCause), environment.ErrChanged) {
+		return result
+	}
+	const changed = "files of the code's packages were changed or deleted at the site, which installs them again"
+	if mayBeCause {
+		return failf(definition.ClassSiteTransient, "%s; the job failed with: %s", changed, failure.Message)
+	}
+	a.notef(siteapi.DoubtNote + changed)
+	return result
+}

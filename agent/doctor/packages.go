@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"consort/agent"
+	"consort/agent/environment"
+	"consort/shared/packages"
+)
+
+// checkPackages checks that the compute nodes share the folder for packages, and are what the site says that they are.
+func (t *trials) checkPackages(site agent.Config, output string) []Result {
+	const check = "packages"
+	if t.policy == nil || t.policy.Packages == nil {
+		return nil
+	}
+	offer, node := environment.Offer(t.policy), platformLine.FindStringSubmatch(output)
+	switch folder, err := site.CreatePackageFolder(t.policy.Packages); {
+	case err != nil:
+		return []Result{problem(check, err.Error(), "correct path in [packages] of the policy")}
+	case node == nil:
+		return nil // readTrial reports it
+	case strings.Contains(output, "no packages\n") && site.Batch.System != "local": // its sandbox hides the folder
+		return []Result{problem(check, "the compute node does not have "+folder.Dir,
+			"set path in [packages] of the policy to a folder that this machine and all compute nodes share")}
+	case node[1] != packages.Machines[offer.Platform] || node[2] < offer.Glibc:
+		return []Result{problem(check,
+			fmt.Sprintf("the site offers %s with glibc %s, and the node is %s with %q", offer.Platform, offer.Glibc, node[1], node[2]),
+			"set platform and glibc in [packages] of the policy")}
+	case !offer.Images:
+		return []Result{ok(check, fmt.Sprintf("for %s with glibc %s; no Apptainer for images", offer.Platform, offer.Glibc))}
+	}
+	return []Result{ok(check, fmt.Sprintf("for %s with glibc %s, and images", offer.Platform, offer.Glibc))}
+}
+
+var platformLine = regexp.MustCompile(`(?m)^platform (\w+) (?:glibc )?(2\.\d\d)?`)
+
+// withPackages puts the questions of checkPackages before the command of a trial job.
+func (t *trials) withPackages(site agent.Config, command []string) []string {
+	if t.policy == nil || t.policy.Packages == nil {
+		return command
+	}
+	const script = `echo "platform $(command -p uname -m) $(command -p getconf GNU_LIBC_VERSION)"
+[ -d "$0" ] || echo no packages
+exec "$@"`
+	folder, _ := site.CreatePackageFolder(t.policy.Packages) // checkPackages reports the error
+	return append([]string{"/bin/sh", "-c", script, folder.Dir}, command...)
+}

@@ -1,0 +1,89 @@
+package environment
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"consort/agent/jobfile"
+	"consort/shared/siteapi"
+)
+
+// ErrChanged means that the files of an environment are not those that were installed.
+var ErrChanged = errors.New("the installed packages have changed")
+
+// restFactor times as long as a look at all files took, its result is used instead of a new look. That is seconds on a
+// local disk, and minutes on a slow file server.
+const restFactor = 100
+
+// check paces the looks at one installation.
+type check struct {
+	sync.Mutex
+	began time.Time
+	took  time.Duration
+}
+
+func (s *Store) checkOf(dir string) *check {
+	c, _ := s.checks.LoadOrStore(dir, new(check))
+	return c.(*check)
+}
+
+// Check compares the names, sizes and times of an installation's files with those after the installation, if that is
+// due or urgent. It finds what a careless job or the purge of a scratch disk has done. After ErrChanged, no further job
+// gets this installation.
+func (s *Store) Check(dir string, isUrgent bool) error {
+	f, asked, c := Folder{Dir: filepath.Dir(dir)}, time.Now(), s.checkOf(dir)
+	c.Lock()
+	defer c.Unlock()
+	in, err := f.read(filepath.Base(dir))
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && in.State != siteapi.Installed:
+		return ErrChanged
+	case err != nil, c.began.After(asked), !isUrgent && time.Since(c.began) < restFactor*c.took:
+		return err
+	}
+	found, err := c.survey(dir)
+	if err == nil && found.stamp == in.Stamp {
+		return nil
+	}
+	if c.began = (time.Time{}); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	s.Logger.Warn("installed packages have changed, and will be installed again", "folder", dir, "code", in.Code)
+	in.State = Changed
+	return errors.Join(ErrChanged, f.save(&in))
+}
+
+// contents is the result of a look at all files.
+type contents struct {
+	bytes, files int64
+	stamp        string
+}
+
+// survey leaves caches out of the stamp. Programs write them if they run as root, whom no mode stops.
+func (c *check) survey(dir string) (found contents, err error) {
+	began, prefix, h := time.Now(), Prefix(dir), sha256.New()
+	_, _ = jobfile.Refresh(dir) // the walk reports what is missing
+	err = filepath.Walk(prefix, func(path string, info fs.FileInfo, err error) error {
+		path = path[len(prefix):]
+		isCache := strings.Contains(path, "/__pycache__/") || strings.HasPrefix(path, "/var/cache/")
+		if err != nil && !isCache {
+			return err
+		}
+		if found.files++; err != nil || info.IsDir() {
+			return nil
+		}
+		if found.bytes += info.Size(); !isCache {
+			fmt.Fprintf(h, "%s\x00%d %d\x00", path, info.Size(), info.ModTime().UnixNano())
+		}
+		return nil
+	})
+	found.stamp, c.began, c.took = hex.EncodeToString(h.Sum(nil)), began, time.Since(began)
+	return found, err
+}

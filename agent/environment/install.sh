@@ -1,0 +1,29 @@
+# shellcheck shell=sh
+# Installs an environment without a network. Arguments: the folder of the installation, and the processor and the
+# oldest C library that the packages are for.
+set -eu
+cd "$1"
+prefix=$1/env
+glibc=$(getconf GNU_LIBC_VERSION | cut -d . -f 2)
+if [ "$(uname -m)" != "$2" ] || [ "${glibc:-0}" -lt "${3#*.}" ]; then
+	echo "$(uname -n) is $(uname -m) with glibc 2.$glibc, not $2 with $3; set platform and glibc in [packages] of the policy"
+	exit 1
+fi
+
+export MAMBA_ROOT_PREFIX="$1/tmp/mamba" CONDA_PKGS_DIRS="$1/tmp/mamba/pkgs" MAMBA_USE_LOCKFILES=false
+export MAMBA_EXTRACT_THREADS=2
+tmp/micromamba create --yes --no-rc --offline --no-pyc --prefix "$prefix" --file tmp/conda.txt
+rm -rf tmp/mamba & # this waits for the disk, and the next steps need the processor
+
+set -- tmp/files/*.whl
+[ ! -e "$1" ] || PIP_CONFIG_FILE=/dev/null "$prefix/bin/python" -m pip install --no-index --no-deps --no-compile \
+	--no-cache-dir --no-warn-script-location --disable-pip-version-check "$@"
+
+# Jobs cannot write compiled modules. Some packages have files that are not valid Python.
+for modules in "$prefix"/lib/python3.*; do
+	[ -h "$modules" ] || [ ! -d "$modules" ] ||
+		"$prefix/bin/python" -W ignore -m compileall -qq -j 2 -x '/site-packages/.*/tests/' "$modules" || :
+done
+wait
+rm -rf tmp
+chmod -R a-w "$prefix"

@@ -1,0 +1,192 @@
+package environment
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/jobfile"
+	"consort/agent/policy"
+	"consort/shared/failpoint"
+	"consort/shared/ids"
+	"consort/shared/packages"
+	"consort/shared/usertext"
+)
+
+//go:embed install.sh
+var installScript string
+
+const (
+	maxLog     = 64 << 10 // bytes that are kept of the end of a log
+	logFile    = "stdout"
+	cancelTime = 20 * time.Second
+)
+
+// spec describes the batch job of an installation. In a sandbox, it can write only that installation.
+func (r *Request) spec(in *Installation) batch.Spec {
+	s, dir := r.Job, r.jobDir(in.Name)
+	s.Name, s.Job, s.Epoch, s.OwnBatchJob = ids.BatchName(in.Job, 1), in.Job, 1, true
+	s.Dir, s.WorkDir, s.TmpDir = filepath.Join(dir, "meta"), filepath.Join(dir, "work"), filepath.Join(dir, "tmp")
+	s.Wrapper = filepath.Join(s.Dir, batch.WrapperFile)
+	s.CacheDir, s.DataFolders = r.dir(in.Name), append(slices.Clone(s.DataFolders), r.Dir)
+	return s
+}
+
+// begin fetches the packages and installs them.
+func (s *Store) begin(ctx context.Context, r *Request, in *Installation) error {
+	if err := r.placeFiles(ctx, r.dir(in.Name)); err != nil || r.Environment.IsImage() {
+		return err
+	}
+	in.Job = ids.NewJob(time.Now())
+	if err := s.writeWrapper(r, in); err != nil {
+		return err
+	}
+	if r.LoginNode && !s.IsLocal {
+		return r.runHere(ctx, in)
+	}
+	if err := r.save(in); err != nil {
+		return err
+	}
+	return s.follow(ctx, r, in, true)
+}
+
+// resume waits for the batch job that another attempt or an earlier process has submitted.
+func (s *Store) resume(ctx context.Context, r *Request, in *Installation) error {
+	if !ids.ValidJob(in.Job) {
+		return &Failure{Problem: "it has no batch job", mayPass: true}
+	}
+	return s.follow(ctx, r, in, false)
+}
+
+func (s *Store) writeWrapper(r *Request, in *Installation) error {
+	spec, dir, e := r.spec(in), r.dir(in.Name), r.Environment
+	for _, folder := range []string{r.jobDir(in.Name), spec.Dir, spec.WorkDir, spec.TmpDir} {
+		if err := os.Mkdir(folder, 0o700); err != nil {
+			return err
+		}
+	}
+	log := filepath.Join(spec.Dir, logFile)
+	p := batch.Program{
+		Job: spec.Job, Epoch: spec.Epoch, WorkDir: spec.WorkDir, Stdout: log, Stderr: log, IsLocal: s.IsLocal,
+		Args: []string{"/bin/sh", "-c", "exec 2>&1\n" + installScript, "consort", dir, packages.Machines[e.Platform], e.Glibc},
+		Env:  []string{"PATH=" + policy.DefaultPath, "HOME=" + spec.WorkDir, "TMPDIR=" + spec.TmpDir, "LC_ALL=C.UTF-8"},
+		Home: dir, // the wrapper syncs its files, and reports those that a file server refuses
+	}
+	if !s.IsLocal {
+		p.RunLimit = spec.RunLimit
+	}
+	_, err := batch.WriteWrapper(spec.Dir, p)
+	return err
+}
+
+// follow submits or finds the batch job, and waits for its end.
+func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew bool) (err error) {
+	changed := make(chan struct{}, 1)
+	job := s.Batch.Follow(r.spec(in), batch.Ref{Submitted: in.Began}, func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})
+	defer job.Close()
+	if isNew {
+		err = job.Submit(ctx, func(reason string) { r.waitsFor(installing + ": " + reason) })
+		failpoint.Here("agent-after-install-submit")
+	}
+	if errors.Is(err, batch.ErrRejected) {
+		return &Failure{Problem: err.Error()}
+	}
+	if !isNew || err != nil {
+		if isFound, findErr := job.Find(ctx); !isFound && ctx.Err() == nil {
+			return &Failure{Problem: cmp.Or(findErr, err, errors.New("its batch job is gone")).Error(), mayPass: true}
+		}
+	}
+
+	end := r.await(ctx, job, changed)
+	if end.Ended {
+		return r.outcome(in, end)
+	}
+	if r.isLast() {
+		job.Cancel()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTime)
+		defer cancel()
+		r.await(ctx, job, changed)
+	}
+	return context.Cause(ctx)
+}
+
+func (r *Request) await(ctx context.Context, job *batch.Job, changed <-chan struct{}) batch.Record {
+	for {
+		switch v := job.Verdict(); {
+		case v.Record.Ended || ctx.Err() != nil:
+			return v.Record
+		case v.WaitsForRoom: // the environment may be what fills the disk
+			job.Cancel()
+			return batch.Record{Ended: true, Cause: batch.Exited, ExitCode: 1, Reason: "the disk is full, or its quota"}
+		case v.Reason != "" && v.State != batch.Running:
+			r.waitsFor(fmt.Sprintf("%s in a batch job, which is %s: %s", installing, v.State, v.Reason))
+		default:
+			r.waitsFor(installing)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// runHere runs the wrapper on the agent's machine.
+func (r *Request) runHere(ctx context.Context, in *Installation) error {
+	spec := r.spec(in)
+	cmd := exec.CommandContext(ctx, "/bin/sh", spec.Wrapper)
+	cmd.Env, cmd.SysProcAttr = []string{"PATH=" + policy.DefaultPath}, &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, cancelTime
+	ran := cmd.Run()
+	exit, err := batch.ReadExit(spec.Dir)
+	if err != nil || ctx.Err() != nil {
+		return cmp.Or[error](context.Cause(ctx), r.failure(in, cmp.Or(ran, err).Error()))
+	}
+	end := batch.Record{Ended: true, Cause: exit.Cause, ExitCode: exit.Code(), Signal: exit.Signal(), Reason: exit.Problem()}
+	if end.Reason != "" {
+		end.Cause = batch.Unknown
+	}
+	return r.outcome(in, end)
+}
+
+// outcome returns nil if the installer has succeeded, and all its files are on disk.
+func (r *Request) outcome(in *Installation, end batch.Record) error {
+	doubt := batch.DoubtOfFiles(r.spec(in).Dir)
+	if end.Succeeded() && doubt == "" {
+		return nil
+	}
+	f := r.failure(in, "")
+	f.mayPass = end.Cause == batch.Exited && end.ExitCode == 0 ||
+		slices.Contains([]batch.Cause{batch.Preempted, batch.NodeFailed, batch.Unknown}, end.Cause)
+	if log := strings.TrimSpace(f.Log); end.Cause == batch.Exited && end.ExitCode != 0 {
+		f.Problem = cmp.Or(end.Reason, usertext.Shorten(strings.TrimSpace(log[strings.LastIndex(log, "\n")+1:]), 300))
+	}
+	f.Problem = cmp.Or(f.Problem, doubt, strings.TrimSpace(fmt.Sprintf("the installer has not finished (%s) %s", end.Cause, end.Reason)))
+	return f
+}
+
+// failure returns a Failure with the end of the installer's log.
+func (r *Request) failure(in *Installation, problem string) *Failure {
+	f := &Failure{Problem: problem}
+	if log, info, err := jobfile.Open(r.jobDir(in.Name), filepath.Join(r.spec(in).Dir, logFile)); err == nil {
+		defer log.Close()
+		text, _ := io.ReadAll(io.NewSectionReader(log, max(0, info.Size()-maxLog), maxLog)) // a part helps, too
+		f.Log = strings.ToValidUTF8(string(text), "?")
+	}
+	return f
+}

@@ -1,0 +1,42 @@
+package environment
+
+import (
+	"cmp"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"consort/agent/policy"
+	"consort/shared/packages"
+)
+
+// Offer returns what a policy installs, or nil.
+func Offer(p *policy.Policy) *packages.Offer {
+	if p.Packages == nil {
+		return nil
+	}
+	_, hasApptainer := p.Software[policy.Apptainer]
+	for _, dir := range filepath.SplitList(p.Variables()["PATH"]) {
+		for _, program := range []string{"apptainer", "singularity"} {
+			hasApptainer = hasApptainer || unix.Access(filepath.Join(dir, program), unix.X_OK) == nil
+		}
+	}
+	here := map[string]string{"amd64": packages.X86, "arm64": packages.ARM}[runtime.GOARCH]
+	return &packages.Offer{
+		Platform: cmp.Or(p.Packages.Platform, here, runtime.GOARCH),
+		Glibc:    cmp.Or(p.Packages.Glibc, glibc()),
+		Images:   hasApptainer,
+		MaxBytes: int64(p.Packages.MaxSize),
+		MaxFiles: p.Packages.MaxFiles,
+	}
+}
+
+// glibc returns the version of this machine's C library, or "" if it is another one.
+var glibc = sync.OnceValue(func() string {
+	out, _ := exec.Command("/bin/sh", "-c", "command -p getconf GNU_LIBC_VERSION").Output()
+	return string(regexp.MustCompile(`2\.\d\d`).Find(out))
+})

@@ -1,0 +1,296 @@
+// Package environment installs the packages of codes at a site: each lock once, without a network, and within the
+// limits of the policy. DESIGN.md has the invariants. Package software starts codes in an environment.
+package environment
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/jobfile"
+	"consort/shared/failpoint"
+	"consort/shared/packages"
+	"consort/shared/retry"
+	"consort/shared/siteapi"
+)
+
+const (
+	// failurePause is how long jobs get the failure of an installation instead of a new one.
+	failurePause = 10 * time.Minute
+	// maxTries limits the installations for one job that end without an answer of the installer.
+	maxTries = 3
+
+	installing = "installing the packages of the code"
+)
+
+// Store provides environments to the attempts of one agent.
+type Store struct {
+	Batch   *batch.Tracker
+	IsLocal bool // the batch system is local
+	Logger  *slog.Logger
+
+	turns  sync.Map   // of *turn, by the id of an environment
+	checks sync.Map   // of *check, by the folder of an installation
+	room   sync.Mutex // held from a look at the room until a record takes it
+	known  atomic.Pointer[[]siteapi.Environment]
+}
+
+// turn lets one attempt at a time work on an environment.
+type turn struct {
+	held    chan struct{}
+	waiting atomic.Int32           // attempts, with the one that holds it
+	reason  atomic.Pointer[string] // for which they all wait; nil: they do not
+}
+
+// Request is the need of one attempt.
+type Request struct {
+	Folder
+	Environment *packages.Environment
+	Offer       *packages.Offer
+	Code        string // name@version
+	Attempt     string // its folder
+	LoginNode   bool
+	// Job has the placement, resources, run limit, owner and read-only folders for a batch job.
+	Job batch.Spec
+
+	// Fetch writes a package, and checks its SHA-256. It is called for several at a time.
+	Fetch func(context.Context, packages.Package, io.Writer) error
+	// IsAbandoned reports whether ctx has ended for good, and not because the agent stops.
+	IsAbandoned func() bool
+
+	turn    *turn
+	observe retry.Observer
+	shown   string
+}
+
+// waitsFor makes a text the reason of this job, and soon of all that wait for the same environment.
+func (r *Request) waitsFor(reason string) {
+	r.turn.reason.Store(&reason)
+	r.showReason()
+}
+
+func (r *Request) showReason() {
+	if reason := r.turn.reason.Load(); reason != nil && *reason != r.shown {
+		r.shown = *reason
+		r.observe(retry.Expected(*reason))
+	}
+}
+
+func (r *Request) policy() string {
+	return packages.Fingerprint([]any{r.Offer, r.LoginNode, r.Job.Placement})
+}
+
+// Failure is the error of an installation that has failed.
+type Failure struct {
+	Problem, Log string
+	Until        time.Time // the site tries again for the first job after it
+
+	mayPass bool // the installer was stopped from outside
+}
+
+func (f *Failure) Error() string { return f.Problem }
+
+// Prefix returns the environment in the folder of an installation.
+func Prefix(dir string) string { return filepath.Join(dir, "env") }
+
+// Provide returns the folder of a complete installation, which stays for as long as the attempt's folder. The error is a
+// Failure, or one of the disk, of Fetch or of ctx.
+func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) {
+	found, _ := s.turns.LoadOrStore(r.Environment.ID, &turn{held: make(chan struct{}, 1)})
+	r.turn, r.observe = found.(*turn), retry.Observe(ctx)
+	defer r.observe(nil)
+	r.turn.waiting.Add(1)
+	defer r.turn.waiting.Add(-1)
+	for isHeld := false; !isHeld; {
+		select {
+		case r.turn.held <- struct{}{}:
+			isHeld = true
+		case <-time.After(time.Second):
+			r.showReason()
+		case <-ctx.Done():
+			return "", context.Cause(ctx)
+		}
+	}
+	defer func() {
+		r.turn.reason.Store(nil)
+		<-r.turn.held
+	}()
+
+	in, err := s.find(&r)
+	if err == nil && in.State != siteapi.Installed {
+		err = s.install(ctx, &r, &in)
+		s.Refresh(r.Folder)
+	}
+	if err != nil {
+		Release(r.Attempt)
+	}
+	return r.dir(in.Name), err
+}
+
+// find takes an installation that is complete or under way. Its state is empty if there is none.
+func (s *Store) find(r *Request) (Installation, error) {
+	all, err := r.List(r.Environment.ID[:8])
+	for _, in := range slices.Backward(all) {
+		switch {
+		case in.ID != r.Environment.ID:
+		case in.isPaused() && in.Policy == r.policy():
+			return in, &Failure{Problem: in.Problem, Log: in.Log, Until: in.Used.Add(failurePause)}
+		case in.State == siteapi.Installed || in.State == siteapi.Installing:
+			if err := r.link(r.Attempt, in.Name); err != nil {
+				return in, err
+			}
+			err := os.Chtimes(r.record(in.Name), time.Time{}, time.Now())
+			if err == nil && in.State == siteapi.Installed {
+				err = s.Check(r.dir(in.Name), false)
+			}
+			if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, ErrChanged) {
+				return in, err
+			}
+		}
+	}
+	return Installation{}, err
+}
+
+func (in *Installation) isPaused() bool {
+	return in.State == siteapi.InstallFailed && time.Since(in.Used).Abs() < failurePause
+}
+
+// install continues an installation, or begins one.
+func (s *Store) install(ctx context.Context, r *Request, in *Installation) error {
+	r.waitsFor(installing)
+	for try := 1; ; try++ {
+		var err error
+		if in.State == siteapi.Installing {
+			err = s.resume(ctx, r, in)
+		} else if err = s.reserve(ctx, r, in); err == nil {
+			err = s.begin(ctx, r, in)
+		}
+		if err == nil {
+			err = s.complete(ctx, r, in)
+		}
+		if err == nil || ctx.Err() != nil && !r.isLast() {
+			return err
+		}
+
+		Release(r.Attempt)
+		failure, isFailure := errors.AsType[*Failure](err)
+		if isFailure && ctx.Err() == nil && (!failure.mayPass || try == maxTries) {
+			s.fail(r, in, failure)
+			return failure
+		}
+		if removal := errors.Join(os.RemoveAll(r.record(in.Name)), r.removeFiles(in.Name)); removal != nil {
+			s.Logger.Warn("cannot remove an unfinished environment", "error", removal)
+		}
+		if in.State = ""; !isFailure || ctx.Err() != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		s.Logger.Warn("the installation of packages was interrupted; beginning again", "code", r.Code, "error", err)
+	}
+}
+
+// isLast reports whether no attempt will continue the installation.
+func (r *Request) isLast() bool { return r.IsAbandoned() && r.turn.waiting.Load() == 1 }
+
+// reserve waits for room, and writes the record of a new installation.
+func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error {
+	e := r.Environment
+	*in = Installation{
+		Name: e.ID[:8] + "-" + strings.ToLower(rand.Text()[:6]), ID: e.ID, Code: r.Code, State: siteapi.Installing,
+		Bytes: max(e.Bytes, packages.Size(e.Packages)), Files: e.Files, Began: time.Now(),
+	}
+	if excess := r.Offer.Excess(in.Bytes, in.Files); excess != "" {
+		return &Failure{Problem: excess}
+	}
+	if err := r.link(r.Attempt, in.Name); err != nil {
+		return err
+	}
+	for pause := (retry.Backoff{Max: 10 * time.Second}); ; {
+		s.room.Lock()
+		err := r.makeRoom(in, r.Offer)
+		if err == nil {
+			err = r.save(in)
+		}
+		s.room.Unlock()
+		if !errors.Is(err, ErrInUse) {
+			r.waitsFor(installing)
+			s.Refresh(r.Folder)
+			return err
+		}
+		r.waitsFor("waiting for room for the packages of the code, until jobs with other packages have ended")
+		if pause.Wait(ctx, 0) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// complete measures an environment whose files are on disk, and marks it as installed.
+func (s *Store) complete(ctx context.Context, r *Request, in *Installation) error {
+	found, err := s.checkOf(r.dir(in.Name)).survey(r.dir(in.Name))
+	if err == nil {
+		err = r.checkWhole(ctx, in)
+	}
+	if err != nil {
+		return err
+	}
+	if problem := r.Offer.Excess(found.bytes, found.files); problem != "" {
+		return r.failure(in, problem)
+	}
+	in.State, in.Bytes, in.Files, in.Stamp = siteapi.Installed, found.bytes, found.files, found.stamp
+
+	s.room.Lock()
+	defer s.room.Unlock()
+	_ = r.makeRoom(in, r.Offer) // the estimate may have been too low; what is in use goes at the next installation
+	failpoint.Here("agent-after-install-before-record")
+	if err := r.save(in); err != nil {
+		return err
+	}
+	_ = jobfile.RemoveAll(r.jobDir(in.Name), r.jobDir(in.Name)) // or it goes with the environment
+	s.Logger.Info("installed packages", "code", r.Code, "folder", r.dir(in.Name), "bytes", in.Bytes, "files", in.Files)
+	return nil
+}
+
+// fail removes the files first, because the disk may be full.
+func (s *Store) fail(r *Request, in *Installation, f *Failure) {
+	in.State, in.Bytes, in.Files = siteapi.InstallFailed, 0, 0
+	in.Problem, in.Log, in.Policy, f.Until = f.Problem, f.Log, r.policy(), time.Now().Add(failurePause)
+	s.Logger.Warn(`cannot install packages; "consort-agent packages ls" has the log`, "code", r.Code,
+		"error", errors.Join(f, r.removeFiles(in.Name), r.save(in)))
+}
+
+// Refresh reads what Known returns.
+func (s *Store) Refresh(f Folder) {
+	all, err := f.List("")
+	if err != nil {
+		return // the attempts report it
+	}
+	var known []siteapi.Environment
+	logs := 0
+	for _, in := range slices.Backward(all[max(0, len(all)-siteapi.MaxEnvironments):]) {
+		e := siteapi.Environment{ID: in.ID, State: in.State, Paused: in.isPaused()}
+		if text := in.Log + in.Problem; text != "" && logs < siteapi.MaxInstallLogs {
+			e.Log, logs = strings.ToValidUTF8(text[max(0, len(text)-siteapi.MaxInstallLogEnd):], ""), logs+1
+		}
+		if in.State != Changed {
+			known = append(known, e)
+		}
+	}
+	slices.SortStableFunc(known, func(a, b siteapi.Environment) int { return cmp.Compare(a.ID, b.ID) })
+	s.known.Store(&known)
+}
+
+// Known returns the environments for a poll. It does not wait for a file server.
+func (s *Store) Known() []siteapi.Environment {
+	return *cmp.Or(s.known.Load(), new([]siteapi.Environment))
+}

@@ -1,0 +1,130 @@
+package environment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"consort/shared/packages"
+)
+
+// site installs images, which need no batch system. Two of them fit.
+type site struct {
+	*testing.T
+	Store
+	Folder
+	fetches atomic.Int32
+}
+
+func inSite(t *testing.T, test func(*site)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(200 * 365 * 24 * time.Hour) // so that simulated times follow those of new files
+		test(&site{T: t, Store: Store{Logger: slog.New(slog.DiscardHandler)}, Folder: Folder{t.TempDir(), t.TempDir()}})
+	})
+}
+
+func (s *site) request(job, image string) Request {
+	attempt := filepath.Join(s.Work, job)
+	if err := os.MkdirAll(attempt+"/own", 0o700); err != nil {
+		s.Error(err)
+	}
+	return Request{
+		Folder: s.Folder, Attempt: attempt, Code: image, Offer: &packages.Offer{MaxBytes: 250, MaxFiles: 100},
+		Environment: &packages.Environment{
+			ID: packages.Fingerprint(image), Packages: []packages.Package{{Kind: packages.Image, File: "a.sif", Size: 100}},
+		},
+		IsAbandoned: func() bool { return false },
+		Fetch: func(_ context.Context, p packages.Package, w io.Writer) error {
+			s.fetches.Add(1)
+			time.Sleep(time.Second)
+			_, err := w.Write(make([]byte, p.Size))
+			return err
+		},
+	}
+}
+
+func (s *site) start(job, image string) string {
+	dir, err := s.Provide(s.Context(), s.request(job, image))
+	if err != nil {
+		s.Errorf("provide %s: %v", image, err)
+	}
+	return dir
+}
+
+func (s *site) end(job string) { os.RemoveAll(filepath.Join(s.Work, job)) }
+
+func (s *site) want(fetches int32, images ...string) {
+	s.Helper()
+	all, err := s.List("")
+	var got []string
+	for _, in := range all {
+		got = append(got, in.Code)
+	}
+	slices.Sort(got)
+	if entries, _ := os.ReadDir(s.Dir); !slices.Equal(got, images) || s.fetches.Load() != fetches || len(entries) != 2*len(got) {
+		s.Fatalf("got %v in %v after %d fetches (%v), want %v after %d", got, entries, s.fetches.Load(), err, images, fetches)
+	}
+}
+
+func TestLongestUnusedIsRemoved(t *testing.T) {
+	inSite(t, func(s *site) {
+		for _, image := range []string{"a", "b", "a", "c"} {
+			s.start("job", image)
+			s.end("job")
+		}
+		s.want(3, "a", "c")
+	})
+}
+
+func TestUsedEnvironmentStays(t *testing.T) {
+	inSite(t, func(s *site) {
+		if err := s.Remove(filepath.Base(s.start("first", "a"))); !errors.Is(err, ErrInUse) {
+			s.Errorf("removing a used environment gives %v, want ErrInUse", err)
+		}
+		s.start("second", "b")
+		var rows sync.WaitGroup
+		for i := range 20 {
+			rows.Go(func() { s.start(fmt.Sprint(i), "c") })
+		}
+		time.Sleep(time.Minute)
+		s.want(2, "a", "b")
+		s.end("second")
+		rows.Wait()
+		s.want(3, "a", "c")
+	})
+}
+
+func TestHalfEnvironmentIsNotUsed(t *testing.T) {
+	inSite(t, func(s *site) {
+		r := s.request("job", "a")
+		r.Fetch = func(context.Context, packages.Package, io.Writer) error { return syscall.ENOSPC }
+		if _, err := s.Provide(s.Context(), r); !errors.Is(err, syscall.ENOSPC) {
+			s.Errorf("a full disk gives %v, want its error", err)
+		}
+		s.want(0)
+
+		ctx, stop := context.WithCancel(s.Context())
+		r.Fetch = func(context.Context, packages.Package, io.Writer) error { stop(); return ctx.Err() }
+		half, _ := s.Provide(ctx, r)
+		s.want(0, "a")
+		whole := s.start("job", "a")
+		s.want(1, "a")
+
+		os.Remove(Prefix(whole) + "/a.sif")
+		if again := s.start("job", "a"); half == whole || whole == again {
+			s.Errorf("the installations are in %s, %s and %s; want three folders", half, whole, again)
+		}
+		s.want(2, "a")
+	})
+}

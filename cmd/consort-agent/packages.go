@@ -1,0 +1,169 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/agent"
+	"consort/agent/environment"
+	"consort/agent/policy"
+	"consort/shared/config"
+	"consort/shared/packages"
+	"consort/shared/terminal"
+)
+
+func packagesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "packages",
+		Short: "Show and free the room that the packages of codes take",
+		Args:  cobra.NoArgs,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(listPackagesCommand(), removePackagesCommand())
+	return cmd
+}
+
+// openPackages returns the folder of a site's environments, and its limits.
+func openPackages(configFile string) (environment.Folder, *policy.Packages, error) {
+	site, err := agent.LoadConfig(configFile)
+	if err != nil {
+		return environment.Folder{}, nil, err
+	}
+	p, err := policy.Load(site.Policy)
+	if err != nil || p.Packages == nil {
+		return environment.Folder{}, nil, cmp.Or(err, fmt.Errorf("%s has no [packages], so the site installs none", site.Policy))
+	}
+	return site.PackageFolder(p.Packages), p.Packages, nil
+}
+
+// listedEnvironment is a line of "packages ls".
+type listedEnvironment struct {
+	Name    string    `json:"name"`
+	State   string    `json:"state"`
+	Code    string    `json:"code"`
+	Bytes   int64     `json:"bytes"`
+	Files   int64     `json:"files"`
+	Jobs    int       `json:"jobs"`
+	Used    time.Time `json:"used"`
+	Problem string    `json:"problem,omitempty"`
+	Log     string    `json:"log,omitempty"`
+}
+
+func listPackagesCommand() *cobra.Command {
+	var configFile, format string
+	cmd := &cobra.Command{
+		Use:   "ls",
+		Short: "List the environments, the one that was unused for longest first",
+		Long: `List the installed environments in the order in which the agent would remove
+them, and the installations that have failed. "-o json" has the logs of these.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			folder, limits, err := openPackages(configFile)
+			if err := cmp.Or(checkOutput(format), err); err != nil {
+				return err
+			}
+			all, err := folder.List("")
+			users, usersErr := folder.Users()
+			if err := errors.Join(err, usersErr); err != nil {
+				return err
+			}
+			list := []listedEnvironment{}
+			for _, in := range all {
+				list = append(list, listedEnvironment{
+					in.Name, in.State, in.Code, in.Bytes, in.Files, users[in.Name], in.Used.UTC(), in.Problem, in.Log,
+				})
+			}
+			if format == formatJSON {
+				return printJSON(cmd.OutOrStdout(), list)
+			}
+			return printEnvironments(cmd.OutOrStdout(), list, folder.Dir, limits)
+		},
+	}
+	addConfigFlag(cmd, &configFile)
+	addOutputFlag(cmd, &format)
+	return cmd
+}
+
+func printEnvironments(out io.Writer, list []listedEnvironment, dir string, limits *policy.Packages) error {
+	var bytes, files int64
+	var failures string
+	plain := func(text string) string { return terminal.Text([]byte(text)) }
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NAME\tSTATE\tSIZE\tFILES\tJOBS\tUSED (UTC)\tINSTALLED FOR")
+	for _, e := range list {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", e.Name, plain(e.State), config.Size(e.Bytes).Decimal(),
+			e.Files, e.Jobs, e.Used.Format("2006-01-02 15:04"), plain(e.Code))
+		if bytes, files = bytes+e.Bytes, files+e.Files; e.Problem != "" {
+			failures += fmt.Sprintf("%s has failed: %s\n", e.Name, plain(e.Problem))
+		}
+	}
+	fmt.Fprintf(table, "\n%s%s of %s, and %d of %d files, in %s\n",
+		failures, config.Size(bytes).Decimal(), limits.MaxSize.Decimal(), files, limits.MaxFiles, dir)
+	return table.Flush()
+}
+
+func removePackagesCommand() *cobra.Command {
+	var configFile string
+	var unused bool
+	cmd := &cobra.Command{
+		Use:   "rm NAME...",
+		Short: "Remove environments that no job uses",
+		Long: `Remove environments by their names in "consort-agent packages ls". The next job
+that needs one installs it again. Remove a failed installation to have it tried
+again at once. The agent may run meanwhile.`,
+		Example: "  consort-agent packages rm 3f9c21ab-k2x7qd\n  consort-agent packages rm --unused",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if unused == (len(names) > 0) {
+				return errors.New("give either names or --unused")
+			}
+			folder, _, err := openPackages(configFile)
+			if err != nil {
+				return err
+			}
+			return removeEnvironments(cmd.OutOrStdout(), folder, names)
+		},
+	}
+	addConfigFlag(cmd, &configFile)
+	cmd.Flags().BoolVar(&unused, "unused", false, "remove all that no job uses")
+	return cmd
+}
+
+// removeEnvironments removes all unused ones if there are no names.
+func removeEnvironments(out io.Writer, folder environment.Folder, names []string) error {
+	all, err := folder.List("")
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(in environment.Installation) bool { return in.Name == name }) {
+			return cmp.Or(err, fmt.Errorf(`there is no environment %q; "consort-agent packages ls" has the names`, name))
+		}
+	}
+	defer folder.RemoveRubbish()
+	for _, in := range all {
+		if len(names) > 0 && !slices.Contains(names, in.Name) {
+			continue
+		}
+		if failed := folder.Remove(in.Name); failed == nil {
+			fmt.Fprintf(out, "Removed %s (%s).\n", in.Name, config.Size(in.Bytes).Decimal())
+		} else if len(names) > 0 || !errors.Is(failed, environment.ErrInUse) {
+			err = errors.Join(err, fmt.Errorf("%s stays: %w", in.Name, failed))
+		}
+	}
+	return err
+}
+
+// warnOfPackages says why the site would get no job of a code that it allows.
+func warnOfPackages(out io.Writer, site agent.Config, lock *packages.Lock) {
+	p, err := policy.Load(site.Policy)
+	if err != nil {
+		return // the rule cannot be added either
+	}
+	if why := environment.Offer(p).Refusal(lock); why != "" {
+		fmt.Fprintf(out, "\nWarning: this site gets no jobs of this version: %s. See docs/sites/packages.md.\n", why)
+	}
+}
