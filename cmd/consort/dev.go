@@ -20,6 +20,8 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/notify"
 	"consort/examples"
+	"consort/shared/definition"
+	"consort/shared/packages/solve"
 	"consort/shared/telemetry"
 )
 
@@ -81,6 +83,9 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 	cfg, dir, err := devConfig(f, logger)
 	if err != nil {
 		return err
+	}
+	for i := range cfg.Definitions {
+		addPackages(ctx, &cfg.Definitions[i], messages)
 	}
 	coordinator.SetThreads()
 	keepBelowMemoryCap()
@@ -154,6 +159,32 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 	}
 	cfg.Dir = filepath.Join(dir, "coordinator")
 	return cfg, dir, nil
+}
+
+// addPackages does for the definitions in a folder what "consort definition publish" does. The server reports those
+// that have errors.
+func addPackages(ctx context.Context, folder *definitions.Folder, messages io.Writer) {
+	folder.Packages = definitions.PackageFiles{}
+	dirs, _ := folder.DefinitionDirs()
+	for _, dir := range dirs {
+		bundle, err := definition.Load(folder.FS, dir)
+		if err != nil || bundle.Definition.Packages == nil {
+			continue
+		}
+		own := &solve.Project{Dir: filepath.Join(folder.Name, dir), Bundle: bundle, Note: func(text string) {
+			fmt.Fprintf(messages, "%s: %s\n", bundle.Definition.Name, text)
+		}}
+		if err = own.Lock(ctx, nil); err == nil {
+			err = own.Fetch(ctx, own.Bundle.Definition.Lock.All(), nil)
+		}
+		if err != nil {
+			own.Note(err.Error())
+			continue
+		}
+		for _, p := range own.Bundle.Definition.Lock.All() {
+			folder.Packages[p.SHA256] = own.Path(p)
+		}
+	}
 }
 
 // exampleFolder returns the job definitions that are part of the program.

@@ -81,8 +81,10 @@ func TestDevKeepsThePolicy(t *testing.T) {
 		}
 		return string(text)
 	}
-	start()
-	const mine = "format = 1\n# mine\n[[allow]]\ndefinition = 'fold'\nversion = ['1']\nmax_cores = 1\n" +
+	if first := start(); !strings.Contains(first, "\n[packages]\n") {
+		t.Errorf("the first policy has no [packages]:\n%s", first)
+	}
+	const mine = "format = 1\n# [packages]\n[[allow]]\ndefinition = 'fold'\nversion = ['1']\nmax_cores = 1\n" +
 		"# [[allow]]\n# definition = \"probe\"\n"
 	if err := os.WriteFile(path, []byte(mine), 0o600); err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -134,8 +135,8 @@ func (s *localSite) writePolicy() error {
 
 // firstPolicy is the policy of a new site. Inputs may come from every public address.
 const firstPolicy = `# What may run at the site of "consort dev". You can change this file. The server adds a rule for
-# every published definition that is not named here, and changes nothing else. To forbid a definition, put # before each
-# line of its rule.
+# every published definition that is not named here, and the table for packages. It changes nothing else. To turn one of
+# these off, put # before each of its lines.
 
 format = 1
 
@@ -143,14 +144,17 @@ format = 1
 urls = ["https://*/", "http://*/"]
 `
 
-// allowPublished adds a rule to the policy for each definition that it does not name. A policy with an error is not
-// changed; the agent reports the error.
+// allowPublished adds a rule to the policy for each definition that it does not name, and [packages]. A policy with an
+// error is not changed; the agent reports the error.
 func allowPublished(path string, definitions []userapi.DefinitionSummary) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	before := len(text)
+	if !bytes.Contains(text, []byte("[packages]")) {
+		text = append(text, policy.UsualPackages(filepath.Join(filepath.Dir(path), "packages")).Text()...)
+	}
 	for _, d := range definitions {
 		named := regexp.MustCompile(`definition\s*=\s*["']` + regexp.QuoteMeta(d.Name) + `["']`)
 		if !named.Match(text) {

@@ -28,7 +28,7 @@ func TestDefinitionsLoad(t *testing.T) {
 		if b.Definition.Name != name {
 			t.Errorf("folder %s holds the definition %s", name, b.Definition.Name)
 		}
-		if s := b.Definition.Software; len(s) == 0 || len(s[0].Report) == 0 {
+		if s := b.Definition.Software; b.Definition.Packages == nil && (len(s) == 0 || len(s[0].Report) == 0) {
 			t.Errorf("%s does not say which software it needs, or how to get its version", name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,13 +17,14 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/inputschema"
+	"consort/shared/packages/solve"
 	"consort/shared/userapi"
 )
 
 func (a *App) definitionCommand() *cobra.Command {
 	cmd := commandGroup("definition", "List the codes that can be run; try and publish your own",
 		`A job definition describes a code: its parameters and inputs, how it is started, and its outputs.`,
-		a.definitionListCommand(), a.definitionShowCommand(), a.lintCommand(),
+		a.definitionListCommand(), a.definitionShowCommand(), a.lintCommand(), a.lockCommand(),
 		a.definitionCloseCommand(), a.definitionOpenCommand(), a.definitionAdviceCommand(),
 		a.initCommand(), a.tryCommand(), a.publishCommand(), a.definitionDiffCommand(), a.deprecateCommand(),
 		a.withdrawCommand(), a.definitionRemoveCommand(), a.definitionGrantCommand(), a.freeAliasCommand(),
@@ -177,6 +179,7 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 		a.printSection("Outputs", []string{"NAME", "HOW MANY", "TYPE", "DESCRIPTION"}, outputs),
 		a.printDescribedValues(content),
 		a.printVersions(d),
+		a.printInstallations(d.Installations),
 	)
 }
 
@@ -325,14 +328,15 @@ func (a *App) printLinted(all []lintResult) error {
 // lint checks the definition at a path that the user gave: a folder, or the definition.toml in it.
 func lint(given string) lintResult {
 	l := lintResult{Path: given}
-	dir := given
-	if filepath.Base(given) == definition.MainFile {
-		dir = filepath.Dir(given)
-	}
+	dir := folderOf(given)
+	var ofPackages []string
 	bundle, err := loadDefinition(dir)
 	if err == nil {
+		ofPackages, err = (&solve.Project{Dir: dir, Bundle: bundle}).Lint()
+	}
+	if err == nil {
 		l.Name, l.Version, l.Digest = bundle.Definition.Name, bundle.Definition.Version, bundle.Digest
-		l.Warnings, l.bundle = append(bundle.Definition.Warnings(), bundle.Warnings...), bundle
+		l.Warnings, l.bundle = slices.Concat(bundle.Definition.Warnings(), bundle.Warnings, ofPackages), bundle
 		return l
 	}
 	if errors.Is(err, fs.ErrNotExist) {

@@ -141,18 +141,6 @@ func readFolder(path string) (*definition.Bundle, error) {
 	return l.bundle, errors.Join(problems...)
 }
 
-// readOwnFolder is readFolder for a definition that is to be run. It prints the warnings for its author.
-func (a *App) readOwnFolder(path string) (*definition.Bundle, error) {
-	bundle, err := readFolder(path)
-	if err != nil {
-		return nil, err
-	}
-	for _, warning := range bundle.Warnings {
-		a.notify("Warning: %s", warning)
-	}
-	return bundle, nil
-}
-
 // readBundle reads the definition in a folder. If there is no such folder, it fetches the one with this name.
 func (a *App) readBundle(ctx context.Context, pathOrName string) (*definition.Bundle, error) {
 	if _, err := os.Stat(pathOrName); err == nil || strings.Contains(filepath.ToSlash(pathOrName), "/") {

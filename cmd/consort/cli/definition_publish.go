@@ -18,7 +18,8 @@ func (a *App) publishCommand() *cobra.Command {
 	var draft, whenAllowed bool
 	cmd := command("publish FOLDER", "Publish your code, or a new version of it",
 		`Upload definition.toml and the files that it lists. This needs the role author. Whoever publishes a name first is its
-author, and other authors cannot change it. NAME@VERSION is printed on standard output.
+author, and other authors cannot change it. NAME@VERSION is printed on standard output. For a code with [packages],
+it renews the lock if the list has changed, and sends the packages that the server lacks.
 
 A published version never changes: after a change, set a new version in definition.toml. Sites that have allowed
 only earlier versions do not run the new one. With --when-allowed, it is published when one of them has allowed it, and
@@ -70,7 +71,7 @@ func (a *App) offerToWait(ctx context.Context, c *userapi.Client, b *definition.
 func (a *App) publish(
 	ctx context.Context, folder string, send func(*userapi.Client, *definition.Bundle) (*userapi.Publication, error),
 ) error {
-	bundle, err := a.readOwnFolder(folder)
+	own, err := a.openProject(ctx, folder, nil)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,12 @@ func (a *App) publish(
 		return err
 	}
 	defer c.Close()
-	p, err := send(c, bundle)
+	p, err := send(c, own.Bundle)
+	if userapi.IsPackagesMissing(err) { // nothing else is wrong, so they are not sent in vain
+		if err = a.sendPackages(ctx, c, own); err == nil {
+			p, err = send(c, own.Bundle)
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -94,6 +100,9 @@ func (a *App) publish(
 		return nil
 	}
 	a.reportSites(ctx, c, p)
+	if own.Bundle.Definition.Lock != nil {
+		a.reportRefusedPackages(ctx, c, ref)
+	}
 	if a.output == jsonFormat {
 		return a.printJSON(p)
 	}

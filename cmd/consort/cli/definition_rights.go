@@ -13,10 +13,11 @@ import (
 )
 
 func (a *App) definitionRemoveCommand() *cobra.Command {
-	var unused bool
+	var unused, onlyPackages bool
 	cmd := command("rm NAME@VERSION...", "Delete drafts of your code",
 		`Delete drafts with their files, which count towards your limit. A draft stays while a job uses it, also an archived
-job. A draft without jobs expires by itself after 30 days. Published versions cannot be deleted; withdraw them.`,
+job. A draft without jobs expires by itself after 30 days. Published versions cannot be deleted; withdraw them.
+With --packages, delete only the packages of a withdrawn version. Publishing the same files again brings them back.`,
 		`  consort definition rm light-curve@1.0.0-draft2
   consort definition rm light-curve --unused`,
 		argumentCount(1, -1), a.withClient(func(ctx context.Context, c *userapi.Client, refs []string) (err error) {
@@ -29,16 +30,22 @@ job. A draft without jobs expires by itself after 30 days. Published versions ca
 				a.notify("There is no draft without jobs.")
 			}
 			var failures []error
+			remove, done := c.DeleteDraft, "%s is deleted."
+			if onlyPackages {
+				remove, done = c.DeletePackages, "The packages of %s are deleted, except those that other versions have."
+			}
 			for _, ref := range refs {
-				if err := c.DeleteDraft(ctx, ref); err != nil {
+				if err := remove(ctx, ref); err != nil {
 					failures = append(failures, err)
 					continue
 				}
-				a.notify("%s is deleted.", ref)
+				a.notify(done, ref)
 			}
 			return errors.Join(failures...)
 		}))
 	cmd.Flags().BoolVar(&unused, "unused", false, "give only NAME, and delete all its drafts that no job uses")
+	cmd.Flags().BoolVar(&onlyPackages, "packages", false, "delete only the packages of a withdrawn version")
+	cmd.MarkFlagsMutuallyExclusive("unused", "packages")
 	cmd.Aliases = []string{"delete"}
 	cmd.ValidArgsFunction = a.completeDefinitions()
 	return cmd

@@ -4,19 +4,25 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"consort/agent"
 	"consort/agent/attempt"
+	"consort/agent/environment"
 	"consort/agent/policy"
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/packages"
+	"consort/shared/packages/solve"
 	"consort/shared/returned"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
@@ -36,7 +42,8 @@ func (a *App) tryCommand() *cobra.Command {
 standard error. The working folder is kept.
 
 The code runs under your account, without a sandbox. Of your environment variables it gets only PATH. With --policy, it
-gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun.
+gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun. The code's
+[packages] are installed as at a site, once, below ~/.cache/consort.
 
 With --example, each input that you do not set gets its example.
 
@@ -64,10 +71,14 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if a.quiet {
 		job.Log = io.Discard
 	}
-	if job.Bundle, err = a.readOwnFolder(folder); err != nil {
+	own, err := a.openProject(cmd.Context(), folder, nil)
+	if err != nil {
 		return err
 	}
 	if job.Policy, err = a.tryPolicy(f.policy); err != nil {
+		return err
+	}
+	if err := a.addProject(cmd.Context(), &job, own); err != nil {
 		return err
 	}
 	if f.test {
@@ -114,6 +125,45 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 		values = append(values, userapi.NewValue(job.Bundle.Definition, v))
 	}
 	return errors.Join(err, a.printTried(tried, values))
+}
+
+// addProject gives a trial its code. Packages go into the user's cache, never into the folder of a site's policy.
+func (a *App) addProject(ctx context.Context, job *agent.TryJob, own *solve.Project) error {
+	job.Bundle = own.Bundle
+	d := own.Bundle.Definition
+	if d.Lock == nil {
+		return nil
+	}
+	job.Policy.Packages = policy.UsualPackages(filepath.Join(own.Cache, "environments"))
+	for _, e := range d.Lock.Environments {
+		job.Policy.Packages.MaxSize = max(job.Policy.Packages.MaxSize, config.Size(2*e.Bytes))
+	}
+	offer := environment.Offer(job.Policy)
+	if why := offer.Refusal(d.Lock); why != "" {
+		return fmt.Errorf("this machine cannot run the code: %s", why)
+	}
+
+	fetch := sync.OnceValue(func() error {
+		return own.Fetch(ctx, d.Lock.For(offer.Platform).Packages, func(p packages.Package) error {
+			c, err := a.client()
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			keep := func(r io.Reader) error { return own.Keep(&p, io.LimitReader(r, p.Size)) }
+			if err := c.ReadDefinitionFile(ctx, d.Name+"@"+d.Version, p.SHA256, keep); !userapi.IsNotFound(err) {
+				return err
+			}
+			return c.ReadDefinitionFile(ctx, d.Name, p.SHA256, keep)
+		})
+	})
+	job.OpenPackage = func(p packages.Package) (*os.File, error) {
+		if err := fetch(); err != nil {
+			return nil, err
+		}
+		return os.Open(own.Path(p))
+	}
+	return nil
 }
 
 // tryPolicy reads a policy. Without a file, the code finds the programs that the user finds.

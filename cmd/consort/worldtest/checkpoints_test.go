@@ -404,7 +404,7 @@ func TestCheckpointAtPreemption(t *testing.T) {
 	preempt("steps", "by the batch system")
 }
 
-// readRecipe returns the files of the recipe for REBOUND, with another notice.
+// readRecipe returns the files of the recipe for REBOUND, with another notice, and with software of the site.
 func readRecipe(t *testing.T, notice time.Duration) fstest.MapFS {
 	page, err := os.ReadFile(testenv.RepositoryPath("docs/authors/checkpoints.md"))
 	if err != nil {
@@ -412,6 +412,7 @@ func readRecipe(t *testing.T, notice time.Duration) fstest.MapFS {
 	}
 	files := fstest.MapFS{}
 	for _, m := range regexp.MustCompile(`(?s)cat > (\S+) <<'END'\n(.*?\n)END\n`).FindAllStringSubmatch(string(page), -1) {
+		m[2] = regexp.MustCompile(`packages\..*`).ReplaceAllString(m[2], `software = [{ name = "rebound" }]`)
 		files[m[1]] = &fstest.MapFile{Data: []byte(strings.Replace(m[2], `"2m"`, fmt.Sprintf("%q", notice), 1))}
 	}
 	return files

@@ -13,7 +13,7 @@ import (
 
 // TestCompleteness runs the example with a sweep, a step for each row and a job that gathers, with the real codes.
 func TestCompleteness(t *testing.T) {
-	testenv.Need(t, "astmkprof", "astarithmetic", "asttable", "source-extractor")
+	testenv.Need(t, "astmkprof", "astarithmetic", "asttable")
 	const example = "../../../examples/completeness"
 	u := newDev(t, "", pipeline, example).userIn(t)
 	id := strings.TrimSpace(u.command(0, "sh", filepath.Join(example, "run.sh"), "3"))

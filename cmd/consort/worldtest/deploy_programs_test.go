@@ -2,6 +2,7 @@ package worldtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,6 +23,7 @@ type dev struct {
 	more       []string
 	server     *process
 	earlier    []*process
+	enter      []string // beginning of its command line
 }
 
 // newDev starts "consort dev". If failpoint is not empty, the program kills itself there. more are further folders of
@@ -32,6 +34,13 @@ func newDev(t *testing.T, failpoint string, more ...string) *dev {
 	d.world.start = func(t testing.TB) { d.launch(t, "") }
 	d.world.stop = func(t testing.TB) { d.server.stop() }
 	d.world.readLogs = func() string { return logsOf(d.earlier) }
+	if i := slices.Index(more, pipeline); i >= 0 { // it gets a lock
+		d.enter, d.more[i] = append([]string{"env"}, testenv.NeedChannel(t)...), t.TempDir()
+		err := os.CopyFS(d.more[i], os.DirFS(pipeline))
+		if err := errors.Join(err, os.RemoveAll(d.more[i]+"/source-catalogue/packages.lock")); err != nil {
+			t.Fatal(err)
+		}
+	}
 	d.launch(t, failpoint)
 	return d
 }
@@ -43,7 +52,7 @@ func (d *dev) launch(t testing.TB, failpoint string) {
 	for _, folder := range append([]string{d.definitions}, d.more...) {
 		argv = append(argv, "--definitions", folder)
 	}
-	d.server = launch(t, failpoint, argv...)
+	d.server = launch(t, failpoint, slices.Concat(d.enter, argv)...)
 	d.earlier = append(d.earlier, d.server)
 	ready := d.server.waitReady()
 	d.url, d.http, d.sftp = ready["http"], strings.TrimPrefix(ready["http"], "http://"), ready["sftp"]

@@ -34,7 +34,7 @@ func TestNFS(t *testing.T) {
 			test func(nfsUser)
 		}{
 			{"news", nfsUser.seesNews}, {"quota", nfsUser.meetsQuota}, {"own quota", nfsUser.fillsQuota},
-			{"hang", nfsUser.meetsHang}, {"doctor", nfsUser.asksDoctor},
+			{"hang", nfsUser.meetsHang}, {"doctor", nfsUser.asksDoctor}, {"packages", nfsUser.bringsPackages},
 		} {
 			if !t.Run(c.name, func(t *testing.T) { c.test(nfsUser{w.userIn(t), w, fs.For(t)}) }) {
 				return // its jobs still have the cores
@@ -327,4 +327,33 @@ func (u nfsUser) asksDoctor() {
 			u.Errorf("the doctor does not say %q:\n%s", want, out)
 		}
 	}
+}
+
+// bringsPackages installs on one client of NFS, and checks and removes the environment on the other one.
+func (u nfsUser) bringsPackages() {
+	code := u.TempDir()
+	if err := os.CopyFS(code, os.DirFS("testdata/packages/square")); err != nil {
+		u.Fatal(err)
+	}
+	u.command(0, slices.Concat([]string{"env", "CONSORT_TOKEN=" + operatorToken}, testenv.NeedChannel(u),
+		[]string{u.site.programs.Consort, "definition", "publish", code})...)
+	file := filepath.Join(u.site.agentDir(), "policy.toml")
+	writePolicy(u, file, &policy.Policy{
+		Format: policy.Format, Allow: []policy.Rule{{Definition: "square", Versions: []string{policy.AnyVersion}}},
+		Packages: policy.UsualPackages(u.site.work + "/packages"),
+	})
+	u.site.cluster.Run("chown", sitetest.Account, file)
+
+	var programs []string
+	for range 2 {
+		job := strings.TrimSpace(u.consort(0, "job", "submit", "square", "--wait"))
+		programs = append(programs, u.consort(0, "job", "logs", job))
+	}
+	if programs[0] != programs[1] || !strings.HasPrefix(programs[0], u.site.work) {
+		u.Errorf("two jobs ran %q, want one installation on NFS", programs)
+	}
+	testenv.WaitFor(u, "the environment is removed", func() bool {
+		out, _ := u.site.asAgent(u.site.programs.Agent, "packages", "rm", "--unused", "--config", u.site.agentDir()+"/agent.toml").Output()
+		return strings.Contains(string(out), "Removed")
+	})
 }

@@ -26,7 +26,7 @@ const pipeline = "../../../examples/pipeline"
 
 // TestPipeline runs the script of the example twice with the real codes, and checks results and provenance.
 func TestPipeline(t *testing.T) {
-	testenv.Need(t, "astmkprof", "astarithmetic", "astmatch", "source-extractor")
+	testenv.Need(t, "astmkprof", "astarithmetic", "astmatch")
 	d := newDev(t, "", pipeline)
 	faint, bright := d.userIn(t).runPipeline("-t", "2"), d.userIn(t).runPipeline("-t", "5")
 
@@ -276,8 +276,7 @@ func (u *user) checkSoftwareVersions(r pipelineRun) {
 		name    string
 		command string
 	}{
-		{r.fields[0], "gnuastro", "astmkprof"}, {r.catalogues[0], "source-extractor", "source-extractor"},
-		{r.match, "gnuastro", "astmatch"},
+		{r.fields[0], "gnuastro", "astmkprof"}, {r.match, "gnuastro", "astmatch"},
 	} {
 		printed, err := exec.Command(c.command, "--version").Output()
 		version := versionPattern.FindString(string(printed))

@@ -112,7 +112,7 @@ func (u *user) checkModules(dir string) {
 func (u *user) checkConda(dir string) {
 	prefix := os.Getenv("CONSORT_CONDA_PREFIX")
 	if prefix == "" {
-		testenv.Skip(u, "needs the environment of the recipe for conda: name its folder in CONSORT_CONDA_PREFIX")
+		testenv.Skip(u, "needs a conda environment with pyerfa: name its folder in CONSORT_CONDA_PREFIX")
 	}
 	u.provideSky(policy.Software{Conda: prefix, Path: []string{dir + "/bin"}})
 	u.wantReport(u.run("sky"), 0, "sky 2.2 at "+dir+"/bin/sky", prefix+"/lib/python3.12/site-packages/erfa/")
