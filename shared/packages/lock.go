@@ -38,7 +38,7 @@ const Unverified = "Names, versions and channels are the author's statement. Sit
 type Lock struct {
 	Format       int           `toml:"format"`
 	Table        string        `toml:"table"` // Table.Fingerprint
-	From         string        `toml:"from"`  // fingerprint of the list in the file Table.From
+	From         string        `toml:"from"`  // fingerprint of a list that has files, such as Table.From
 	Environments []Environment `toml:"environment"`
 
 	SHA256 string `toml:"-"` // of the file

@@ -33,7 +33,7 @@ func (o *Offer) Refusal(l *Lock) string {
 		return fmt.Sprintf("it is %.20s, and the code has packages only for %s; see platforms in [packages]",
 			o.Platform, l.Environments[0].Platform)
 	case e.IsImage() && !o.Images:
-		return "it has no Apptainer for the image of the code"
+		return "it has no Apptainer for the image of the code; a policy can name it as [software.apptainer]"
 	case o.Glibc < e.Glibc:
 		return fmt.Sprintf("the packages of the code need glibc %s, and it has %.10s; see glibc in [packages]",
 			e.Glibc, cmp.Or(o.Glibc, "none"))

@@ -54,7 +54,8 @@ func Fingerprint(data any) string {
 var (
 	glibcVersion = regexp.MustCompile(`^2\.[1-9]\d$`)
 	cudaVersion  = regexp.MustCompile(`^\d+(\.\d+)?$`)
-	loginInURL   = regexp.MustCompile(`https?://([^/@\s$]+@|[^/\s]+/t/[^$])`)
+	loginInURL   = regexp.MustCompile(`https?://(?:[^/@\s:]*:)?([^/@\s]+)@|https?://\S*(?:/t/|[?&]\w*(?:token|key)=)([^/&\s]+)`)
+	variable     = regexp.MustCompile(`^\$\{?\w+\}?$`)
 )
 
 // ValidGlibc reports whether a text is a version of the C library. Such versions can be compared as texts.
@@ -81,9 +82,19 @@ func (t *Table) Check(report func(key, problem string)) {
 	if t.CUDA != "" && !cudaVersion.MatchString(t.CUDA) {
 		report("cuda", `must be a version such as "12.4"`)
 	}
-	if slices.ContainsFunc(slices.Concat(t.Conda, t.Pip, t.Channels), loginInURL.MatchString) {
-		report("", "has a login in a URL, which all users of the code could read; use micromamba auth login, or ~/.netrc")
+	if slices.ContainsFunc(slices.Concat(t.Conda, t.Pip, t.Channels), HasLogin) {
+		report("", LoginProblem)
 	}
+}
+
+// LoginProblem is for a published text for which HasLogin is true.
+const LoginProblem = "a URL has a login, which all users of the code could read; " +
+	"use ${VARIABLE}, micromamba auth login, or ~/.netrc"
+
+// HasLogin reports whether a text has a URL with a password or token that is not a variable.
+func HasLogin(text string) bool {
+	m := loginInURL.FindStringSubmatch(text)
+	return m != nil && !variable.MatchString(m[1]+m[2])
 }
 
 var (

@@ -52,7 +52,7 @@ func (p *Project) create(ctx context.Context, env []string, args ...string) ([]c
 	for _, l := range answer.Actions.Link {
 		all = append(all, choice{url: l.URL, Package: packages.Package{
 			Kind: packages.Conda, Name: l.Name, Version: l.Version, Build: l.Build, File: l.Fn, SHA256: l.SHA256,
-			Channel: channelName(strings.TrimSuffix(l.Channel, "/"+l.Subdir)),
+			Channel: p.withoutVariable(channelName(strings.TrimSuffix(l.Channel, "/"+l.Subdir))),
 		}})
 	}
 	return all, nil
@@ -66,6 +66,16 @@ func channelName(channel string) string {
 		return m[1]
 	}
 	return "unnamed"
+}
+
+// withoutVariable hides the name of a channel if the list has it from a variable, which may be a token.
+func (p *Project) withoutVariable(name string) string {
+	for _, channel := range p.list.Channels {
+		if !strings.Contains(channel, name) && strings.Contains(os.ExpandEnv(channel), name) {
+			return "unnamed"
+		}
+	}
+	return name
 }
 
 // channelOptions leaves the channels to the author's settings if the list has none. Only conda-forge has the installer.
@@ -83,7 +93,9 @@ func (p *Project) channelOptions() (options []string) {
 }
 
 // solveConda solves for the oldest machine that the environment is for, never for this one.
-func (p *Project) solveConda(ctx context.Context, e *packages.Environment, pins []pin, args ...string) ([]choice, error) {
+func (p *Project) solveConda(
+	ctx context.Context, e *packages.Environment, pins []pin, args ...string,
+) ([]choice, error) {
 	var pinned []string
 	for _, pin := range pins {
 		pinned = append(pinned, strings.TrimSuffix(pin.name+"=="+pin.version+"="+pin.build, "="))
@@ -113,7 +125,9 @@ func (p *Project) addConda(ctx context.Context, e *packages.Environment) (provid
 		return p.solveConda(ctx, e, pins, specs...)
 	})
 	if err != nil {
-		return nil, explain(err, p.list.Conda, "Correct the name, allow other versions, add a channel, or move the package to pip.")
+		return nil, explain(err, p.list.Conda,
+			"Correct the name, allow other versions, or add a channel. What conda lacks can come from pip,\n"+
+				"except pip, setuptools, wheel and packaging.")
 	}
 	if err := p.downloadConda(ctx, e.Platform, chosen); err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 
@@ -31,6 +32,9 @@ func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last fun
 	}
 	for _, pkg := range needed {
 		if p.has(pkg.SHA256) || last != nil && last(pkg) == nil {
+			if info, err := os.Stat(p.Path(pkg)); err == nil && info.Size() != pkg.Size {
+				return fmt.Errorf("%s has a wrong size for %s; restore it, or delete it", packages.LockFile, pkg.File)
+			}
 			continue
 		}
 		if err := errors.Join(problems...); errors.Is(err, errNoMicromamba) || ctx.Err() != nil {

@@ -95,7 +95,8 @@ var pythonVersion = regexp.MustCompile(`^(\d+!)?\d+(\.\d+)*((a|b|rc)\d+)?(\.post
 func readMetadata(r io.Reader, pkg packages.Package) distribution {
 	head, _ := textproto.NewReader(bufio.NewReader(io.LimitReader(r, 1<<20))).ReadMIMEHeader() // what it has read counts
 	d := distribution{
-		Name: packages.Normal(cmp.Or(packages.NameIn(head.Get("Name")), pkg.Name)), Version: pythonVersion.FindString(head.Get("Version")),
+		Name:    packages.Normal(cmp.Or(packages.NameIn(head.Get("Name")), pkg.Name)),
+		Version: pythonVersion.FindString(head.Get("Version")),
 	}
 	if strings.Trim(d.Version, "0.") == "" { // built without its git tags
 		d.Version = cmp.Or(pythonVersion.FindString(pkg.Version), "0")
@@ -110,8 +111,8 @@ func readMetadata(r io.Reader, pkg packages.Package) distribution {
 	return d
 }
 
-// writeWheel writes a wheel that has only the metadata, and returns its path. With it, uv takes conda's version as given,
-// even if no index has that version.
+// writeWheel writes a wheel that has only the metadata, and returns its path. With it, uv takes conda's version
+// as given, even if no index has that version.
 func (d distribution) writeWheel(dir string) (string, error) {
 	name := strings.ReplaceAll(d.Name, "-", "_") + "-" + d.Version
 	var packed bytes.Buffer

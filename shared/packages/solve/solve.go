@@ -3,7 +3,7 @@
 //
 //   - solve.go: when a lock is renewed; keep.go: which versions stay
 //   - conda.go, wheels.go: the two solvers; inspect.go: what a package contains
-//   - sources.go: packages from a file, folder or URL; image.go: a SIF file
+//   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go: the programs
 package solve
 

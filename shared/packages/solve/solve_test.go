@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"consort/shared/definition"
@@ -216,7 +217,20 @@ func TestWheelsLeaveCondaAlone(t *testing.T) {
 	const all = "conda = ['base']\npip = ['walk', 'old', './my lib']"
 	a.want(all, nil, "base1 mine4 old1 walk1")
 	a.write(a.dir+"/my lib/notes.txt", "not in the wheel")
+	defer syscall.Umask(syscall.Umask(0o002))
 	a.asColleague(all)
+
+	// The module is outside the folder, and an earlier build has left a newer copy.
+	a.write(a.dir+"/my lib/setup.cfg", "[options]\npackage_dir = =../src\npy_modules = mine")
+	for _, text := range []string{"GAIN = 1", "GAIN = 2"} {
+		a.write(a.dir+"/src/mine.py", text)
+		a.write(a.dir+"/my lib/build/lib/mine.py", "GAIN = 0")
+		p, err := a.lock("pip = ['./my lib']", nil)
+		locked := p.Bundle.Definition.Lock.All()
+		if wheel, _ := os.ReadFile(p.Path(locked[len(locked)-1])); err != nil || !bytes.Contains(wheel, []byte(text)) {
+			t.Errorf("the wheel lacks %s (%v)", text, err)
+		}
+	}
 
 	a.write(a.dir+"/mac-1-cp313-cp313-macosx_11_0_arm64.whl", "bytes")
 	a.refuses("pip = ['mac-1-cp313-cp313-macosx_11_0_arm64.whl']", "definition.toml:8: .*does not fit.*manylinux")

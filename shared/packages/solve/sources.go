@@ -1,10 +1,13 @@
 package solve
 
 import (
+	"archive/zip"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,7 +25,7 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 		if !r.IsLocal() {
 			continue
 		}
-		source, err := p.fingerprint(r)
+		source, _, err := p.fingerprint(r)
 		if errors.Is(err, fs.ErrNotExist) {
 			p.noteMissing(r.Source)
 			continue
@@ -39,43 +42,70 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 }
 
 // byProduct matches the paths in a project that are not its source.
-var byProduct = regexp.MustCompile(`(^|/)(\.[^/]+|__pycache__|[^/]+\.egg-info|packages\.lock|definition\.toml)$|^(build|dist|venv)$`)
+var byProduct = regexp.MustCompile(
+	`/(\.git|\.DS_Store|__pycache__|[^/]+\.egg-info)$|^/(\.[^/]+|build|dist|venv|packages\.lock|definition\.toml)$`)
 
-// fingerprint returns Package.Source.
-func (p *Project) fingerprint(r wanted.Requirement) (string, error) {
+// fingerprint returns Package.Source, and the SHA-256 of each local file.
+func (p *Project) fingerprint(r wanted.Requirement) (source string, sums map[string]string, err error) {
 	if !r.IsLocal() {
-		return packages.Fingerprint(r.Source), nil
+		return packages.Fingerprint(r.Source), nil, nil
 	}
-	root, err := filepath.EvalSymlinks(p.path(r.Source))
-	if err != nil {
-		return "", err
-	}
-	sums := map[string]string{}
-	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		name := strings.TrimPrefix(filepath.ToSlash(path[len(root):]), "/")
-		if isLeftOut := byProduct.MatchString(name); isLeftOut && entry.IsDir() {
-			return fs.SkipDir
-		} else if isLeftOut || err != nil {
-			return err
-		}
-		if info, broken := os.Stat(path); broken == nil && info.Mode().IsRegular() {
-			sums[name], _, err = hashFile(path)
-		}
+	sums = map[string]string{}
+	err = hashTree(p.path(r.Source), "", nil, sums)
+	return packages.Fingerprint(sums), sums, err
+}
+
+// hashTree follows links, as a build does.
+func hashTree(root, name string, parents []fs.FileInfo, sums map[string]string) error {
+	info, err := os.Stat(root + name)
+	switch {
+	case err != nil && name == "":
 		return err
+	case err != nil, byProduct.MatchString(name):
+		return nil
+	case info.Mode().IsRegular():
+		sums[name], _, err = hashFile(root + name)
+		return err
+	case !info.IsDir(), slices.ContainsFunc(parents, func(parent fs.FileInfo) bool { return os.SameFile(parent, info) }):
+		return nil
+	}
+	entries, err := os.ReadDir(root + name)
+	for i := 0; err == nil && i < len(entries); i++ {
+		err = hashTree(root, name+"/"+entries[i].Name(), append(parents, info), sums)
+	}
+	return err
+}
+
+// alwaysBuilt is the Package.Source of a wheel that has files from outside its folder. Only a build shows a change.
+const alwaysBuilt = "built"
+
+// hasOnly reports whether all files of a wheel but its metadata are among some files.
+func hasOnly(wheel string, sums map[string]string) bool {
+	r, err := zip.OpenReader(wheel)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	known := slices.Sorted(maps.Values(sums))
+	return !slices.ContainsFunc(r.File, func(f *zip.File) bool {
+		data, _ := fs.ReadFile(r, f.Name) // a folder has none
+		_, isKnown := slices.BinarySearch(known, fmt.Sprintf("%x", sha256.Sum256(data)))
+		return !isKnown && len(data) > 0 && !strings.Contains(f.Name, ".dist-info/")
 	})
-	return packages.Fingerprint(sums), err
 }
 
 // wheelOf returns the wheel of a requirement with a Source, in the cache.
-func (p *Project) wheelOf(ctx context.Context, e *packages.Environment, r wanted.Requirement) (pkg packages.Package, err error) {
+func (p *Project) wheelOf(
+	ctx context.Context, e *packages.Environment, r wanted.Requirement,
+) (pkg packages.Package, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", r.Where, err)
 		}
 	}()
-	source, err := p.fingerprint(r)
+	source, _, err := p.fingerprint(r)
 	if err != nil {
-		return pkg, err
+		return pkg, fmt.Errorf("%w; name a folder or wheel of this machine, or the package in an index", err)
 	}
 	for _, old := range p.locked(e.Platform) {
 		if old.Source == source && p.has(old.SHA256) {
@@ -87,7 +117,9 @@ func (p *Project) wheelOf(ctx context.Context, e *packages.Environment, r wanted
 	if r.IsLocal() {
 		address = fileURL(p.path(r.Source))
 	}
-	if info, _ := os.Stat(wanted.LocalPath(address)); info != nil && info.IsDir() || repository.MatchString(address) {
+	info, _ := os.Stat(wanted.LocalPath(address))
+	isFolder := info != nil && info.IsDir()
+	if isFolder || repository.MatchString(address) {
 		pkg, err = p.build(ctx, e, wanted.LocalPath(address))
 	} else {
 		c := choice{url: address, Package: packages.Package{File: fileName(address)}}
@@ -95,9 +127,12 @@ func (p *Project) wheelOf(ctx context.Context, e *packages.Environment, r wanted
 			pkg, err = p.asWheel(ctx, e, c.Package)
 		}
 	}
-	if err == nil {
-		pkg.Channel = fromLocal
-		pkg.Source, err = p.fingerprint(r) // a build can write a file with the version
+	if err != nil {
+		return pkg, err
+	}
+	source, sums, err := p.fingerprint(r) // a build can write a file with the version
+	if pkg.Channel, pkg.Source = fromLocal, source; isFolder && !hasOnly(p.Path(pkg), sums) {
+		pkg.Source = alwaysBuilt
 	}
 	return pkg, err
 }
@@ -129,43 +164,4 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 		return pkg, err
 	}
 	return p.build(ctx, e, archive)
-}
-
-// build makes a wheel from a folder, a source archive or a repository.
-func (p *Project) build(ctx context.Context, e *packages.Environment, source string) (pkg packages.Package, err error) {
-	if err := p.openTools(ctx, e); err != nil {
-		return pkg, err
-	}
-	dir, err := p.scratch()
-	if err != nil {
-		return pkg, err
-	}
-	defer os.RemoveAll(dir)
-
-	name := filepath.Base(source)
-	p.notef("Building a wheel from %s.", name)
-	if repository.MatchString(source) {
-		_, err = p.run(ctx, reproducible, p.tools.python, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", dir, source)
-	} else {
-		leftover := filepath.Join(source, "build") // setuptools would put deleted modules from there into the next wheel
-		if _, err := os.Lstat(leftover); errors.Is(err, fs.ErrNotExist) {
-			defer os.RemoveAll(leftover)
-		}
-		_, err = p.uv(ctx, "build", "--wheel", "--out-dir", dir, source)
-	}
-	if err != nil {
-		lines := strings.Split(err.Error(), "\n")
-		return pkg, fmt.Errorf("%s cannot be built. If it has compiled code, %s. The build ended with:\n%s",
-			name, compiledAdvice, strings.Join(lines[max(0, len(lines)-20):], "\n"))
-	}
-	built, _ := fs.Glob(os.DirFS(dir), "*-none-any.whl") // the pattern is valid
-	if len(built) != 1 {
-		return pkg, fmt.Errorf("%s has compiled code, which would fit only this machine, and not %s; %s",
-			name, pythonOf(e), compiledAdvice)
-	}
-	pkg.File, pkg.Channel = built[0], fromLocal
-	if err := p.keepFile(&pkg, filepath.Join(dir, pkg.File)); err != nil {
-		return pkg, err
-	}
-	return p.asWheel(ctx, e, pkg)
 }

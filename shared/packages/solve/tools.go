@@ -143,10 +143,7 @@ func indexOptions(pipSettings string, ofList []string) (options []string) {
 	return options
 }
 
-// reproducible gives the files in a wheel one date, so that the same source gives the same bytes.
-var reproducible = []string{"SOURCE_DATE_EPOCH=315619200"}
-
-func (p *Project) uv(ctx context.Context, args ...string) ([]byte, error) {
+func (p *Project) uv(ctx context.Context, env []string, args ...string) ([]byte, error) {
 	args = slices.Concat(args, []string{"--python", p.tools.python}, p.tools.options)
-	return p.run(ctx, reproducible, p.tools.uv, args...)
+	return p.run(ctx, env, p.tools.uv, args...)
 }

@@ -149,7 +149,7 @@ func (p *Project) solveWheels(
 			return nil, err
 		}
 	}
-	out, err := p.uv(ctx, append([]string{
+	out, err := p.uv(ctx, nil, append([]string{
 		"pip", "compile", in, "--constraints", fileURL(limits), "--format=pylock.toml", "--no-header",
 		"--python-version=" + target.version, "--python-platform=" + target.platform(),
 	}, options...)...)

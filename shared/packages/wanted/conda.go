@@ -1,14 +1,16 @@
 package wanted
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/packages"
 	"consort/shared/usertext"
@@ -29,6 +31,9 @@ var (
 
 // addConda adds a package. isForeign means that the list was exported on another operating system.
 func (r *reader) addConda(at place, text string, isForeign bool) {
+	if !r.accepts(at, text) {
+		return
+	}
 	text = usertext.Trim(text)
 	name, exact := packages.NameIn(text), exported.FindStringSubmatch(otherSubdir.ReplaceAllString(text, "::"))
 	switch {
@@ -63,46 +68,68 @@ func (r *reader) readCondaExport(file, text string) {
 	}
 }
 
+// readEnvironment walks the nodes itself, because the library compares each pair of keys when it fills a struct.
 func (r *reader) readEnvironment(file, text string) {
-	var doc struct {
-		Name, Prefix string
-		Channels     []string
-		Dependencies []yaml.Node
-		Others       map[string]yaml.Node `yaml:",inline"`
+	var doc yaml.Node
+	err := fmt.Errorf("it is larger than %s", config.Size(maxYAML))
+	if len(text) <= maxYAML {
+		err = yaml.Unmarshal([]byte(text), &doc)
 	}
-	if err := yaml.Unmarshal([]byte(text), &doc); err != nil {
-		r.refuse(place{file: file}, "this is no environment of conda: %.200s", err)
+	if err != nil || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
+		r.refuse(place{file: file}, "this is no environment of conda: %.200s", cmp.Or(err, errors.New("it has no keys")))
 		return
 	}
-	for _, key := range slices.Sorted(maps.Keys(doc.Others)) {
-		switch at := (place{file, doc.Others[key].Line}); key {
-		case "variables":
+	keys := map[string]yaml.Node{}
+	for pair := range slices.Chunk(doc.Content[0].Content, 2) {
+		switch at, key, value := (place{file, pair[0].Line}), pair[0].Value, pair[1]; {
+		case keys[key].Kind != 0:
+			r.refuse(at, "the key %.40q is repeated", key)
+		case key == "variables":
 			r.refuse(at, "variables cannot be used; move them to environment in [run] of %s", definition.MainFile)
-		default:
+		case key == "channels" || key == "dependencies":
+			if keys[key] = *value; value.Kind != yaml.SequenceNode && value.Tag != "!!null" {
+				r.refuse(at, "%s must be a list", key)
+			}
+		case key == "name" || key == "prefix":
+			keys[key] = *value
+		case r.accepts(at, key):
 			r.Notes = append(r.Notes, fmt.Sprintf("%s: the key %.40q is not used", at, key))
 		}
 	}
-	r.Channels = slices.DeleteFunc(doc.Channels, func(name string) bool { return name == "nodefaults" })
 
-	// In a list that a person wrote, each version is a requirement. Only an export names the libraries of Python.
-	has := func(names *regexp.Regexp) bool {
-		return slices.ContainsFunc(doc.Dependencies, func(n yaml.Node) bool {
-			return exported.MatchString(n.Value) && names.MatchString(packages.NameIn(n.Value))
-		})
+	for _, n := range keys["channels"].Content {
+		if r.accepts(place{file, n.Line}, n.Value) && n.Value != "nodefaults" {
+			r.Channels = append(r.Channels, n.Value)
+		}
 	}
-	isForeign := has(systemLibrary) && !has(onlyLinux) && (has(otherSystem) || otherPrefix.MatchString(doc.Prefix))
+	isForeign := isForeignExport(keys["dependencies"].Content, keys["prefix"].Value)
 	if isForeign {
 		r.Notes = append(r.Notes, file+" is from macOS or Windows; its versions are kept where Linux has them")
 	}
-	for _, n := range doc.Dependencies {
-		r.addDependency(place{file, n.Line}, &n, isForeign)
+	for _, n := range keys["dependencies"].Content {
+		r.addDependency(place{file, n.Line}, n, isForeign)
 	}
 }
 
 var (
-	systemLibrary = regexp.MustCompile(`^(libcxx|libffi|ca-certificates|ncurses|ucrt|vc)$`)
-	onlyLinux     = regexp.MustCompile(`_linux-`)
+	systemLibrary = regexp.MustCompile(`^(libcxx|libffi|ca-certificates|ncurses|readline|bzip2|tk|ucrt|vc)$`)
+	onlyLinux     = regexp.MustCompile(`_linux-|^libgcc-ng$|^libstdcxx`)
 )
+
+// isForeignExport is false for a list that a person wrote, in which each version is a requirement. Only an export names
+// the libraries of Python.
+func isForeignExport(dependencies []*yaml.Node, prefix string) bool {
+	count := func(names *regexp.Regexp) (found int) {
+		for _, n := range dependencies {
+			if exported.MatchString(n.Value) && names.MatchString(packages.NameIn(n.Value)) {
+				found++
+			}
+		}
+		return found
+	}
+	libraries := count(systemLibrary)
+	return libraries > 0 && count(onlyLinux) == 0 && (libraries >= 3 || count(otherSystem) > 0 || otherPrefix.MatchString(prefix))
+}
 
 func (r *reader) addDependency(at place, n *yaml.Node, isForeign bool) {
 	if n.Kind == yaml.ScalarNode {

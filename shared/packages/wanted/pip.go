@@ -31,7 +31,7 @@ var (
 
 func (r *reader) readRequirements(file, text string, into *[]Requirement) {
 	lines := strings.Split(text, "\n")
-	for i := 0; i < len(lines); i++ {
+	for i := 0; i < len(lines) && r.entries <= maxEntries; i++ {
 		at := place{file, i + 1}
 		var joined strings.Builder
 		for ; ; i++ {
@@ -48,11 +48,15 @@ func (r *reader) readRequirements(file, text string, into *[]Requirement) {
 
 // addPip adds a line of a requirements.txt.
 func (r *reader) addPip(at place, text string, into *[]Requirement) {
+	if !r.accepts(at, text) {
+		return
+	}
 	req := Requirement{Text: usertext.Trim(hashOption.ReplaceAllString(text, "")), Where: at.String()}
 	for _, m := range hashOption.FindAllStringSubmatch(text, -1) {
 		req.Hashes = append(req.Hashes, m[1])
 	}
-	name, flag, source := packages.NameIn(req.Text), option.FindStringSubmatch(req.Text), bySource.FindStringSubmatch(req.Text)
+	name := packages.NameIn(req.Text)
+	flag, source := option.FindStringSubmatch(req.Text), bySource.FindStringSubmatch(req.Text)
 	switch {
 	case flag != nil:
 		r.addOption(at, flag[1], strings.Trim(flag[2], `"'`), into)

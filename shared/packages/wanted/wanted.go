@@ -26,7 +26,7 @@ type List struct {
 	Options     []string // of uv, as --name or --name=value
 	Notes       []string // what is left out or changed
 	From        string   // for packages.Lock
-	Missing     error    // a file of the list does not exist, so the list is not complete
+	Missing     error    // the file of "from" does not exist, so the list is not complete
 }
 
 // Requirement is one entry of a list.
@@ -62,12 +62,34 @@ func (p place) resolve(name string) string {
 
 type reader struct {
 	List
-	read  ReadFile
-	files []string // that were read
-	errs  config.Errors
+	read           ReadFile
+	files          []string // that were read
+	errs           config.Errors
+	bundle         *definition.Bundle
+	bytes, entries int // so far
 }
 
-const maxProblems = 50
+// Limits of a list. A coordinator reads it, too.
+const (
+	maxProblems = 50
+	maxBytes    = config.MaxFile // of all files
+	maxYAML     = 128 << 10
+	maxEntries  = 2 * packages.MaxPackages
+)
+
+// accepts counts an entry, and reports whether it may be read.
+func (r *reader) accepts(at place, text string) bool {
+	switch r.entries++; {
+	case r.entries == maxEntries+1:
+		r.refuse(at, "the list has more than %d entries", maxEntries)
+	case r.entries > maxEntries:
+	case r.bundle.File(at.file) != nil && packages.HasLogin(text):
+		r.refuse(at, "%s", packages.LoginProblem)
+	default:
+		return true
+	}
+	return false
+}
 
 func (r *reader) refuse(at place, format string, args ...any) {
 	if len(r.errs) < maxProblems {
@@ -76,7 +98,7 @@ func (r *reader) refuse(at place, format string, args ...any) {
 }
 
 func readList(b *definition.Bundle, read ReadFile) (*List, error) {
-	table, r := b.Definition.Packages, &reader{read: read}
+	table, r := b.Definition.Packages, &reader{read: read, bundle: b}
 	positions, err := config.Locate(b.File(definition.MainFile).Data)
 	if err != nil {
 		return nil, err
@@ -88,13 +110,15 @@ func readList(b *definition.Bundle, read ReadFile) (*List, error) {
 
 	if table.From != "" {
 		r.readFrom(at("from"), table.From)
-		r.From = r.fingerprint()
 	}
 	for i, text := range table.Conda {
 		r.addConda(at("conda[%d]", i), text, false)
 	}
 	for i, text := range table.Pip {
 		r.addPip(at("pip[%d]", i), text, &r.Pip)
+	}
+	if len(r.files) > 0 {
+		r.From = r.fingerprint()
 	}
 	r.Channels = slices.Concat(table.Channels, r.Channels)
 	if len(r.Conda)+len(r.Pip)+len(r.errs) == 0 && table.Image == "" && r.Missing == nil {
@@ -136,17 +160,20 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ")
 
 // open returns the text of a file that another file names. It reads each file once.
 func (r *reader) open(at place, name string) (file, text string, ok bool) {
-	if file = at.resolve(name); slices.Contains(r.files, file) {
+	if file = at.resolve(name); slices.Contains(r.files, file) || r.bytes > maxBytes {
 		return file, "", false
 	}
 	r.files = append(r.files, file)
-	switch data, err := r.read(file); {
+	data, err := r.read(file)
+	switch r.bytes += len(data); {
+	case errors.Is(err, fs.ErrNotExist) && (len(r.files) > 1 || r.bundle.Definition.Packages.From == ""):
+		r.refuse(at, "%s does not exist, or is missing in files", file)
 	case errors.Is(err, fs.ErrNotExist):
 		r.Missing = config.Errors{{File: at.file, Line: at.line, Problem: file + " does not exist"}}
 	case err != nil:
 		r.refuse(at, "%v", err)
-	case len(data) > config.MaxFile:
-		r.refuse(at, "%s is larger than %s", file, config.Size(config.MaxFile))
+	case r.bytes > maxBytes:
+		r.refuse(at, "with %s, the list is larger than %s", file, config.Size(maxBytes))
 	default:
 		return file, lineEnds.Replace(usertext.Decode(data)), true
 	}
@@ -166,8 +193,20 @@ func Read(b *definition.Bundle, read ReadFile) (*List, error) {
 		return nil, err
 	case d.Lock == nil || d.Lock.Table != d.Packages.Fingerprint():
 		return list, cmp.Or(list.Missing, ErrOutdated)
-	case list.Missing == nil && d.Lock.From != list.From:
+	case list.Missing == nil && (d.Lock.From != list.From || !list.isIn(d.Lock)):
 		return list, ErrOutdated
 	}
 	return list, nil
+}
+
+// isIn reports whether a lock has all named conda packages. A merge in git can drop a line.
+func (l *List) isIn(lock *packages.Lock) bool {
+	locked := map[string]bool{}
+	for _, p := range lock.All() {
+		locked[p.Name] = true
+	}
+	return !slices.ContainsFunc(l.Conda, func(r Requirement) bool {
+		name := packages.NameIn(r.Text)
+		return !locked[name] && !strings.HasPrefix(name, "__") && !strings.Contains(r.Text, name+"*")
+	})
 }

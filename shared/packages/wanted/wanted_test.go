@@ -2,6 +2,7 @@ package wanted
 
 import (
 	"fmt"
+	"io/fs"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,11 +20,17 @@ version = "1"
 title = "Fit"
 run.command = ["true"]
 output = [{ name = "out", main = true, file = "out" }]
-packages.from = "` + from + `"`)})
+packages.from = "` + from + `"
+files = ["` + from + `"]`), from: []byte(files[from])})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return readList(b, func(path string) ([]byte, error) { return []byte(files[path]), nil })
+	return readList(b, func(path string) ([]byte, error) {
+		if files[path] == "" {
+			return nil, fs.ErrNotExist
+		}
+		return []byte(files[path]), nil
+	})
 }
 
 func texts(all []Requirement) (text string) {
@@ -40,6 +47,7 @@ func TestLists(t *testing.T) {
 			"- pip:\n  - -e .\nprefix: /Users/a", "python=3.12|blas=*=mkl|", ".|"},
 		{"mac.yaml", "dependencies:\n  - libcxx=19.1.7=ha82da77_0\n  - libgfortran=5.0.0=13_2_0_hd922786_3\n" +
 			"  - numpy=2.2.2=py313h41a2e72_0\n  - pip:\n      - emcee==3.1.6\n      - pyobjc-core==11.0\n", "numpy~2.2.2|", "emcee==3.1.6|"},
+		{"small.yml", "dependencies: [bzip2=1=h_7, tk=8=h_1, libffi=3=h_5]", "bzip2~1|tk~8|libffi~3|", ""},
 		{"linux.yml", "dependencies:\n- libffi=3.4=h7f_5\n- libgomp=14.2.0=h77_1\n", "libffi=3.4=h7f_5|libgomp=14.2.0=h77_1|", ""},
 		{"env/requirements.txt", "# all\nnumpy >= 2, < 3  # why\n-r more.txt\nsetuptools==80.1\n../lib[fast]\n" +
 			"a[b] @ git+https://example.org/a@v1 ; os_name == 'posix'\nc==1 \\\n  --hash=sha256:" + strings.Repeat("0", 64),
@@ -67,12 +75,16 @@ func TestWhatCannotBeUsedHasItsLine(t *testing.T) {
 		{"r.txt", "# nothing", "definition.toml:7: .*no packages"},
 		{"e.yml", "dependencies:\n- --rc-file=x", "e.yml:2: .*no conda package"},
 		{"e.yml", "dependencies: [a]\nvariables: {A: b}", `e.yml:2: .*\[run\]`},
+		{"r.txt", "emcee\n-r typo.txt", "r.txt:2: typo.txt does not exist"},
+		{"r.txt", "-i https://ada:${TOKEN}@example.org\n-f https://ada:s$cret@example.org", "^r.txt:2: .*login"},
+		{"r.txt", strings.Repeat("a\n", 500_000), "r.txt:3001: .*more than 3000"},
+		{"e.yml", strings.Repeat("a:\n", 40_000), "e.yml:3001: .*more than 3000"},
 		{"s.py", "import os", "s.py:1: .*/// script"},
 		{"s.py", "\n# /// script\n# dependancies = []\n# ///", "s.py:3"},
 		{"s.py", "# /// script\n# [tool.uv.sources]\n# a = { path = '.' }\n# ///", "s.py:2: .*uv export"},
 	} {
 		if _, err := read(t, c.file, map[string]string{c.file: c.text}); !regexp.MustCompile(c.want).MatchString(fmt.Sprint(err)) {
-			t.Errorf("%q gives the error %v, want %s", c.text, err, c.want)
+			t.Errorf("%.80q gives the error %v, want %s", c.text, err, c.want)
 		}
 	}
 }
