@@ -32,6 +32,9 @@ func (c *Config) PackageFolder(p *policy.Packages) environment.Folder {
 // CreatePackageFolder is PackageFolder for one that must exist.
 func (c *Config) CreatePackageFolder(p *policy.Packages) (environment.Folder, error) {
 	folder := c.PackageFolder(p)
+	if err := policy.CheckPackagePath(folder.Dir); err != nil {
+		return environment.Folder{}, err
+	}
 	if err := os.MkdirAll(folder.Dir, 0o700); err != nil {
 		return environment.Folder{}, fmt.Errorf("make the folder for packages: %w", err)
 	}

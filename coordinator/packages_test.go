@@ -75,9 +75,9 @@ func (w packageWorld) code(ref string, list ...string) *definition.Bundle {
 		e.Packages = append(e.Packages, p)
 	}
 	e.Packages[0].Kind = packages.Installer
-	lock := packages.Lock{Table: packages.Table{Conda: []string{"any"}}.Fingerprint(), Environments: []packages.Environment{e}}
+	lock := packages.Lock{Table: packages.Table{Conda: []string{"micromamba"}}.Fingerprint(), Environments: []packages.Environment{e}}
 	name, version, _ := strings.Cut(ref, "@")
-	text := strings.Replace(fmt.Sprintf(stepCode, version, ""), "step", name, 1) + `packages.conda = ["any"]`
+	text := strings.Replace(fmt.Sprintf(stepCode, version, ""), "step", name, 1) + `packages.conda = ["micromamba"]`
 	b, err := definition.FromFiles(map[string][]byte{definition.MainFile: []byte(text), packages.LockFile: lock.Text()})
 	w.must(err)
 	return b
@@ -101,7 +101,8 @@ func (w packageWorld) publish(c *userapi.Client, b *definition.Bundle, draft boo
 
 func (w packageWorld) wantCounted(c *userapi.Client, want int64) {
 	w.T.Helper()
-	if u, err := c.Account(w.T.Context(), ""); err != nil || u.UsedBytes-u.DefinitionBytes != want*packageSize {
+	if u, err := c.Account(w.T.Context(), ""); err != nil || u.UsedBytes-u.DefinitionBytes != want*packageSize ||
+		u.PackageBytes != want*packageSize {
 		w.T.Fatalf("the author uses %+v (%v), want %d packages", u, err, want)
 	}
 }
@@ -164,7 +165,7 @@ func TestHashGivesNoPackage(t *testing.T) {
 func TestOutdatedLockIsRefused(t *testing.T) {
 	withPackages(t, func(w packageWorld) {
 		files := w.code("fit@1", "numpy=2").Contents()
-		files[definition.MainFile] = bytes.Replace(files[definition.MainFile], []byte(`"any"`), []byte(`"scipy"`), 1)
+		files[definition.MainFile] = bytes.Replace(files[definition.MainFile], []byte(`"micromamba"`), []byte(`"scipy"`), 1)
 		for range 2 {
 			b, err := definition.FromFiles(files)
 			w.must(err)

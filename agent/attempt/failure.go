@@ -27,7 +27,8 @@ type Failure struct {
 	// The batch system has refused the job, or would never have started it.
 	Refused bool `json:"refused,omitempty"`
 	// Only with ClassCredential: see siteapi.FailRequest.
-	Credential string `json:"credential,omitempty"`
+	Credential   string `json:"credential,omitempty"`
+	PauseSeconds int64  `json:"pauseSeconds,omitempty"` // see siteapi.FailRequest
 
 	cause error // in this process only; may be nil
 }

@@ -136,6 +136,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	message := siteapi.FailRequest{
 		Class: failure.Class, Message: failure.Message, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
 		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts, Credential: failure.Credential,
+		PauseSeconds: failure.PauseSeconds,
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
 		message.Fragment, err = a.signFragment(outcome, incomplete.hash, facts)

@@ -108,6 +108,6 @@ func (dir folder) launchOffset() int64 {
 }
 
 // softwareFailure allows another attempt, because another node or site may have the software.
-func (a *Attempt) softwareFailure(reason string) error {
+func (a *Attempt) softwareFailure(reason string) *Failure {
 	return failf(definition.ClassSiteTransient, "%s%s", siteapi.SoftwareFailure(a.rt.Site), reasonSuffix(reason))
 }

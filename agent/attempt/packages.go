@@ -67,10 +67,11 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 // installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
 func (a *Attempt) installJob(site *Permission) batch.Spec {
 	has, asked := a.rt.Capabilities(site.Placement), a.lease.Resources
+	longest := cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)
 	return batch.Spec{
-		Owner: a.lease.Owner, Placement: site.Placement,
+		Placement:   site.Placement,
 		DataFolders: a.readOnlyFolders(nil, site), CutNetwork: a.rt.CutsNetwork,
-		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)),
+		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),
 			MemoryBytes: min(InstallMemory, cmp.Or(has.NodeMemoryBytes, InstallMemory)),
@@ -116,7 +117,9 @@ func (a *Attempt) installFailure(err error) error {
 			failure.Until.UTC().Format("15:04 UTC"))
 	}
 	_ = a.dir.write(a.dir.metaFile(stderrFile), []byte(log)) // the disk may be full
-	return a.softwareFailure("the installation of its packages failed: " + failure.Problem)
+	result := a.softwareFailure("the installation of its packages failed: " + failure.Problem)
+	result.PauseSeconds = int64(time.Until(failure.Until).Seconds()) + 1
+	return result
 }
 
 // hiddenPackages returns the folder of all environments if a sandbox must hide it from the job, or "".

@@ -25,8 +25,9 @@ const restFactor = 100
 // check paces the looks at one installation.
 type check struct {
 	sync.Mutex
-	began time.Time
-	took  time.Duration
+	began  time.Time
+	took   time.Duration
+	glance string // at that time
 }
 
 func (s *Store) checkOf(dir string) *check {
@@ -45,7 +46,7 @@ func (s *Store) Check(dir string, isUrgent bool) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && in.State != siteapi.Installed:
 		return ErrChanged
-	case err != nil, c.began.After(asked), !isUrgent && time.Since(c.began) < restFactor*c.took:
+	case err != nil, c.began.After(asked), !isUrgent && time.Since(c.began) < restFactor*c.took && glanceAt(dir) == c.glance:
 		return err
 	}
 	found, err := c.survey(dir)
@@ -60,6 +61,17 @@ func (s *Store) Check(dir string, isUrgent bool) error {
 	return errors.Join(ErrChanged, f.save(&in))
 }
 
+// glanceAt returns the times of the folders from which a missing file would be replaced by one of the site in silence.
+// Each job can afford that.
+func glanceAt(dir string) (times string) {
+	for _, name := range []string{".", "bin", "lib"} {
+		if info, err := jobfile.Refresh(filepath.Join(Prefix(dir), name)); err == nil {
+			times += info.ModTime().String()
+		}
+	}
+	return times
+}
+
 // contents is the result of a look at all files.
 type contents struct {
 	bytes, files int64
@@ -68,11 +80,12 @@ type contents struct {
 
 // survey leaves caches out of the stamp. Programs write them if they run as root, whom no mode stops.
 func (c *check) survey(dir string) (found contents, err error) {
-	began, prefix, h := time.Now(), Prefix(dir), sha256.New()
+	began, h := time.Now(), sha256.New()
 	_, _ = jobfile.Refresh(dir) // the walk reports what is missing
-	err = filepath.Walk(prefix, func(path string, info fs.FileInfo, err error) error {
-		path = path[len(prefix):]
-		isCache := strings.Contains(path, "/__pycache__/") || strings.HasPrefix(path, "/var/cache/")
+	c.glance = glanceAt(dir)
+	err = filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		path = path[len(dir):]
+		isCache := strings.Contains(path, "/__pycache__/") || strings.HasPrefix(path, "/env/var/cache/")
 		if err != nil && !isCache {
 			return err
 		}

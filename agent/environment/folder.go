@@ -16,8 +16,6 @@ import (
 
 	"consort/agent/jobfile"
 	"consort/shared/atomicfile"
-	"consort/shared/packages"
-	"consort/shared/siteapi"
 )
 
 // ErrInUse means that an environment cannot be removed.
@@ -42,7 +40,7 @@ type Installation struct {
 	Stamp   string    `json:"stamp,omitempty"`   // see survey
 	Problem string    `json:"problem,omitempty"` // of a failure
 	Log     string    `json:"log,omitempty"`     // of a failure
-	Policy  string    `json:"policy,omitempty"`  // a failure is tried again at once under another policy
+	Policy  string    `json:"policy,omitempty"`  // see Request.policy; a failure holds only for it
 }
 
 // Folder has the environments of one site.
@@ -167,56 +165,4 @@ func (f Folder) Remove(name string) error {
 
 func (f Folder) removeFiles(name string) error {
 	return errors.Join(jobfile.RemoveAll(f.jobDir(name), f.jobDir(name)), jobfile.RemoveAll(f.dir(name), f.dir(name)))
-}
-
-// RemoveRubbish removes what kills have left. What cannot be removed stays for the next time.
-func (f Folder) RemoveRubbish() {
-	entries, _ := os.ReadDir(f.Dir)
-	for _, entry := range entries {
-		name := strings.TrimSuffix(entry.Name(), ".gone")
-		if !validName.MatchString(name) {
-			continue
-		}
-		if in, err := f.read(name); errors.Is(err, fs.ErrNotExist) || err == nil && in.State == Changed {
-			_ = f.Remove(name)
-		} else if in.State == siteapi.InstallFailed {
-			_ = f.removeFiles(name)
-		}
-	}
-}
-
-// keepFailures is how long the log of a failure is kept.
-const keepFailures = 7 * 24 * time.Hour
-
-// makeRoom removes unused installations, the oldest first, until all fit the limits together with next. If that is not
-// enough, it removes none, and fails with ErrInUse.
-func (f Folder) makeRoom(next *Installation, limits *packages.Offer) error {
-	f.RemoveRubbish()
-	all, err := f.List("")
-	users, usersErr := f.Users()
-	if err := errors.Join(err, usersErr); err != nil {
-		return err
-	}
-	all = slices.DeleteFunc(all, func(in Installation) bool { return in.Name == next.Name })
-	bytes, files := next.Bytes, next.Files
-	for _, in := range all {
-		bytes, files = bytes+in.Bytes, files+in.Files
-	}
-
-	var chosen []string
-	for _, in := range all {
-		isFailed, isOld := in.State == siteapi.InstallFailed, time.Since(in.Used) > keepFailures
-		if isFailed && (in.ID == next.ID || isOld) || !isFailed && users[in.Name] == 0 && limits.Excess(bytes, files) != "" {
-			chosen, bytes, files = append(chosen, in.Name), bytes-in.Bytes, files-in.Files
-		}
-	}
-	if limits.Excess(bytes, files) != "" {
-		return ErrInUse
-	}
-	for _, name := range chosen {
-		if err := f.Remove(name); err != nil {
-			return err
-		}
-	}
-	return nil
 }

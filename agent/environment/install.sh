@@ -19,11 +19,17 @@ set -- tmp/files/*.whl
 [ ! -e "$1" ] || PIP_CONFIG_FILE=/dev/null "$prefix/bin/python" -m pip install --no-index --no-deps --no-compile \
 	--no-cache-dir --no-warn-script-location --disable-pip-version-check "$@"
 
-# Jobs cannot write compiled modules. Some packages have files that are not valid Python.
-for modules in "$prefix"/lib/python3.*; do
-	[ -h "$modules" ] || [ ! -d "$modules" ] ||
-		"$prefix/bin/python" -W ignore -m compileall -qq -j 2 -x '/site-packages/.*/tests/' "$modules" || :
-done
+# Jobs cannot write compiled modules, so those that a package lacks are made now. Jobs do not run pip or tests. Some
+# packages have files that are not valid Python.
+[ ! -x "$prefix/bin/python3" ] || "$prefix/bin/python3" -c '
+import importlib.util, os, sysconfig
+for folder, folders, files in os.walk(sysconfig.get_path("stdlib")):
+    folders[:] = [name for name in folders if name not in ("pip", "tests", "idlelib")]
+    for path in (os.path.join(folder, name) for name in files if name.endswith(".py")):
+        compiled = importlib.util.cache_from_source(path)
+        if not os.path.exists(compiled) or open(compiled, "rb").read(5)[4:] == b"\0":  # not checked by a hash
+            print(path, end="\0")
+' | xargs -0 -r -n 400 -P 2 "$prefix/bin/python3" -W ignore -m compileall -qq || :
 wait
 rm -rf tmp
 chmod -R a-w "$prefix"

@@ -38,6 +38,7 @@ func (r *Request) spec(in *Installation) batch.Spec {
 	s, dir := r.Job, r.jobDir(in.Name)
 	s.Name, s.Job, s.Epoch, s.OwnBatchJob = ids.BatchName(in.Job, 1), in.Job, 1, true
 	s.Dir, s.WorkDir, s.TmpDir = filepath.Join(dir, "meta"), filepath.Join(dir, "work"), filepath.Join(dir, "tmp")
+	s.Owner = "the packages of " + r.Code
 	s.Wrapper = filepath.Join(s.Dir, batch.WrapperFile)
 	s.CacheDir, s.DataFolders = r.dir(in.Name), append(slices.Clone(s.DataFolders), r.Dir)
 	return s
@@ -113,6 +114,7 @@ func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew 
 		}
 	}
 
+	s.Logger.Info("a batch job installs packages", "code", r.Code, "batch", job.Ref().ID, "folder", r.dir(in.Name))
 	end := r.await(ctx, job, changed)
 	if end.Ended {
 		return r.outcome(in, end)
@@ -157,8 +159,8 @@ func (r *Request) runHere(ctx context.Context, in *Installation) error {
 	if err != nil || ctx.Err() != nil {
 		return cmp.Or[error](context.Cause(ctx), r.failure(in, cmp.Or(ran, err).Error()))
 	}
-	end := batch.Record{Ended: true, Cause: exit.Cause, ExitCode: exit.Code(), Signal: exit.Signal(), Reason: exit.Problem()}
-	if end.Reason != "" {
+	end := batch.Record{Ended: true, Cause: exit.Cause, ExitCode: exit.Code(), Signal: exit.Signal()}
+	if end.Reason = exit.Problem(); end.Reason != "" {
 		end.Cause = batch.Unknown
 	}
 	return r.outcome(in, end)
@@ -172,11 +174,12 @@ func (r *Request) outcome(in *Installation, end batch.Record) error {
 	}
 	f := r.failure(in, "")
 	f.mayPass = end.Cause == batch.Exited && end.ExitCode == 0 ||
-		slices.Contains([]batch.Cause{batch.Preempted, batch.NodeFailed, batch.Unknown}, end.Cause)
+		slices.Contains([]batch.Cause{batch.Cancelled, batch.Preempted, batch.NodeFailed, batch.Unknown}, end.Cause)
 	if log := strings.TrimSpace(f.Log); end.Cause == batch.Exited && end.ExitCode != 0 {
 		f.Problem = cmp.Or(end.Reason, usertext.Shorten(strings.TrimSpace(log[strings.LastIndex(log, "\n")+1:]), 300))
 	}
-	f.Problem = cmp.Or(f.Problem, doubt, strings.TrimSpace(fmt.Sprintf("the installer has not finished (%s) %s", end.Cause, end.Reason)))
+	f.Problem = cmp.Or(f.Problem, doubt,
+		strings.TrimSpace(fmt.Sprintf("the installer has not finished (%s) %s", end.Cause, end.Reason)))
 	return f
 }
 

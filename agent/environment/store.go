@@ -28,7 +28,9 @@ import (
 
 const (
 	// failurePause is how long jobs get the failure of an installation instead of a new one.
-	failurePause = 10 * time.Minute
+	failurePause = 3 * time.Minute
+	// otherPlacementWait is how long jobs wait for an installation in another partition, whose queue may be long.
+	otherPlacementWait = 5 * time.Minute
 	// maxTries limits the installations for one job that end without an answer of the installer.
 	maxTries = 3
 
@@ -41,7 +43,7 @@ type Store struct {
 	IsLocal bool // the batch system is local
 	Logger  *slog.Logger
 
-	turns  sync.Map   // of *turn, by the id of an environment
+	turns  sync.Map   // of *turn, by environment and Request.policy
 	checks sync.Map   // of *check, by the folder of an installation
 	room   sync.Mutex // held from a look at the room until a record takes it
 	known  atomic.Pointer[[]siteapi.Environment]
@@ -62,7 +64,7 @@ type Request struct {
 	Code        string // name@version
 	Attempt     string // its folder
 	LoginNode   bool
-	// Job has the placement, resources, run limit, owner and read-only folders for a batch job.
+	// Job has the placement, resources, run limit and read-only folders for a batch job.
 	Job batch.Spec
 
 	// Fetch writes a package, and checks its SHA-256. It is called for several at a time.
@@ -88,8 +90,9 @@ func (r *Request) showReason() {
 	}
 }
 
+// policy identifies where and how the request would install.
 func (r *Request) policy() string {
-	return packages.Fingerprint([]any{r.Offer, r.LoginNode, r.Job.Placement})
+	return packages.Fingerprint([]any{r.Offer, r.LoginNode, r.Job.Placement, r.Job.Resources.GPUs})
 }
 
 // Failure is the error of an installation that has failed.
@@ -108,7 +111,7 @@ func Prefix(dir string) string { return filepath.Join(dir, "env") }
 // Provide returns the folder of a complete installation, which stays for as long as the attempt's folder. The error is a
 // Failure, or one of the disk, of Fetch or of ctx.
 func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) {
-	found, _ := s.turns.LoadOrStore(r.Environment.ID, &turn{held: make(chan struct{}, 1)})
+	found, _ := s.turns.LoadOrStore(r.Environment.ID+r.policy(), &turn{held: make(chan struct{}, 1)})
 	r.turn, r.observe = found.(*turn), retry.Observe(ctx)
 	defer r.observe(nil)
 	r.turn.waiting.Add(1)
@@ -129,6 +132,12 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 	}()
 
 	in, err := s.find(&r)
+	for errors.Is(err, errElsewhere) {
+		r.waitsFor(installing)
+		if err = retry.Sleep(ctx, time.Second); err == nil {
+			in, err = s.find(&r)
+		}
+	}
 	if err == nil && in.State != siteapi.Installed {
 		err = s.install(ctx, &r, &in)
 		s.Refresh(r.Folder)
@@ -139,12 +148,21 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 	return r.dir(in.Name), err
 }
 
+var errElsewhere = errors.New("a job of another rule has begun the installation")
+
 // find takes an installation that is complete or under way. Its state is empty if there is none.
 func (s *Store) find(r *Request) (Installation, error) {
 	all, err := r.List(r.Environment.ID[:8])
+	all = slices.DeleteFunc(all, func(in Installation) bool { return in.ID != r.Environment.ID })
+	hasWhole := slices.ContainsFunc(all, func(in Installation) bool { return in.State == siteapi.Installed })
 	for _, in := range slices.Backward(all) {
 		switch {
-		case in.ID != r.Environment.ID:
+		case hasWhole && in.State != siteapi.Installed:
+		case in.State == siteapi.Installing && in.Policy != r.policy():
+			if other, ok := s.turns.Load(in.ID + in.Policy); ok && other.(*turn).waiting.Load() > 0 &&
+				time.Since(in.Began) < otherPlacementWait {
+				err = errElsewhere
+			}
 		case in.isPaused() && in.Policy == r.policy():
 			return in, &Failure{Problem: in.Problem, Log: in.Log, Until: in.Used.Add(failurePause)}
 		case in.State == siteapi.Installed || in.State == siteapi.Installing:
@@ -186,14 +204,20 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 
 		Release(r.Attempt)
 		failure, isFailure := errors.AsType[*Failure](err)
-		if isFailure && ctx.Err() == nil && (!failure.mayPass || try == maxTries) {
+		triesAgain := isFailure && failure.mayPass && try < maxTries
+		if r.isDiskFull(err) && ctx.Err() == nil {
+			if triesAgain = r.freeDisk(in); isFailure {
+				failure.Problem = "the disk for packages is full, or its quota: " + failure.Problem
+			}
+		}
+		if isFailure && ctx.Err() == nil && !triesAgain {
 			s.fail(r, in, failure)
 			return failure
 		}
 		if removal := errors.Join(os.RemoveAll(r.record(in.Name)), r.removeFiles(in.Name)); removal != nil {
 			s.Logger.Warn("cannot remove an unfinished environment", "error", removal)
 		}
-		if in.State = ""; !isFailure || ctx.Err() != nil {
+		if in.State = ""; !triesAgain || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		s.Logger.Warn("the installation of packages was interrupted; beginning again", "code", r.Code, "error", err)
@@ -208,7 +232,7 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 	e := r.Environment
 	*in = Installation{
 		Name: e.ID[:8] + "-" + strings.ToLower(rand.Text()[:6]), ID: e.ID, Code: r.Code, State: siteapi.Installing,
-		Bytes: max(e.Bytes, packages.Size(e.Packages)), Files: e.Files, Began: time.Now(),
+		Bytes: max(e.Bytes, packages.Size(e.Packages)), Files: e.Files, Began: time.Now(), Policy: r.policy(),
 	}
 	if excess := r.Offer.Excess(in.Bytes, in.Files); excess != "" {
 		return &Failure{Problem: excess}
@@ -264,7 +288,7 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 // fail removes the files first, because the disk may be full.
 func (s *Store) fail(r *Request, in *Installation, f *Failure) {
 	in.State, in.Bytes, in.Files = siteapi.InstallFailed, 0, 0
-	in.Problem, in.Log, in.Policy, f.Until = f.Problem, f.Log, r.policy(), time.Now().Add(failurePause)
+	in.Problem, in.Log, f.Until = f.Problem, f.Log, time.Now().Add(failurePause)
 	s.Logger.Warn(`cannot install packages; "consort-agent packages ls" has the log`, "code", r.Code,
 		"error", errors.Join(f, r.removeFiles(in.Name), r.save(in)))
 }

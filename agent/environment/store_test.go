@@ -128,3 +128,36 @@ func TestHalfEnvironmentIsNotUsed(t *testing.T) {
 		s.want(2, "a")
 	})
 }
+
+func TestFullDiskRemovesUnused(t *testing.T) {
+	inSite(t, func(s *site) {
+		old := s.start("job", "a")
+		r := s.request("job", "b")
+		r.Fetch = func(context.Context, packages.Package, io.Writer) error {
+			if _, err := os.Stat(old); err == nil {
+				return syscall.EDQUOT
+			}
+			return nil
+		}
+		if _, err := s.Provide(s.Context(), r); err != nil {
+			s.Errorf("got %v, want that the unused environment makes room", err)
+		}
+		s.want(1, "b")
+	})
+}
+
+func TestOtherPartitionIsNotAwaitedForEver(t *testing.T) {
+	inSite(t, func(s *site) {
+		stuck := s.request("first", "a")
+		stuck.Job.Placement.Partition = "down"
+		stuck.Fetch = func(context.Context, packages.Package, io.Writer) error { time.Sleep(time.Hour); return nil }
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() { s.Provide(s.Context(), stuck) })
+		synctest.Wait()
+		began := time.Now()
+		if s.start("second", "a"); time.Since(began).Round(time.Minute) != otherPlacementWait {
+			s.Errorf("the job has waited %v, want %v", time.Since(began), otherPlacementWait)
+		}
+	})
+}

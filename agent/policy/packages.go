@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -39,6 +41,9 @@ func (p *Packages) problems() []problem {
 		return nil
 	}
 	all := mountProblems("packages.path", p.Path)
+	if err := CheckPackagePath(p.Path); err != nil {
+		all = append(all, problem{"packages.path", err.Error()})
+	}
 	if p.MaxSize <= 0 || p.MaxFiles <= 0 {
 		all = append(all, problem{"packages", `needs both limits, such as max_size = "20 GB" and max_files = 500000`})
 	}
@@ -49,4 +54,12 @@ func (p *Packages) problems() []problem {
 		all = append(all, problem{"packages.glibc", `must be a version such as "2.28"`})
 	}
 	return all
+}
+
+// CheckPackagePath refuses a folder that would break the "#!" lines of scripts. A shell then runs the next one in PATH.
+func CheckPackagePath(path string) error {
+	if strings.ContainsFunc(path, unicode.IsSpace) {
+		return fmt.Errorf("%q has a blank, with which the scripts of conda packages do not work; choose another folder", path)
+	}
+	return nil
 }

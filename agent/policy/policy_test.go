@@ -265,6 +265,7 @@ func TestErrorsHaveLines(t *testing.T) {
 		"format = 1\n[software.a]\nversion = \"1\\n\"":                {"policy.toml:3: software.a.version: "},
 		"format = 1\n[software.a]\nmodules = ['gcc fftw']":            {"policy.toml:3: software.a.modules[0]: "},
 		"format = 1\n[software.a]\nconda = 'astro'":                   {"policy.toml:3: software.a.conda: "},
+		"format = 1\n[packages]\npath = '/a b'":                       {"policy.toml:2: packages: ", "policy.toml:3: packages.path: "},
 		"format = 1\n[software.a]\nfrom = '/a.sif'":                   {"policy.toml:2: software.a.container: "},
 		"format = 1\n[software.a]\ncontainer = 'podman'\nfrom = 'a'":  {"policy.toml:2: software.a.image: "},
 		"format = 1\n[software.a]\nimage = 'sha256:12'":               {"policy.toml:3: software.a.image: "},

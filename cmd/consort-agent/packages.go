@@ -38,7 +38,8 @@ func openPackages(configFile string) (environment.Folder, *policy.Packages, erro
 	}
 	p, err := policy.Load(site.Policy)
 	if err != nil || p.Packages == nil {
-		return environment.Folder{}, nil, cmp.Or(err, fmt.Errorf("%s has no [packages], so the site installs none", site.Policy))
+		return environment.Folder{}, nil, cmp.Or(err,
+			fmt.Errorf("%s has no [packages], so the site installs none", site.Policy))
 	}
 	return site.PackageFolder(p.Packages), p.Packages, nil
 }

@@ -91,6 +91,7 @@ type Account struct {
 	UsedJobs, UsedBytes int64
 	DefinitionBytes     int64 // the part of UsedBytes for files of definitions
 	CoreSeconds         int64 // of the last weeks; see state.Usage
+	PackageBytes        int64 // the part of UsedBytes for packages
 }
 
 // Account returns the account of a user; an empty name is anonymous. Users can read their own one; with a
@@ -115,6 +116,7 @@ func (s *Service) Account(ctx context.Context, p auth.Principal, name string) (*
 	err := s.cfg.State.View(func(v *state.View) error {
 		used, err := v.Usage(name)
 		a.UsedJobs, a.UsedBytes, a.DefinitionBytes = used.GetJobs(), used.GetBytes(), used.GetDefinitionBytes()
+		a.PackageBytes = used.GetPackageBytes()
 		if err != nil {
 			return err
 		}

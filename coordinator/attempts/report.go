@@ -70,7 +70,7 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
-	delay := retryDelay(a.Epoch)
+	delay := max(retryDelay(a.Epoch), min(r.PauseSeconds, maxRetryDelay))
 	if elsewhere = elsewhere || isWrongSite; elsewhere {
 		delay = 0
 	}
@@ -86,7 +86,9 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 }
 
 // retryDelay is 5 s after the first attempt, doubled with each further one, at most 5 min.
-func retryDelay(epoch uint64) (seconds int64) { return min(int64(5)<<min(epoch-1, 6), 300) }
+func retryDelay(epoch uint64) (seconds int64) { return min(int64(5)<<min(epoch-1, 6), maxRetryDelay) }
+
+const maxRetryDelay = 300 // seconds
 
 // Close ends a cancelled attempt with its last facts.
 func (s *Service) Close(ctx context.Context, a Attempt, r siteapi.CloseRequest) (siteapi.Answer, error) {

@@ -217,7 +217,9 @@ func (s *Service) DeletePackages(ctx context.Context, p auth.Principal, ref stri
 }
 
 // ReleasePackages releases the packages whose versions are gone, and those of publications that failed before a time.
-func ReleasePackages(ctx context.Context, log command.Log, view func(func(*state.View) error) error, beforeUs int64) error {
+func ReleasePackages(
+	ctx context.Context, log command.Log, view func(func(*state.View) error) error, beforeUs int64,
+) error {
 	if err := log.WaitRead(ctx); err != nil {
 		return err
 	}

@@ -352,7 +352,8 @@ func (f *JobFilter) matchesAttempts(attempts []*state.Attempt, wanted [][]string
 		site = site || a.Site == f.Site
 		image = image || a.GetFacts().GetImage() == f.Image
 		for _, s := range a.GetFacts().GetSoftware() {
-			software = software || slices.ContainsFunc(wanted, func(w []string) bool { return w[0] == s.Name && w[1] == s.Version })
+			software = software ||
+				slices.ContainsFunc(wanted, func(w []string) bool { return w[0] == s.Name && w[1] == s.Version })
 		}
 	}
 	return site && image && software

@@ -100,7 +100,8 @@ func (t *tx) updateUsage(before, after *Job) {
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
-	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.computingAt(t.now) == (Computing{}) {
+	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.PackageBytes == 0 &&
+		u.computingAt(t.now) == (Computing{}) {
 		t.delete(keyUsage(owner))
 		return
 	}
@@ -146,6 +147,9 @@ func (u *Usage) OverLimitText(bytes, limit int64) string {
 	what, advice := "jobs", "old jobs"
 	if u.DefinitionBytes > 0 {
 		what, advice = "jobs and codes", "old jobs or drafts"
+	}
+	if u.PackageBytes > 0 {
+		advice += ", or the packages of withdrawn versions with consort definition rm --packages"
 	}
 	if u.Uploads > 0 {
 		advice += ", or the uploads that consort upload ls shows"

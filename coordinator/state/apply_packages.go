@@ -50,7 +50,18 @@ func (t *tx) countPackage(set *PackageSet, sha string, change int32) int64 {
 	if !t.get(keyContent(sha), file) || set.Owner == command.PrincipalLeader {
 		return 0
 	}
-	return int64(change) * t.countJobOf(set.Owner, []*command.Input{{Sha256: sha, Size: file.Size}}, int64(change))
+	bytes := t.countJobOf(set.Owner, []*command.Input{{Sha256: sha, Size: file.Size}}, int64(change))
+	k, owned := keyOwnedInput(set.Owner, file.Size, sha), new(OwnedInput)
+	if t.get(k, owned) {
+		owned.PackageSets += change
+		t.put(k, owned)
+	}
+	if isFirstOrLast := owned.PackageSets == max(0, change); isFirstOrLast {
+		used := t.usage(set.Owner)
+		used.PackageBytes += int64(change) * file.Size
+		t.saveUsage(set.Owner, used)
+	}
+	return int64(change) * bytes
 }
 
 func (t *tx) releasePackages(c *command.ReleasePackages) *command.Result {

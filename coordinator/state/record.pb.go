@@ -2503,8 +2503,9 @@ func (x *DraftUse) GetUsedUs() int64 {
 // OwnedInput counts the jobs of one owner that have a file or folder as input.
 type OwnedInput struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`        // the uploads together count as one
-	Uploads       []string               `protobuf:"bytes,320,rep,name=uploads,proto3" json:"uploads,omitempty"` // ids of those that keep the file until a job or sweep has it
+	Jobs          int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`                                    // the uploads together count as one
+	Uploads       []string               `protobuf:"bytes,320,rep,name=uploads,proto3" json:"uploads,omitempty"`                             // ids of those that keep the file until a job or sweep has it
+	PackageSets   int32                  `protobuf:"varint,680,opt,name=package_sets,json=packageSets,proto3" json:"package_sets,omitempty"` // how many of the jobs are a PackageSet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2551,6 +2552,13 @@ func (x *OwnedInput) GetUploads() []string {
 		return x.Uploads
 	}
 	return nil
+}
+
+func (x *OwnedInput) GetPackageSets() int32 {
+	if x != nil {
+		return x.PackageSets
+	}
+	return 0
 }
 
 // Upload is a file that a user sends in pieces; see apply_uploads.go.
@@ -4497,6 +4505,7 @@ type Usage struct {
 	GpuSeconds      int64                  `protobuf:"varint,620,opt,name=gpu_seconds,json=gpuSeconds,proto3" json:"gpu_seconds,omitempty"`              // the same for GPUs; from level 12
 	Uploads         int64                  `protobuf:"varint,320,opt,name=uploads,proto3" json:"uploads,omitempty"`                                      // records of Upload
 	Week            int64                  `protobuf:"varint,4,opt,name=week,proto3" json:"week,omitempty"`                                              // in which core_seconds was changed last; see weekOf
+	PackageBytes    int64                  `protobuf:"varint,680,opt,name=package_bytes,json=packageBytes,proto3" json:"package_bytes,omitempty"`        // the part of bytes for packages; from level 12
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4583,6 +4592,13 @@ func (x *Usage) GetUploads() int64 {
 func (x *Usage) GetWeek() int64 {
 	if x != nil {
 		return x.Week
+	}
+	return 0
+}
+
+func (x *Usage) GetPackageBytes() int64 {
+	if x != nil {
+		return x.PackageBytes
 	}
 	return 0
 }
@@ -5839,11 +5855,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rdeleted_draft\x18\x02 \x01(\x05R\fdeletedDraft\x12#\n" +
 	"\rfreed_aliases\x18\x03 \x03(\tR\ffreedAliases\"#\n" +
 	"\bDraftUse\x12\x17\n" +
-	"\aused_us\x18\x01 \x01(\x03R\x06usedUs\";\n" +
+	"\aused_us\x18\x01 \x01(\x03R\x06usedUs\"_\n" +
 	"\n" +
 	"OwnedInput\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
-	"\auploads\x18\xc0\x02 \x03(\tR\auploads\"\xc8\x01\n" +
+	"\auploads\x18\xc0\x02 \x03(\tR\auploads\x12\"\n" +
+	"\fpackage_sets\x18\xa8\x05 \x01(\x05R\vpackageSets\"\xc8\x01\n" +
 	"\x06Upload\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -6053,7 +6070,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12 \n" +
 	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
 	"byOperator\x12&\n" +
-	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xeb\x01\n" +
+	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\x91\x02\n" +
 	"\x05Usage\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
 	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
@@ -6063,7 +6080,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vgpu_seconds\x18\xec\x04 \x01(\x03R\n" +
 	"gpuSeconds\x12\x19\n" +
 	"\auploads\x18\xc0\x02 \x01(\x03R\auploads\x12\x12\n" +
-	"\x04week\x18\x04 \x01(\x03R\x04week\"\xd3\x01\n" +
+	"\x04week\x18\x04 \x01(\x03R\x04week\x12$\n" +
+	"\rpackage_bytes\x18\xa8\x05 \x01(\x03R\fpackageBytes\"\xd3\x01\n" +
 	"\n" +
 	"AuditEntry\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x16\n" +

@@ -44,6 +44,9 @@ func (b *builder) addSoftware(id QName, a *Attempt) {
 		program := SoftwareID(s.Name, s.Version)
 		b.add(Statement{Kind: Entity, ID: program, Attrs: softwareAttributes(&s, voprovTerm("version"))})
 		b.addInfluence(id, program, typeRelated)
+		if len(s.Packages) > 0 && a == &b.job.Attempts[len(b.job.Attempts)-1] { // so that they show without the steps
+			b.addInfluence(b.jobID, program, typeRelated)
+		}
 	}
 }
 

@@ -241,6 +241,8 @@ type FailRequest struct {
 	Refused bool `json:"refused,omitempty"`
 	// Credential is set with definition.ClassCredential: the name of the one that the file of a LinkRequest needs.
 	Credential string `json:"credential,omitempty"`
+	// PauseSeconds is for how long this site would give another attempt the same answer.
+	PauseSeconds int64 `json:"pauseSeconds,omitempty"`
 }
 
 // MemoryFailure begins the Message of an attempt that was killed for memory. Agents of all releases write it, so the

@@ -37,6 +37,7 @@ type Account struct {
 	UsedBytes int64 `json:"usedBytes"` // of inputs, results and definitions
 	// DefinitionBytes is the part of UsedBytes for the files of definitions that the user has uploaded.
 	DefinitionBytes int64 `json:"definitionBytes,omitempty"`
+	PackageBytes    int64 `json:"packageBytes,omitempty"` // likewise, for their packages
 	// CoreSeconds is the number of cores times the run time of all jobs. It is halved at the end of each week.
 	CoreSeconds int64 `json:"coreSeconds"`
 }

@@ -172,7 +172,8 @@ type jobView struct {
 func (s *Sandbox) command(job jobView, argv ...string) []string {
 	// The user namespace prevents the job from reading the agent's files through /proc/PID/root.
 	all := []string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}
-	all = slices.Concat(all, s.protectingMounts(slices.Concat(job.data, job.inPlace)), job.options, mounts("--bind", job.folders))
+	all = slices.Concat(all, s.protectingMounts(slices.Concat(job.data, job.inPlace)), job.options,
+		mounts("--bind", job.folders))
 	for _, dir := range job.hidden {
 		all = append(all, "--tmpfs", dir)
 	}

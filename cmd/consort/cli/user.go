@@ -94,6 +94,9 @@ func (a *App) printAccount(account *userapi.Account) error {
 	}
 	jobs, size := limitTexts(account.MaxJobs, account.MaxBytes)
 	heading := []string{"NAME", "ROLES", "GROUPS", "JOBS", "MAX JOBS", "SIZE", "MAX SIZE", "CORE-HOURS"}
+	if account.PackageBytes > 0 {
+		defer a.notify("SIZE includes %s for their packages; see consort definition rm --help.", bytesText(account.PackageBytes))
+	}
 	if account.DefinitionBytes > 0 {
 		defer a.notify("SIZE includes %s for the files of codes and drafts.", bytesText(account.DefinitionBytes))
 	}

@@ -108,6 +108,8 @@ func TestPackagesTravel(t *testing.T) {
 		t.Errorf("local gives %q and Slurm %q, want equal results", a, b)
 	}
 
+	o.says(o.consort+"prov export "+first, "conda-forge::rebound=", "index::emcee=")
+
 	o.says(`sed -i s/first/second/ fit/mylib/mylib.py; sed -i 's/"1"/"2"/' fit/definition.toml`)
 	o.says(o.consort+"definition publish fit", "Sending mylib-0.3-py3-none-any.whl")
 	o.says(o.agentOf("here")+"allow --yes fit", "\n- mylib 0.3", "\n+ mylib 0.3")
@@ -163,21 +165,20 @@ func TestInstallationFails(t *testing.T) {
 	o := newIsland(t)
 	o.publish("square")
 
-	// This disk has room for the packages and their installer, and not for the environment.
+	// No program can start from this disk.
 	here := o.site["here"]
 	here.agent.stop()
 	enter := here.enter
 	here.enter = slices.Concat([]string{"unshare", "--mount", "sh", "-ec",
-		`install -d -m 777 "$0"; mount -t tmpfs -o nr_inodes=40 none "$0"; exec "$@"`, here.dir + "/packages"}, enter)
+		`install -d -m 777 "$0"; mount -t tmpfs -o noexec none "$0"; exec "$@"`, here.dir + "/packages"}, enter)
 	o.startSite(here, o.programs)
-	o.says(o.consort + "site close cluster")
-	job := o.submit("square -p n=4")
-	o.until(o.consort+"definition show square", "The end of the log at here")
-	o.says(o.consort + "site open cluster")
-	if got := o.result(job); got != "16" {
-		t.Errorf("the other site gives %q, want 16", got)
-	}
-	o.says(o.consort+"job logs --stderr --attempt 1 "+job, "libmamba")
+	o.until(o.consort+"definition publish square", "can run it: cluster, here")
+	o.says(o.consort+"sweep submit square --name both --each n=lin:1:8:8", "8") // more than one site has slots
+	o.until(o.consort+"definition show square", "micromamba: Permission denied")
+	bound := o.submit("square --site here")
+	o.until(o.consort+"job logs --stderr --attempt 1 "+bound, "micromamba: Permission denied")
+	o.until(o.consort+"sweep table both | grep -c COMPLETED", "8")
+	o.says(o.consort+"job get "+bound, "QUEUED")
 
 	here.agent.stop()
 	here.enter = enter
@@ -187,7 +188,9 @@ func TestInstallationFails(t *testing.T) {
 	o.wantInstallations("here", 1)
 
 	// Somebody damages the environment.
-	o.says("echo exit 1 | tee here/packages/*/*/env/bin/jq")
-	o.result(o.submit("square --site here"))
+	o.says("rm here/packages/*/*/env/bin/jq")
+	job := o.submit("square --site here")
+	o.result(job)
+	o.says(o.consort+"job logs "+job, "/env/bin/jq")
 	o.wantInstallations("here", 2)
 }

@@ -99,7 +99,7 @@ func (h *Handlers) getAccount(c *fiber.Ctx) error {
 func accountView(a *accounts.Account) userapi.Account {
 	view := userapi.Account{
 		User: userView(a.User), Anonymous: a.User == nil, UsedJobs: a.UsedJobs, UsedBytes: a.UsedBytes,
-		DefinitionBytes: a.DefinitionBytes, CoreSeconds: a.CoreSeconds,
+		DefinitionBytes: a.DefinitionBytes, PackageBytes: a.PackageBytes, CoreSeconds: a.CoreSeconds,
 	}
 	view.MaxJobs, view.MaxBytes = a.MaxJobs, a.MaxBytes
 	return view

@@ -44,7 +44,7 @@ func (h *Handlers) provenanceRoutes() []*route.Route {
 			With(byCursor, byLimit).Gives(userapi.ProvContent{}),
 		route.New("GET /provenance/jobs", "searchProvenance", h.searchJobs, "Find jobs by their provenance").
 			With(route.Text("definition", "name of the code"), route.Text("version", "of the code"),
-				route.Text("image", "container image"), route.Text("software", "a program that the job used"),
+				route.Text("image", "container image"), route.Text("software", "NAME@VERSION of a program or package"),
 				route.Text("parameter", "name of a parameter"), route.Text("value", "of this parameter"),
 				route.Text("site", "where it ran"), route.Text("owner", "name of a user"),
 				route.Text("since", "earliest time"), route.Text("until", "latest time"), byCursor, byLimit).
