@@ -4,15 +4,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"consort/shared/testenv"
 )
 
-// TestGuidesForAuthors runs the shell blocks of the guide and of each recipe, with the real programs.
-func TestGuidesForAuthors(t *testing.T) {
+// asAuthor returns a function that runs the shell blocks of a page with the real programs. front is for the PATH.
+func asAuthor(t *testing.T) func(t *testing.T, text, front string) {
 	mpirun := testenv.Need(t, "mpirun", "bash", "modulecmd", "astcosmiccal", python)[0]
 	if out, err := exec.Command(python, "-c", "import matplotlib, mpi4py").CombinedOutput(); err != nil {
 		testenv.Skip(t, "needs python3-matplotlib and python3-mpi4py: "+string(out))
@@ -27,7 +26,7 @@ func TestGuidesForAuthors(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	run := func(t *testing.T, text string, variables ...string) {
+	return func(t *testing.T, text, front string) {
 		steps := snippets(t, text)
 		if len(steps) == 0 {
 			t.Fatal("no block is marked to be run")
@@ -36,13 +35,21 @@ func TestGuidesForAuthors(t *testing.T) {
 		for _, s := range steps {
 			blocks = append(blocks, s.text)
 		}
-		env := []string{"PATH=" + bin + ":/usr/bin:/bin", "HOME=" + dev.dir, "TMPDIR=" + dev.dir}
-		startShell(t, dev.dir, slices.Concat(env, channel, variables), "sh", "-u").run(t, blocks, steps)
+		env := []string{"PATH=" + front + bin + ":/usr/bin:/bin", "HOME=" + dev.dir, "TMPDIR=" + dev.dir}
+		startShell(t, dev.dir, append(env, channel...), "sh", "-u").run(t, blocks, steps)
 	}
-	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/authors/publishing.md")) })
+}
+
+func TestGuidesForAuthors(t *testing.T) {
+	run := asAuthor(t)
+	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/authors/publishing.md"), "") })
 	t.Run("Checkpoints", func(t *testing.T) {
-		run(t, readPage(t, "docs/authors/checkpoints.md"), "PATH="+bin+":"+testenv.NeedRebound(t)+"/bin:/usr/bin:/bin")
+		run(t, readPage(t, "docs/authors/checkpoints.md"), testenv.NeedRebound(t)+"/bin:")
 	})
+}
+
+func TestRecipesForAuthors(t *testing.T) {
+	run := asAuthor(t)
 	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
 		title, _, _ := strings.Cut(recipe, "\n")
 		t.Run(title, func(t *testing.T) {
@@ -50,7 +57,7 @@ func TestGuidesForAuthors(t *testing.T) {
 			if module != "" && exec.Command(python, "-c", "import "+module).Run() != nil {
 				testenv.Skip(t, "needs python3-"+module)
 			}
-			run(t, recipe)
+			run(t, recipe, "")
 		})
 	}
 }

@@ -39,7 +39,8 @@ type author struct {
 func (a author) command(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Dir = a.dir
-	cmd.Env = slices.Concat(os.Environ(), testenv.ChannelVariables(a.dir), []string{"CONSORT_SERVER=" + a.url(), "HOME=" + a.dir})
+	cmd.Env = slices.Concat(os.Environ(), testenv.ChannelVariables(a.dir),
+		[]string{"CONSORT_SERVER=" + a.url(), "HOME=" + a.dir})
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s: %w: %s", argv[0], err, out)
@@ -51,7 +52,8 @@ func (a author) command(ctx context.Context, argv ...string) (string, error) {
 func (a author) publish(ctx context.Context, name, version, software string) (string, error) {
 	dir := filepath.Join(a.dir, name)
 	text := fmt.Appendf(nil, sampler, name, version, software)
-	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "definition.toml"), text, 0o600)); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o700),
+		os.WriteFile(filepath.Join(dir, "definition.toml"), text, 0o600)); err != nil {
 		return "", err
 	}
 	first, err := a.command(ctx, a.program, "definition", "publish", name)
