@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -35,7 +36,13 @@ func (r *Request) placeFiles(ctx context.Context, dir string) error {
 	list := "@EXPLICIT\n"
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFetches)
-	for _, p := range r.Environment.Packages {
+	// The installer comes first, because unpacking it takes longest.
+	all := r.Environment.Packages
+	i := slices.IndexFunc(all, func(p packages.Package) bool { return p.Kind == packages.Installer })
+	if i > 0 {
+		all = slices.Concat(all[i:i+1], all[:i], all[i+1:])
+	}
+	for _, p := range all {
 		path := filepath.Join(dir, "tmp", "files", p.File)
 		if p.Kind == packages.Conda {
 			list += (&url.URL{Scheme: "file", Path: filepath.Dir(path)}).String() + "/" + p.File + "#sha256:" + p.SHA256 + "\n"
