@@ -96,8 +96,34 @@ func (a author) timeMicromamba(ctx context.Context) (time.Duration, error) {
 
 // measurePackages needs scripts/sites/channel-install.
 func measurePackages(ctx context.Context, b *bench) (err error) {
+	var first, byHand time.Duration
+	rounds := choose(b.quick, 1, 5)
+	for round := 1; round <= rounds && err == nil; round++ {
+		err = withAuthor(ctx, b, fmt.Sprint("packages", round), func(a author) error {
+			took, err := a.timeMicromamba(ctx)
+			if byHand += took / time.Duration(rounds); err != nil {
+				return err
+			}
+			took, err = a.timeJob(ctx, "brings")
+			if first += took / time.Duration(rounds); err != nil || round < rounds {
+				return err
+			}
+			addMultiple(&b.table, "first job, mean; ceiling: copy and micromamba create", first, byHand, ms)
+			if err := a.compareLaterJobs(ctx, b); err != nil {
+				return err
+			}
+			out, err := a.publish(ctx, "brings", "2", fmt.Sprintf(samplerPackages, "")+"\npackages.pip = ['emcee']")
+			b.table.addFigure("after emcee has changed", regexp.MustCompile(`Sending .*`).FindString(out))
+			return err
+		})
+	}
+	return err
+}
+
+// withAuthor calls measure with a new server and site, which have the code "brings".
+func withAuthor(ctx context.Context, b *bench, name string, measure func(author) error) (err error) {
 	a := author{program: filepath.Join(b.bin, "consort")}
-	if a.dir, err = b.scratch("packages"); err != nil {
+	if a.dir, err = b.scratch(name); err != nil {
 		return err
 	}
 	if a.server, err = b.dev(a.dir, "--publish"); err != nil {
@@ -107,23 +133,7 @@ func measurePackages(ctx context.Context, b *bench) (err error) {
 	if _, err := a.publish(ctx, "brings", "1", fmt.Sprintf(samplerPackages, `"emcee"`)); err != nil {
 		return err
 	}
-
-	byHand, err := a.timeMicromamba(ctx)
-	if err != nil {
-		return err
-	}
-	first, err := a.timeJob(ctx, "brings")
-	if err != nil {
-		return err
-	}
-	addMultiple(&b.table, "first job; ceiling: copy and micromamba create", first, byHand, ms)
-	if err := a.compareLaterJobs(ctx, b); err != nil {
-		return err
-	}
-
-	out, err := a.publish(ctx, "brings", "2", fmt.Sprintf(samplerPackages, "")+"\npackages.pip = ['emcee']")
-	b.table.addFigure("after emcee has changed", regexp.MustCompile(`Sending .*`).FindString(out))
-	return err
+	return measure(a)
 }
 
 func (a author) compareLaterJobs(ctx context.Context, b *bench) error {
