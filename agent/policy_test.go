@@ -52,7 +52,7 @@ func TestPolicyFileLogsOncePerChange(t *testing.T) {
 	expect(any, "level=INFO", "read the changed")
 	write("format = 1\nformats = 2\n")
 	expect(broken("policy.toml:2: formats: unknown key; "+
-		"allowed: format, tags, environment, software, fetch, data, unpack, cache, stay, energy, allow, modules_init, tests"),
+		"allowed: format, tags, environment, software, fetch, data, unpack, cache, stay, packages, energy, allow, modules_init, tests"),
 		"level=ERROR", "policy.toml:2")
 	write("format = 1\n[fetch]\nurls = [\"https://user:secret@example.org/x/\"]\n")
 	expect(broken("policy.toml:3: fetch.urls[0]: not valid; see the agent's log at the site"), "level=ERROR",

@@ -28,6 +28,13 @@ func (a *Attempt) auditLease(refused error) {
 	a.rt.Audit.Refused(e)
 }
 
+// auditInstaller writes that the attempt has started the installation of its packages.
+func (a *Attempt) auditInstaller(batchID string) {
+	e := a.auditEvent()
+	e.BatchID = batchID
+	a.rt.Audit.Installing(e)
+}
+
 // auditEnd writes how the batch job ended. It does so once, even if the step is repeated.
 func (a *Attempt) auditEnd(end batch.Record) {
 	if a.isEndAudited {

@@ -48,6 +48,7 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 		Folder: folder, Environment: e, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
 		Code: d.Name + "@" + a.lease.Definition.Version, Attempt: string(a.dir), Job: a.installJob(site),
 		Fetch:       a.fetchPackage,
+		Started:     a.auditInstaller,
 		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.rt.Journal == nil },
 	})
 	if err != nil {

@@ -34,6 +34,8 @@ const (
 	Submitted Kind = "submitted" // the batch system has the job
 	Ended     Kind = "ended"     // the code has ended, or will never start
 	Lost      Kind = "lost"      // lines are missing here, because the disk was full; see Count
+
+	Installing Kind = "installing" // the installer of the code's packages, which runs their scripts, was started
 )
 
 // Event is one line of the file. The caller sets what it knows; empty fields are left out.
@@ -90,6 +92,9 @@ func (l *Log) Refused(e Event) { l.add(Refused, e) }
 
 // Submitted writes that the batch system has a job.
 func (l *Log) Submitted(e Event) { l.add(Submitted, e) }
+
+// Installing writes that a job has started an installation.
+func (l *Log) Installing(e Event) { l.add(Installing, e) }
 
 // Ended writes that an attempt has ended.
 func (l *Log) Ended(e Event) { l.add(Ended, e) }

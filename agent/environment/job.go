@@ -114,6 +114,9 @@ func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew 
 		}
 	}
 
+	if isNew {
+		r.Started(job.Ref().ID)
+	}
 	s.Logger.Info("a batch job installs packages", "code", r.Code, "batch", job.Ref().ID, "folder", r.dir(in.Name))
 	end := r.await(ctx, job, changed)
 	if end.Ended {
@@ -154,6 +157,7 @@ func (r *Request) runHere(ctx context.Context, in *Installation) error {
 	cmd := exec.CommandContext(ctx, "/bin/sh", spec.Wrapper)
 	cmd.Env, cmd.SysProcAttr = []string{"PATH=" + policy.DefaultPath}, &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, cancelTime
+	r.Started("")
 	ran := cmd.Run()
 	exit, err := batch.ReadExit(spec.Dir)
 	if err != nil || ctx.Err() != nil {

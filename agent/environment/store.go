@@ -69,6 +69,8 @@ type Request struct {
 
 	// Fetch writes a package, and checks its SHA-256. It is called for several at a time.
 	Fetch func(context.Context, packages.Package, io.Writer) error
+	// Started is called when this request has started an installer. On the login node, it has no id.
+	Started func(batchID string)
 	// IsAbandoned reports whether ctx has ended for good, and not because the agent stops.
 	IsAbandoned func() bool
 

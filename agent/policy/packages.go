@@ -31,6 +31,7 @@ func (p *Packages) Text() string {
 	table, _ := toml.Marshal(map[string]any{"packages": p}) // it has only plain values
 	text := string(table)
 	if len(p.problems()) > 0 {
+		text = "This path cannot be used. Choose one without blanks, commas or colons.\n" + text
 		text = "# " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n# ") + "\n"
 	}
 	return "\n# Where the packages of allowed codes are installed. Without this table, such codes do not run here.\n" + text

@@ -109,11 +109,11 @@ func TestPackagesTravel(t *testing.T) {
 	}
 
 	o.says(o.consort+"prov export "+first, "conda-forge::rebound=", "index::emcee=")
+	o.says(`grep '"installing"' cluster/state/audit.jsonl`, second, `"batchId":`)
 
 	o.says(`sed -i s/first/second/ fit/mylib/mylib.py; sed -i 's/"1"/"2"/' fit/definition.toml`)
 	o.says(o.consort+"definition publish fit", "Sending mylib-0.3-py3-none-any.whl")
 	o.says(o.agentOf("here")+"allow --yes fit", "\n- mylib 0.3", "\n+ mylib 0.3")
-
 }
 
 func TestImageTravels(t *testing.T) {
