@@ -95,6 +95,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race ./cmd/consort/worldtest -skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS' -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h ./scripts/release -soak
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestRecipesForAuthors ./cmd/consort -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWarnings ./agent/batch/slurm -soak

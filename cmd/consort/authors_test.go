@@ -1,9 +1,11 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -48,6 +50,9 @@ func TestGuidesForAuthors(t *testing.T) {
 	})
 }
 
+var soak = flag.Bool("soak", false, "let each recipe install its own Python")
+
+// TestRecipesForAuthors uses the Python of the machine unless -soak is given, because each installation takes a minute.
 func TestRecipesForAuthors(t *testing.T) {
 	run := asAuthor(t)
 	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
@@ -56,6 +61,9 @@ func TestRecipesForAuthors(t *testing.T) {
 			module := map[string]string{"A Measurement Set": "casacore", "A notebook": "nbclient", "Gammapy": "gammapy"}[title]
 			if module != "" && exec.Command(python, "-c", "import "+module).Run() != nil {
 				testenv.Skip(t, "needs python3-"+module)
+			}
+			if !*soak {
+				recipe = regexp.MustCompile(`(?m)^packages.conda = \["python=.*`).ReplaceAllString(recipe, "")
 			}
 			run(t, recipe, "")
 		})
