@@ -136,6 +136,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.checkDefinitionLimits(bundle.Definition); err != nil {
 		return nil, err
 	}
+	a.rt.Batch.LearnCapacity(ctx) // after a restart, a lease can be there before the first answer
 	permission, err := a.rt.Allow(bundle.Definition, &a.lease)
 	if errors.Is(err, ErrUndecided) {
 		return nil, failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)

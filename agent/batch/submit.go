@@ -160,9 +160,7 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 
 // submitAll submits jobs of one placement, and passes the results to their callers.
 func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray bool, calls *cost) {
-	if len(t.Capacity().Partitions) == 0 { // the longest wall time must be known
-		_ = t.queryCapacity(ctx) // without an answer, the submit fails, too
-	}
+	t.LearnCapacity(ctx) // for the longest wall time; without an answer, the submit fails, too
 	capacity := t.Capacity()
 	specs := make([]Spec, len(next))
 	for i, s := range next {

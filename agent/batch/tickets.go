@@ -35,9 +35,7 @@ func (s Spec) key() string { return fmt.Sprintf("%s.%d", s.Job, s.Epoch) }
 // is no error, the job needs a batch job of its own.
 func (j *Job) submitPacked(ctx context.Context, waiting func(reason string)) (isPacked bool, err error) {
 	t := j.tracker
-	if len(t.Capacity().Partitions) == 0 { // the longest wall time must be known
-		_ = t.queryCapacity(ctx) // without an answer, the job is not packed
-	}
+	t.LearnCapacity(ctx) // for the longest wall time; without an answer, the job is not packed
 	plan := t.planPack(j.spec)
 	if plan == nil {
 		return false, nil

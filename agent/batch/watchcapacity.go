@@ -27,6 +27,13 @@ func (t *Tracker) watchCapacity(ctx context.Context) {
 	}
 }
 
+// LearnCapacity asks the batch system what it has, unless it has answered before. Problem reports a failure.
+func (t *Tracker) LearnCapacity(ctx context.Context) {
+	if len(t.Capacity().Partitions) == 0 {
+		_ = t.queryCapacity(ctx)
+	}
+}
+
 func (t *Tracker) queryCapacity(ctx context.Context) error {
 	capacity, err := t.system.Capacity(ctx)
 	t.mu.Lock()
