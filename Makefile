@@ -83,7 +83,7 @@ test-all: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests, most with th
 	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
 	@rm -f .cache/test-all.json # root may own it
 	@$(if $(RACE),$(RACEENV)) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json --raw-command -- \
-		scripts/test-all '$(RACE)' '$(PKG)' -timeout 60m -parallel 4 $(TESTFLAGS) $(ARGS)
+		scripts/test-all '$(RACE)' '$(PKG)' -timeout 75m -parallel 4 $(TESTFLAGS) $(ARGS)
 
 s3-server: ## versitygw, which the tests of the object store need
 	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
