@@ -31,7 +31,7 @@ const (
 	Installer = "installer" // the conda package of micromamba, which is no part of the environment
 )
 
-// Unverified tells readers of a list of packages what it proves.
+// Unverified is the warning that is shown with a list of packages.
 const Unverified = "Names, versions and channels are the author's statement. Sites check only the SHA-256 of each file."
 
 // Lock names every file that a site installs. It has no URL.
