@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"bytes"
 	"math"
 	"regexp"
 	"strconv"
@@ -9,53 +10,53 @@ import (
 	"consort/shared/definition"
 )
 
-// assignment is a statement of a cell of parameters.
+// assignment is a statement of Python.
 type assignment struct {
 	line              int
+	code              string // the whole statement with its indentation, without comments
 	name              string // "" for any other statement
 	annotation, value string
 	comment           string // after the statement, or else on the lines above it
 }
 
 var (
-	pythonToken = regexp.MustCompile(`#.*|"""(?s:.*?)"""|'''(?s:.*?)'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\\\n|(?s:.)`)
 	assignsName = regexp.MustCompile(`(?s)^([\pL_][\pL\pN_]*)\s*(?::([^=]+))?=([^=].*)$`)
+	lineEnds    = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	cellTitle   = regexp.MustCompile(`(?i)^\s*#\s*parameters\b`)
 )
 
 // readAssignments splits Python into its statements.
 func readAssignments(source string) (all []assignment) {
-	var code, after, above string
+	var code []byte
+	var after, above string
 	depth, line, start := 0, 1, 1
-	for _, token := range pythonToken.FindAllString(strings.ReplaceAll(source, "\r\n", "\n")+"\n", -1) {
+	for token := range tokens(lineEnds.Replace(strings.TrimPrefix(source, "\ufeff")) + "\n") {
 		line += strings.Count(token, "\n")
 		switch {
 		case token[0] == '#':
 			after += " " + strings.TrimLeft(token, "# ")
 		case token == "\\\n":
 		case depth > 0 || token != "\n" && token != ";":
-			code += token
-			if len(token) == 1 {
-				depth += strings.Count("([{", token) - strings.Count(")]}", token)
-			}
-		case strings.TrimSpace(code) == "":
+			code = append(code, token...)
+			depth += nesting(token)
+		case len(bytes.TrimSpace(code)) == 0:
 			if above += after; after == "" || start == 1 && cellTitle.MatchString(source) {
 				above = ""
 			}
-			code, after, start = "", "", line
+			code, after, start = code[:0], "", line
 		default:
-			a := assignment{line: start, value: strings.TrimSpace(code), comment: strings.TrimSpace(after)}
+			a := assignment{line: start, code: string(code), value: string(bytes.TrimSpace(code)), comment: strings.TrimSpace(after)}
 			if a.comment == "" {
 				a.comment = strings.TrimSpace(above)
 			}
 			if len(all) > 0 && all[len(all)-1].line == start { // after a semicolon, blanks do not indent
-				code = strings.TrimSpace(code)
+				a.code = a.value
 			}
-			if m := assignsName.FindStringSubmatch(code); m != nil {
+			if m := assignsName.FindStringSubmatch(a.code); m != nil {
 				a.name, a.annotation, a.value = m[1], strings.TrimSpace(m[2]), strings.TrimSpace(m[3])
 			}
 			all = append(all, a)
-			code, after, above, start = "", "", "", line
+			code, after, above, start = code[:0], "", "", line
 		}
 	}
 	return all
@@ -81,19 +82,12 @@ func parseLiteral(text string) (l literal, ok bool) {
 		return parseScalar(text)
 	}
 
-	l.isList = true
-	elements := []string{""}
-	for _, token := range pythonToken.FindAllString(text[1:len(text)-1], -1) {
-		if token == "," {
-			elements = append(elements, "")
-		} else {
-			elements[len(elements)-1] += token
-		}
+	if strings.ContainsAny(withoutTexts(text[1:len(text)-1]), ")]") { // such as [1] + [2]
+		return l, false
 	}
-	for _, element := range elements {
-		if element = strings.TrimSpace(element); element == "" {
-			continue
-		}
+
+	l.isList = true
+	for _, element := range split(text[1:len(text)-1], ",") {
 		one, ok := parseScalar(element)
 		switch {
 		case ok && one.kind.Numeric() && l.kind.Numeric() && one.kind != l.kind:
