@@ -25,10 +25,12 @@ func (a *App) initCommand() *cobra.Command {
 		`Write a job definition that works into a folder: a Python script that plots a light curve, and an input to try it
 with. Then change it for your code. No existing file is overwritten.
 
-With --from, the code is a Jupyter notebook in Python. Each variable of its cell with the tag "parameters" becomes a
-parameter, or an input if it names a file next to the notebook.`,
+With --from, the code is your Python script or Jupyter notebook. It is not run, but copied with its own modules. Each
+argument of argparse, or each variable of the cell with the tag "parameters", becomes a parameter, or an input if it
+names a file to read. A script's packages come from its PEP 723 metadata, or from an environment.yml or requirements.txt
+next to it. Notes name the lines that could not be converted.`,
 		"  consort definition init light-curve\n  consort definition init . --name light-curve\n"+
-			"  consort definition init my-fit --from fit.ipynb",
+			"  consort definition init my-fit --from fit.py\n  consort definition init my-fit --from fit.ipynb",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			dir, err := filepath.Abs(args[0])
 			if err != nil {
@@ -38,7 +40,7 @@ parameter, or an input if it names a file next to the notebook.`,
 				name = filepath.Base(dir)
 			}
 			if from != "" && starter.CheckName(name) == nil {
-				return a.initFromNotebook(args[0], name, from)
+				return a.initFrom(args[0], name, from)
 			}
 			files, err := starter.Files(name)
 			if err != nil {
@@ -51,20 +53,20 @@ parameter, or an input if it names a file next to the notebook.`,
 			return nil
 		})
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: that of the folder)")
-	cmd.Flags().StringVar(&from, "from", "", "make the definition from this `notebook`")
+	cmd.Flags().StringVar(&from, "from", "", "make the definition from this `file`: a Python script or a notebook")
 	return cmd
 }
 
-func (a *App) initFromNotebook(dir, name, notebook string) error {
-	source := filepath.Dir(notebook)
-	made, err := starter.FromNotebook(name, os.DirFS(source), filepath.Base(notebook))
+func (a *App) initFrom(dir, name, code string) error {
+	source := filepath.Dir(code)
+	made, err := starter.From(name, os.DirFS(source), filepath.Base(code))
 	if err != nil {
-		return fmt.Errorf("%s: %w", notebook, err)
+		return fmt.Errorf("%s: %w", code, err)
 	}
-	for path := range made.Files { // the notebook can be in the folder already
+	for path := range made.Files { // the code can be in the folder already
 		old, errOld := os.Stat(filepath.Join(source, path))
 		there, errThere := os.Stat(filepath.Join(dir, path))
-		if slices.Contains(made.Copied, path) && errOld == nil && errThere == nil && os.SameFile(old, there) {
+		if slices.Contains(slices.Concat(made.Copied, made.Lists), path) && errOld == nil && errThere == nil && os.SameFile(old, there) {
 			delete(made.Files, path)
 		}
 	}
@@ -78,7 +80,7 @@ func (a *App) initFromNotebook(dir, name, notebook string) error {
 	switch {
 	case a.system != onLinux:
 		a.notify("%s", afterInit(a.system, dir))
-	case len(made.Copied) > 1:
+	case made.HasExample:
 		a.notify("Try it with: consort definition try %s --example", a.system.quote(dir))
 	default:
 		a.notify("Try it with: consort definition try %s", a.system.quote(dir))

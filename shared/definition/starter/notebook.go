@@ -1,20 +1,16 @@
 package starter
 
 import (
-	"bytes"
 	"cmp"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/definition"
-	"consort/shared/ids"
 	"consort/shared/markdown"
 	"consort/shared/notebook"
 )
@@ -23,22 +19,6 @@ import (
 var runner []byte
 
 const runnerName = "run_notebook.py"
-
-// Converted is a definition that was made from a notebook.
-type Converted struct {
-	Files  map[string][]byte // by their paths
-	Copied []string          // those of them that are copies: the notebook, and the examples of inputs
-	Notes  []string          // what the author must check
-}
-
-// converter collects the parts of a definition.
-type converter struct {
-	Converted
-	folder fs.FS
-	tables strings.Builder // [[parameter]] and [[input]]
-	taken  map[string]bool // names in lower case
-	rules  []string        // the last arguments of run_notebook.py
-}
 
 // FromNotebook makes a definition from the notebook at a path in a folder.
 func FromNotebook(name string, folder fs.FS, file string) (*Converted, error) {
@@ -58,8 +38,14 @@ func FromNotebook(name string, folder fs.FS, file string) (*Converted, error) {
 	if file == "executed.ipynb" { // the name of the result
 		file = "source.ipynb"
 	}
-	c := &converter{folder: folder, taken: map[string]bool{}}
-	c.Files, c.Copied = map[string][]byte{file: data, runnerName: runner}, []string{file}
+	c := newConverter(folder, "the cell of parameters", runnerName, runner)
+	c.Files[file], c.Copied = data, []string{file}
+	for _, cell := range n.Cells {
+		if cell.Type == "code" {
+			c.copyModules(string(cell.Source))
+		}
+	}
+
 	all := readAssignments(string(cell.Source))
 	for i, a := range all {
 		if slices.ContainsFunc(all[i+1:], func(later assignment) bool { return later.name == a.name && a.name != "" }) {
@@ -70,31 +56,11 @@ func FromNotebook(name string, folder fs.FS, file string) (*Converted, error) {
 	}
 
 	title, description := introduction(n, name)
-	command := append([]string{"python3", "{script}", strings.ReplaceAll(file, "{", "{{")}, c.rules...)
-	c.Files[definition.MainFile] = fmt.Appendf(nil, notebookTemplate, quote(name), quote(title), quote(description),
-		quoteAll(append([]string{runnerName}, c.Copied...)), &c.tables, quoteAll(command))
-	if _, err := definition.FromFiles(c.Files); err != nil {
-		c.Notes = append(c.Notes, "correct the definition: "+strings.ReplaceAll(err.Error(), "\n", "; "))
-	}
-	return &c.Converted, nil
+	software := pythonOfSite + "   # with nbclient and ipykernel"
+	return c.finish(heading{name, title, description}, software, notebookOutputs), nil
 }
 
-const notebookTemplate = `# All keys are described in docs/reference/definition-toml.md.
-format = 2
-name = %s
-version = "1.0.0"   # raise it for each change that you publish
-title = %s
-description = %s
-files = %s   # add the modules and data that the notebook reads
-software = [{ name = "python", report = ["python3", "--version"] }]   # with nbclient and ipykernel
-resources = { cores = 1, memory = "2 GiB" }
-duration = { default = "1h", max = "24h" }
-%s
-[run]
-script = "run_notebook.py"
-command = %s
-
-[[output]]
+const notebookOutputs = `[[output]]
 name = "notebook"
 main = true
 file = "executed.ipynb"
@@ -136,10 +102,6 @@ func introduction(n *notebook.Notebook, name string) (title, description string)
 	return name, ""
 }
 
-func (c *converter) notef(a assignment, format string, args ...any) {
-	c.Notes = append(c.Notes, fmt.Sprintf("line %d of the cell of parameters: ", a.line)+fmt.Sprintf(format, args...))
-}
-
 // add makes a parameter or an input of a statement.
 func (c *converter) add(a assignment) {
 	value, isLiteral := parseLiteral(a.value)
@@ -154,10 +116,14 @@ func (c *converter) add(a assignment) {
 
 	name := c.fieldName(a)
 	if name == "" {
-		c.notef(a, "%s is no parameter, because only letters of ASCII, digits and _ can be in its name", a.name)
 		return
 	}
-	if value.kind == definition.String && !value.isList && c.addInput(a, name, value.values[0]) {
+	if name != a.name {
+		c.rules = append(c.rules, name+"="+a.name)
+	}
+	if c.isFile(value.text()) {
+		c.writeInput(a, name)
+		c.writeExample(a, value.text())
 		return
 	}
 
@@ -169,100 +135,19 @@ func (c *converter) add(a assignment) {
 	if kind == definition.Double {
 		c.rules = append(c.rules, name+":float")
 	}
-	fmt.Fprintf(&c.tables, "\n[[parameter]]\nname = %s\ntype = %q\n", quote(name), kind)
+	c.writeParameter(a, name, kind)
 	c.writeDefault(value)
-	c.writeDescription(a)
-}
-
-// fieldName returns a name that a definition allows for a variable, or "".
-func (c *converter) fieldName(a assignment) string {
-	name := a.name
-	if definition.IsReservedField(name) {
-		name = "my_" + name
-	}
-	for c.taken[strings.ToLower(name)] {
-		name += "_"
-	}
-	if !ids.ValidField(name) {
-		return ""
-	}
-	if c.taken[strings.ToLower(name)] = true; name != a.name {
-		c.rules = append(c.rules, name+"="+a.name)
-		c.notef(a, "users set %s as %s, because its name is reserved or differs from another only in case", a.name, name)
-	}
-	return name
 }
 
 func (c *converter) writeDefault(value literal) {
-	values := slices.Clone(value.values)
-	for i := range values {
-		if value.kind == definition.String {
-			values[i] = quote(values[i])
-		}
-	}
 	switch {
 	case value.kind == "":
-		c.tables.WriteString("required = false\n")
-	case !value.isList:
-		fmt.Fprintf(&c.tables, "default = %s\n", values[0])
-	case value.kind == definition.String:
-		fmt.Fprintf(&c.tables, "multiplicity = \"1..*\"\ndefault = [%s]\n", strings.Join(values, ", "))
-	default:
-		fmt.Fprintf(&c.tables, "arraysize = \"*\"\ndefault = [%s]\n", strings.Join(values, ", "))
+		c.set("required", "false")
+		return
+	case value.isList && value.kind == definition.String:
+		c.set("multiplicity", `"1..*"`)
+	case value.isList:
+		c.set("arraysize", `"*"`)
 	}
-}
-
-func (c *converter) writeDescription(a assignment) {
-	if a.comment != "" {
-		fmt.Fprintf(&c.tables, "description = %s\n", quote(a.comment))
-	}
-}
-
-var configEndings = []string{".yaml", ".yml", ".json", ".toml", ".ini", ".cfg", ".conf", ".nml", ".par"}
-
-// addInput adds an input if a text is the path of a file next to the notebook. The file becomes its example.
-func (c *converter) addInput(a assignment, name, text string) bool {
-	file := path.Clean(text)
-	info, err := fs.Stat(c.folder, file)
-	if err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	fmt.Fprintf(&c.tables, "\n[[input]]\nname = %s\nfile = %s\n", quote(name), quote("input-"+name+"/"))
-	c.writeDescription(a)
-
-	var data []byte
-	if info.Size() <= definition.MaxFileSize {
-		data, err = fs.ReadFile(c.folder, file)
-	}
-	if data == nil || err != nil || file == definition.MainFile || file == runnerName {
-		c.notef(a, "%s became an input without an example, because %s is too large or cannot be read", a.name, file)
-		return true
-	}
-	c.notef(a, "%s became an input, and %s is published as its example; if the notebook writes that file, make it a "+
-		"parameter", a.name, file)
-	if c.Files[file] == nil {
-		c.Files[file], c.Copied = data, append(c.Copied, file)
-	}
-	fmt.Fprintf(&c.tables, "example = %s\n", quote(file))
-	if _, isText := definition.EditedText(data); isText && slices.Contains(configEndings, strings.ToLower(path.Ext(file))) {
-		c.tables.WriteString("edit = true\n")
-	}
-	return true
-}
-
-// quote returns a string of TOML, which has the escapes of JSON.
-func quote(text string) string {
-	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(text) // a string can always be encoded
-	return strings.TrimSpace(b.String())
-}
-
-func quoteAll(texts []string) string {
-	quoted := make([]string, len(texts))
-	for i, text := range texts {
-		quoted[i] = quote(text)
-	}
-	return "[" + strings.Join(quoted, ", ") + "]"
+	c.set("default", value.toml())
 }

@@ -69,16 +69,36 @@ type literal struct {
 	isList bool
 }
 
+// text returns "" for any value but a single text.
+func (l literal) text() string {
+	if l.kind != definition.String || l.isList {
+		return ""
+	}
+	return l.values[0]
+}
+
+func (l literal) toml() string {
+	switch {
+	case l.kind == definition.String && l.isList:
+		return quoteAll(l.values)
+	case l.kind == definition.String:
+		return quote(l.values[0])
+	case l.isList:
+		return "[" + strings.Join(l.values, ", ") + "]"
+	}
+	return l.values[0]
+}
+
 var (
-	quotedText = regexp.MustCompile(`^([rRuU]?)(?:"""((?s:[^"]*))"""|"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)')$`)
-	realNumber = regexp.MustCompile(`^[-+]?(\d[\d_]*\.?[\d_]*|\.\d[\d_]*)([eE][-+]?\d+)?$`)
-	unescape   = strings.NewReplacer(`\\`, `\`, `\'`, `'`, `\"`, `"`, `\n`, "\n", `\t`, "\t")
-	rareEscape = regexp.MustCompile(`\\[abfrvxuUN0-7]`)
+	joinedTexts = regexp.MustCompile(`^[(\s]*([rRuU]?""+[+\s]*)+[)\s]*$`)
+	realNumber  = regexp.MustCompile(`^[-+]?(\d[\d_]*\.?[\d_]*|\.\d[\d_]*)([eE][-+]?\d+)?$`)
+	unescape    = strings.NewReplacer(`\\`, `\`, `\'`, `'`, `\"`, `"`, `\n`, "\n", `\t`, "\t", "\\\n", "")
+	rareEscape  = regexp.MustCompile(`\\[abfrvxuUN0-7]`)
 )
 
 // parseLiteral reads None, a boolean, a number, a text, or a list or tuple of values of one kind.
 func parseLiteral(text string) (l literal, ok bool) {
-	if n := len(text); n < 2 || text[:1]+text[n-1:] != "[]" && (text[:1]+text[n-1:] != "()" || !strings.Contains(text, ",")) {
+	if n := len(text); n < 2 || text[:1]+text[n-1:] != "[]" && (text[:1]+text[n-1:] != "()" || !strings.Contains(withoutTexts(text), ",")) {
 		return parseScalar(text)
 	}
 
@@ -102,18 +122,39 @@ func parseLiteral(text string) (l literal, ok bool) {
 	return l, l.kind != ""
 }
 
+// parseText reads quoted texts that follow each other, or are joined by +.
+func parseText(code string) (text string, ok bool) {
+	if !joinedTexts.MatchString(withoutTexts(code)) {
+		return "", false
+	}
+	isRaw := false
+	for token := range tokens(code) {
+		if len(token) == 1 {
+			isRaw = token == "r" || token == "R"
+			continue
+		}
+		mark := 1
+		if len(token) >= 6 && token[0] == token[1] {
+			mark = 3
+		}
+		part := token[mark : len(token)-mark]
+		if !isRaw {
+			if rareEscape.MatchString(strings.ReplaceAll(part, `\\`, "")) {
+				return "", false
+			}
+			part = unescape.Replace(part)
+		}
+		text, isRaw = text+part, false
+	}
+	return text, true
+}
+
 func parseScalar(text string) (literal, bool) {
 	one := func(kind definition.Type, value string) (literal, bool) {
 		return literal{kind: kind, values: []string{value}}, true
 	}
-	if m := quotedText.FindStringSubmatch(text); m != nil {
-		content := m[2] + m[3] + m[4]
-		if strings.EqualFold(m[1], "r") {
-			return one(definition.String, content)
-		}
-		if !rareEscape.MatchString(strings.ReplaceAll(content, `\\`, "")) {
-			return one(definition.String, unescape.Replace(content))
-		}
+	if content, ok := parseText(text); ok {
+		return one(definition.String, content)
 	}
 	if text == "True" || text == "False" {
 		return one(definition.Boolean, strings.ToLower(text))

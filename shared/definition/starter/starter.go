@@ -1,5 +1,5 @@
 // Package starter has the definition with which an author begins: a Python script that makes a plot, or a notebook
-// of the author.
+// or script of the author.
 package starter
 
 import (
