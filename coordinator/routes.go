@@ -73,6 +73,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
 			Uploads: s.resumable, SiteStatus: s.siteStatus, Credentials: s.credentials(guard),
+			OwnSite: s.cfg.Auth.OwnSite,
 		}),
 		wheel.Handlers{},
 		provSAP,

@@ -195,7 +195,21 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 	if d.Run.Launcher != "" && cause.LacksPMI(a.dir.readEnd(stderrFile, 0, maxSearched)) {
 		return a.softwareFailure("srun cannot start its MPI library; its administrator must set batch.mpi in agent.toml")
 	}
-	return failf(class, "%s", a.exitMessage(exitStatus(end), d))
+	message := a.exitMessage(exitStatus(end), d)
+	if strings.HasPrefix(message, "ModuleNotFoundError") {
+		a.noteMissingModule(d)
+	}
+	return failf(class, "%s", message)
+}
+
+func (a *Attempt) noteMissingModule(d *definition.Definition) {
+	advice := "a job has only the modules that its code brings or its site provides; add the missing one to the " +
+		"packages or files of the code"
+	if d.Packages == nil && len(d.Software) > 0 {
+		advice += fmt.Sprintf(`, or write into the site's policy.toml: [software.%q] and path = ["/ENVIRONMENT/bin"]`,
+			d.Software[0].Name)
+	}
+	a.notef("%s", advice)
 }
 
 // exitStatus returns the end of a code as a shell reports it.

@@ -34,6 +34,8 @@ type Publication struct {
 	SitesWithoutGrant []string `json:"sitesWithoutGrant,omitempty"`
 	// SitesBehind run an earlier version, and not this one.
 	SitesBehind []string `json:"sitesBehind,omitempty"`
+	// OwnSite is the site of "consort dev", which allows new codes by itself.
+	OwnSite string `json:"ownSite,omitempty"`
 }
 
 // DefinitionStatus is the body of PUT /api/v1/definitions/{name}[@version]/status.

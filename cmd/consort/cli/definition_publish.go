@@ -119,9 +119,12 @@ func (a *App) reportSites(ctx context.Context, c *userapi.Client, p *userapi.Pub
 		return
 	}
 	a.notify("Uploaded. Run it with: consort job submit %s", ref)
-	if len(p.Sites) > 0 {
+	switch {
+	case len(p.Sites) > 0:
 		a.notify("These sites can run it: %s", strings.Join(p.Sites, ", "))
-	} else {
+	case p.OwnSite != "":
+		a.notify("The site %s runs it, if its policy and resources permit. It allows new codes within seconds.", p.OwnSite)
+	default:
 		a.notify("Its jobs wait until a site allows it. Administrators of sites do that with: consort-agent allow %s", ref)
 	}
 	if len(p.SitesBehind) > 0 {

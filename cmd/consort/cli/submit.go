@@ -132,6 +132,9 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		return err
 	}
 	defer c.Close()
+	if err := a.refusePath(ctx, c, name); err != nil {
+		return err
+	}
 	closeFiles, err := a.addInputs(cmd, c, codeAtServer(cmd.Context(), c, s.Definition), f.inputs, &s)
 	defer closeFiles()
 	if err != nil {
@@ -170,6 +173,23 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	a.reportReuse(ctx, c, &made, f.reuse)
 	name, _, _ = strings.Cut(s.Definition, "@")
 	return a.finishSubmit(ctx, c, userapi.Ref{Definition: name, ID: made.ID}, f, timeout)
+}
+
+// refusePath explains how to run a script or a folder that was given in place of the name of a code.
+func (a *App) refusePath(ctx context.Context, c *userapi.Client, name string) error {
+	info, err := os.Stat(name)
+	if err != nil || !strings.ContainsAny(name, `./\`) {
+		return nil
+	}
+	if _, err := c.Definition(ctx, name); !userapi.IsNotFound(err) { // versions and aliases have dots, too
+		return nil
+	}
+	problem, path := fmt.Errorf("%s is a path, not the name of a published code", name), a.system.quote(name)
+	if !info.IsDir() && info.Name() != definition.MainFile {
+		return &advice{problem, "Run a script with: consort run " + path}
+	}
+	return &advice{problem, "Upload it with: consort definition publish --draft " + path +
+		"\nThen submit the name that this command prints."}
 }
 
 // addParameters adds the parameters given with -p to a submission.

@@ -177,7 +177,7 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	needs := jobs.Plan(p, e, jobs.Request{}).Needs()
 	return c.JSON(userapi.Publication{
 		DefinitionSummary: definitionView(c, e), Sites: h.Scheduler.Sites(needs),
-		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs), SitesBehind: behind,
+		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs), SitesBehind: behind, OwnSite: h.OwnSite,
 	})
 }
 

@@ -48,6 +48,7 @@ type Config struct {
 	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
+	OwnSite     string // the site of "consort dev", or ""
 	SiteStatus  *sitestatus.Service
 	Scheduler   *scheduler.Scheduler
 	Provenance  *provenance.Service
