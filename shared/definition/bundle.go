@@ -29,6 +29,8 @@ type Bundle struct {
 	Digest     string // SHA-256 in lower-case hexadecimal, see Digest
 	// Warnings tell the author what is left out, or may not work as meant. Definition.Warnings has those about sites.
 	Warnings []string
+	// Signature is that of Definition.Key for userkey.OfCode, while the bundle is published.
+	Signature string
 }
 
 // File returns the file at path, or nil.

@@ -238,7 +238,7 @@ func (d *Definition) findUnsafeValues(values Values) []Problem {
 	var problems []Problem
 	for v := range values.All() {
 		p := d.ParameterOfValue(v.Name)
-		if i := slices.IndexFunc(v.Values, p.looksLikeOption); i >= 0 && d.beginsArgument(p) {
+		if i := slices.IndexFunc(v.Values, p.looksLikeOption); i >= 0 && d.Script == nil && d.beginsArgument(p) {
 			problems = append(problems,
 				p.problem(v.Values[i], `must not begin with "-", because the program would read it as an option`))
 		}

@@ -30,7 +30,7 @@ func (d *Definition) ExitClass(code int) Class {
 	switch {
 	case slices.Contains(d.Run.Exit.OK, code):
 		return ClassOK
-	case slices.Contains(d.Run.Exit.User, code):
+	case slices.Contains(d.Run.Exit.User, code), d.Script != nil:
 		return ClassUser
 	case slices.Contains(d.Run.Exit.Transient, code):
 		return ClassSiteTransient

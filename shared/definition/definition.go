@@ -72,6 +72,10 @@ type Definition struct {
 	// Lock is nil without Packages, and before it is made. Parse does not set it.
 	Lock *packages.Lock `toml:"-" json:"-"`
 
+	Script *Script `toml:"-" json:"script,omitempty"`
+	// Key is the public key of a script, or that with which its author has signed a published version. It may be empty.
+	Key string `toml:"-" json:"-"`
+
 	// FilePatterns are the entries of "files" that are folders or patterns.
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`
 	// NewSpellings is set if programs of level 1 cannot read the file, such as for "4G".

@@ -126,6 +126,9 @@ func (d *Definition) expandArgument(ctx ArgvContext, parts []part) (args []strin
 
 // looksLikeOption reports whether a placeholder is replaced by a user's text that a program would read as an option.
 func (d *Definition) looksLikeOption(p part, v string) bool {
+	if d.Script != nil { // its user has signed all values
+		return false
+	}
 	if param := d.Parameter(p.text); p.kind == paramRef && param != nil {
 		return param.looksLikeOption(v)
 	}

@@ -22,6 +22,8 @@ type WorkFolder struct {
 	Endings map[string]string // the path of each input that keeps its ending
 
 	Placed map[string][]string // the paths of the files of each input from which an output has its name
+	// Unchanged has the folders of a script, with "/" at their ends, and the files that it has not written.
+	Unchanged []string
 }
 
 // Match has what was found for one output.
@@ -112,7 +114,7 @@ type matcher struct {
 
 func newMatcher(d *Definition, work WorkFolder) *matcher {
 	m := &matcher{walker: newWalker(work), d: d, given: map[string]bool{}, assigned: map[string]bool{}}
-	paths := slices.Clone(d.Files)
+	paths := slices.Concat(d.PlacedFiles(), work.Unchanged)
 	for _, c := range d.Config {
 		paths = append(paths, c.File)
 	}
@@ -151,7 +153,9 @@ func (m *matcher) match(o *Output, patterns []string, isGlob bool, found *Match)
 		m.addItem(c, strings.HasSuffix(pattern, "**"), found)
 		if len(found.Files) > before {
 			items, m.assigned[c.path] = append(items, c.path), true
-			found.noteHidden(c.path, pattern)
+			if m.d.Script == nil {
+				found.noteHidden(c.path, pattern)
+			}
 			if filelist.IsFolder(found.Files[before].Path) {
 				whole = c.path + "/"
 			}
@@ -185,6 +189,9 @@ func (m *matcher) skipMatch(c candidate, o *Output, isGlob bool, found *Match) b
 
 // skipGiven reports whether a path is not the code's to deliver. It names files that the code added to an input.
 func (m *matcher) skipGiven(c candidate, found *Match) bool {
+	if m.d.Script != nil && strings.Contains("/"+c.path+"/", "/__pycache__/") {
+		return true
+	}
 	in := m.inputOf(c.path)
 	if in != "" && m.work.Inputs != nil && !m.work.Inputs[c.path] {
 		found.leaveOut(c.path, "it is in the place of input "+in)

@@ -13,7 +13,8 @@ import (
 // withPackages is the document of format 2.
 type withPackages struct {
 	document
-	Table *packages.Table `toml:"packages"`
+	Table    *packages.Table `toml:"packages"`
+	OfScript *Script         `toml:"script"`
 }
 
 // decode keeps "packages" unknown in format 1: the first release has published definitions with unknown tables.
@@ -25,7 +26,7 @@ func decode(file string, text []byte, doc *document) error {
 		var full withPackages
 		err := config.Decode(file, text, &full)
 		*doc = full.document
-		doc.Packages = full.Table
+		doc.Packages, doc.Script = full.Table, full.OfScript
 		return err
 	}
 	err := config.Decode(file, text, doc)

@@ -67,6 +67,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkPathConflicts(d)
 	l.checkSpellings(d)
 	l.checkOpus(d)
+	l.checkScript(d)
 }
 
 func (l *lint) checkIdentity(d *Definition) {

@@ -109,7 +109,7 @@ func (l *lint) checkPathConflicts(d *Definition) {
 		}
 	}
 
-	for i, f := range d.Files {
+	for i, f := range d.PlacedFiles() {
 		if !slices.Contains(d.Files[:i], f) { // checkFiles reports duplicates
 			add(l.fileKey(i), f, "the file "+clip(f))
 		}

@@ -43,6 +43,10 @@ type Lease struct {
 	// Checkpoint has the files that an earlier part has saved. The agent downloads each by its hash. The path of a
 	// folder ends in "/".
 	Checkpoint []SavedFile `json:"checkpoint,omitempty"`
+
+	// Signature is that of a user's Key: for this job of a script, or for the version of a published code.
+	Key       string `json:"key,omitempty"`
+	Signature string `json:"signature,omitempty"`
 }
 
 // SavedFile is a file or a folder of a checkpoint.

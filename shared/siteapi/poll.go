@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/packages"
 )
 
@@ -161,7 +162,34 @@ type AcceptRule struct {
 	Capabilities *Capabilities `json:"capabilities,omitempty"`
 	// Problem is why no job of this rule can start at the moment, for people. Empty: there is none.
 	Problem string `json:"problem,omitempty"`
+	// Keys are the public keys of which one must have signed. Only a rule with keys can be for AnyCode or for Scripts.
+	Keys []string `json:"keys,omitempty"`
 }
+
+// Values of AcceptRule.Definition that are no names, so that older coordinators match no job with them.
+const (
+	AnyCode = "*"
+	Scripts = "(scripts)"
+)
+
+// RuleName returns the name by which rules match a stored definition.
+func RuleName(stored string) string {
+	if ids.IsScript(stored) {
+		return Scripts
+	}
+	return stored
+}
+
+// IsRuleFor reports whether the definition of a rule matches a RuleName.
+func IsRuleFor(ofRule, name string) bool {
+	return ofRule == name || name != Scripts && (ofRule == "" || ofRule == AnyCode)
+}
+
+// FeaturePlatform returns the feature of a site that runs the compiled programs of a platform.
+func FeaturePlatform(platform string) string { return "programs that were built for " + platform }
+
+// FeatureSoftware returns the feature of a site whose policy has a software.
+func FeatureSoftware(name string) string { return "the software " + name }
 
 // AnyVersion in Accept.Versions matches every version.
 const AnyVersion = "*"

@@ -42,7 +42,7 @@ func (c *Client) submitWithFolders(ctx context.Context, s Submission) (submitted
 	}
 	for holder := range holders {
 		if err == nil || hasCode(err, codeFilesGone) {
-			c.releaseFiles(ctx, holder)
+			c.ReleaseFiles(ctx, holder)
 		} else {
 			s.Transfer.note("What has arrived of the folder is kept for a day. To free its space now: consort upload rm %s", holder)
 		}
@@ -123,13 +123,22 @@ type member struct{ *io.SectionReader }
 
 func (member) Close() error { return nil }
 
-func (f *hashedFolder) open(sum string, size int64) member {
-	return member{io.NewSectionReader(f.Content, f.offsets[sum], size)}
+func (f *hashedFolder) held() HeldFiles {
+	return HeldFiles{Holder: f.holder, Title: f.FileName, Open: func(e filelist.Entry) (filelist.File, error) {
+		return member{io.NewSectionReader(f.Content, f.offsets[e.SHA256], e.Size)}, nil
+	}}
+}
+
+// HeldFiles are files that are sent by their hashes, as those of a sweep that need not exist.
+type HeldFiles struct {
+	Holder string                                      // the name of that sweep
+	Title  string                                      // for the progress
+	Open   func(filelist.Entry) (filelist.File, error) // by SHA-256 and size
 }
 
 // sendFolder sends the files that the server lacks.
 func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder) error {
-	err := c.sendBatch(ctx, f, nil)
+	err := c.sendBatch(ctx, f.held(), nil)
 	if IsNotFound(err) || isStatus(err, http.StatusMethodNotAllowed) || hasCode(err, "feature-level") {
 		return notResumable{errors.New("the server is too old")}
 	} else if err != nil {
@@ -147,16 +156,21 @@ func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder)
 		needed += u.Size
 	}
 	if !c.hasRoom(ctx, s.Definition, needed+bytes) { // the files count until the job has the folder
-		c.releaseFiles(ctx, f.holder)
+		c.ReleaseFiles(ctx, f.holder)
 		return notResumable{errors.New("that would need its size twice in your space")}
 	}
 	if len(missing) < len(f.files) {
 		s.Transfer.note("Sending %d of the %d files of %s; the server has the others.", len(missing), len(f.files), f.FileName)
 	}
 
-	err = c.sendMembers(ctx, f, missing, f.list.Size()-bytes, s.Transfer)
+	return c.SendFiles(ctx, f.held(), missing, f.list.Size()-bytes, s.Transfer)
+}
+
+// SendFiles sends what MissingFiles has returned, small files together. The progress begins at sent bytes.
+func (c *Client) SendFiles(ctx context.Context, f HeldFiles, missing []SweepFile, sent int64, t UploadOptions) error {
+	err := c.sendMembers(ctx, f, missing, sent, t)
 	if (IsTemporary(err) || err != nil && ctx.Err() != nil) && !errors.Is(err, ErrInterrupted) {
-		return fmt.Errorf("%s: %w: %w", f.FileName, ErrInterrupted, err)
+		return fmt.Errorf("%s: %w: %w", f.Title, ErrInterrupted, err)
 	}
 	return err
 }
@@ -166,16 +180,23 @@ func (c *Client) hasRoom(ctx context.Context, definition string, bytes int64) bo
 	return !hasCode(c.checkUpload(ctx, check), "over-limit")
 }
 
-func (c *Client) sendMembers(ctx context.Context, f *hashedFolder, missing []SweepFile, sent int64, t UploadOptions) error {
+func (c *Client) sendMembers(ctx context.Context, f HeldFiles, missing []SweepFile, sent int64, t UploadOptions) error {
 	var batch filelist.List
-	total := f.list.Size()
+	total := sent
+	for _, m := range missing {
+		total += m.Size
+	}
 	for i, m := range missing {
 		if m.Size < ResumableFrom {
 			batch = append(batch, filelist.Entry{Path: m.SHA256, SHA256: m.SHA256, Size: m.Size})
 		} else {
 			own, before := t, sent
-			own.Progress = func(_ string, n, _ int64) { t.progress(f.FileName, before+n, total) }
-			if err := c.SendSweepFile(ctx, f.holder, f.FileName+"-"+m.SHA256[:12], m, f.open(m.SHA256, m.Size), own); err != nil {
+			own.Progress = func(_ string, n, _ int64) { t.progress(f.Title, before+n, total) }
+			file, err := f.Open(filelist.Entry{SHA256: m.SHA256, Size: m.Size})
+			if err == nil {
+				err = errors.Join(c.SendSweepFile(ctx, f.Holder, f.Title+"-"+m.SHA256[:12], m, file, own), file.Close())
+			}
+			if err != nil {
 				return err
 			}
 			sent += m.Size
@@ -185,13 +206,13 @@ func (c *Client) sendMembers(ctx context.Context, f *hashedFolder, missing []Swe
 				return err
 			}
 			sent, batch = sent+batch.Size(), nil
-			t.progress(f.FileName, sent, total)
+			t.progress(f.Title, sent, total)
 		}
 	}
 	return nil
 }
 
-func (c *Client) sendBatchPatiently(ctx context.Context, f *hashedFolder, batch filelist.List, t UploadOptions) error {
+func (c *Client) sendBatchPatiently(ctx context.Context, f HeldFiles, batch filelist.List, t UploadOptions) error {
 	pause := retry.Backoff{First: 200 * time.Millisecond, Max: 5 * time.Second}
 	for end := time.Now().Add(cmp.Or(t.Outage, DefaultOutage)); ; {
 		if err := c.sendBatch(ctx, f, batch); !IsTemporary(err) || time.Now().After(end) || pause.Wait(ctx, 0) != nil {
@@ -200,21 +221,20 @@ func (c *Client) sendBatchPatiently(ctx context.Context, f *hashedFolder, batch 
 	}
 }
 
-func (c *Client) sendBatch(ctx context.Context, f *hashedFolder, batch filelist.List) error {
-	archive, err := filelist.NewTar(batch, "", func(e filelist.Entry) (filelist.File, error) {
-		return f.open(e.SHA256, e.Size), nil
-	})
+func (c *Client) sendBatch(ctx context.Context, f HeldFiles, batch filelist.List) error {
+	archive, err := filelist.NewTar(batch, "", f.Open)
 	if err != nil {
 		return err
 	}
+	defer archive.Close()
 	return c.doAnySize(ctx, &request{
-		method: http.MethodPut, path: APIPrefix + sweepPath(f.holder) + "/files", repeatable: true,
+		method: http.MethodPut, path: APIPrefix + sweepPath(f.Holder) + "/files", repeatable: true,
 		header: http.Header{"Content-Type": {"application/octet-stream"}}, length: archive.Size(),
 		body: func() io.Reader { return io.NewSectionReader(archive, 0, archive.Size()) },
 	}, 0)
 }
 
-// releaseFiles ignores errors, because the files expire by themselves.
-func (c *Client) releaseFiles(ctx context.Context, holder string) {
+// ReleaseFiles ends the hold of HeldFiles. It ignores errors, because the files expire by themselves.
+func (c *Client) ReleaseFiles(ctx context.Context, holder string) {
 	_ = c.do(ctx, &request{method: http.MethodDelete, path: APIPrefix + sweepPath(holder) + "/files", repeatable: true})
 }

@@ -36,6 +36,8 @@ type Publication struct {
 	SitesBehind []string `json:"sitesBehind,omitempty"`
 	// OwnSite is the site of "consort dev", which allows new codes by itself.
 	OwnSite string `json:"ownSite,omitempty"`
+	// Key is the public key that has signed it, if any has.
+	Key string `json:"key,omitempty"`
 }
 
 // DefinitionStatus is the body of PUT /api/v1/definitions/{name}[@version]/status.
@@ -55,24 +57,33 @@ func (c *Client) PublishWhenAllowed(ctx context.Context, b *definition.Bundle) (
 }
 
 func (c *Client) publish(ctx context.Context, b *definition.Bundle, query url.Values) (*Publication, error) {
-	var uploads []Upload
 	check := UploadCheck{Definition: b.Definition.Name, Publish: true}
 	for _, f := range b.Files {
-		uploads = append(uploads, Upload{Input: f.Path, FileName: f.Path, Content: bytes.NewReader(f.Data), Size: f.Size})
 		check.Files = append(check.Files, PlannedFile{Name: f.Path, Size: f.Size, SHA256: f.SHA256})
 	}
 	if err := c.checkUpload(ctx, check); err != nil {
 		return nil, err
 	}
-	form, err := multipartForm(nil, uploads)
-	if err != nil {
-		return nil, err
+	if b.Signature != "" {
+		query["key"], query["signature"] = []string{b.Definition.Key}, []string{b.Signature}
 	}
 	p := new(Publication)
-	return p, c.doAnySize(ctx, &request{
-		method: http.MethodPost, path: APIPrefix + "/definitions", query: query,
+	return p, c.sendBundle(ctx, "/definitions", query, b, p)
+}
+
+func (c *Client) sendBundle(ctx context.Context, path string, query url.Values, b *definition.Bundle, into any) error {
+	var uploads []Upload
+	for _, f := range b.Files {
+		uploads = append(uploads, Upload{Input: f.Path, FileName: f.Path, Content: bytes.NewReader(f.Data), Size: f.Size})
+	}
+	form, err := multipartForm(nil, uploads)
+	if err != nil {
+		return err
+	}
+	return c.doAnySize(ctx, &request{
+		method: http.MethodPost, path: APIPrefix + path, query: query,
 		header: http.Header{"Content-Type": {form.contentType}, "Accept": {"application/json, " + ProblemType}},
-		body:   form.reader, length: form.length, repeatable: true, consume: c.decodeInto(p),
+		body:   form.reader, length: form.length, repeatable: true, consume: c.decodeInto(into),
 	}, 0)
 }
 

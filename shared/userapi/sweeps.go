@@ -3,6 +3,8 @@ package userapi
 import (
 	"fmt"
 	"time"
+
+	"consort/shared/filelist"
 )
 
 // SubmitSweep is the body of POST /api/v1/sweeps. It creates a sweep, or does what the sweep with this name lacks.
@@ -26,6 +28,8 @@ type SubmitSweep struct {
 	DryRun  bool `json:"dryRun,omitempty"`  // only check and count; files need not be uploaded
 	// OnlyFirst leaves out all rows but the first. A later submit of all rows keeps the job of that row.
 	OnlyFirst bool `json:"onlyFirst,omitempty"`
+	// OnlyFailed is Replace for a script, except that rows which have completed or run stay as they are.
+	OnlyFailed bool `json:"onlyFailed,omitempty"`
 
 	// Key is sent as KeyHeader. With the key of the sweep's last change, a request changes nothing, not even failed rows.
 	Key string `json:"-"`
@@ -86,6 +90,18 @@ type SweepFile struct {
 
 	// Members are the files and folders in a folder, by their paths below it. The path of a folder ends with "/".
 	Members map[string]SweepFile `json:"members,omitempty"`
+}
+
+// List returns the list of a folder with a name.
+func (f SweepFile) List(name string) (filelist.List, error) {
+	entries := []filelist.Entry{{Path: name + "/"}}
+	for below, member := range f.Members {
+		if filelist.IsFolder(below) {
+			member = SweepFile{}
+		}
+		entries = append(entries, filelist.Entry{Path: name + "/" + below, SHA256: member.SHA256, Size: member.Size})
+	}
+	return filelist.New(entries)
 }
 
 // SweepFiles is the body of POST /api/v1/sweeps/{name}/missing, and its response: those that must be uploaded with

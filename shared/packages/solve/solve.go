@@ -32,10 +32,11 @@ type Project struct {
 	Cache  string             // a folder that all projects share; empty: Lock chooses one in the user's cache
 	Note   func(text string)  // gets sentences for the author
 
-	list   *wanted.List
-	update *Update
-	paths  map[string]string // of files outside the cache, by SHA-256
-	tools  *tools
+	lockPath string // empty: in Dir
+	list     *wanted.List
+	update   *Update
+	paths    map[string]string // of files outside the cache, by SHA-256
+	tools    *tools
 }
 
 // Update lets packages leave their locked versions.
@@ -96,12 +97,8 @@ func (p *Project) Lock(ctx context.Context, update *Update) (err error) {
 	if p.Bundle.Definition.Packages == nil {
 		return nil
 	}
-	if p.Cache == "" {
-		dir, err := os.UserCacheDir()
-		if err != nil {
-			return fmt.Errorf("find a folder for packages: %w", err)
-		}
-		p.Cache = filepath.Join(dir, "consort")
+	if err := p.chooseCache(); err != nil {
+		return err
 	}
 	old := p.Bundle.Definition.Lock
 	p.update, p.paths = update, map[string]string{}
@@ -125,7 +122,7 @@ func (p *Project) Lock(ctx context.Context, update *Update) (err error) {
 	if _, err := packages.ParseLock(text); err != nil {
 		return err
 	}
-	path := filepath.Join(p.Dir, packages.LockFile)
+	path := cmp.Or(p.lockPath, filepath.Join(p.Dir, packages.LockFile))
 	if err := atomicfile.Write(path, text, 0o644); err != nil {
 		return err
 	}
@@ -136,6 +133,9 @@ func (p *Project) Lock(ctx context.Context, update *Update) (err error) {
 		for _, line := range packages.Changes(old, lock) {
 			p.Note("  " + line)
 		}
+	}
+	if p.lockPath != "" {
+		return p.useLock(text)
 	}
 	p.Bundle, err = definition.Load(os.DirFS(p.Dir), ".")
 	return err

@@ -1,0 +1,67 @@
+package definition
+
+import (
+	"cmp"
+	"slices"
+
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/userkey"
+)
+
+// FolderFile is the file of a script's definition that lists its working directory; see package script.
+const FolderFile = "folder.list"
+
+// MaxScriptFiles is MaxFiles for the source of a script. Each of its files costs a command more keys.
+const MaxScriptFiles = 150
+
+// Script is the table [script], which "consort run" writes. The other files of such a definition are only the record of
+// its source: the code gets the files of FolderFile instead.
+type Script struct {
+	Key       string `toml:"key" json:"key"`                                 // that signs its jobs
+	Directory string `toml:"directory,omitempty" json:"directory,omitempty"` // in the working directory, where it starts
+	Platform  string `toml:"platform,omitempty" json:"platform,omitempty"`   // for which its programs are compiled
+}
+
+func (l *lint) checkScript(d *Definition) {
+	s := d.Script
+	if s == nil {
+		return
+	}
+	if d.Key = s.Key; !userkey.Valid(s.Key) {
+		l.add("script.key", "%s", userkey.Rule)
+	}
+	if s.Directory != "" && filelist.CheckPath(s.Directory) != nil {
+		l.add("script.directory", `must be a relative path without ".."`)
+	}
+	if s.Platform != "" && !ids.ValidName(s.Platform) {
+		l.add("script.platform", "must be a name such as linux-64")
+	}
+	if len(d.Name) > ids.MaxScriptName {
+		l.add("name", "of a script has at most %d characters", ids.MaxScriptName)
+	}
+	if !slices.Contains(d.Files, FolderFile) || len(d.Files) > MaxScriptFiles {
+		l.add("files", "must list %s, and at most %d files", FolderFile, MaxScriptFiles)
+	}
+	isUnsigned := func(p Parameter) bool { return p.Secret || p.Default != nil }
+	if len(d.Aliases)+len(d.Config) > 0 || d.Checkpoint != nil || d.Opus != nil || slices.ContainsFunc(d.Parameters, isUnsigned) {
+		l.add("script", "cannot be used with aliases, config, checkpoint, opus, secrets or defaults of parameters")
+	}
+}
+
+// PlacedFiles returns those of Files that are in the working directory.
+func (d *Definition) PlacedFiles() []string {
+	if d.Script != nil {
+		return nil
+	}
+	return d.Files
+}
+
+// ParseUnpublished is FromUnpublished if only MainFile and the lock are known.
+func ParseUnpublished(files map[string]File) (*Definition, error) {
+	d, l, err := parse(MainFile, files[MainFile].Data, pathList(sortedKeys(files)), true)
+	if err != nil {
+		return nil, err
+	}
+	return d, cmp.Or(l.readLock(d, files), l.errs.Err())
+}
