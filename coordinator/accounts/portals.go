@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 )
 
 // PortalTokenLife is how long the page of a portal can act for a user: a working day.
@@ -40,6 +41,9 @@ func (s *Service) AllowPortalToken(p auth.Principal, codes []string) error {
 		return auth.ErrForbidden
 	}
 	for _, code := range codes {
+		if ids.IsScript(code) {
+			return fmt.Errorf("%w: portals get no scripts", auth.ErrForbidden)
+		}
 		if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Definition(code)); err != nil {
 			return fmt.Errorf("run %s: %w", code, err)
 		}

@@ -105,6 +105,9 @@ func (s *Service) openNeeded(files *neededFiles, sha256 string) (*content.Reader
 			file, err = definitionFile(d, &command.BundleFile{Path: pkg}), nil
 		}
 	}
+	if errors.Is(err, command.ErrNotFound) && s.isInFolder(files.definition, sha256) {
+		file, err = &MissingFile{Name: "a file of the script's folder"}, nil
+	}
 	var in *command.Input // that has the file as data
 	if i := slices.IndexFunc(files.inputs, func(in *command.Input) bool {
 		return in.Sha256 == sha256 && in.HasStayedFile()
@@ -131,6 +134,13 @@ func (s *Service) openNeeded(files *neededFiles, sha256 string) (*content.Reader
 	}
 	file.Err = err
 	return nil, file
+}
+
+func (s *Service) isInFolder(d *state.Definition, sha256 string) (found bool) {
+	return d.Folder != "" && s.viewLocal(func(v *state.View) error {
+		found = v.IsInFolder(d, sha256)
+		return nil
+	}) == nil && found
 }
 
 // packageOf returns the file name of a package of a version, or "".

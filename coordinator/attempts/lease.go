@@ -1,7 +1,9 @@
 package attempts
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,6 +12,8 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
@@ -68,9 +72,27 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 			return err
 		}
 		s.addEmptyLogs(v, lease)
-		return addCheckpoint(v, j, lease)
+		return cmp.Or(s.addSignature(v, d, lease), addCheckpoint(v, j, lease))
 	})
 	return lease, err
+}
+
+// addSignature leaves it to the site to refuse a job without one.
+func (s *Service) addSignature(v *state.View, record *state.Definition, l *siteapi.Lease) error {
+	if l.Key, l.Signature = record.Key, record.Signature; !ids.IsScript(record.Name) {
+		return nil
+	}
+	d, err := s.cfg.Definitions.OfJob(record.Name, record.Version)
+	if content.IsUnreadable(err) {
+		return &MissingFile{Name: "the definition of the script", Err: err}
+	} else if err != nil {
+		return err
+	}
+	l.Signature, err = v.ScriptSignature(record, script.Request(d, l.Parameters, l.Inputs))
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return err
 }
 
 func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d *state.Definition) *siteapi.Lease {
@@ -93,20 +115,12 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	for _, f := range d.Files {
 		l.Definition.Files = append(l.Definition.Files, siteapi.File{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
 	}
-	for _, p := range spec.Parameters {
-		l.Parameters = append(l.Parameters, siteapi.Parameter{Name: p.Name, Values: p.Values, Secret: p.Secret})
-	}
+	l.Parameters, l.Inputs = shape.Parameters(spec.Parameters), shape.Inputs(spec.Inputs)
 	for _, p := range d.Defaults { // an agent would read more digits of them than the job shows
 		isGiven := func(given *command.Parameter) bool { return given.Name == p.Name }
 		if !d.ExactNumbers && !slices.ContainsFunc(spec.Parameters, isGiven) {
 			l.Parameters = append(l.Parameters, siteapi.Parameter{Name: p.Name, Values: p.Values})
 		}
-	}
-	for _, in := range spec.Inputs {
-		l.Inputs = append(l.Inputs, siteapi.Input{
-			Name: in.Name, FileName: in.FileName, URL: in.Url, SHA256: in.Sha256, Size: in.Size, ContentType: in.ContentType,
-			ListSize: in.GetFolder().GetListSize(),
-		})
 	}
 	return l
 }

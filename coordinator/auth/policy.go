@@ -120,6 +120,9 @@ func User(name string) Object { return Object{kind: userObject, name: name} }
 // Allow decides whether p may do something with an object. It returns nil, ErrUnauthenticated or ErrForbidden. The
 // rights of a user are those in the state now, not those at the time of the login.
 func (g *Guard) Allow(p Principal, a Action, o Object) error {
+	if o.kind == definitionObject && ids.IsScript(o.name) && !g.mayUseScript(p, a, o.name) {
+		return ErrForbidden
+	}
 	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
 		return ErrForbidden
 	}

@@ -573,6 +573,8 @@ type Command struct {
 	//	*Command_HoldPackages
 	//	*Command_ReleasePackages
 	//	*Command_DeletePackages
+	//	*Command_SignScript
+	//	*Command_ExpireScript
 	//	*Command_ResolveJob
 	//	*Command_GatherRows
 	//	*Command_HoldSweepFiles
@@ -1315,6 +1317,24 @@ func (x *Command) GetDeletePackages() *DeletePackages {
 	return nil
 }
 
+func (x *Command) GetSignScript() *SignScript {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SignScript); ok {
+			return x.SignScript
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetExpireScript() *ExpireScript {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ExpireScript); ok {
+			return x.ExpireScript
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetResolveJob() *ResolveJob {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ResolveJob); ok {
@@ -1760,6 +1780,14 @@ type Command_DeletePackages struct {
 	DeletePackages *DeletePackages `protobuf:"bytes,682,opt,name=delete_packages,json=deletePackages,proto3,oneof"`
 }
 
+type Command_SignScript struct {
+	SignScript *SignScript `protobuf:"bytes,690,opt,name=sign_script,json=signScript,proto3,oneof"`
+}
+
+type Command_ExpireScript struct {
+	ExpireScript *ExpireScript `protobuf:"bytes,691,opt,name=expire_script,json=expireScript,proto3,oneof"`
+}
+
 type Command_ResolveJob struct {
 	ResolveJob *ResolveJob `protobuf:"bytes,150,opt,name=resolve_job,json=resolveJob,proto3,oneof"`
 }
@@ -1971,6 +1999,10 @@ func (*Command_HoldPackages) isCommand_Body() {}
 func (*Command_ReleasePackages) isCommand_Body() {}
 
 func (*Command_DeletePackages) isCommand_Body() {}
+
+func (*Command_SignScript) isCommand_Body() {}
+
+func (*Command_ExpireScript) isCommand_Body() {}
 
 func (*Command_ResolveJob) isCommand_Body() {}
 
@@ -2854,6 +2886,11 @@ type PublishDefinition struct {
 	WaitsFor      []string     `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`                 // sites; it is published when one of them has allowed it
 	Lock          string       `protobuf:"bytes,680,opt,name=lock,proto3" json:"lock,omitempty"`                                         // SHA-256 of packages.lock; INCOMPLETE unless the principal holds its packages
 	Packages      int32        `protobuf:"varint,681,opt,name=packages,proto3" json:"packages,omitempty"`                                // how many these are
+	Key           string       `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                           // public key of its author, or of the owner of a script
+	Signature     string       `protobuf:"bytes,691,opt,name=signature,proto3" json:"signature,omitempty"`                               // of its author
+	// Only a script has these. It gets the next version of its name, unless a version has its digest.
+	Folder        string `protobuf:"bytes,692,opt,name=folder,proto3" json:"folder,omitempty"`                               // SHA-256 of folder.list, whose files the principal holds like packages
+	FolderFiles   int32  `protobuf:"varint,693,opt,name=folder_files,json=folderFiles,proto3" json:"folder_files,omitempty"` // how many these are
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2996,6 +3033,34 @@ func (x *PublishDefinition) GetLock() string {
 func (x *PublishDefinition) GetPackages() int32 {
 	if x != nil {
 		return x.Packages
+	}
+	return 0
+}
+
+func (x *PublishDefinition) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *PublishDefinition) GetSignature() string {
+	if x != nil {
+		return x.Signature
+	}
+	return ""
+}
+
+func (x *PublishDefinition) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *PublishDefinition) GetFolderFiles() int32 {
+	if x != nil {
+		return x.FolderFiles
 	}
 	return 0
 }
@@ -11290,8 +11355,9 @@ func (x *FormerUser) GetGroups() []string {
 // HoldPackages keeps some packages of a lock for the principal. Each counts once for its quota, like an input.
 type HoldPackages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Lock          string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`   // SHA-256
-	Files         []*File                `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"` // at most 150, with only SHA-256 and size
+	Lock          string                 `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`                          // SHA-256
+	Files         []*File                `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`                        // at most 150, with only SHA-256 and size
+	OfFolder      bool                   `protobuf:"varint,3,opt,name=of_folder,json=ofFolder,proto3" json:"of_folder,omitempty"` // they are the folder of a script, and count as inputs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11338,6 +11404,13 @@ func (x *HoldPackages) GetFiles() []*File {
 		return x.Files
 	}
 	return nil
+}
+
+func (x *HoldPackages) GetOfFolder() bool {
+	if x != nil {
+		return x.OfFolder
+	}
+	return false
 }
 
 // ReleasePackages ends a part of such a hold, unless a version needs it. It is repeated until the result is done.
@@ -11454,6 +11527,128 @@ func (x *DeletePackages) GetVersion() string {
 	return ""
 }
 
+// SignScript stores the signatures of jobs that a version of the principal's script may have.
+type SignScript struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Requests      []*SignScript_Request  `protobuf:"bytes,3,rep,name=requests,proto3" json:"requests,omitempty"` // at most 300
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignScript) Reset() {
+	*x = SignScript{}
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignScript) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignScript) ProtoMessage() {}
+
+func (x *SignScript) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
+func (*SignScript) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+}
+
+func (x *SignScript) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SignScript) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *SignScript) GetRequests() []*SignScript_Request {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+// ExpireScript deletes a part of what no job or sweep needs of a version of a script. Repeat it until the result is done.
+type ExpireScript struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	DueUs         int64                  `protobuf:"varint,3,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // if not 0, the time until which an upload has kept it; that time has passed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpireScript) Reset() {
+	*x = ExpireScript{}
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpireScript) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpireScript) ProtoMessage() {}
+
+func (x *ExpireScript) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
+func (*ExpireScript) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *ExpireScript) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExpireScript) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ExpireScript) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 type ResetRows_Row struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -11465,7 +11660,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11477,7 +11672,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11525,7 +11720,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11537,7 +11732,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11570,6 +11765,58 @@ func (x *RowOfSweep_Source) GetIndex() uint32 {
 func (x *RowOfSweep_Source) GetJob() string {
 	if x != nil {
 		return x.Job
+	}
+	return ""
+}
+
+type SignScript_Request struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sha256        string                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Signature     string                 `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignScript_Request) Reset() {
+	*x = SignScript_Request{}
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignScript_Request) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignScript_Request) ProtoMessage() {}
+
+func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
+func (*SignScript_Request) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126, 0}
+}
+
+func (x *SignScript_Request) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *SignScript_Request) GetSignature() string {
+	if x != nil {
+		return x.Signature
 	}
 	return ""
 }
@@ -11613,7 +11860,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\x9a3\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xb44\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -11716,6 +11963,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\rhold_packages\x18\xa8\x05 \x01(\v2 .consort.command.v1.HoldPackagesB\x04\x80\xb5\x18\fH\x00R\fholdPackages\x12W\n" +
 	"\x10release_packages\x18\xa9\x05 \x01(\v2#.consort.command.v1.ReleasePackagesB\x04\x80\xb5\x18\fH\x00R\x0freleasePackages\x12T\n" +
 	"\x0fdelete_packages\x18\xaa\x05 \x01(\v2\".consort.command.v1.DeletePackagesB\x04\x80\xb5\x18\fH\x00R\x0edeletePackages\x12H\n" +
+	"\vsign_script\x18\xb2\x05 \x01(\v2\x1e.consort.command.v1.SignScriptB\x04\x80\xb5\x18\fH\x00R\n" +
+	"signScript\x12N\n" +
+	"\rexpire_script\x18\xb3\x05 \x01(\v2 .consort.command.v1.ExpireScriptB\x04\x80\xb5\x18\fH\x00R\fexpireScript\x12H\n" +
 	"\vresolve_job\x18\x96\x01 \x01(\v2\x1e.consort.command.v1.ResolveJobB\x04\x80\xb5\x18\vH\x00R\n" +
 	"resolveJob\x12H\n" +
 	"\vgather_rows\x18\x97\x01 \x01(\v2\x1e.consort.command.v1.GatherRowsB\x04\x80\xb5\x18\vH\x00R\n" +
@@ -11833,7 +12083,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb4\x04\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xbb\x05\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -11852,7 +12102,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0ereturns_values\x18\xa0\x01 \x01(\bB\x04\x80\xb5\x18\vR\rreturnsValues\x12\"\n" +
 	"\twaits_for\x18\x94\x05 \x03(\tB\x04\x80\xb5\x18\fR\bwaitsFor\x12\x19\n" +
 	"\x04lock\x18\xa8\x05 \x01(\tB\x04\x80\xb5\x18\fR\x04lock\x12!\n" +
-	"\bpackages\x18\xa9\x05 \x01(\x05B\x04\x80\xb5\x18\fR\bpackages\"\x80\x02\n" +
+	"\bpackages\x18\xa9\x05 \x01(\x05B\x04\x80\xb5\x18\fR\bpackages\x12\x17\n" +
+	"\x03key\x18\xb2\x05 \x01(\tB\x04\x80\xb5\x18\fR\x03key\x12#\n" +
+	"\tsignature\x18\xb3\x05 \x01(\tB\x04\x80\xb5\x18\fR\tsignature\x12\x1d\n" +
+	"\x06folder\x18\xb4\x05 \x01(\tB\x04\x80\xb5\x18\fR\x06folder\x12(\n" +
+	"\ffolder_files\x18\xb5\x05 \x01(\x05B\x04\x80\xb5\x18\fR\vfolderFiles\"\x80\x02\n" +
 	"\x13SetDefinitionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
@@ -12656,17 +12910,30 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1a\n" +
 	"\bdisabled\x18\x03 \x01(\bR\bdisabled\x12\x16\n" +
-	"\x06groups\x18\x04 \x03(\tR\x06groups\"R\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\"o\n" +
 	"\fHoldPackages\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12.\n" +
-	"\x05files\x18\x02 \x03(\v2\x18.consort.command.v1.FileR\x05files\"X\n" +
+	"\x05files\x18\x02 \x03(\v2\x18.consort.command.v1.FileR\x05files\x12\x1b\n" +
+	"\tof_folder\x18\x03 \x01(\bR\bofFolder\"X\n" +
 	"\x0fReleasePackages\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x1b\n" +
 	"\tbefore_us\x18\x03 \x01(\x03R\bbeforeUs\">\n" +
 	"\x0eDeletePackages\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion:5\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"\xbf\x01\n" +
+	"\n" +
+	"SignScript\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
+	"\brequests\x18\x03 \x03(\v2&.consort.command.v1.SignScript.RequestR\brequests\x1a?\n" +
+	"\aRequest\x12\x16\n" +
+	"\x06sha256\x18\x01 \x01(\tR\x06sha256\x12\x1c\n" +
+	"\tsignature\x18\x02 \x01(\tR\tsignature\"S\n" +
+	"\fExpireScript\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x15\n" +
+	"\x06due_us\x18\x03 \x01(\x03R\x05dueUs:5\n" +
 	"\x05level\x12\x1d.google.protobuf.FieldOptions\x18І\x03 \x01(\rR\x05level:D\n" +
 	"\vvalue_level\x12!.google.protobuf.EnumValueOptions\x18І\x03 \x01(\rR\n" +
 	"valueLevelB\x1dZ\x1bconsort/coordinator/commandb\x06proto3"
@@ -12684,7 +12951,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -12820,10 +13087,13 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*HoldPackages)(nil),                  // 131: consort.command.v1.HoldPackages
 	(*ReleasePackages)(nil),               // 132: consort.command.v1.ReleasePackages
 	(*DeletePackages)(nil),                // 133: consort.command.v1.DeletePackages
-	(*ResetRows_Row)(nil),                 // 134: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 135: consort.command.v1.RowOfSweep.Source
-	(*descriptorpb.FieldOptions)(nil),     // 136: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 137: google.protobuf.EnumValueOptions
+	(*SignScript)(nil),                    // 134: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 135: consort.command.v1.ExpireScript
+	(*ResetRows_Row)(nil),                 // 136: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 137: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 138: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 139: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 140: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -12898,111 +13168,114 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	131, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
 	132, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
 	133, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	31,  // 72: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	32,  // 73: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	116, // 74: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	117, // 75: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	118, // 76: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	120, // 77: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	121, // 78: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	122, // 79: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	51,  // 80: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	52,  // 81: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	93,  // 82: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	124, // 83: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	127, // 84: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	129, // 85: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	19,  // 86: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	39,  // 87: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	40,  // 88: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 89: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	128, // 90: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	12,  // 91: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 92: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	21,  // 93: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	28,  // 94: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 95: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 96: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	33,  // 97: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	30,  // 98: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	29,  // 99: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	29,  // 100: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	63,  // 101: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 102: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 103: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 104: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 105: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 106: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 107: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 108: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	123, // 109: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	28,  // 110: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 111: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 112: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 113: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	53,  // 114: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	50,  // 115: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	55,  // 116: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	56,  // 117: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	57,  // 118: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	59,  // 119: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	60,  // 120: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	61,  // 121: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	63,  // 122: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	66,  // 123: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 124: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	63,  // 125: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	72,  // 126: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 127: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 128: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 129: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 130: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 131: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	70,  // 132: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 133: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	72,  // 134: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	71,  // 135: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	65,  // 136: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	112, // 137: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 138: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 139: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 140: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 141: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 142: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	88,  // 143: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	88,  // 144: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 145: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	104, // 146: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 147: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 148: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	63,  // 149: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	63,  // 150: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	63,  // 151: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 152: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	119, // 153: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	107, // 154: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	119, // 155: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	134, // 156: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 157: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	135, // 158: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	125, // 159: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 160: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 161: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	65,  // 162: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	126, // 163: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	63,  // 164: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	126, // 165: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 166: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	130, // 167: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	92,  // 168: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	63,  // 169: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	136, // 170: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	137, // 171: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	172, // [172:172] is the sub-list for method output_type
-	172, // [172:172] is the sub-list for method input_type
-	172, // [172:172] is the sub-list for extension type_name
-	170, // [170:172] is the sub-list for extension extendee
-	0,   // [0:170] is the sub-list for field type_name
+	134, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	135, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	31,  // 74: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	32,  // 75: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	116, // 76: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	117, // 77: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	118, // 78: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	120, // 79: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	121, // 80: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	122, // 81: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	51,  // 82: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	52,  // 83: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	93,  // 84: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	124, // 85: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	127, // 86: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	129, // 87: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	19,  // 88: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	39,  // 89: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	40,  // 90: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 91: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	128, // 92: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	12,  // 93: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 94: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	21,  // 95: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	28,  // 96: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 97: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 98: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	33,  // 99: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	30,  // 100: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	29,  // 101: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	29,  // 102: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	63,  // 103: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 104: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	38,  // 105: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 106: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 107: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 108: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	37,  // 109: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 110: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	123, // 111: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	28,  // 112: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 113: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 114: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	41,  // 115: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	53,  // 116: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	50,  // 117: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	55,  // 118: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	56,  // 119: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	57,  // 120: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	59,  // 121: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	60,  // 122: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	61,  // 123: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	63,  // 124: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	66,  // 125: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 126: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	63,  // 127: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	72,  // 128: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 129: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 130: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 131: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 132: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 133: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	70,  // 134: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 135: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	72,  // 136: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	71,  // 137: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	65,  // 138: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	112, // 139: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 140: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 141: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 142: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 143: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 144: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	88,  // 145: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	88,  // 146: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 147: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	104, // 148: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 149: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 150: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	63,  // 151: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	63,  // 152: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	63,  // 153: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 154: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	119, // 155: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	107, // 156: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	119, // 157: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	136, // 158: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 159: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	137, // 160: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	125, // 161: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 162: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 163: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	65,  // 164: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	126, // 165: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	63,  // 166: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	126, // 167: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 168: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	130, // 169: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	92,  // 170: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	63,  // 171: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	138, // 172: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	139, // 173: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	140, // 174: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	175, // [175:175] is the sub-list for method output_type
+	175, // [175:175] is the sub-list for method input_type
+	175, // [175:175] is the sub-list for extension type_name
+	173, // [173:175] is the sub-list for extension extendee
+	0,   // [0:173] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -13083,6 +13356,8 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_HoldPackages)(nil),
 		(*Command_ReleasePackages)(nil),
 		(*Command_DeletePackages)(nil),
+		(*Command_SignScript)(nil),
+		(*Command_ExpireScript)(nil),
 		(*Command_ResolveJob)(nil),
 		(*Command_GatherRows)(nil),
 		(*Command_HoldSweepFiles)(nil),
@@ -13116,7 +13391,7 @@ func file_coordinator_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   128,
+			NumMessages:   131,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

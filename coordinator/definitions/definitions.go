@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/ids"
 )
 
 var (
@@ -66,6 +67,7 @@ type Service struct {
 	parsed       map[string]*definition.Definition // by name@version
 	cache        map[string]*Published             // results of Get, by its argument
 	cacheVersion uint64                            // version of the definitions in the state when the cache was filled
+	scriptBytes  int64                             // about what the scripts in parsed need
 	loadErrors   []string
 	loadWarnings []string
 	waiting      []waitingDefinition
@@ -92,7 +94,7 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	}
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
-	if err := s.checkLevel(ctx, d); err != nil {
+	if err := cmp.Or(s.checkLevel(ctx, d), s.addSignature(body, bundle)); err != nil {
 		return err
 	}
 	if err := checkSchemas(ctx, bundle); err != nil {
@@ -195,7 +197,7 @@ func (s *Service) Get(ref string) (*Published, error) {
 		return e, nil
 	}
 	e, err := s.findVersion(ref)
-	if err == nil {
+	if err == nil && !ids.IsScript(ref) { // scripts change without a new DefinitionsVersion
 		s.addToCache(ref, e, published)
 	}
 	return e, err
@@ -387,8 +389,11 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	if !record.ExactNumbers {
 		d = d.WithFirstSpelling()
 	}
-	d.Version = record.Version // with the number of a draft
+	d.Name, d.Version, d.Key = record.Name, record.Version, record.Key // as a draft or a script is stored
 	s.mu.Lock()
+	if d.Script != nil {
+		s.makeRoomFor(record)
+	}
 	s.parsed[record.Ref()] = d
 	s.mu.Unlock()
 	published.Definition = d

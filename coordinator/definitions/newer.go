@@ -9,7 +9,7 @@ import (
 // Newer returns the version that has followed one, if p may run it, or "". After a draft, that can be another draft.
 func (s *Service) Newer(p auth.Principal, name, version string) string {
 	old, err := s.Get(name + "@" + version)
-	if err != nil {
+	if err != nil || ids.IsScript(name) { // its next version may be another command
 		return ""
 	}
 	refs, newest := []string{name}, old.Record

@@ -61,7 +61,7 @@ func (s *Service) readLock(record *state.Definition, d *definition.Definition) e
 // MissingPackages returns the packages that p must upload for a version of a code. It fails with command.ErrOverLimit
 // if they do not fit the quota.
 func (s *Service) MissingPackages(p auth.Principal, name string, all []packages.Package) ([]packages.Package, error) {
-	if err := s.AllowUpload(p); err != nil {
+	if err := s.AllowUpload(p); err != nil && s.guard.AllowScripts(p) != nil {
 		return nil, err
 	}
 	if !ids.ValidName(name) || s.AllowChange(p, name) != nil {
@@ -116,13 +116,13 @@ func (s *Service) holdPackages(ctx context.Context, c *command.Command, b *defin
 	if err := s.log.WaitRead(ctx); err != nil { // another node may have taken the uploads
 		return err
 	}
-	if old, err := s.Get(d.Name + "@" + d.Version); err == nil && !body.Draft && old.Record.Name == d.Name &&
+	if old, err := s.Get(d.Name + "@" + d.Version); err == nil && !body.Draft && d.Script == nil && old.Record.Name == d.Name &&
 		(!old.Record.LacksPackages() || c.Principal == command.PrincipalLeader) {
 		return nil // it is repeated, or refused
 	}
 
 	all, name := d.Lock.All(), d.Name
-	if body.Claim {
+	if body.Claim || d.Script != nil {
 		name = ""
 	}
 	missing, _, err := s.missingPackages(c.Principal, name, all)
@@ -132,16 +132,23 @@ func (s *Service) holdPackages(ctx context.Context, c *command.Command, b *defin
 	if err != nil {
 		return err
 	}
-	for part := range slices.Chunk(all, state.PackagesAtOnce) {
-		hold := &command.HoldPackages{Lock: d.Lock.SHA256}
-		for _, pkg := range part {
-			hold.Files = append(hold.Files, &command.File{Sha256: pkg.SHA256, Size: pkg.Size})
-		}
-		if _, err := command.Do(ctx, s.log, command.New(c.Principal, hold)); err != nil {
+	var files []*command.File
+	for _, pkg := range all {
+		files = append(files, &command.File{Sha256: pkg.SHA256, Size: pkg.Size})
+	}
+	body.Lock, body.Packages = d.Lock.SHA256, int32(len(all))
+	return s.hold(ctx, c.Principal, &command.HoldPackages{Lock: d.Lock.SHA256, Files: files})
+}
+
+// hold proposes a command in as many parts as its files need.
+func (s *Service) hold(ctx context.Context, owner string, all *command.HoldPackages) error {
+	for from := 0; from == 0 || from < len(all.Files); from += state.PackagesAtOnce {
+		files := all.Files[from:min(from+state.PackagesAtOnce, len(all.Files))]
+		part := &command.HoldPackages{Lock: all.Lock, OfFolder: all.OfFolder, Files: files}
+		if _, err := command.Do(ctx, s.log, command.New(owner, part)); err != nil {
 			return err
 		}
 	}
-	body.Lock, body.Packages = d.Lock.SHA256, int32(len(all))
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/retry"
 )
 
@@ -116,6 +117,9 @@ func (s *Service) GrantedSites(name string) []string { return s.state.Accounts()
 // not exist.
 func (s *Service) ForSite(site, ref string) (found *state.Definition, all []*state.Definition, _ error) {
 	published, err := s.Get(ref)
+	if ids.IsScript(ref) {
+		err = fmt.Errorf("%w: %q", ErrNotFound, ref)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -114,7 +114,7 @@ func (h *Housekeeper) Run(ctx context.Context) {
 		h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
 	}()
 	h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now,
-		h.round(h.migrate, h.countStoredUse, h.archive, h.purge, h.removeUnreferenced, h.removeStray))
+		h.round(h.migrate, h.countStoredUse, h.archive, h.purge, h.expireScripts, h.removeUnreferenced, h.removeStray))
 	<-deadlines
 }
 

@@ -161,6 +161,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err != nil {
 		return nil, err
 	}
+	if j.Definition.Script != nil && len(checked.parameters)+len(checked.namedInputs(r)) > 0 {
+		return nil, errUnsigned
+	}
 	for _, set := range checked.parameters { // UpdateJob cannot remove a file, and the code would get it
 		if slices.ContainsFunc(j.Spec.Inputs, func(in *command.Input) bool { return in.Name == set.Name }) {
 			return nil, invalidInput(set.Name, "has a file, which text cannot replace; create a new job")

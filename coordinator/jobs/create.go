@@ -140,6 +140,9 @@ func (s *Service) Check(
 		return nil, err
 	}
 	checked, err := s.check(ctx, p, published.Definition, r, complete)
+	if err == nil {
+		err = s.checkSigned(ctx, published, r, checked)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -167,6 +170,9 @@ func (s *Service) prepare(
 		return nil, nil, err
 	}
 	checked, err := s.check(ctx, p, d, r.Request, r.Run)
+	if err == nil {
+		err = s.checkSigned(ctx, entry, r.Request, checked)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -15,7 +15,7 @@ import (
 // ErrFilesGone means that a request names files that its user has not sent, or that have been released since.
 var ErrFilesGone = errors.New("the server does not have all that the request names: it was not sent, or has changed or expired")
 
-// HasFile reports whether the sweep with an id holds a file, and whether the file is an input of an owner.
+// HasFile reports whether the sweep with an id holds a file, and whether the file is an input or a result of an owner.
 func HasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwned bool, err error) {
 	if !ids.ValidSHA256(f.SHA256) {
 		return false, false, fmt.Errorf("%w: %.80q is not a SHA-256", command.ErrInvalid, f.SHA256)
@@ -30,7 +30,7 @@ func HasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwne
 	if isHeld, err = v.SweepHolds(sweep, f.SHA256); err != nil {
 		return false, false, err
 	}
-	isOwned, err = v.OwnsInput(owner, f.Size, f.SHA256)
+	isOwned, err = v.OwnsFile(owner, f.Size, f.SHA256)
 	return isHeld, isOwned || f.Size == 0 && stored.Refs > 0, err // empty files do not count for anybody
 }
 

@@ -20,7 +20,7 @@ func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
 	j := &Job{
 		Job: &state.Job{
 			Owner: p.Owner(), Definition: d.Name, DefinitionVersion: d.Version, Digest: published.Record.Digest,
-			RunLimitSeconds: seconds(d.Duration.Default),
+			RunLimitSeconds: seconds(d.Duration.Default), Key: d.Key,
 		},
 		Spec:       &state.Spec{Resources: resources(d, asked, values), SiteChoice: siteChoice(r.Values, nil)},
 		Definition: d,

@@ -155,7 +155,7 @@ func nodeOf(q prov.QName) (node, bool) {
 		if m == nil {
 			return node{}, false
 		}
-		valid := ids.ValidName(m[1]) && ids.ValidStoredVersion(m[2])
+		valid := ids.ValidStoredName(m[1]) && ids.ValidStoredVersion(m[2])
 		return node{definitionNode, prov.DefinitionID(m[1], m[2]).Local}, valid
 	}
 	return node{}, false

@@ -42,7 +42,8 @@ func (s *Service) softwareWith(v *state.View, software string) ([][]string, erro
 	name, version, _ := strings.Cut(software, "@")
 	found, seen := [][]string{{name, version}}, map[string]bool{"": true}
 	versions, err := v.AllDefinitionVersions()
-	for _, record := range versions {
+	scripts, scriptErr := v.ScriptsByLock()
+	for _, record := range append(versions, scripts...) {
 		if seen[record.Lock] {
 			continue
 		}
@@ -59,5 +60,5 @@ func (s *Service) softwareWith(v *state.View, software string) ([][]string, erro
 			}
 		}
 	}
-	return found, err
+	return found, errors.Join(err, scriptErr)
 }

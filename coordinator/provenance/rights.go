@@ -140,7 +140,7 @@ func (s *Service) isContentVisible(v *state.View, p auth.Principal, sha string) 
 	if err != nil || len(found) > 0 {
 		return true, err
 	}
-	return v.IsDefinitionFile(sha)
+	return v.IsPublishedFile(sha)
 }
 
 func (s *Service) isAgentVisible(v *state.View, p auth.Principal, n node) (bool, error) {

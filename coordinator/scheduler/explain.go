@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -97,11 +98,11 @@ func (s *Scheduler) otherVersion(online *survey, j *state.Job) string {
 		return err
 	})
 	for _, d := range slices.Backward(versions[max(0, len(versions)-most):]) {
-		if d.Version == j.DefinitionVersion || d.IsDraft() || d.IsWithdrawn() || d.IsWaiting() {
+		if d.Version == j.DefinitionVersion || d.IsDraft() || d.IsWithdrawn() || d.IsWaiting() || ids.IsScript(d.Name) {
 			continue
 		}
 		other := proto.CloneOf(j)
-		other.DefinitionVersion, other.Digest = d.Version, d.Digest
+		other.DefinitionVersion, other.Digest, other.Key = d.Version, d.Digest, d.Key
 		needs := shape.From(other, spec)
 		needs = s.withCredentials(needs).AddDefinition(s.definitionOf(needs.Code()))
 		if i := slices.Index(needs.Refusals(online.sites), nil); i >= 0 {

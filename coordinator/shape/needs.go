@@ -37,8 +37,11 @@ type Needs struct {
 	spec        *state.Spec // until AddDefinition
 }
 
-// Code is the code of a job: a version of a definition.
-type Code struct{ Definition, Version, Digest string }
+// Code is the code of a job: a version of a definition, with the key that has signed it.
+type Code struct{ Definition, Version, Digest, Key string }
+
+// CodeOf returns the code of the jobs of a version.
+func CodeOf(d *state.Definition) Code { return Code{d.Name, d.Version, d.Digest, d.Key} }
 
 // resources are what a job uses at a site.
 type resources struct {
@@ -72,7 +75,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		Wanted:   spec.SiteChoice.GetWanted(),
 		Avoided:  spec.SiteChoice.GetAvoided(),
 		Failed:   j.FailedSites,
-		code:     unique.Make(Code{Definition: j.Definition, Version: j.DefinitionVersion, Digest: j.Digest}),
+		code:     unique.Make(Code{Definition: j.Definition, Version: j.DefinitionVersion, Digest: j.Digest, Key: j.Key}),
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
 		linked:   j.LinkedCredentials,
@@ -149,6 +152,25 @@ func Resources(r *command.Resources) siteapi.Resources {
 	}
 }
 
+// Parameters is Resources for the values of a job.
+func Parameters(all []*command.Parameter) (sent []siteapi.Parameter) {
+	for _, p := range all {
+		sent = append(sent, siteapi.Parameter{Name: p.Name, Values: p.Values, Secret: p.Secret})
+	}
+	return sent
+}
+
+// Inputs is Resources for the files of a job.
+func Inputs(all []*command.Input) (sent []siteapi.Input) {
+	for _, in := range all {
+		sent = append(sent, siteapi.Input{
+			Name: in.Name, FileName: in.FileName, URL: in.Url, SHA256: in.Sha256, Size: in.Size, ContentType: in.ContentType,
+			ListSize: in.GetFolder().GetListSize(),
+		})
+	}
+	return sent
+}
+
 // softwarePrefix begins a feature that is a version of software, as in "software:astropy >=6". Names have no spaces.
 const softwarePrefix = "software:"
 
@@ -165,7 +187,13 @@ func Features(d *definition.Definition, values definition.Values) []string {
 	if slices.ContainsFunc(d.Inputs, func(in definition.Input) bool { return in.Unpack }) {
 		all = append(all, siteapi.FeatureUnpack)
 	}
+	if d.Script != nil && d.Script.Platform != "" {
+		all = append(all, siteapi.FeaturePlatform(d.Script.Platform))
+	}
 	for _, s := range d.Software {
+		if d.Script != nil && s.Name != "python" { // no administrator has looked whether the site has it
+			all = append(all, siteapi.FeatureSoftware(s.Name))
+		}
 		if s.Image != "" {
 			all = append(all, siteapi.FeatureImage(s.Name, s.ImageDigest()))
 		}

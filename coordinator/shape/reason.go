@@ -114,6 +114,9 @@ func (r *Reason) Text() string {
 	case RuleAvoided:
 		return "the job avoids it"
 	case RulePolicy:
+		if code := r.code.Value(); ids.IsScript(code.Definition) {
+			return "its policy allows no scripts of this user with the key " + code.Key
+		}
 		if ids.IsDraft(r.code.Value().Version) {
 			return "its policy does not allow the draft " + need
 		}

@@ -218,7 +218,8 @@ func (s *Shape) checkPolicy(needs *resources, p *siteapi.PollRequest, runs bool)
 
 // matches reports whether a rule is about the job's code and owner.
 func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
-	if a.Definition != "" && a.Definition != code.Definition {
+	if !siteapi.IsRuleFor(a.Definition, siteapi.RuleName(code.Definition)) ||
+		len(a.Keys) > 0 && !slices.Contains(a.Keys, code.Key) {
 		return false
 	}
 	version, draft := ids.SplitDraft(code.Version)
@@ -234,17 +235,20 @@ func (s *Shape) matchesOwner(a *siteapi.AcceptRule) bool {
 	return len(a.Owners) == 0 || s.owner == siteapi.TestOwner || s.owner != "" && slices.Contains(a.Owners, s.owner)
 }
 
+// subjectOf returns for people what the limits of a rule are for.
+func subjectOf(a *siteapi.AcceptRule) string { return strings.Trim(a.Definition, "()"+siteapi.AnyCode) }
+
 // checkRule returns which limit of a rule the job exceeds.
 func (s *Shape) checkRule(needs *resources, a *siteapi.AcceptRule) Reason {
 	switch {
 	case a.MaxCores > 0 && needs.Total.Cores > a.MaxCores:
-		return Reason{Rule: RuleCores, need: int64(needs.Total.Cores), limit: int64(a.MaxCores), definition: a.Definition}
+		return Reason{Rule: RuleCores, need: int64(needs.Total.Cores), limit: int64(a.MaxCores), definition: subjectOf(a)}
 	case a.MaxMemoryBytes > 0 && needs.Total.MemoryBytes > a.MaxMemoryBytes:
 		return Reason{
-			Rule: RuleMemory, need: needs.Total.MemoryBytes, limit: a.MaxMemoryBytes, definition: a.Definition,
+			Rule: RuleMemory, need: needs.Total.MemoryBytes, limit: a.MaxMemoryBytes, definition: subjectOf(a),
 		}
 	case s.isTooLong(a.MaxSeconds):
-		return Reason{Rule: RuleWallTime, need: s.runLimit, limit: a.MaxSeconds, definition: a.Definition}
+		return Reason{Rule: RuleWallTime, need: s.runLimit, limit: a.MaxSeconds, definition: subjectOf(a)}
 	}
 	return Reason{}
 }

@@ -51,7 +51,7 @@ func (s *Site) Allows(code Code, owner string) bool {
 func (s *Site) Excludes(definition, owner string) (excluded bool) {
 	jobs := Shape{owner: owner}
 	for i := range s.Poll.Accepts {
-		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == definition {
+		if rule := &s.Poll.Accepts[i]; siteapi.IsRuleFor(rule.Definition, definition) {
 			if jobs.matchesOwner(rule) {
 				return false
 			}
@@ -95,7 +95,7 @@ func (s *Site) ownersWhoRun(v Version) []string {
 	code := v.Code
 	owners := []string{""} // whom only rules without owners allow
 	for i := range s.Poll.Accepts {
-		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == code.Definition {
+		if rule := &s.Poll.Accepts[i]; siteapi.IsRuleFor(rule.Definition, code.Definition) {
 			owners = append(owners, rule.Owners...)
 		}
 	}

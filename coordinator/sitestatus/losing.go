@@ -10,7 +10,7 @@ import (
 )
 
 func versionOf(d *definition.Definition, digest string) shape.Version {
-	code := shape.Code{Definition: d.Name, Version: d.Version, Digest: digest}
+	code := shape.Code{Definition: d.Name, Version: d.Version, Digest: digest, Key: d.Key}
 	return shape.Version{Code: code, Level: d.Level(), Lock: d.Lock}
 }
 

@@ -211,7 +211,7 @@ func (s *Service) codesAt(
 		if i, ok := slices.BinarySearchFunc(records, d.Name, byDefinition); ok {
 			r = records[i]
 		}
-		if r == nil && !site.Allows(shape.Code{Definition: d.Name, Version: d.Version, Digest: d.Digest}, owner) {
+		if r == nil && !site.Allows(shape.CodeOf(d), owner) {
 			continue
 		}
 		last := r.GetLast()

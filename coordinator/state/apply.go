@@ -247,6 +247,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.putFirst(body.PutFirst)
 	case *command.Command_ChangeStay:
 		return t.changeStay(body.ChangeStay)
+	case *command.Command_SignScript:
+		return t.signScript(body.SignScript)
+	case *command.Command_ExpireScript:
+		return t.expireScript(body.ExpireScript)
 	case *command.Command_HoldPackages:
 		return t.holdPackages(body.HoldPackages)
 	case *command.Command_ReleasePackages:

@@ -22,12 +22,15 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 	if refusal := checkDefinition(c); refusal != nil {
 		return refusal
 	}
+	if c.Folder != "" {
+		return t.addScript(c)
+	}
 	if refusal := t.claimName(c); refusal != nil {
 		return refusal
 	}
 	d := &Definition{Name: c.Name, Version: c.Version, Digest: c.Digest, Files: c.Files, Aliases: c.Aliases,
 		Title: c.Title, PublishedUs: t.now, PublishedBy: t.principal, Defaults: c.Defaults,
-		ExactNumbers: c.ExactNumbers, WaitsFor: c.WaitsFor}
+		ExactNumbers: c.ExactNumbers, WaitsFor: c.WaitsFor, Key: c.Key, Signature: c.Signature}
 	drafts, old := t.storedKeys(prefixDrafts(c.Name), maxVersions), new(Definition)
 	others := t.versions(c.Name)
 	count := len(others) - len(drafts)
@@ -35,7 +38,7 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 	switch {
 	case c.Draft:
 		count = len(drafts)
-		if count > 0 && t.get(drafts[count-1], old) && old.Digest == c.Digest && !old.IsWithdrawn() {
+		if count > 0 && t.get(drafts[count-1], old) && old.Digest == c.Digest && cmp.Or(c.Key, old.Key) == old.Key && !old.IsWithdrawn() {
 			t.keepDraft(old.Name, old.Version)
 			return &command.Result{Definition: c.Name}
 		}
@@ -206,6 +209,8 @@ func (t *tx) checkVersion(name, version, digest string) *command.Result {
 		return refuse(command.Result_REFUSED, "definition %s has another digest", d.Ref())
 	case d.IsWithdrawn():
 		return refuse(command.Result_CLOSED, "%s", d.Notice())
+	case ids.IsScript(name) && d.Folder == "":
+		return refuse(command.Result_INVALID, ScriptExpired)
 	}
 	return nil
 }
@@ -214,7 +219,7 @@ func checkDefinition(c *command.PublishDefinition) *command.Result {
 	isMalformedFile := func(f *command.BundleFile) bool { return !ids.ValidSHA256(f.Sha256) || f.Size < 0 }
 	isMalformedAlias := func(alias string) bool { return !definition.ValidAlias(alias) }
 	switch {
-	case !ids.ValidName(c.Name) || !ids.ValidVersion(c.Version):
+	case !ids.ValidStoredName(c.Name) || ids.IsScript(c.Name) != (c.Folder != "") || !ids.ValidVersion(c.Version):
 		return refuse(command.Result_INVALID, "%.64q@%.64q is not a valid name and version of a definition",
 			c.Name, c.Version)
 	case c.Digest == "" || len(c.Digest) > maxText:

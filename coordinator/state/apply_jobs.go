@@ -100,6 +100,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		return refusal
 	}
 	t.useDraft(j)
+	t.useSigned(j)
 	t.saveJob(nil, j)
 	return jobResult(j)
 }
@@ -108,7 +109,7 @@ func checkCreate(c *command.CreateJob) *command.Result {
 	switch {
 	case !ids.ValidJob(c.Id):
 		return refuse(command.Result_INVALID, "%.64q is not a job id", c.Id)
-	case !ids.ValidName(c.Definition) || !ids.ValidStoredVersion(c.Version):
+	case !ids.ValidStoredName(c.Definition) || !ids.ValidStoredVersion(c.Version):
 		return refuse(command.Result_INVALID, "%.64q@%.64q does not name a definition", c.Definition, c.Version)
 	case len(c.Owner) > maxText || len(c.Label) > maxText:
 		return refuse(command.Result_TOO_LARGE, "the owner's name or the RUNID has more than %d bytes", maxText)

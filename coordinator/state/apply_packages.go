@@ -10,6 +10,7 @@ import (
 )
 
 // A lock has too many packages for one command. So a PackageSet gets them in parts, and versions refer only to the set.
+// The folder of a script is such a set, too.
 
 // PackagesAtOnce is how many packages one command holds or releases.
 const PackagesAtOnce = 150
@@ -28,7 +29,7 @@ func (t *tx) holdPackages(c *command.HoldPackages) *command.Result {
 	if !ids.ValidSHA256(c.GetLock()) || len(c.Files) > PackagesAtOnce || slices.ContainsFunc(c.Files, isMalformed) {
 		return refuse(command.Result_INVALID, "the list of packages is malformed")
 	}
-	set, h := &PackageSet{Owner: t.principal, Lock: c.Lock}, packagesHolder(t.principal, c.Lock)
+	set, h := &PackageSet{Owner: t.principal, Lock: c.Lock, OfFolder: c.OfFolder}, packagesHolder(t.principal, c.Lock)
 	t.get(keyPackageSet(set.Owner, set.Lock), set)
 
 	var added int64
@@ -51,6 +52,9 @@ func (t *tx) countPackage(set *PackageSet, sha string, change int32) int64 {
 		return 0
 	}
 	bytes := t.countJobOf(set.Owner, []*command.Input{{Sha256: sha, Size: file.Size}}, int64(change))
+	if set.OfFolder {
+		return int64(change) * bytes
+	}
 	k, owned := keyOwnedInput(set.Owner, file.Size, sha), new(OwnedInput)
 	if t.get(k, owned) {
 		owned.PackageSets += change
@@ -92,20 +96,36 @@ func (t *tx) takePackages(d *Definition, c *command.PublishDefinition) *command.
 	if c.Lock == "" {
 		return nil
 	}
-	set := new(PackageSet)
-	if !ids.ValidSHA256(c.Lock) || !t.get(keyPackageSet(t.principal, c.Lock), set) || set.Files != c.Packages {
+	if !t.takeSet(c.Lock, c.Packages) {
 		return refuse(command.Result_INCOMPLETE, "its packages are not stored any more; publish it again")
 	}
-	d.Lock, d.PackagesOf, set.Versions = set.Lock, &set.Owner, set.Versions+1
-	t.put(keyPackageSet(set.Owner, set.Lock), set)
+	d.Lock, d.PackagesOf = c.Lock, new(t.principal)
 	return nil
+}
+
+// takeSet counts one more version for a set of the principal, unless the set is not whole.
+func (t *tx) takeSet(lock string, files int32) bool {
+	set := new(PackageSet)
+	if !ids.ValidSHA256(lock) || !t.get(keyPackageSet(t.principal, lock), set) || set.Files != files {
+		return false
+	}
+	set.Versions++
+	t.put(keyPackageSet(set.Owner, set.Lock), set)
+	return true
 }
 
 // giveUpPackages undoes takePackages.
 func (t *tx) giveUpPackages(d *Definition) {
-	if set := new(PackageSet); d.PackagesOf != nil && t.get(keyPackageSet(*d.PackagesOf, d.Lock), set) {
-		d.PackagesOf, set.Versions, set.HeldUs = nil, set.Versions-1, 0
-		t.put(keyPackageSet(set.Owner, set.Lock), set)
+	if d.PackagesOf != nil {
+		t.giveUpSet(*d.PackagesOf, d.Lock)
+		d.PackagesOf = nil
+	}
+}
+
+func (t *tx) giveUpSet(owner, lock string) {
+	if set := new(PackageSet); t.get(keyPackageSet(owner, lock), set) {
+		set.Versions, set.HeldUs = set.Versions-1, 0
+		t.put(keyPackageSet(owner, lock), set)
 	}
 }
 
@@ -130,10 +150,14 @@ func (t *tx) deletePackages(c *command.DeletePackages) *command.Result {
 
 // HasPackage reports whether a file is stored as a package of a version.
 func (v *View) HasPackage(d *Definition, sha string) bool {
-	if d.PackagesOf == nil || !ids.ValidSHA256(sha) {
+	return d.PackagesOf != nil && v.isInSet(*d.PackagesOf, d.Lock, sha)
+}
+
+func (v *View) isInSet(owner, lock, sha string) bool {
+	if !ids.ValidSHA256(sha) {
 		return false
 	}
-	_, err := v.txn.Get(keyReference(sha, packagesHolder(*d.PackagesOf, d.Lock)))
+	_, err := v.txn.Get(keyReference(sha, packagesHolder(owner, lock)))
 	return err == nil
 }
 

@@ -36,6 +36,7 @@ func (t *tx) purgeJob(j *Job, limit int) bool {
 	}
 	if done {
 		t.delete(keyPurge(j.Id))
+		t.reviewScript(j.Definition, j.DefinitionVersion)
 	}
 	return done
 }

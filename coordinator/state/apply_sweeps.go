@@ -48,6 +48,9 @@ func (t *tx) saveSweep(after *Sweep) {
 	}
 	t.put(keySweep(after.Id), after)
 	t.replaceIndexKeys(sweepIndexKeys(before), sweepIndexKeys(after))
+	if len(scriptKeysOf(after)) < len(scriptKeysOf(before)) || after.Digest != before.GetDigest() {
+		t.reviewScript(before.GetDefinition(), before.GetDefinitionVersion())
+	}
 	t.events = append(t.events, Event{Kind: SweepEvent, Job: after.Id, Owner: after.Owner})
 }
 
@@ -204,7 +207,7 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 func (t *tx) checkPlan(s *Sweep, c *command.SaveSweep) *command.Result {
 	if !ids.ValidSHA256(c.Plan.GetSha256()) || c.Plan.Size < 0 || c.Rows < max(1, s.Rows) || c.Rows > MaxRows ||
 		len(c.Sources) > MaxSources || len(c.Varies) > maxText || c.RetentionSeconds < 0 || c.GetDestructionUs() < 0 ||
-		!ids.ValidName(c.Definition) || !ids.ValidStoredVersion(c.Version) ||
+		!ids.ValidStoredName(c.Definition) || !ids.ValidStoredVersion(c.Version) ||
 		slices.ContainsFunc(c.Secrets, func(p *command.Parameter) bool { return !p.Secret }) {
 		return refuse(command.Result_INVALID, "the sweep is malformed")
 	}

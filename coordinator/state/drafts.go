@@ -22,9 +22,9 @@ func (t *tx) useDraft(j *Job) {
 	}
 }
 
-// releaseDraft records that a deleted job does not need its draft any more.
+// releaseDraft records that a deleted job does not need its draft or script any more.
 func (t *tx) releaseDraft(j *Job) {
-	if t.hasSecondRelease() && ids.IsDraft(j.DefinitionVersion) {
+	if t.hasSecondRelease() && ids.IsDraft(j.DefinitionVersion) || ids.IsScript(j.Definition) {
 		t.delete(keyDraftJob(j))
 	}
 }

@@ -30,7 +30,7 @@ var dumped = map[byte]proto.Message{
 	tagUser: (*User)(nil), tagGroup: (*Group)(nil), tagToken: (*Token)(nil), tagAccess: (*Access)(nil),
 	tagUsage: (*Usage)(nil), tagAudit: (*AuditEntry)(nil), tagNodes: (*Nodes)(nil),
 	tagFragment: (*FragmentRecord)(nil), tagOccurrence: (*OccurrenceRecord)(nil), tagRetraction: (*Retraction)(nil),
-	tagUpload: (*Upload)(nil),
+	tagUpload: (*Upload)(nil), tagScript: (*Definition)(nil),
 
 	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil), tagBackup: (*LastBackup)(nil),
 	tagSums: (*YearOfUse)(nil), tagUncounted: (*UncountedUse)(nil),

@@ -129,6 +129,10 @@ const (
 	// Packages of definitions; from level 12.
 	tagPackageSet = '9' // 9 text:owner sha:lock                             PackageSet
 
+	// Scripts. They are apart from the definitions, of which some callers read all.
+	tagScript     = '!' // ! text:name ^u64:version                        Definition
+	tagScriptPart = '-' // - kind …                                        the kinds are in scripts.go
+
 	// Results that stay at their sites; from level 11.
 	tagStay = '?' // ? text:site id                                      jobs of whose results the site has a copy
 
@@ -295,6 +299,9 @@ func keySiteFragment(site string, number uint64, id string, epoch uint64) key {
 func prefixDrafts(name string) key { return newKey(tagDefinition).text(name).bytes(make([]byte, 12)) }
 
 func keyDefinition(name, version string) key {
+	if ids.IsScript(name) {
+		return keyScript(name, version)
+	}
 	return newKey(tagDefinition).text(name).version(version)
 }
 
@@ -478,6 +485,9 @@ func indexKeys(j *Job) []key {
 		list(partOfList(prefixList(q), j.Sweep != ""))
 	}
 	keys = append(keys, followerKeys(j)...)
+	if ids.IsScript(j.Definition) {
+		keys = append(keys, scriptKey(scriptUse, j.Definition, j.DefinitionVersion).raw(j.Id))
+	}
 	if HasUnseenProblem(j) {
 		list(prefixUnseen(j.Owner))
 	}

@@ -1,9 +1,13 @@
 package state
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/dgraph-io/badger/v4"
 
 	"consort/coordinator/command"
+	"consort/shared/ids"
 )
 
 // From level 11, an input counts once for its owner, however many jobs have it. A file of a definition counts once for
@@ -105,4 +109,32 @@ func (v *View) LargestInput(owner string) (bytes int64, err error) {
 		return false, nil
 	})
 	return bytes, err
+}
+
+// OwnsFile reports whether the coordinators have a file as an input or a result of an owner.
+func (v *View) OwnsFile(owner string, size int64, sha string) (bool, error) {
+	stored, err := v.Content(sha)
+	if errors.Is(err, ErrNotFound) || err == nil && (stored.Size != size || stored.AtSite) {
+		return false, nil
+	}
+	if isInput, inputErr := v.OwnsInput(owner, size, sha); isInput || err != nil || inputErr != nil {
+		return isInput, cmp.Or(err, inputErr)
+	}
+	return v.ownsResult(owner, sha)
+}
+
+// ownsResult reports whether a job of an owner has made a file. It may miss a file that very many jobs have.
+func (v *View) ownsResult(owner, sha string) (found bool, err error) {
+	prefix, left := newKey(tagReference).sha(sha).raw(string(holderJob)), 50
+	err = v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		attempt := item.Key()[len(prefix):]
+		j, err := v.Job(string(attempt[:ids.JobLen]))
+		if err == nil && j.Owner == owner && j.ResultsEpoch > 0 && j.ResultsEpoch == keyU64(attempt[ids.JobLen:]) {
+			results, err := v.Results(j.Id)
+			found = err == nil && siteOfStays(results.Outputs) == "" // a site only claims to have what stays there
+		}
+		left--
+		return !found && left > 0, nil
+	})
+	return found, err
 }

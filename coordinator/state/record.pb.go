@@ -502,6 +502,7 @@ type Job struct {
 	EndedFromLevel12  bool                  `protobuf:"varint,520,opt,name=ended_from_level12,json=endedFromLevel12,proto3" json:"ended_from_level12,omitempty"` // its provenance says more; that of older jobs must not change
 	PartLogBytes      int64                 `protobuf:"varint,620,opt,name=part_log_bytes,json=partLogBytes,proto3" json:"part_log_bytes,omitempty"`             // of the logs of its parts, for the limit of its owner; from level 12
 	LinkedCredentials []string              `protobuf:"bytes,640,rep,name=linked_credentials,json=linkedCredentials,proto3" json:"linked_credentials,omitempty"` // see FailAttempt; from level 12
+	Key               string                `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                                      // of its Definition
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1003,6 +1004,13 @@ func (x *Job) GetLinkedCredentials() []string {
 		return x.LinkedCredentials
 	}
 	return nil
+}
+
+func (x *Job) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 // Former is what a job was in the system from which it was imported.
@@ -2241,6 +2249,10 @@ type Definition struct {
 	WaitsFor            []string                           `protobuf:"bytes,660,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`             // as in PublishDefinition; empty when it is published
 	Lock                string                             `protobuf:"bytes,680,opt,name=lock,proto3" json:"lock,omitempty"`                                     // as in PublishDefinition
 	PackagesOf          *string                            `protobuf:"bytes,681,opt,name=packages_of,json=packagesOf,proto3,oneof" json:"packages_of,omitempty"` // the owner of its PackageSet; absent after DeletePackages
+	Key                 string                             `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                       // as in PublishDefinition
+	Signature           string                             `protobuf:"bytes,691,opt,name=signature,proto3" json:"signature,omitempty"`
+	Folder              string                             `protobuf:"bytes,692,opt,name=folder,proto3" json:"folder,omitempty"`                                 // of a script; empty after its last job was archived
+	KeptUntilUs         int64                              `protobuf:"varint,693,opt,name=kept_until_us,json=keptUntilUs,proto3" json:"kept_until_us,omitempty"` // by its last upload, unless a job has followed
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2392,6 +2404,34 @@ func (x *Definition) GetPackagesOf() string {
 		return *x.PackagesOf
 	}
 	return ""
+}
+
+func (x *Definition) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Definition) GetSignature() string {
+	if x != nil {
+		return x.Signature
+	}
+	return ""
+}
+
+func (x *Definition) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *Definition) GetKeptUntilUs() int64 {
+	if x != nil {
+		return x.KeptUntilUs
+	}
+	return 0
 }
 
 // DefinitionName is what belongs to the name of a definition, and stays when all its drafts are deleted.
@@ -5522,9 +5562,10 @@ type PackageSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
 	Lock          string                 `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
-	Files         int32                  `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`                 // that it holds
-	Versions      int32                  `protobuf:"varint,4,opt,name=versions,proto3" json:"versions,omitempty"`           // that need it
-	HeldUs        int64                  `protobuf:"varint,5,opt,name=held_us,json=heldUs,proto3" json:"held_us,omitempty"` // of the last HoldPackages; 0 after its last version has gone
+	Files         int32                  `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`                       // that it holds
+	Versions      int32                  `protobuf:"varint,4,opt,name=versions,proto3" json:"versions,omitempty"`                 // that need it
+	HeldUs        int64                  `protobuf:"varint,5,opt,name=held_us,json=heldUs,proto3" json:"held_us,omitempty"`       // of the last HoldPackages; 0 after its last version has gone
+	OfFolder      bool                   `protobuf:"varint,6,opt,name=of_folder,json=ofFolder,proto3" json:"of_folder,omitempty"` // as in HoldPackages
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5594,6 +5635,13 @@ func (x *PackageSet) GetHeldUs() int64 {
 	return 0
 }
 
+func (x *PackageSet) GetOfFolder() bool {
+	if x != nil {
+		return x.OfFolder
+	}
+	return false
+}
+
 var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
@@ -5628,7 +5676,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x8d\x12\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xa0\x12\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5713,7 +5761,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x12-\n" +
 	"\x12ended_from_level12\x18\x88\x04 \x01(\bR\x10endedFromLevel12\x12%\n" +
 	"\x0epart_log_bytes\x18\xec\x04 \x01(\x03R\fpartLogBytes\x12.\n" +
-	"\x12linked_credentials\x18\x80\x05 \x03(\tR\x11linkedCredentialsJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\x12linked_credentials\x18\x80\x05 \x03(\tR\x11linkedCredentials\x12\x11\n" +
+	"\x03key\x18\xb2\x05 \x01(\tR\x03keyJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
@@ -5827,7 +5876,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05notes\x18\x04 \x03(\tR\x05notes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
-	"valueNotes\"\x83\x05\n" +
+	"valueNotes\"\xf3\x05\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -5848,7 +5897,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\twaits_for\x18\x94\x05 \x03(\tR\bwaitsFor\x12\x13\n" +
 	"\x04lock\x18\xa8\x05 \x01(\tR\x04lock\x12%\n" +
 	"\vpackages_of\x18\xa9\x05 \x01(\tH\x00R\n" +
-	"packagesOf\x88\x01\x01B\x0e\n" +
+	"packagesOf\x88\x01\x01\x12\x11\n" +
+	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1d\n" +
+	"\tsignature\x18\xb3\x05 \x01(\tR\tsignature\x12\x17\n" +
+	"\x06folder\x18\xb4\x05 \x01(\tR\x06folder\x12#\n" +
+	"\rkept_until_us\x18\xb5\x05 \x01(\x03R\vkeptUntilUsB\x0e\n" +
 	"\f_packages_of\"n\n" +
 	"\x0eDefinitionName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
@@ -6182,14 +6235,15 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"generation\x12\x12\n" +
 	"\x04from\x18\a \x03(\tR\x04from\x12\x18\n" +
 	"\aearlier\x18\b \x01(\tR\aearlier\x12\x12\n" +
-	"\x04gone\x18\t \x01(\bR\x04gone\"\x81\x01\n" +
+	"\x04gone\x18\t \x01(\bR\x04gone\"\x9e\x01\n" +
 	"\n" +
 	"PackageSet\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12\x14\n" +
 	"\x05files\x18\x03 \x01(\x05R\x05files\x12\x1a\n" +
 	"\bversions\x18\x04 \x01(\x05R\bversions\x12\x17\n" +
-	"\aheld_us\x18\x05 \x01(\x03R\x06heldUsB\x1bZ\x19consort/coordinator/stateb\x06proto3"
+	"\aheld_us\x18\x05 \x01(\x03R\x06heldUs\x12\x1b\n" +
+	"\tof_folder\x18\x06 \x01(\bR\bofFolderB\x1bZ\x19consort/coordinator/stateb\x06proto3"
 
 var (
 	file_coordinator_state_record_proto_rawDescOnce sync.Once

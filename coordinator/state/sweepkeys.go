@@ -67,5 +67,5 @@ func sweepIndexKeys(s *Sweep) (keys []key) {
 	for _, source := range s.Sources {
 		keys = append(keys, prefixDependents(source).raw(s.Id))
 	}
-	return keys
+	return append(keys, scriptKeysOf(s)...)
 }

@@ -314,8 +314,12 @@ func (v *View) AllDefinitionVersions() ([]*Definition, error) {
 	return readAll[Definition](v, newKey(tagDefinition))
 }
 
-// DefinitionVersions returns all versions of a definition, oldest first. Drafts come before all others.
+// DefinitionVersions returns all versions of a definition, oldest first. Drafts come before all others. A script can
+// have any number of versions, so it returns only the newest of these.
 func (v *View) DefinitionVersions(name string) ([]*Definition, error) {
+	if ids.IsScript(name) {
+		return v.newestScript(name)
+	}
 	return readAll[Definition](v, newKey(tagDefinition).text(name))
 }
 
@@ -339,6 +343,9 @@ func (v *View) Definition(name, version string) (*Definition, error) {
 		return readOne(v, keyDefinition(name, version), new(Definition))
 	}
 	versions, err := readAll[Definition](v, prefix)
+	if ids.IsScript(name) && version == "" {
+		versions, err = v.newestScript(name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -360,17 +367,28 @@ func (v *View) Content(sha string) (*Content, error) {
 	return readOne(v, keyContent(sha), new(Content))
 }
 
-// IsDefinitionFile reports whether a file belongs to a published definition.
-func (v *View) IsDefinitionFile(sha string) (found bool, err error) {
+// IsDefinitionFile reports whether a file belongs to a published definition, or to the definition of a script.
+func (v *View) IsDefinitionFile(sha string) (bool, error) {
+	first, err := v.firstDefinitionWith(sha)
+	return first != "", err
+}
+
+// IsPublishedFile is IsDefinitionFile without the scripts, which are private.
+func (v *View) IsPublishedFile(sha string) (bool, error) {
+	first, err := v.firstDefinitionWith(sha)
+	return first != "" && !strings.HasPrefix(first, afterDigests), err
+}
+
+func (v *View) firstDefinitionWith(sha string) (first string, err error) {
 	if !ids.ValidSHA256(sha) {
-		return false, nil
+		return "", nil
 	}
 	prefix := newKey(tagReference).sha(sha).raw(string(holderDefinition))
-	err = v.forEach(prefix, nil, func(*badger.Item) (bool, error) {
-		found = true
+	err = v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		first = string(item.Key()[len(prefix):])
 		return false, nil
 	})
-	return found, err
+	return first, err
 }
 
 // Unreferenced returns up to limit files that have had no reference since before a time, in microseconds.

@@ -22,6 +22,7 @@ type merger struct {
 	generation   uint64                 // of next
 	hasOwnNames  bool                   // the user has named the rows
 	namesVersion bool                   // and may replace rows, so all rows must have that version
+	onlyFailed   bool                   // rows that differ stay as they are, if they have completed or run
 	keepsFailed  bool                   // the request is the leader's
 	values       *sameValues
 	isStale      func(*Row) bool // see staleTest
@@ -204,6 +205,9 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 			}
 		}
 		switch {
+		case !isSame && m.leaves(state, origin >= 0):
+			r.Cells, r.Changes, m.next.HasVersions = m.cellsOf(old, before), before.Changes, true
+			m.keep(r, state, origin >= 0)
 		case !isSame:
 			m.change.Replaced++
 			if origin < 0 {
@@ -227,6 +231,12 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 			count(unnamedReplaced, "row"))
 	}
 	return m.values.err
+}
+
+// leaves reports whether a row of a script keeps its job although it differs. Rows that a submit does not have are not
+// signed for its version.
+func (m *merger) leaves(state *Row, isAsked bool) bool {
+	return m.definition.Script != nil && (!isAsked || m.onlyFailed && !state.HasFailed() && !state.isUnstarted())
 }
 
 // hasVersion reports whether an old row has the version of the request. Rows that a retry has left at their version

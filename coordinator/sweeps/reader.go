@@ -254,21 +254,15 @@ func checkFile(f userapi.SweepFile) error {
 }
 
 func (r *reader) folder(name string, members map[string]userapi.SweepFile) (item, error) {
-	entries := []filelist.Entry{{Path: name + "/"}}
 	for below, f := range members {
 		if !r.take(itemMemory + 4*(len(name)+len(below))) { // the JSON of the plan has the path, too
 			return item{}, r.stopped
 		}
-		e := filelist.Entry{Path: name + "/" + below}
-		if !filelist.IsFolder(below) {
-			if err := checkFile(f); err != nil {
-				return item{}, err
-			}
-			e.SHA256, e.Size = f.SHA256, f.Size
+		if err := checkFile(f); err != nil && !filelist.IsFolder(below) {
+			return item{}, err
 		}
-		entries = append(entries, e)
 	}
-	list, err := filelist.New(entries)
+	list, err := userapi.SweepFile{Members: members}.List(name)
 	if err != nil {
 		return item{}, err
 	}

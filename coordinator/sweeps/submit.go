@@ -162,6 +162,9 @@ func (s *Service) newExpansion(ctx context.Context, p auth.Principal, old *Sheet
 
 // mergeRequest makes the next plan of the sweep.
 func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, byLeader bool) (*merger, error) {
+	if r.OnlyFailed && e.definition.Script == nil {
+		return nil, fmt.Errorf("%w: onlyFailed is for scripts; retry the sweep with another version", command.ErrInvalid)
+	}
 	asked, err := e.expand(ctx, r)
 	if err != nil {
 		return nil, err
@@ -175,6 +178,7 @@ func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, by
 
 	m := &merger{
 		old: e.old, asked: asked, definition: e.definition, generation: 1, meter: e.meter, keepsFailed: byLeader,
+		onlyFailed:   r.OnlyFailed,
 		namesVersion: r.Replace && strings.Contains(r.Definition, "@"),
 		hasOwnNames:  slices.ContainsFunc(e.axes, func(a *axis) bool { return a.isNamed }),
 		values:       e.service.newSameValues(ctx, e.caller, e.definition),
@@ -192,7 +196,7 @@ func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, by
 			asked.Rows[i].Changes, asked.Rows[i].Settings = e.old.plan.Rows[0].Changes, e.old.plan.Rows[0].Settings
 		}
 	}
-	if err := m.merge(r.Replace); err != nil {
+	if err := m.merge(r.Replace || r.OnlyFailed); err != nil {
 		return nil, err
 	}
 	m.change.Where = m.askedRows()

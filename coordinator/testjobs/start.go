@@ -138,7 +138,7 @@ func (t *Tester) startAt(
 // newestAllowed returns the first of some versions that a site allows, and whose publisher may use it, or nil.
 func (t *Tester) newestAllowed(site *shape.Site, versions []*state.Definition) (*definitions.Published, error) {
 	for _, r := range versions {
-		if site.Allows(shape.Code{Definition: r.Name, Version: r.Version, Digest: r.Digest}, siteapi.TestOwner) &&
+		if site.Allows(shape.CodeOf(r), siteapi.TestOwner) &&
 			t.cfg.Guard.MayTestAt(r.PublishedBy, site.Name) {
 			return t.cfg.Definitions.Get(r.Ref())
 		}

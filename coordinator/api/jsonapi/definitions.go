@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -39,7 +40,8 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 			Gives(userapi.ResourceAdvice{}),
 		route.New("POST /definitions", "publishDefinition", h.publishDefinition, "Publish a version").
 			With(route.Flag("draft", "only its authors can use it"),
-				route.Flag("when_allowed", "if sites run only earlier versions, it waits until one of them allows it")).
+				route.Flag("when_allowed", "if sites run only earlier versions, it waits until one of them allows it"),
+				route.Text("key", "the public key of its author"), route.Text("signature", "by that key")).
 			TakesFiles(route.FilesByPath).
 			Gives(userapi.Publication{}),
 		route.New("PUT /definitions/:name/status", "setDefinitionStatus", h.setDefinitionStatus,
@@ -161,6 +163,7 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	bundle.Definition.Key, bundle.Signature = strings.Clone(c.Query("key")), strings.Clone(c.Query("signature"))
 	var e *definitions.Published
 	if whenAllowed {
 		e, err = h.SiteStatus.UploadWhenAllowed(request.Context(c), p, bundle)
@@ -177,7 +180,7 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	needs := jobs.Plan(p, e, jobs.Request{}).Needs()
 	return c.JSON(userapi.Publication{
 		DefinitionSummary: definitionView(c, e), Sites: h.Scheduler.Sites(needs),
-		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs), SitesBehind: behind, OwnSite: h.OwnSite,
+		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs), SitesBehind: behind, OwnSite: h.OwnSite, Key: e.Record.Key,
 	})
 }
 

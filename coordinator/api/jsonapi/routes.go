@@ -21,6 +21,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Sweeps", Routes: h.sweepRoutes()},
 		{Title: "Events", Routes: h.eventRoutes()},
 		{Title: "Definitions", Routes: h.definitionRoutes()},
+		{Title: "Scripts", Routes: h.scriptRoutes()},
 		{Title: "Uploads", Routes: h.uploadRoutes()}, // after POST /uploads/check, which is no upload
 		{Title: "Provenance", Routes: h.provenanceRoutes()},
 		{Title: "Accounts", Routes: h.accountRoutes()},

@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
+	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/shape"
@@ -103,11 +104,17 @@ func (h *Handlers) checkJob(c *fiber.Ctx) error {
 		return err
 	}
 
-	r, err := trialRequest(&t)
+	return h.answerTrial(c, published, &t)
+}
+
+func (h *Handlers) answerTrial(c *fiber.Ctx, published *definitions.Published, t *userapi.Trial) error {
+	p := request.Principal(c)
+	r, err := trialRequest(t)
 	if err != nil {
 		return err
 	}
-	doubts, err := h.Jobs.Check(request.Context(c), p, published, r, true)
+	isStored := published.Record.Digest != "" // else it is a script, whose rows are checked later
+	doubts, err := h.Jobs.Check(request.Context(c), p, published, r, isStored)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,30 @@
+package auth
+
+import (
+	"fmt"
+
+	"consort/shared/ids"
+)
+
+// AllowScripts returns an error unless p may run scripts of its own.
+func (g *Guard) AllowScripts(p Principal) error {
+	switch {
+	case g.hasScripts(p):
+		return g.Allow(p, CreateJob, Cluster)
+	case p.Anonymous:
+		return fmt.Errorf("%w: scripts need a login", ErrUnauthenticated)
+	}
+	return fmt.Errorf("%w: portals, applications and tokens for single codes cannot run scripts", ErrForbidden)
+}
+
+func (g *Guard) hasScripts(p Principal) bool {
+	user := g.userOf(p)
+	return p.Portal == "" && g.Codes(p) == nil && (p.Unrestricted || user != nil && user.Application == "")
+}
+
+// mayUseScript limits the rights for the definition of a script. Only its owner runs it, and it is never changed.
+// Whoever reads all jobs reads it, too.
+func (g *Guard) mayUseScript(p Principal, a Action, name string) bool {
+	isOwn := ids.IsScriptOf(name, p.Owner()) && g.hasScripts(p)
+	return a == CreateJob && isOwn || a == ReadDefinition && (isOwn || g.Allow(p, ListAllJobs, Cluster) == nil)
+}

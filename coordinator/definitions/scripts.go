@@ -1,0 +1,175 @@
+package definitions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/meter"
+	"consort/shared/packages"
+	"consort/shared/script"
+	"consort/shared/userapi"
+	"consort/shared/userkey"
+)
+
+// AllowScripts returns an error unless p may upload scripts. Call it before the files are read.
+func (s *Service) AllowScripts(p auth.Principal) error {
+	if err := s.guard.AllowScripts(p); err != nil || s.state.Level() >= command.LevelThirdRelease {
+		return err
+	}
+	return fmt.Errorf("%w: scripts need feature level %d; %w", command.ErrInvalid, command.LevelThirdRelease, errLevel)
+}
+
+// Unsaved returns the version that a script of p would be, for a check before its upload.
+func Unsaved(p auth.Principal, d *definition.Definition) (*Published, error) {
+	if d.Script == nil {
+		return nil, fmt.Errorf("%w: the definition has no table [script]", command.ErrInvalid)
+	}
+	d.Name = ids.ScriptName(p.Owner(), d.Name)
+	return &Published{Definition: d, Record: &state.Definition{Name: d.Name, Version: d.Version, Key: d.Key}}, nil
+}
+
+// UploadScript stores a version of a script, or finds the one with its digest. p has passed AllowScripts, and has sent
+// its folder and its packages.
+func (s *Service) UploadScript(ctx context.Context, p auth.Principal, b *definition.Bundle) (*Published, error) {
+	if _, err := Unsaved(p, b.Definition); err != nil {
+		return nil, err
+	}
+	known, err := s.scriptWithDigest(ctx, b)
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return nil, err
+	}
+	if err := s.checkSource(p, b); err != nil {
+		return nil, err
+	}
+	body := &command.PublishDefinition{Folder: b.File(definition.FolderFile).SHA256}
+	files, err := s.ownFiles(ctx, p, b)
+	if body.FolderFiles = int32(len(files)); err == nil && known.GetFolder() == "" {
+		err = s.hold(ctx, p.Owner(), &command.HoldPackages{Lock: body.Folder, OfFolder: true, Files: files})
+	}
+	if err == nil {
+		err = s.publish(ctx, p.Command(body), b, nil)
+	}
+	if err == nil {
+		known, err = s.scriptWithDigest(ctx, b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.parseRecord(known, nil)
+}
+
+// checkSource refuses files that exceed the quota, before they are stored.
+func (s *Service) checkSource(p auth.Principal, b *definition.Bundle) error {
+	return s.checkLimit(p, func(v *state.View, _ *state.Usage) (added int64, _ error) {
+		for _, f := range b.Files {
+			if isCounted, err := v.OwnsInput(p.Owner(), f.Size, f.SHA256); err != nil || !isCounted {
+				added += f.Size
+			}
+		}
+		return added, nil
+	})
+}
+
+func (s *Service) scriptWithDigest(ctx context.Context, b *definition.Bundle) (found *state.Definition, err error) {
+	if err := s.log.WaitRead(ctx); err != nil {
+		return nil, err
+	}
+	err = s.state.View(func(v *state.View) error {
+		found, err = v.ScriptWithDigest(b.Definition.Name, b.Digest)
+		return err
+	})
+	return found, err
+}
+
+// ownFiles returns the files of a script's folder. To know a hash is not enough: each must be an input or result of p.
+func (s *Service) ownFiles(ctx context.Context, p auth.Principal, b *definition.Bundle) (all []*command.File, _ error) {
+	if err := meter.From(ctx).Take(2 * int(filelist.Memory(b.File(definition.FolderFile).Size))); err != nil {
+		return nil, err
+	}
+	folder, err := script.FolderOf(b)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
+	}
+	err = s.state.View(func(v *state.View) error {
+		for _, f := range folder.Contents() {
+			if isOwn, err := v.OwnsFile(p.Owner(), f.Size, f.SHA256); !isOwn {
+				return cmp.Or(err, fmt.Errorf("%w: %.200q was not sent, or has changed or expired; run the script again",
+					command.ErrInvalid, f.Path))
+			}
+			all = append(all, &command.File{Sha256: f.SHA256, Size: f.Size})
+		}
+		return nil
+	})
+	return all, err
+}
+
+// SignScript stores signatures for name@version.
+func (s *Service) SignScript(ctx context.Context, p auth.Principal, ref string, all []userapi.SignedRequest) error {
+	found, err := s.Find(p, ref)
+	if err != nil {
+		return err
+	}
+	d, federation := found.Record, s.federation()
+	for some := range slices.Chunk(all, state.SignaturesAtOnce) {
+		body := &command.SignScript{Name: d.Name, Version: d.Version}
+		for _, r := range some {
+			if !userkey.OfRequest(federation, p.Owner(), d.Digest, r.SHA256).IsSigned(d.Key, r.Signature) {
+				return fmt.Errorf("%w: a signature is not that of the script's key", command.ErrInvalid)
+			}
+			body.Requests = append(body.Requests, &command.SignScript_Request{Sha256: r.SHA256, Signature: r.Signature})
+		}
+		if _, err := command.Do(ctx, s.log, p.Command(body)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) federation() (id string) {
+	_ = s.state.View(func(v *state.View) error { // without the id, no signature is valid
+		id, _ = v.Cluster()
+		return nil
+	})
+	return id
+}
+
+// addSignature gives a command the key of a script, or the signature of an author if the cluster can store it.
+func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bundle) error {
+	switch d := b.Definition; {
+	case d.Script != nil && body.Folder == "":
+		return fmt.Errorf("%w: [script] is only for consort run; to publish a script, use: "+
+			"consort definition init NAME --from SCRIPT", ErrRefused)
+	case d.Script != nil:
+		body.Key = d.Key
+	case d.Key == "" || s.state.Level() < command.LevelThirdRelease:
+	case !userkey.OfCode(s.federation(), b.Digest, body.Draft).IsSigned(d.Key, b.Signature):
+		return fmt.Errorf("%w: the signature does not fit the key and the files", ErrRefused)
+	default:
+		body.Key, body.Signature = d.Key, b.Signature
+	}
+	return nil
+}
+
+// makeRoomFor limits the parsed scripts, of which each edit adds one. The caller holds mu.
+func (s *Service) makeRoomFor(record *state.Definition) {
+	const each, perByte, most = 4 << 10, 4, 64 << 20
+	if s.scriptBytes > most {
+		maps.DeleteFunc(s.parsed, func(_ string, d *definition.Definition) bool { return d.Script != nil })
+		s.scriptBytes = 0
+	}
+	for _, f := range record.Files {
+		if f.Path == definition.MainFile || f.Path == packages.LockFile {
+			s.scriptBytes += each + perByte*f.Size
+		}
+	}
+}

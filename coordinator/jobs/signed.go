@@ -1,0 +1,52 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"consort/coordinator/command"
+	"consort/coordinator/definitions"
+	"consort/coordinator/shape"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/script"
+)
+
+var errUnsigned = fmt.Errorf("%w: a script runs only with the values and files that its owner has signed; "+
+	"for other ones, use consort run", command.ErrInvalid)
+
+// checkSigned refuses a job of a script that no site would run. A version that is not stored yet has no signatures.
+func (s *Service) checkSigned(ctx context.Context, published *definitions.Published, r Request, c *checked) error {
+	d := published.Definition
+	if d.Script == nil || published.Record.Digest == "" {
+		return nil
+	}
+	if published.Record.Folder == "" {
+		return fmt.Errorf("%w: %s", command.ErrInvalid, state.ScriptExpired)
+	}
+	for name, given := range inputReferences(d, r.Parameters) {
+		in := d.Input(name)
+		isOther := func(ref definition.Reference) bool {
+			_, repeated, _, _ := ref.JobResult()
+			return ref.Ref != in.Default && repeated != in.Name
+		}
+		if in.Default != "" && slices.ContainsFunc(given, isOther) {
+			return errUnsigned
+		}
+	}
+
+	request := script.Request(d, shape.Parameters(c.parameters), shape.Inputs(c.inputs))
+	find := func(v *state.View) error {
+		_, err := v.ScriptSignature(published.Record, request)
+		if errors.Is(err, state.ErrNotFound) {
+			return errUnsigned
+		}
+		return err
+	}
+	if s.cfg.State.View(find) == nil { // a sweep asks for each row, so this does not wait for the leader
+		return nil
+	}
+	return s.view(ctx, find)
+}

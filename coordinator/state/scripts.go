@@ -1,0 +1,113 @@
+package state
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/dgraph-io/badger/v4"
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/command"
+	"consort/shared/ids"
+)
+
+// The kinds of tagScriptPart. The jobs and sweeps whose record needs a version are in tagDraftJob.
+const (
+	scriptLast      = 'n' // text:name text:""            its highest version ever
+	scriptDigest    = 'd' // text:name text:digest        the version with that digest
+	scriptSignature = 's' // text:name text:version sha   the signature of a request
+	scriptUse       = 'u' // text:name text:version id    jobs and sweeps that need its folder
+	scriptDue       = 'e' // u64:time name@version        when to look whether it is needed; 0: at once
+)
+
+func scriptKey(kind byte, name, text string) key {
+	return append(newKey(tagScriptPart), kind).text(name).text(text)
+}
+
+func keyScript(name, version string) key {
+	number, _ := strconv.ParseInt(version, 10, 64) // no version has the number 0
+	return newKey(tagScript).text(name).newest(number)
+}
+
+func keyScriptDue(us int64, name, version string) key {
+	return append(newKey(tagScriptPart), scriptDue).u64(uint64(us)).raw(name + "@" + version)
+}
+
+// afterDigests sorts the references of scripts after those of published definitions.
+const afterDigests = "~"
+
+func scriptHolder(d *Definition) holder { return definitionHolder(afterDigests + d.Ref()) }
+
+// scriptKeysOf returns the index keys by which a sweep keeps its script. Its rows may have no jobs yet.
+func scriptKeysOf(s *Sweep) []key {
+	if !s.IsVisible() || !ids.IsScript(s.Definition) {
+		return nil
+	}
+	keys := []key{prefixDraftJobs(s.Definition, s.DefinitionVersion).raw(s.Id)}
+	if !s.Expired {
+		keys = append(keys, scriptKey(scriptUse, s.Definition, s.DefinitionVersion).raw(s.Id))
+	}
+	return keys
+}
+
+func (v *View) eachScript(prefix key, more func(*Definition) bool) error {
+	return v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		d := new(Definition)
+		err := item.Value(func(value []byte) error { return proto.Unmarshal(value, d) })
+		return err == nil && more(d), err
+	})
+}
+
+func (v *View) newestScript(name string) (found []*Definition, err error) {
+	err = v.eachScript(newKey(tagScript).text(name), func(d *Definition) bool {
+		found = append(found, d)
+		return false
+	})
+	return found, err
+}
+
+// ScriptsByLock returns one version of a script for each lock that any has.
+func (v *View) ScriptsByLock() (found []*Definition, err error) {
+	seen := map[string]bool{"": true}
+	err = v.eachScript(newKey(tagScript), func(d *Definition) bool {
+		if !seen[d.Lock] {
+			found, seen[d.Lock] = append(found, d), true
+		}
+		return true
+	})
+	return found, err
+}
+
+// ScriptWithDigest returns a version of a script, or ErrNotFound.
+func (v *View) ScriptWithDigest(name, digest string) (*Definition, error) {
+	version, err := v.readText(scriptKey(scriptDigest, name, digest))
+	if err != nil {
+		return nil, err
+	}
+	return v.Definition(name, version)
+}
+
+// ScriptSignature returns the signature of a request to a version of a script, or ErrNotFound.
+func (v *View) ScriptSignature(d *Definition, request string) (string, error) {
+	return v.readText(scriptKey(scriptSignature, d.Name, d.Version).sha(request))
+}
+
+// IsInFolder reports whether a file is stored for the folder of a script.
+func (v *View) IsInFolder(d *Definition, sha string) bool {
+	return d.Folder != "" && v.isInSet(d.PublishedBy, d.Folder, sha)
+}
+
+// DueScripts returns the commands for some versions that may not be needed any more.
+func (v *View) DueScripts(passedUs int64, limit int) (due []*command.ExpireScript, err error) {
+	prefix := append(newKey(tagScriptPart), scriptDue)
+	err = v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		rest := item.Key()[len(prefix):]
+		c := &command.ExpireScript{DueUs: int64(keyU64(rest))}
+		if c.Name, c.Version, _ = strings.Cut(string(rest[8:]), "@"); c.DueUs > passedUs {
+			return false, nil
+		}
+		due = append(due, c)
+		return len(due) < limit, nil
+	})
+	return due, err
+}
