@@ -170,7 +170,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	}
 
 	a.policy = openPolicy(a.cfg.Policy, a.cfg.State, batchSystems[a.cfg.Batch.System].checkPlacement, a.logger)
-	a.policy.capabilities, rt.Allow = a.capabilities, a.policy.allowLease
+	a.policy.capabilities, a.policy.federation, rt.Allow = a.capabilities, rt.ClusterID, a.policy.allowLease
 
 	if err := a.connect(rt.Key, rt.Downloader.Limit); err != nil {
 		return nil, err

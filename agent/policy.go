@@ -42,6 +42,7 @@ type policyFile struct {
 	capabilities func(batch.Placement) siteapi.Capabilities
 	// batchProblem returns why a part of the batch system takes no jobs at the moment. It is set with capabilities.
 	batchProblem func(batch.Placement) string
+	federation   string // its id; it is set with capabilities
 	refusals     refusals
 
 	mu      sync.Mutex
@@ -213,14 +214,14 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 	}
 
 	now, number, err := p.match(policy.Request{
-		Definition: d.Name, Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
+		Definition: ruleName(d), Key: p.signer(d, lease), Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
 		Draft: ids.IsDraft(lease.Definition.Version),
 		Cores: lease.Resources.Total().Cores, MemoryBytes: lease.Resources.Total().MemoryBytes,
 		Duration: attempt.LeastWallTime(d, lease), URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
 			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
 		},
-		Blocked: func(rule *policy.Rule) bool { return p.problem(rule.Definition, PlacementOf(rule)) != "" },
+		Blocked: func(rule *policy.Rule) bool { return p.problem(rule.Subject(), PlacementOf(rule)) != "" },
 	})
 	if err != nil {
 		return attempt.Permission{}, err
@@ -299,12 +300,12 @@ func (p *policyFile) summary() policySummary {
 	for _, r := range now.Allow {
 		placements = append(placements, PlacementOf(&r))
 		accepts = append(accepts, siteapi.AcceptRule{
-			Definition: r.Definition, Digests: r.Digests, Versions: r.Versions, Drafts: r.Drafts, Owners: r.Owners,
+			Definition: r.Subject(), Keys: r.Keys, Digests: r.Digests, Versions: r.Versions, Drafts: r.Drafts, Owners: r.Owners,
 			MaxCores: r.MaxCores, MaxMemoryBytes: int64(r.MaxMemory), MaxSeconds: int64(r.MaxDuration.Std().Seconds()),
 		})
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
-		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images(),
+		data: now.DataURLs(), software: now.Versions(), containers: append(now.Containers(), scriptFeatures(now)...), images: now.Images(),
 		energy: now.Energy.Factors(), tests: p.testsVersion(), packages: now.Packages, installs: p.offer}
 }
 

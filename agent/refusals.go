@@ -57,7 +57,7 @@ func (r *refusedRule) trials() []Trial {
 func (r *refusals) allowed(d *definition.Definition, where batch.Placement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if key := keyOf(d.Name, where); r.rules[key] == nil {
+	if key := keyOf(ruleName(d), where); r.rules[key] == nil {
 		if r.rules == nil {
 			r.rules = map[ruleKey]*refusedRule{}
 		}
@@ -75,7 +75,7 @@ func (r *refusals) allowed(d *definition.Definition, where batch.Placement) {
 func (r *refusals) submitted(lease *siteapi.Lease, where batch.Placement, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	rule := r.rules[keyOf(lease.Definition.Name, where)]
+	rule := r.rules[keyOf(siteapi.RuleName(lease.Definition.Name), where)]
 	switch {
 	case rule == nil: // the policy has changed since the job was allowed
 	case err == nil:

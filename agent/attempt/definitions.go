@@ -60,7 +60,11 @@ func (b *Definitions) get(
 
 	d := bundle.Definition
 	version, _ := ids.SplitDraft(lease.Definition.Version)
-	if bundle.Digest != lease.Definition.Digest || d.Name != lease.Definition.Name || d.Version != version {
+	isNamed := d.Name == lease.Definition.Name && d.Version == version
+	if d.Script != nil { // the coordinators count its versions
+		isNamed = ids.ScriptName(lease.Owner, d.Name) == lease.Definition.Name
+	}
+	if bundle.Digest != lease.Definition.Digest || !isNamed {
 		return nil, failf(definition.ClassSiteConfig,
 			"the coordinators sent the definition %s %s with digest %s, but the lease is for %s %s with digest %s",
 			d.Name, d.Version, bundle.Digest, lease.Definition.Name, lease.Definition.Version, lease.Definition.Digest)

@@ -196,6 +196,9 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 		return a.softwareFailure("srun cannot start its MPI library; its administrator must set batch.mpi in agent.toml")
 	}
 	message := a.exitMessage(exitStatus(end), d)
+	if d.Script != nil && len(a.data.Argv) > 0 && cause.IsNotStarted(message, a.data.Argv[0]) {
+		class = definition.ClassDefinition // ClassUser means that the status is the script's own
+	}
 	if strings.HasPrefix(message, "ModuleNotFoundError") {
 		a.noteMissingModule(d)
 	}
@@ -205,7 +208,10 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 func (a *Attempt) noteMissingModule(d *definition.Definition) {
 	advice := "a job has only the modules that its code brings or its site provides; add the missing one to the " +
 		"packages or files of the code"
-	if d.Packages == nil && len(d.Software) > 0 {
+	if d.Script != nil {
+		advice = "a script does not get the environment of your machine; list its packages in environment.yml, in " +
+			"requirements.txt or in its PEP 723 metadata, or use those of a site with --software"
+	} else if d.Packages == nil && len(d.Software) > 0 {
 		advice += fmt.Sprintf(`, or write into the site's policy.toml: [software.%q] and path = ["/ENVIRONMENT/bin"]`,
 			d.Software[0].Name)
 	}

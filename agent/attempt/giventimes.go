@@ -8,6 +8,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
+	"consort/shared/script"
 )
 
 // givenGap is the time between the files of the definition, the inputs, and the configuration files.
@@ -43,7 +44,7 @@ func asInputTime(t time.Time) time.Time { return t.Truncate(givenGap).Add(givenG
 
 // dateGivenFiles sets the times of all that is in the working directory before the code runs, and returns the time of
 // the inputs. The files of the definition are older, and configuration files newer, as a program like make expects.
-func (a *Attempt) dateGivenFiles(d *definition.Definition) (time.Time, error) {
+func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder) (time.Time, error) {
 	inputTime, err := a.chooseInputTime()
 	if err != nil {
 		return inputTime, err
@@ -55,11 +56,14 @@ func (a *Attempt) dateGivenFiles(d *definition.Definition) (time.Time, error) {
 	defer work.Close()
 
 	after := map[string]time.Duration{}
-	for _, name := range d.Files {
+	for _, name := range d.PlacedFiles() {
 		after[name] = -givenGap
 	}
 	for _, c := range d.Config {
 		after[c.File] = givenGap
+	}
+	for i, f := range folder {
+		after[f.Path] = -2*writtenGap - time.Duration(len(folder)-i)*givenGap
 	}
 	return inputTime, fs.WalkDir(jobfile.FS(work), ".", func(p string, e fs.DirEntry, err error) error {
 		if err != nil || p == "." || e.Type() == fs.ModeSymlink { // a link can lead to a data folder of the site

@@ -21,6 +21,7 @@ import (
 	"consort/agent/transfer"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -29,19 +30,28 @@ const (
 	minCachedMember = 1 << 20 // bytes; a smaller file is fetched again about as fast as it is copied
 )
 
-// placeFolder puts an input that is a folder or a collection at in.path.
-func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
+// fetchList returns the list of an input that is a folder or a collection.
+func (a *Attempt) fetchList(ctx context.Context, in *input) (filelist.List, error) {
 	if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.ListSize); err != nil {
-		return fmt.Errorf("fetch input %s: %w", in.Name, err)
+		return nil, fmt.Errorf("fetch input %s: %w", in.Name, err)
 	}
 	var text strings.Builder
 	err := a.rt.Cache.Use(in.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, &text, src, in.SHA256) })
 	if err != nil {
-		return placeFailure(ctx, in, err)
+		return nil, placeFailure(ctx, in, err)
 	}
 	list, err := filelist.Parse(text.String())
 	if err != nil {
-		return failf(definition.ClassTransfer, "input %s: %v", in.Name, err)
+		return nil, failf(definition.ClassTransfer, "input %s: %v", in.Name, err)
+	}
+	return list, nil
+}
+
+// placeFolder puts such an input at in.path.
+func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
+	list, err := a.fetchList(ctx, in)
+	if err != nil {
+		return err
 	}
 
 	left := list.Root()
@@ -107,7 +117,7 @@ func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, li
 func (a *Attempt) placeSmallMembers(ctx context.Context, in *input, root *os.Root, members map[string]*member) error {
 	var missing []string
 	for sum := range members {
-		if !a.rt.Stays.Has(sum) && !a.rt.Cache.Has(sum) {
+		if sum != ids.EmptySHA256 && !a.rt.Stays.Has(sum) && !a.rt.Cache.Has(sum) {
 			missing = append(missing, sum)
 		}
 	}
@@ -141,6 +151,9 @@ func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, f s
 		return placeFailure(ctx, in, err)
 	}
 	defer dst.Close()
+	if sum == ids.EmptySHA256 {
+		return nil
+	}
 
 	inCache := false
 	err = a.useFile(sum, func(src *os.File) error {

@@ -257,7 +257,7 @@ type pathSet map[string]bool
 // fixedPaths returns the paths that a definition gives to something before the code runs.
 func fixedPaths(d *definition.Definition) pathSet {
 	taken := pathSet{}
-	for _, f := range d.Files {
+	for _, f := range d.PlacedFiles() {
 		taken.add(f)
 	}
 	for _, c := range d.Config {

@@ -16,6 +16,7 @@ import (
 	"consort/agent/transfer"
 	"consort/agent/unpack"
 	"consort/shared/definition"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
@@ -31,6 +32,7 @@ type placedInputs struct {
 	dataFolders []string
 	linked      []linkedFile
 	packages    string // see entryData
+	folder      script.Folder
 }
 
 // input is one file of the lease while it is placed.
@@ -80,13 +82,18 @@ func (a *Attempt) placeInputs(
 		})
 	}
 
-	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes())
+	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes()+folderBytes(bundle))
 	defer stop()
 	a.prefetchInputs(ctx)
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFetches)
+	if bundle.Definition.Script != nil {
+		g.Go(func() error { return a.placeScript(gctx, bundle, all, placed) })
+	}
 	for _, in := range all {
-		g.Go(func() error { return a.placeInput(gctx, in) })
+		if !isOfRow(bundle.Definition, in.def) {
+			g.Go(func() error { return a.placeInput(gctx, in) })
+		}
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
@@ -99,6 +106,7 @@ func (a *Attempt) placeInputs(
 			return nil, preparationFailure(err)
 		}
 	}
+	placed.seenFrom(bundle.Definition.Script)
 	var err error
 	if placed.listSize, err = a.writeInputList(bundle.Definition); err != nil {
 		return nil, preparationFailure(err)

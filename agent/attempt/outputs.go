@@ -34,7 +34,7 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
 		return nil, err
 	}
 
-	all, missing, err := a.matchOutputs(bundle.Definition)
+	all, missing, err := a.matchWritten(ctx, bundle)
 	if err != nil {
 		return nil, err
 	}
@@ -53,9 +53,10 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
 
 // matchOutputs finds the declared outputs in the working directory, and notes what cannot be delivered. missing
 // describes what the definition requires and the directory does not have.
-func (a *Attempt) matchOutputs(d *definition.Definition) (all []sentFile, missing, err error) {
+func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (all []sentFile, missing, err error) {
 	var matches []definition.Match
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
+		work.Unchanged = unchanged
 		matches, missing = d.MatchOutputs(work, values)
 		a.noteDeliveredInputs(d, work, values, matches)
 		a.noteLackingResults(d, values)
@@ -180,7 +181,7 @@ func (a *Attempt) trySendIncomplete(ctx context.Context) (manifest, error) {
 	if err != nil {
 		return manifest{}, err
 	}
-	outputs, _, err := a.matchOutputs(bundle.Definition)
+	outputs, _, err := a.matchWritten(ctx, bundle)
 	if err != nil || len(outputs) == 0 {
 		return manifest{}, err
 	}

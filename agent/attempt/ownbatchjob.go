@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"consort/agent/attempt/sharing"
 	"consort/agent/batch"
 	"consort/shared/definition"
+	"consort/shared/script"
 )
 
 // Inputs can be scripts or configuration files too. Large inputs, and long lists of them, are data.
@@ -21,7 +23,9 @@ const (
 
 // needsOwnBatchJob reports whether sharing a batch job could change the result of the code, or delay it past a downtime.
 // A later attempt does not share one either, because its neighbours may have caused the failure of the earlier attempt.
-func (a *Attempt) needsOwnBatchJob(b *definition.Bundle, given definition.ArgvContext, site *Permission) (bool, error) {
+func (a *Attempt) needsOwnBatchJob(
+	b *definition.Bundle, folder script.Folder, given definition.ArgvContext, site *Permission,
+) (bool, error) {
 	if a.rt.IsLocal {
 		return false, nil
 	}
@@ -35,7 +39,7 @@ func (a *Attempt) needsOwnBatchJob(b *definition.Bundle, given definition.ArgvCo
 			"its author should use $TMPDIR", sign)
 	}
 	if sign == "" {
-		sign = a.signInRequest(given, site)
+		sign = cmp.Or(a.signInRequest(given, site), a.signInFolder(folder))
 	}
 	if sign != "" {
 		a.logger.Info("the job cannot share a batch job", "found", sign)
@@ -84,6 +88,20 @@ func (a *Attempt) signInRequest(given definition.ArgvContext, site *Permission) 
 			if sign := sharing.Sign(a.dir.readSmallInput(path)); sign != "" {
 				return sign
 			}
+		}
+	}
+	return ""
+}
+
+// signInFolder searches the files of a script, any of which can be code. What is too much to search is a sign.
+func (a *Attempt) signInFolder(folder script.Folder) string {
+	const maxFiles = 500
+	for i, f := range folder {
+		if i == maxFiles || f.Executable && f.Size > maxSearchedInput {
+			return "a large folder or program"
+		}
+		if sign := sharing.SignInProgram(a.dir.readSmallInput(f.Path)); sign != "" {
+			return sign
 		}
 	}
 	return ""

@@ -75,7 +75,8 @@ func (a *Attempt) installJob(site *Permission) batch.Spec {
 		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),
-			MemoryBytes: min(InstallMemory, cmp.Or(has.NodeMemoryBytes, InstallMemory)),
+			MemoryBytes: min(InstallMemory, cmp.Or(has.NodeMemoryBytes, InstallMemory),
+				cmp.Or(has.Limits.MemoryBytes, InstallMemory)),
 		},
 	}
 }

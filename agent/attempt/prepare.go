@@ -184,7 +184,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
-	inputTime, err := a.dateGivenFiles(bundle.Definition)
+	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder)
 	if err != nil {
 		return nil, preparationFailure(err)
 	}
@@ -193,7 +193,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 
-	ownBatchJob, err := a.needsOwnBatchJob(bundle, values, &permission)
+	ownBatchJob, err := a.needsOwnBatchJob(bundle, in.folder, values, &permission)
 	if err != nil {
 		return nil, err
 	}
@@ -257,7 +257,7 @@ func (a *Attempt) placeholderValues(
 // placeDefinitionFiles writes the files of the definition to the working directory.
 func (a *Attempt) placeDefinitionFiles(bundle *definition.Bundle) error {
 	for _, f := range bundle.Files {
-		if f.Path == definition.MainFile {
+		if f.Path == definition.MainFile || bundle.Definition.Script != nil {
 			continue
 		}
 		mode := fs.FileMode(0o400)
@@ -302,7 +302,7 @@ func (a *Attempt) writeJobFiles(
 	if err != nil {
 		return nil, nil, err
 	}
-	program := batch.Program{Args: argv, Env: env, Reports: reports}
+	program := batch.Program{Args: inDirectory(d, argv), Env: env, Reports: reports}
 	if err := a.addLaunch(ctx, &program, d, site); err != nil {
 		return nil, nil, err
 	}

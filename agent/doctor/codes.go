@@ -26,7 +26,8 @@ func (t *trials) checkCodes(ctx context.Context, site agent.Config) []Result {
 	}
 	var names []string
 	for i, rule := range t.policy.Allow {
-		if reflect.DeepEqual(t.where, agent.PlacementOf(&t.policy.Allow[i])) && !slices.Contains(names, rule.Definition) {
+		if reflect.DeepEqual(t.where, agent.PlacementOf(&t.policy.Allow[i])) && !slices.Contains(names, rule.Definition) &&
+			len(rule.Keys) == 0 {
 			names = append(names, rule.Definition)
 		}
 	}

@@ -25,14 +25,19 @@ func Offer(p *policy.Policy) *packages.Offer {
 			hasApptainer = hasApptainer || unix.Access(filepath.Join(dir, program), unix.X_OK) == nil
 		}
 	}
-	here := map[string]string{"amd64": packages.X86, "arm64": packages.ARM}[runtime.GOARCH]
 	return &packages.Offer{
-		Platform: cmp.Or(p.Packages.Platform, here, runtime.GOARCH),
+		Platform: Platform(p),
 		Glibc:    cmp.Or(p.Packages.Glibc, glibc()),
 		Images:   hasApptainer,
 		MaxBytes: int64(p.Packages.MaxSize),
 		MaxFiles: p.Packages.MaxFiles,
 	}
+}
+
+// Platform returns that of the compute nodes.
+func Platform(p *policy.Policy) string {
+	here := map[string]string{"amd64": packages.X86, "arm64": packages.ARM}[runtime.GOARCH]
+	return cmp.Or(cmp.Or(p.Packages, new(policy.Packages)).Platform, here, runtime.GOARCH)
 }
 
 // glibc returns the version of this machine's C library, or "" if it is another one.

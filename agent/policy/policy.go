@@ -56,9 +56,11 @@ type Policy struct {
 	Warnings []string      `toml:"-"` // about values that may not be meant as they are read
 }
 
-// Rule allows one definition. A request must satisfy every clause of at least one rule.
+// Rule allows one definition, or what some keys have signed. A request must satisfy every clause of at least one rule.
 type Rule struct {
-	Definition  string          `toml:"definition"`             // name of the definition
+	Definition  string          `toml:"definition,omitempty"`   // name of the definition; with Keys, also siteapi.AnyCode
+	Scripts     bool            `toml:"scripts,omitempty"`      // in place of Definition: the scripts that Keys have signed
+	Keys        []string        `toml:"keys,omitempty"`         // public keys, of which one must have signed
 	Digests     []string        `toml:"digest,omitempty"`       // allowed digests: exactly this code, whoever publishes it
 	Versions    []string        `toml:"version,omitempty"`      // allowed versions, or AnyVersion
 	Drafts      bool            `toml:"drafts,omitempty"`       // also drafts with these digests or versions
@@ -77,7 +79,8 @@ type Rule struct {
 
 // Request is a job that is to run here.
 type Request struct {
-	Definition  string        // name
+	Definition  string        // a siteapi.RuleName
+	Key         string        // whose signature the caller has checked; empty: there is none
 	Version     string        // 1 to 3 numbers
 	Draft       bool          // the files are a draft of this version
 	Digest      string        // SHA-256 in lower-case hexadecimal, as computed here from the files that will run
@@ -96,7 +99,7 @@ type Request struct {
 // Refusal is why a request is refused. It wraps ErrRefused.
 type Refusal struct {
 	Rule int // number of the rule in the file, from 1; 0: no rule is for the definition
-	// Clause is the key of the clause: definition, drafts, digest, version, owners, max_cores, max_memory,
+	// Clause is the key of the clause: definition, keys, drafts, digest, version, owners, max_cores, max_memory,
 	// max_duration, max_output, fetch.urls or tests.
 	Clause string
 	Why    string // for people
@@ -168,8 +171,9 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 			empty bool
 			more  string
 		}{
-			{"digest", len(rule.Digests) == 0 && len(rule.Versions) > 0, "leave it out to go by version alone"},
-			{"version", len(rule.Versions) == 0 && len(rule.Digests) > 0, "leave it out to go by digest alone"},
+			{"digest", len(rule.Digests) == 0 && len(rule.Versions)+len(rule.Keys) > 0, "leave it out to go by version alone"},
+			{"version", len(rule.Versions) == 0 && len(rule.Digests)+len(rule.Keys) > 0, "leave it out to go by digest alone"},
+			{"keys", len(rule.Keys) == 0 && !rule.Scripts, "leave it out to need no signature"},
 			{"owners", len(rule.Owners) == 0, "leave it out for no limit"},
 			{"max_cores", rule.MaxCores == 0, "leave it out for no limit"},
 			{"max_memory", rule.MaxMemory == 0, "leave it out for no limit"},
@@ -204,7 +208,7 @@ func (p *Policy) Match(r Request) (int, error) {
 	most, blocked, unfit := -1, 0, 0
 	for i := range p.Allow {
 		rule := &p.Allow[i]
-		if rule.Definition != r.Definition {
+		if !rule.isFor(r) {
 			continue
 		}
 		allowed, clause, why := rule.firstRefusal(r)
@@ -248,6 +252,7 @@ func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
 		absent, met bool
 		why         string
 	}{
+		{"keys", len(rule.Keys) == 0, slices.Contains(rule.Keys, r.Key), "none of the rule's keys has signed this job"},
 		{"drafts", !r.Draft, rule.Drafts, "the rule does not allow drafts"},
 		{"digest", len(rule.Digests) == 0, slices.Contains(rule.Digests, r.Digest), unlisted(r.Digest)},
 		{"version", len(rule.Versions) == 0, rule.allowsVersion(r.Version) && !rule.digestChanged(r), rule.versionRefusal(r)},
@@ -274,13 +279,13 @@ func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
 
 // AllowsCode reports whether the rule allows the files of a request, for some user and within some limits.
 func (rule *Rule) AllowsCode(r Request) bool {
-	files := Rule{Digests: rule.Digests, Versions: rule.Versions, Drafts: rule.Drafts}
+	files := Rule{Digests: rule.Digests, Versions: rule.Versions, Drafts: rule.Drafts, Keys: rule.Keys}
 	_, clause, _ := files.firstRefusal(r)
-	return rule.Definition == r.Definition && clause == ""
+	return rule.isFor(r) && clause == ""
 }
 
-// ByVersion reports whether the rule allows versions without naming digests. Their digests are pinned.
-func (rule *Rule) ByVersion() bool { return len(rule.Digests) == 0 }
+// ByVersion reports whether the rule allows versions without naming digests or keys. Their digests are pinned.
+func (rule *Rule) ByVersion() bool { return len(rule.Digests)+len(rule.Keys) == 0 }
 
 func (rule *Rule) allowsVersion(version string) bool {
 	return slices.Contains(rule.Versions, version) || slices.Contains(rule.Versions, AnyVersion)
@@ -361,11 +366,11 @@ func tagProblems(tags []string) []problem {
 
 // problems returns the mistakes in the rule, with keys relative to it.
 func (rule *Rule) problems() []problem {
-	var all []problem
-	if !ids.ValidName(rule.Definition) {
+	all := rule.keyProblems()
+	if !ids.ValidName(rule.Definition) && !rule.Scripts && (rule.Definition != siteapi.AnyCode || len(rule.Keys) == 0) {
 		all = append(all, problem{"definition", fmt.Sprintf("%q is not a valid name of a definition", rule.Definition)})
 	}
-	if len(rule.Digests)+len(rule.Versions) == 0 {
+	if len(rule.Digests)+len(rule.Versions)+len(rule.Keys) == 0 && !rule.Scripts {
 		all = append(all,
 			problem{"digest",
 				fmt.Sprintf(`the rule must say which code it allows: digest = ["…"], version = ["1.0"], or version = [%q] for any`,

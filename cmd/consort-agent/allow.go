@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ type allowFlags struct {
 func allowCommand() *cobra.Command {
 	var flags allowFlags
 	cmd := &cobra.Command{
-		Use:   "allow NAME[@VERSION]",
+		Use:   "allow [NAME[@VERSION]]",
 		Short: "Allow a code, after a look at it",
 		Long: `Fetch a job definition from the coordinators, show it with all of its files, and
 after your confirmation add a rule to policy.toml. The rule allows exactly these
@@ -45,16 +46,29 @@ NAME@draft allows the newest draft, and the same files when they are published.
 A draft or a restricted code needs access for this site, which its author or an
 operator gives with "consort definition grant".
 
+With --key, the rule trusts a person instead of files: it allows all versions of
+NAME that this key signs, or with '*' all such codes. With --scripts, it allows
+whatever that person starts with "consort run". Users print their key with
+"consort key". Get it from them directly, and not from a coordinator.
+
 If this account cannot change the policy, the command prints the rule for the
 owner of the file. The agent follows a change within seconds.`,
 		Example: `  consort-agent allow periodogram
-  consort-agent allow fold@1.2.1 --owners alice,bob --max-duration 2h --max-memory "4 GiB"`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return runAllow(cmd, flags, args[0]) },
+  consort-agent allow fold@1.2.1 --owners alice,bob --max-duration 2h --max-memory "4 GiB"
+  consort-agent allow --scripts --owners ada --key ed25519:… --max-cores 64`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if flags.rule.Scripts {
+				return cobra.ExactArgs(0)(cmd, args)
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return runAllow(cmd, flags, strings.Join(args, "")) },
 	}
 	addConfigFlag(cmd, &flags.configFile)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.yes, "yes", "y", false, "do not ask for a confirmation")
+	f.StringArrayVar(&flags.rule.Keys, "key", nil, "allow what this public `KEY` of a user signs; repeatable")
+	f.BoolVar(&flags.rule.Scripts, "scripts", false, "with --key, in place of NAME: allow the scripts of that user")
 	f.StringSliceVar(&flags.rule.Owners, "owners", nil, "`USERS` whose jobs are allowed, with commas (default: all)")
 	f.StringVar(&flags.maxDuration, "max-duration", "", "maximum run `TIME` that a job may ask for, such as 2h")
 	f.Var(flagvalue.Whole(&flags.rule.MaxCores, 0), "max-cores", "maximum `NUMBER` of cores of a job")
@@ -81,6 +95,9 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	if err := site.CheckRule(&flags.rule); err != nil {
 		return err
 	}
+	if flags.rule.Scripts || len(flags.rule.Keys) > 0 {
+		return flags.allowKeys(cmd, site, ref)
+	}
 
 	spool, err := definition.NewSpool("")
 	if err != nil {
@@ -93,11 +110,8 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	}
 	flags.rule.Definition, flags.rule.Digests = bundle.Definition.Name, []string{bundle.Digest}
 	flags.rule.Drafts = ids.IsDraft(ref) || strings.HasSuffix(ref, "@"+ids.NewestDraft)
-	text, err := allow.Text(flags.rule)
+	text, err := flags.ruleText(site)
 	if err != nil {
-		return err
-	}
-	if err := allow.Check(site.Policy, text); err != nil {
 		return err
 	}
 
@@ -108,14 +122,36 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	showChanges(cmd, site, ref, bundle, flags.rule)
 	flags.warn(out, bundle.Definition)
 	warnOfPackages(out, site, bundle.Definition.Lock)
-	fmt.Fprintf(out, "\nThe rule for %s:\n\n%s\n", site.Policy, text)
-	if !flags.yes && !confirm(cmd) {
-		return errNotConfirmed
-	}
-	if err := addRule(out, site.Policy, text); err != nil {
+	if err := flags.confirmAndAdd(cmd, site, text); err != nil {
 		return err
 	}
 	return flags.trySoftware(cmd, site, bundle)
+}
+
+func (f *allowFlags) allowKeys(cmd *cobra.Command, site agent.Config, ref string) error {
+	if len(f.rule.Keys) == 0 {
+		return errors.New(`--scripts needs --key, with what "consort key" prints for the user`)
+	}
+	f.rule.Definition, f.rule.Drafts = strings.CutSuffix(ref, "@"+ids.NewestDraft)
+	text, err := f.ruleText(site)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), "Whoever has one of these keys can run any program under the account of your jobs.")
+	return f.confirmAndAdd(cmd, site, text)
+}
+
+func (f *allowFlags) ruleText(site agent.Config) (string, error) {
+	text, err := allow.Text(f.rule)
+	return text, cmp.Or(err, allow.Check(site.Policy, text))
+}
+
+func (f *allowFlags) confirmAndAdd(cmd *cobra.Command, site agent.Config, text string) error {
+	fmt.Fprintf(cmd.OutOrStdout(), "\nThe rule for %s:\n\n%s\n", site.Policy, text)
+	if !f.yes && !confirm(cmd) {
+		return errNotConfirmed
+	}
+	return addRule(cmd.OutOrStdout(), site.Policy, text)
 }
 
 // showChanges compares a definition and its rule with the newest version that the policy allows, if there is one.

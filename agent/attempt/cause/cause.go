@@ -40,7 +40,7 @@ func (e Exit) Message() string {
 
 	message := cmp.Or(said, words)
 	if m := notStarted.FindStringSubmatch(message); m != nil && (e.Status == 126 || e.Status == 127) {
-		return fmt.Sprintf("the program %s could not be started: %s", m[1], notFound.Replace(m[2]))
+		return startProblem(m[1]) + notFound.Replace(m[2])
 	}
 	message = cmp.Or(message, join(fmt.Sprintf("the code ended with exit code %d", e.Status), log.problem))
 
@@ -139,4 +139,11 @@ func join(message, detail string) string {
 		return message
 	}
 	return message + ": " + detail
+}
+
+func startProblem(program string) string { return "the program " + program + " could not be started: " }
+
+// IsNotStarted reports whether a Message says that a program could not be started.
+func IsNotStarted(message, program string) bool {
+	return strings.HasPrefix(message, startProblem(program))
 }
