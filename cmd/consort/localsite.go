@@ -17,6 +17,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/policy"
+	"consort/cmd/consort/cli"
 	"consort/coordinator"
 	"consort/shared/atomicfile"
 	"consort/shared/retry"
@@ -60,6 +61,13 @@ func (s *localSite) start(ctx context.Context) error {
 	cfg.Version = telemetry.Version().Version
 	cfg.Logger = s.logger.With("part", "agent")
 	cfg.Hide = []string{s.hiddenDir}
+	if key, dir, err := cli.New("").OpenKey(); err != nil {
+		s.logger.Warn("consort run will not work", "error", err)
+	} else if err := allowScripts(cfg.Policy, key.Public()); err != nil {
+		return fmt.Errorf("write the local site's policy: %w", err)
+	} else {
+		cfg.Hide = append(cfg.Hide, dir)
+	}
 
 	allowAll := func(ctx context.Context) error {
 		list, err := client.Definitions(ctx)
@@ -135,8 +143,8 @@ func (s *localSite) writePolicy() error {
 
 // firstPolicy is the policy of a new site. Inputs may come from every public address.
 const firstPolicy = `# What may run at the site of "consort dev". You can change this file. The server adds a rule for
-# every published definition that is not named here, and the table for packages. It changes nothing else. To turn one of
-# these off, put # before each of its lines.
+# every published definition that is not named here, one for your scripts, and the table for packages. It changes nothing
+# else. To turn one of these off, put # before each of its lines.
 
 format = 1
 
@@ -144,8 +152,7 @@ format = 1
 urls = ["https://*/", "http://*/"]
 `
 
-// allowPublished adds a rule to the policy for each definition that it does not name, and [packages]. A policy with an
-// error is not changed; the agent reports the error.
+// allowPublished adds a rule to the policy for each definition that it does not name, and [packages].
 func allowPublished(path string, definitions []userapi.DefinitionSummary) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -162,7 +169,31 @@ func allowPublished(path string, definitions []userapi.DefinitionSummary) error 
 				d.Name, policy.AnyVersion)
 		}
 	}
-	if _, err := policy.Parse(path, text); err != nil || len(text) == before {
+	return changePolicy(path, text[:before], text)
+}
+
+// ownKeyMark follows the key that allowScripts has written.
+const ownKeyMark = ` # of the user who has started "consort dev"`
+
+var ownKey = regexp.MustCompile(`\["[^"]*"\]` + ownKeyMark)
+
+// allowScripts gives the policy a rule with the user's key, in place of an earlier key.
+func allowScripts(path, key string) error {
+	before, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	keys := fmt.Appendf(nil, "[%q]%s", key, ownKeyMark)
+	text := ownKey.ReplaceAllLiteral(before, keys)
+	if !bytes.Contains(text, []byte(key)) {
+		text = fmt.Appendf(text, "\n[[allow]]\nscripts = true\nkeys = %s\n", keys)
+	}
+	return changePolicy(path, before, text)
+}
+
+// changePolicy leaves a policy with an error as it is; the agent reports the error.
+func changePolicy(path string, before, text []byte) error {
+	if _, err := policy.Parse(path, text); err != nil || bytes.Equal(text, before) {
 		return nil
 	}
 	return atomicfile.Write(path, text, 0o600)

@@ -41,6 +41,7 @@ var sections = []section{
 	{"short", "160 jobs of 2 s in Slurm, with packing, compared with an array and dask-jobqueue", measureShort},
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},
+	{"script", "consort run of an edited script, compared with the script itself", measureScript},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},

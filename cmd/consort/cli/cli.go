@@ -81,11 +81,11 @@ func (a *App) Root() *cobra.Command {
 
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
 	addGroup(root, "use", "Run jobs and use their results:",
-		a.jobCommand(), a.sweepCommand(), a.provCommand(), a.uploadCommand(), a.usageCommand())
+		a.scriptCommand(), a.jobCommand(), a.sweepCommand(), a.provCommand(), a.uploadCommand(), a.usageCommand())
 	addGroup(root, "codes", "Find codes and sites, and publish your own code:",
 		a.definitionCommand(), a.siteCommand(), a.examplesCommand())
 	addGroup(root, "login", "Log in:",
-		a.loginCommand(), a.logoutCommand(), a.tokenCommand(), a.credentialCommand())
+		a.loginCommand(), a.logoutCommand(), a.tokenCommand(), a.credentialCommand(), a.keyCommand())
 	addGroup(root, "accounts", "Manage users and rights:",
 		a.userCommand(), a.groupCommand(), a.accessCommand(), a.budgetCommand(), a.auditCommand())
 	addGroup(root, GroupServe, "Run a server:", a.clusterCommand(), a.announcementCommand(), opus)

@@ -36,7 +36,9 @@ after 30 days. The files of drafts and versions count towards your limit.`,
 			in, _ := a.In.(*os.File)
 			asks := !draft && !cmd.Flags().Changed("when-allowed") && in != nil && isTerminal(in) && isTerminal(a.Err) && !a.quiet
 			return a.publish(cmd.Context(), args[0], func(c *userapi.Client, b *definition.Bundle) (*userapi.Publication, error) {
-				switch {
+				switch err := a.signCode(cmd.Context(), c, b, draft); {
+				case err != nil:
+					return nil, err
 				case asks:
 					return a.offerToWait(cmd.Context(), c, b)
 				case whenAllowed:

@@ -8,6 +8,7 @@ result comes from.
 
 You want to:
   log in                        consort login https://consort.example.org
+  run your own script           consort run fit.py data.fits
   see which codes you can run   consort definition ls
   run a code                    consort job submit periodogram -f series=@sunspots.csv --wait
   run it for many files         consort sweep submit periodogram --name all --each series=@'*.csv'
@@ -28,7 +29,7 @@ const rootHelpEnd = `Environment variables, used where the flag is not given:
 
 Data goes to standard output, messages go to standard error.
 
-Exit status:
+Exit status, except for "consort run":
   0    done
   1    the command failed
   2    wrong usage

@@ -43,6 +43,7 @@ While a job runs, only the last MiB is available. On a terminal, control charact
 type logFlags struct {
 	follow, stderr bool
 	attempt        uint64
+	mayFillGap     func() bool // while it is true, a gap waits for the stored log
 }
 
 func (f *logFlags) add(cmd *cobra.Command) {
@@ -57,36 +58,36 @@ func (a *App) printLog(ctx context.Context, c *userapi.Client, job string, f log
 		stream = "stderr"
 	}
 	out, closeOut := a.rawOutput()
-	if err := a.copyLog(ctx, c, job, f.attempt, stream, f.follow, out); err != nil {
+	if err := a.copyLog(ctx, c, job, stream, f, out); err != nil {
+		if ctx.Err() != nil {
+			a.notify("Stopped. The job continues.")
+		}
 		return err
 	}
 	return closeOut()
 }
 
 // copyLog copies a log from its beginning. With follow, it continues until the log is complete. Attempt 0 is the newest.
-func (a *App) copyLog(
-	ctx context.Context, c *userapi.Client, id string, attempt uint64, stream string, follow bool, out io.Writer,
-) error {
+func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string, f logFlags, out io.Writer) error {
 	var (
 		offset int64
 		epoch  uint64 // the attempt whose log is being copied
 		wait   time.Duration
 	)
 	lastAnswer := time.Now()
-	if follow {
+	if f.follow {
 		wait = 50 * time.Second
 	}
 	idle := retry.Backoff{First: time.Second, Max: 5 * time.Second}
 	for {
-		asked := time.Now()
-		chunk, err := c.AttemptLog(ctx, id, attempt, stream, offset, wait)
+		asked, waits := time.Now(), f.mayFillGap != nil && f.mayFillGap()
+		chunk, err := c.AttemptLog(ctx, id, f.attempt, stream, offset, wait)
 		switch {
 		case err == nil:
 			lastAnswer = time.Now()
 		case ctx.Err() != nil:
-			a.notify("Stopped. The job continues.")
 			return err
-		case follow && userapi.IsTemporary(err) && time.Since(lastAnswer) < userapi.DefaultOutage:
+		case f.follow && userapi.IsTemporary(err) && time.Since(lastAnswer) < userapi.DefaultOutage:
 			a.notify("(%v; retrying)", err)
 			if err := idle.Wait(ctx, 0); err != nil {
 				return err
@@ -102,7 +103,9 @@ func (a *App) copyLog(
 			continue
 		}
 		epoch = chunk.Epoch
-		if chunk.Offset > offset {
+		if chunk.Offset > offset && waits {
+			chunk.Data, chunk.Next = nil, offset
+		} else if chunk.Offset > offset {
 			a.notify("(%s are missing: the server has only the end of this log)", bytesText(chunk.Offset-offset))
 		}
 		if _, err := out.Write(chunk.Data); err != nil {
@@ -111,8 +114,8 @@ func (a *App) copyLog(
 		offset = chunk.Next
 
 		empty := len(chunk.Data) == 0
-		if empty && (chunk.Complete || !follow) {
-			if follow && offset > siteapi.MaxLog/2 {
+		if empty && (chunk.Complete || !f.follow) {
+			if f.follow && offset > siteapi.MaxLog/2 {
 				a.warnOfCutLog(ctx, c, id, epoch, stream)
 			}
 			return nil

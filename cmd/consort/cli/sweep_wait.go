@@ -78,14 +78,7 @@ func sweepError(s *userapi.Sweep, name string) error {
 		status = exitJobAborted
 	}
 
-	const shown = 3
-	var lines []string
-	for _, f := range s.Failures[:min(len(s.Failures), shown)] {
-		lines = append(lines, fmt.Sprintf("  %s, such as %s: %s", countRows(f.Rows), sweep.ShortName(f.Row), safeLine(f.Reason)))
-	}
-	if len(s.Failures) > 0 {
-		lines = append(lines, "See more with: consort sweep get "+name)
-	}
+	lines := failureLines(s, name)
 	if len(s.Failures) == 1 && s.Failures[0].ID == userapi.InputFailed {
 		lines = append(lines, "Retry the earlier step that failed. These rows then get new jobs by themselves.")
 	} else {
@@ -94,6 +87,18 @@ func sweepError(s *userapi.Sweep, name string) error {
 	}
 	text := fmt.Sprintf("sweep %s has ended: %s", s.Name, countsText(c))
 	return &advice{&statusError{status: status, message: text}, strings.Join(lines, "\n")}
+}
+
+func failureLines(s *userapi.Sweep, name string) []string {
+	const shown = 3
+	var lines []string
+	for _, f := range s.Failures[:min(len(s.Failures), shown)] {
+		lines = append(lines, fmt.Sprintf("  %s, such as %s: %s", countRows(f.Rows), sweep.ShortName(f.Row), safeLine(f.Reason)))
+	}
+	if len(s.Failures) > 0 {
+		lines = append(lines, "See more with: consort sweep get "+name)
+	}
+	return lines
 }
 
 // sweepProgress shows a sweep while the user waits. On a terminal it rewrites one line. Elsewhere it prints a line at

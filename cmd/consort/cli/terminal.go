@@ -37,11 +37,13 @@ func (a *App) terminalWidth(w io.Writer) int {
 
 // rawOutput returns standard output for bytes from a server. Files and pipes get them unchanged. A terminal gets them
 // without control characters, which could change its settings. closeRaw writes what is buffered.
-func (a *App) rawOutput() (w io.Writer, closeRaw func() error) {
-	if !isTerminal(a.Out) {
-		return a.Out, func() error { return nil }
+func (a *App) rawOutput() (w io.Writer, closeRaw func() error) { return forRawBytes(a.Out) }
+
+func forRawBytes(stream io.Writer) (w io.Writer, closeRaw func() error) {
+	if !isTerminal(stream) {
+		return stream, func() error { return nil }
 	}
-	f := &controlFilter{w: a.Out}
+	f := &controlFilter{w: stream}
 	return f, f.Close
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing/fstest"
 )
 
 // habit is something that real scripts do. Its shell commands have the parameter in $n, the input "data" in $data, the
@@ -101,7 +102,8 @@ func (h habit) file() string { return "report/" + strings.ReplaceAll(h.name, " "
 type randomCode struct {
 	name   string
 	habits []habit
-	pause  int // how many habits print before the place at which the code can save its state
+	pause  int          // how many habits print before the place at which the code can save its state
+	files  fstest.MapFS // below "code"
 }
 
 // randomCodes returns one code that can be packed and has all habits that allow it, and one for each other habit.

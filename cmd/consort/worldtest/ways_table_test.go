@@ -50,6 +50,7 @@ var otherWays = []way{
 		submit: submitWith(), meanwhile: awaitLanes, happened: sharedRunner,
 	},
 	{name: "row", site: waySite{packs: true}, submit: submitRows, happened: eachJob(isRow)},
+	{name: "script", site: waySite{packs: true}, submit: submitScripts, happened: eachJob(isScript)},
 	{name: "chain", site: waySite{packs: true}, submit: submitSteps, happened: eachJob(hasInputsOfJob)},
 	{
 		name: "parts", submit: submitWith(), meanwhile: stopFirstParts, happened: eachJob(continued),

@@ -123,9 +123,10 @@ func (r *waysRound) publish(u *user, c *randomCode) {
 	files := fstest.MapFS{"code/run.sh": {Data: []byte(script)}}
 	for _, h := range c.habits {
 		if h.program != "" {
-			files["code/"+strings.TrimSuffix(h.program, ".go")] = &fstest.MapFile{Data: compileHabit(u, h.program)}
+			files["code/"+strings.TrimSuffix(h.program, ".go")] = &fstest.MapFile{Data: compileHabit(u, h.program), Mode: 0o700}
 		}
 	}
+	c.files = maps.Clone(files)
 	for _, w := range append([]way{alone}, otherWays...) {
 		if w.name == alone.name || w.keys != "" {
 			files["code/definition.toml"] = &fstest.MapFile{Data: []byte(c.definition(w.codeName(c), w.keys))}
@@ -169,7 +170,7 @@ func (r *waysRound) take(t *testing.T, w way) {
 
 		var jobs []*userapi.Job
 		for i, k := range r.tasks {
-			ref := userapi.Ref{Definition: w.codeName(k.code), ID: ids[i]}
+			ref := run.job(userapi.Ref{ID: ids[i]}).Ref()
 			run.wait(ref, uws.Completed)
 			jobs = append(jobs, run.job(ref)) // before a download fetches the results that stay
 			run.checkResults(k, ref)
@@ -183,6 +184,9 @@ func (r *waysRound) take(t *testing.T, w way) {
 // checkResults compares the results of a job with what its habits must print, and with the job that ran alone.
 func (w *wayRun) checkResults(k *task, ref userapi.Ref) {
 	results := w.readResults(ref)
+	if w.way.name == "script" {
+		results = k.asDeclared(results)
+	}
 	for _, h := range k.code.habits {
 		if got := results["report/"+h.file()]; h.want != nil && got != h.want(k.request) {
 			w.Errorf("wrong result of the habit %q, by the way %q: got %q, want %q\n%v", h.name, w.way.name, got,
@@ -230,6 +234,9 @@ func (w *wayRun) enrol(name string, s waySite) {
 			rule.Definition = name
 			p.Allow = append(p.Allow, rule)
 		}
+	}
+	if name == "script" {
+		p.Allow = []policy.Rule{{Scripts: true, Keys: []string{w.asOwner(w.dir, "key")}}}
 	}
 	if s.keeps {
 		p.Stay = &policy.Stay{MaxSize: 16 * config.MiB}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/definition"
+	"consort/shared/userapi"
+	"consort/shared/userkey"
+)
+
+func (a *App) keyCommand() *cobra.Command {
+	return command("key", "Print the public key with which you sign scripts and codes",
+		`Print your public key. A site runs your scripts only if its policy has this key, so send it to its administrator.
+
+The private key is made at its first use, in ~/.config/consort/keys, and is sent nowhere. Each machine has its own, unless
+you copy that folder. Whoever has it and your login can run programs at these sites.`,
+		"  consort key", argumentCount(0, 0), func(*cobra.Command, []string) error {
+			key, _, err := a.OpenKey()
+			if err != nil {
+				return err
+			}
+			if a.output == jsonFormat {
+				return a.printJSON(map[string]string{"key": key.Public()})
+			}
+			_, err = fmt.Fprintln(a.Out, key.Public())
+			return err
+		})
+}
+
+// OpenKey returns the user's key and its folder. It makes both at their first use.
+func (a *App) OpenKey() (key *userkey.Key, dir string, err error) {
+	if a.loginsFile() == "" {
+		return nil, "", fmt.Errorf("cannot store your key: %s is not set", a.system.homeVariable())
+	}
+	dir = filepath.Join(filepath.Dir(a.loginsFile()), "keys")
+	key, err = userkey.Open(filepath.Join(dir, "ed25519.pem"))
+	return key, dir, err
+}
+
+// signCode signs a definition for the sites that trust its author. Other sites need no signature.
+func (a *App) signCode(ctx context.Context, c *userapi.Client, b *definition.Bundle, isDraft bool) error {
+	key, _, err := a.OpenKey()
+	if err != nil {
+		a.notify("It is not signed: %v.", err)
+		return nil
+	}
+	server, err := c.Version(ctx)
+	b.Definition.Key, b.Signature = key.Public(), key.Sign(userkey.OfCode(server.ClusterID, b.Digest, isDraft))
+	return err
+}

@@ -1,0 +1,142 @@
+package ownscript
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"consort/shared/definition"
+)
+
+// What is said about paths that lead out of the current folder.
+const (
+	rewritten = "Rewritten for the site"
+	kept      = "Passed as it is, and the same at the site"
+	ofSite    = "Passed as it is and not sent, so it is a path of the site"
+)
+
+var (
+	// option matches what can precede a path in one argument: --in=, in=, -I, and the @ of a list.
+	option = regexp.MustCompile(`^(-*[\w.-]+=@?|-[A-Za-z]|@)`)
+	// extension matches the [1] of image.fits[1].
+	extension = regexp.MustCompile(`(\[[^]/]*\])+$`)
+	// ofSystem matches absolute paths that each machine has for itself.
+	ofSystem = regexp.MustCompile(`^/[^/]*/?$|^/(dev|proc|sys|etc|bin|sbin|lib|lib64|usr/(s?bin|lib|lib64|include))/`)
+)
+
+// readArguments adds the arguments to the command, and the files that they name to the folder.
+func (s *Script) readArguments(ctx context.Context) error {
+	for _, word := range s.Words[1:] {
+		if !utf8.ValidString(word) {
+			return fmt.Errorf("the argument %q is not UTF-8", word)
+		}
+		before, value := "", word
+		if !s.exists(s.relative(word)) {
+			before = option.FindString(word)
+			value = word[len(before):]
+		}
+		if isReference(value) {
+			s.argv = append(s.argv, escape(before)+s.chain(value))
+			continue
+		}
+
+		paths := []string{value}
+		if !s.exists(s.relative(value)) && !extension.MatchString(value) {
+			paths = strings.Split(value, ",")
+		}
+		for i, typed := range paths {
+			var err error
+			if paths[i], err = s.readPath(ctx, typed); err != nil {
+				return err
+			}
+		}
+		s.argv = append(s.argv, s.Rows.template(before+strings.Join(paths, ",")))
+	}
+	return s.Rows.checkUse(s.Words[1:], s.Notef)
+}
+
+func escape(text string) string { return strings.ReplaceAll(text, "{", "{{") }
+
+func isReference(text string) bool { return definition.ParseReference(text).Kind == definition.FromJob }
+
+// chain adds an input for results of other jobs, and returns its placeholder.
+func (s *Script) chain(reference string) string {
+	in := definition.Input{Name: fmt.Sprint("earlier_", len(s.chained)+1), Default: reference}
+	s.chained = append(s.chained, in)
+	return "{input." + in.Name + "}"
+}
+
+func leavesFolder(typed string) bool {
+	return filepath.IsAbs(typed) || slices.Contains(strings.Split(filepath.ToSlash(typed), "/"), "..")
+}
+
+// readPath adds what a text names if it is a path, and returns the text for the site. It can have placeholders.
+func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
+	if typed == "" || strings.Contains(typed, "://") {
+		return typed, nil
+	}
+	forSite := typed
+	if p := s.relative(typed); leavesFolder(typed) {
+		if filepath.IsAbs(p) || filepath.IsAbs(typed) && (s.isExcluded(p) || s.isOfSite(typed, p)) {
+			s.note(ofSite, typed)
+			return typed, nil
+		}
+		if forSite = p; strings.HasSuffix(filepath.ToSlash(typed), "/") {
+			forSite += "/"
+		}
+	} else if s.exists(path.Dir(p)) {
+		forSite = filepath.ToSlash(typed)
+	}
+	if forSite != typed {
+		s.note(rewritten, typed+" as "+forSite)
+	}
+
+	for text := range s.Rows.instances(forSite) {
+		if filepath.IsAbs(text) {
+			s.note(ofSite+" (write @ before the files of rows to send them)", text)
+		} else if err := s.addArgument(ctx, text, forSite == typed); err != nil {
+			return "", err
+		}
+	}
+	return forSite, nil
+}
+
+// isOfSite reports whether an absolute path is meant for the machine on which the script runs.
+func (s *Script) isOfSite(typed, p string) bool {
+	fixed := p
+	if i := strings.IndexAny(p, "{*?["); i >= 0 && !s.exists(p) {
+		fixed = p[:i] + "_"
+	}
+	return levelsUp(p) > 0 && (isAncestor(p) || ofSystem.MatchString(typed) || !s.exists(path.Dir(fixed)))
+}
+
+func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) error {
+	p := s.relative(text)
+	found := s.glob(p)
+	if found == nil {
+		found = []string{extension.ReplaceAllString(p, "")}
+	}
+	for _, p := range found {
+		switch {
+		case p == "." || p == "":
+		case isAncestor(p):
+			s.Origin.Named = append(s.Origin.Named, p)
+			s.note("Passed as it is, but its other content is sent only with --with", p)
+		case s.isExcluded(p):
+			s.Origin.Named = append(s.Origin.Named, p)
+		default:
+			if levelsUp(p) > 0 && isAsTyped {
+				s.note(kept, text)
+			}
+			if err := s.addNamed(ctx, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+package ownscript
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/packages"
+	"consort/shared/packages/solve"
+	"consort/shared/packages/wanted"
+	"consort/shared/usertext"
+)
+
+// NoPackages is the Command.Packages of a script that needs none, whatever its folder lists.
+const NoPackages = "none"
+
+// The results of each script. The file of the second is not in the first.
+const (
+	FilesResult  = "files"
+	ValuesResult = "values"
+	ValuesFile   = "values.json"
+)
+
+// common begins each definition. A sweep knows its script by the digest, so any change of the text is an edit for it.
+const common = `format = 2
+version = "1"
+duration = { default = "1h", max = "366d" }
+resources.nodes = { default = 1, max = 100000 }
+resources.tasks = { default = 1, max = 10000000 }
+resources.gpus = { default = 0, max = 1024 }
+resources.memory = { default = "2 GiB", min = "1 MiB" }
+resources.scratch = { default = "1 GiB", min = "0 B", max = "1024 TiB" }
+`
+
+type table = map[string]any
+
+// Project returns the definition with its lock.
+func (s *Script) Project(ctx context.Context, update *solve.Update) (*solve.Project, error) {
+	files := map[string][]byte{definition.FolderFile: s.Folder.Text()}
+	for p, text := range s.source {
+		files["source/"+notInFiles.ReplaceAllString(s.stored(p), "_")] = text
+	}
+	doc := s.document()
+	doc["files"] = slices.Sorted(maps.Keys(files))
+	from, err := s.findPackages()
+	if from != "" {
+		doc["packages"] = table{"from": from, "platforms": []string{cmp.Or(s.platform, packages.X86)}}
+	}
+	text, encodeErr := toml.Marshal(doc)
+	if err := cmp.Or(err, encodeErr); err != nil {
+		return nil, err
+	}
+
+	files[definition.MainFile] = append([]byte(common), text...)
+	own := &solve.Project{Dir: s.Origin.Here, Note: func(text string) { s.Notef("%s", text) }}
+	if own.Bundle, err = definition.FromFiles(files); len(config.List(err)) > 0 { // the user has not seen that file
+		first := config.List(err)[0]
+		return nil, fmt.Errorf("the command cannot run: %s: %s", cmp.Or(first.Key, "its text"), first.Problem)
+	}
+	if err != nil || from == "" {
+		return own, err
+	}
+	if err := own.LockInCache(ctx, update); err != nil {
+		return nil, packagesError(from, err)
+	}
+	return own, nil
+}
+
+var (
+	notInName  = regexp.MustCompile(`^[^a-z]+|[^a-z0-9]+`)
+	notInFiles = regexp.MustCompile(`[^\pL\pN\pM ./+-]`)
+)
+
+// Name returns the name in the definition.
+func (s *Script) Name() string {
+	file := strings.ToLower(path.Base(cmp.Or(s.main, s.Words[0])))
+	name := strings.Trim(notInName.ReplaceAllString(strings.TrimSuffix(file, path.Ext(file)), "-"), "-")
+	return cmp.Or(strings.Trim(name[:min(len(name), ids.MaxScriptName)], "-"), "script")
+}
+
+// Title returns the start of Line, with at most so many printable characters.
+func (s *Script) Title(most int) string {
+	return usertext.Shorten(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, s.Line()), most)
+}
+
+func (s *Script) document() table {
+	command := []any{s.argv[0]}
+	if len(s.argv) > 1 {
+		command = append(command, s.argv[1:]) // a list can have any number of arguments
+	}
+	doc := table{
+		"name": s.Name(), "title": s.Title(100), "description": "```\nconsort run " + s.Title(4000) + "\n```",
+		"script": definition.Script{Key: s.Key, Directory: s.Origin.Directory, Platform: s.platform},
+		"run":    table{"command": command},
+		"output": []table{
+			{"name": FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
+			{"name": ValuesResult, "file": s.stored(ValuesFile), "multiplicity": "0..1", "values": true},
+		},
+	}
+	add := func(key string, t table) {
+		list, _ := doc[key].([]table)
+		doc[key] = append(list, t)
+	}
+	for _, name := range s.Software {
+		add("software", table{"name": name})
+	}
+	for _, in := range s.chained {
+		t := s.earlierInput(in.Name, in.Default)
+		if gathered, _ := definition.ParseReference(in.Default).Sweep(); gathered.Result != "" {
+			t["multiplicity"] = "1..*"
+		}
+		t["default"] = in.Default
+		add("input", t)
+	}
+	for _, c := range s.Rows.columns {
+		switch c.kind {
+		case ofValues:
+			add("parameter", table{"name": c.name, "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()})
+		case ofFiles:
+			add("input", table{"name": c.name, "file": "./", "writable": true, "from": []string{"upload"}})
+		case ofResults:
+			add("input", s.earlierInput(c.name, c.cells[0]))
+		}
+	}
+	return doc
+}
+
+// earlierInput is in a folder from which Python imports nothing, because its files are not signed.
+func (s *Script) earlierInput(name, reference string) table {
+	return table{"name": name, "description": reference, "file": s.stored("consort-inputs/"+name) + "/", "from": []string{"job"}}
+}
+
+// References returns the results of other jobs that the arguments name, by their inputs.
+func (s *Script) References() map[string]string {
+	all := map[string]string{}
+	for _, in := range s.chained {
+		all[in.Name] = in.Default
+	}
+	return all
+}
+
+// findPackages returns the file that lists the packages, or "". It is next to the script, or in the current folder.
+func (s *Script) findPackages() (string, error) {
+	if s.Packages == NoPackages {
+		return "", nil
+	} else if s.Packages != "" {
+		return s.relative(s.Packages), nil
+	}
+	for _, dir := range []string{path.Dir(s.main), "."} {
+		name, list, err := wanted.OfScript(path.Base(s.main), func(name string) ([]byte, error) {
+			return readStart(s.local(path.Join(dir, name)), config.MaxFile+1)
+		})
+		switch from := path.Join(dir, name); {
+		case name == "" || err == nil && len(list.Conda)+len(list.Pip) == 0:
+		case len(s.Software) > 0:
+			s.Notef("With --software, the packages of %s are not used. For both, add --packages %[1]s", from)
+			return "", nil
+		case err != nil:
+			return "", packagesError(from, err)
+		default:
+			s.Notef("Packages: those of %s.", from)
+			return from, nil
+		}
+	}
+	return "", nil
+}
+
+func packagesError(from string, err error) error {
+	return fmt.Errorf("the packages of %s: %w\nTo use only what a site has, add --software NAME or --packages %s",
+		from, err, NoPackages)
+}

@@ -1,0 +1,49 @@
+package ownscript
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+)
+
+// askGit adds what git ignores in a folder. If git cannot say that, the user decides.
+func (s *Script) askGit(ctx context.Context, dir string) {
+	listed, err := listIgnored(ctx, s.local(dir))
+	if err != nil || slices.Equal(listed, []string{"./"}) { // no repository has the folder, so only its own rules count
+		if listed = nil; !s.exists(path.Join(dir, ".gitignore")) {
+			return
+		}
+		if listed, err = listWithoutRepository(ctx, s.local(dir)); err != nil {
+			s.Doubt = fmt.Sprintf("git cannot say which files it ignores (%v)", err)
+		}
+	}
+	for i, p := range listed {
+		if !strings.HasSuffix(p, "/") || i+1 == len(listed) || !strings.HasPrefix(listed[i+1], p) { // else only its files are
+			s.ignored[path.Join(dir, p)] = true
+		}
+	}
+}
+
+func listIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {
+	git := exec.CommandContext(ctx, "git", append(options, "-c", "core.fsmonitor=",
+		"ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")...)
+	git.Dir = dir
+	out, err := git.Output()
+	return slices.Sorted(strings.FieldsFuncSeq(string(out), func(r rune) bool { return r == 0 })), err
+}
+
+func listWithoutRepository(ctx context.Context, dir string) ([]string, error) {
+	empty, err := os.MkdirTemp("", "consort-git-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(empty)
+	if err := exec.CommandContext(ctx, "git", "--git-dir", empty, "init", "--quiet", "--template=").Run(); err != nil {
+		return nil, err
+	}
+	return listIgnored(ctx, dir, "--git-dir", empty, "--work-tree", ".")
+}

@@ -1,0 +1,160 @@
+// Package ownscript is the part of "consort run" that needs no server. It turns a command and the current folder into
+// the definition of a script, and decides where the files of its job may be written.
+//
+// Paths are relative to the current folder, with "/", and can begin with "..". The job's working directory is the
+// highest folder that they reach, so such paths mean the same at a site. A stored path is relative to that folder.
+//
+//   - folder.go, git.go: which files are sent; arguments.go: those that arguments name
+//   - program.go: how the script is started, and what is its code; definition.go: its definition
+//   - rows.go: what varies in a sweep; requests.go: what is signed for each row
+//   - origin.go: which files come back; rowfolder.go: the folders of rows
+package ownscript
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/shared/definition"
+	"consort/shared/script"
+	"consort/shared/shellword"
+)
+
+// Command is what a user has asked for.
+type Command struct {
+	Dir                  string   // the current folder, as the shell calls it
+	Words                []string // the script and its arguments
+	With, Without, Fetch []string
+	Software             []string
+	Packages             string // a file with their list, or NoPackages; empty: it is looked for
+	Results              string // a folder; empty: Dir
+	Key                  string // public
+	Sweep                string // its name
+	Rows                 Rows
+	Own                  []fs.FileInfo // files that belong to the command and not to the script, such as its log
+	Notef                func(format string, args ...any)
+}
+
+// Script is a Command with its files.
+type Script struct {
+	Command
+	Origin Origin
+	Folder script.Folder
+	Doubt  string // why the user must agree before anything is sent
+
+	main     string // its path; empty if the command is only a program of the site
+	argv     []string
+	platform string
+	chained  []definition.Input
+	source   map[string][]byte
+
+	files   map[string]*file
+	ignored map[string]bool     // by git
+	visited map[string]bool     // named folders
+	used    map[string]bool     // patterns of Without
+	notes   map[string][]string // paths by what is said about them
+}
+
+// Read finds and reads all files of a command.
+func Read(ctx context.Context, c Command) (*Script, error) {
+	here, err := filepath.EvalSymlinks(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Script{
+		Command: c, files: map[string]*file{}, ignored: map[string]bool{}, visited: map[string]bool{},
+		used: map[string]bool{}, notes: map[string][]string{}, source: map[string][]byte{},
+		Origin: Origin{Here: here, Started: time.Now(), Fetch: c.Fetch, Sent: map[string]string{}, Code: map[string]bool{}},
+	}
+	s.Origin.Results = s.local(s.relative(c.Results))
+	for _, step := range []func(context.Context) error{
+		s.checkOptions, s.findProgram, s.addFolder, s.readArguments, s.addRows, s.hashFiles, s.readSource, s.checkPrograms,
+	} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	s.report()
+	return s, nil
+}
+
+// Line returns the command as the user would type it.
+func (s *Script) Line() string { return shellword.Join(s.Words) }
+
+// relative returns the path for one that the user has typed.
+func (s *Script) relative(typed string) string {
+	local := typed
+	if !filepath.IsAbs(typed) {
+		local = s.Origin.Here + string(filepath.Separator) + typed
+	} else if below, err := filepath.Rel(s.Dir, typed); err == nil && filepath.IsLocal(below) {
+		return filepath.ToSlash(below)
+	}
+	if i := strings.LastIndex(filepath.ToSlash(local), "/../"); i >= 0 { // after a link, ".." leads elsewhere
+		if above, err := filepath.EvalSymlinks(local[:i+3]); err == nil {
+			local = above + local[i+3:]
+		}
+	}
+	p, err := filepath.Rel(s.Origin.Here, local)
+	if err != nil { // on another drive
+		return typed
+	}
+	return filepath.ToSlash(p)
+}
+
+func (s *Script) local(p string) string { return s.Origin.local(p) }
+
+func (s *Script) stored(p string) string { return path.Join(s.Origin.Directory, p) }
+
+func (s *Script) exists(p string) bool {
+	_, err := os.Stat(s.local(p))
+	return err == nil
+}
+
+// levelsUp counts the ".." of a path.
+func levelsUp(p string) (n int) {
+	for p += "/"; strings.HasPrefix(p, "../"); p = p[3:] {
+		n++
+	}
+	return n
+}
+
+// isWithin reports whether a path is a folder or is in it.
+func isWithin(p, folder string) bool { return p == folder || strings.HasPrefix(p, folder+"/") }
+
+// isAncestor reports whether a path is the current folder or contains it.
+func isAncestor(p string) bool { return p == "." || path.Base(p) == ".." }
+
+func (s *Script) note(topic, p string) { s.notes[topic] = append(s.notes[topic], p) }
+
+func (s *Script) report() {
+	for _, topic := range slices.Sorted(maps.Keys(s.notes)) {
+		paths := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(s.notes[topic]))), func(p string) bool {
+			return strings.HasPrefix(topic, notSent) && s.files[p] != nil && (s.visited[p] || !s.files[p].info.IsDir())
+		})
+		if len(paths) > 0 {
+			s.Notef("%s: %s", topic, Some(paths))
+		}
+	}
+	for _, pattern := range s.Without {
+		if !s.used[pattern] {
+			s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
+		}
+	}
+}
+
+// Some lists the first paths for a message of one line.
+func Some(paths []string) string {
+	const most = 8
+	text := strings.ReplaceAll(strings.Join(paths[:min(len(paths), most)], ", "), "\n", `\n`)
+	if len(paths) > most {
+		text += fmt.Sprintf(" and %d more", len(paths)-most)
+	}
+	return text
+}

@@ -1,0 +1,222 @@
+package ownscript
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"debug/elf"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/shared/definition"
+	"consort/shared/definition/starter"
+	"consort/shared/filelist"
+	"consort/shared/packages"
+	"consort/shared/usertext"
+)
+
+// interpreters are for scripts without "#!", by their endings.
+var interpreters = map[string]string{
+	".py": "python3", ".sh": "bash", ".bash": "bash", ".csh": "csh", ".r": "Rscript", ".jl": "julia", ".pl": "perl",
+}
+
+func ending(p string) string { return strings.ToLower(path.Ext(p)) }
+
+var sourceEndings = []string{".c", ".h", ".cc", ".cpp", ".f", ".f90", ".pyx", ".awk", ".m", ".pro", ".mk", ".smk"}
+
+func isCode(p string, start []byte) bool {
+	return interpreters[ending(p)] != "" || slices.Contains(sourceEndings, ending(p)) || isModule(p) || isSetup(p) ||
+		definition.IsProgram(start)
+}
+
+// maxSource is the size up to which a file is kept as source.
+const maxSource = 1 << 20
+
+func readStart(local string, most int64) ([]byte, error) {
+	f, err := os.Open(local)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, most))
+}
+
+func (s *Script) isFile(typed string) bool {
+	info, err := os.Stat(s.local(s.relative(typed)))
+	return err == nil && info.Mode().IsRegular()
+}
+
+var programName = regexp.MustCompile(`^\w[\w+-]*[\d.]*$`)
+
+// findProgram begins the command. Its first word is a script, or a program of the site as in "Rscript fit.R".
+func (s *Script) findProgram(ctx context.Context) error {
+	typed := s.Words[0]
+	if !s.isFile(typed) {
+		if !programName.MatchString(typed) {
+			return fmt.Errorf("there is no file %s", typed)
+		}
+		if s.argv = []string{typed}; typed == "python" {
+			s.argv[0] = interpreters[".py"]
+		}
+		i := slices.IndexFunc(s.Words, func(word string) bool { return interpreters[ending(word)] != "" && s.isFile(word) })
+		if i < 0 {
+			s.Notef("There is no file %s here, so it is taken for a program of the site or of the packages.", typed)
+			return nil
+		}
+		typed = s.Words[i]
+	}
+
+	s.main = s.relative(typed)
+	text, err := readStart(s.local(s.main), maxSource)
+	if err == nil && s.argv == nil {
+		err = s.chooseInterpreter(typed, text)
+	}
+	if err != nil {
+		return err
+	}
+	for _, p := range append(s.modules(text), s.main) {
+		if p == s.main || levelsUp(p) > 0 && !s.isExcluded(p) {
+			err = cmp.Or(err, s.addNamed(ctx, p))
+		}
+	}
+	return err
+}
+
+func (s *Script) modules(text []byte) (paths []string) {
+	dir := path.Dir(s.main)
+	for _, p := range starter.OwnModules(os.DirFS(s.local(dir)), usertext.Decode(text)) {
+		paths = append(paths, path.Join(dir, p))
+	}
+	return paths
+}
+
+var isPython = regexp.MustCompile(`\b(python3[\d.]*|python|uv run|pipx run)( |$)`)
+
+// chooseInterpreter names it without its folder, so that the packages or the site provide it.
+func (s *Script) chooseInterpreter(typed string, text []byte) error {
+	file := s.main
+	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	words := strings.Fields(strings.TrimPrefix(line, "#!"))
+	switch {
+	case platformOf(text) != "":
+		words = nil
+	case strings.HasPrefix(line, "#!") && len(words) > 0:
+		if path.Base(words[0]) == "env" && len(words) > 1 {
+			words = slices.DeleteFunc(words[1:], func(word string) bool { return word == "-S" })
+		}
+		if isPython.MatchString(strings.Join(words, " ")) || len(words) == 0 {
+			words = []string{interpreters[".py"]}
+		}
+		words[0] = path.Base(words[0])
+	case interpreters[ending(file)] != "":
+		words = []string{interpreters[ending(file)]}
+	default:
+		return fmt.Errorf(`%s has no "#!" line and no known ending; name its program, as in: consort run sh %[1]s`, typed)
+	}
+
+	if levelsUp(file) == 0 && (words == nil || strings.HasPrefix(typed, "./") || strings.HasPrefix(file, "-")) {
+		file = "./" + file
+	}
+	if leavesFolder(typed) && file != typed {
+		s.note(rewritten, typed+" as "+file)
+	} else if leavesFolder(typed) {
+		s.note(kept, typed)
+	}
+	for _, word := range append(words, file) {
+		s.argv = append(s.argv, escape(word))
+	}
+	return nil
+}
+
+// isMentioned reports whether the command or the source has the name of a file as a word.
+func (s *Script) isMentioned(p string) bool {
+	name := path.Base(p)
+	for _, text := range s.source {
+		if bytes.Contains(text, []byte(name)) && regexp.MustCompile(`(^|[^\w.-])`+regexp.QuoteMeta(name)+`($|[^\w.-])`).Match(text) {
+			return true
+		}
+	}
+	return s.visited[p]
+}
+
+var pathAbove = regexp.MustCompile(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
+
+// readSource chooses what the provenance keeps: the script, its modules, and the code that these name.
+func (s *Script) readSource(context.Context) error {
+	err := s.addSource(s.main)
+	for _, p := range s.modules(s.source[s.main]) {
+		err = cmp.Or(err, s.addSource(p))
+	}
+	for _, p := range slices.Sorted(maps.Keys(s.files)) {
+		if isCode(p, s.files[p].start) && s.isMentioned(p) {
+			err = cmp.Or(err, s.addSource(p))
+		}
+	}
+	for _, text := range s.source {
+		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
+			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.isNamed(p) {
+				s.note("Warning: the script names paths above this folder, which are sent and fetched only with --with", p)
+			}
+		}
+	}
+	return err
+}
+
+func (s *Script) addSource(p string) (err error) {
+	switch f := s.files[p]; {
+	case f == nil || f.info.IsDir() || f.isOfRow || platformOf(f.start) != "" || s.source[p] != nil:
+	case f.info.Size() > maxSource || len(s.source) == definition.MaxScriptFiles-2:
+		s.note("The source is too large, so the provenance keeps only the SHA-256 of", p)
+	default:
+		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.sha256 {
+			return errChanged(p)
+		}
+	}
+	return err
+}
+
+// platformOf returns for what a compiled program is, by its first bytes. It is empty for other files.
+func platformOf(start []byte) string {
+	const machineAt = 18
+	begins := func(magic string) bool { return bytes.HasPrefix(start, []byte(magic)) }
+	switch {
+	case begins("\xcf\xfa\xed\xfe"), begins("\xce\xfa\xed\xfe"), begins("\xca\xfe\xba\xbe\x00\x00\x00\x02"):
+		return "macOS"
+	case begins("MZ") && bytes.IndexByte(start, 0) > 0:
+		return "Windows"
+	case !begins(elf.ELFMAG) || len(start) < machineAt+2:
+		return ""
+	case !slices.Contains([]elf.OSABI{elf.ELFOSABI_NONE, elf.ELFOSABI_LINUX}, elf.OSABI(start[elf.EI_OSABI])):
+		return "another Unix"
+	}
+	platforms := map[elf.Machine]string{elf.EM_X86_64: packages.X86, elf.EM_386: packages.X86, elf.EM_AARCH64: packages.ARM}
+	return cmp.Or(platforms[elf.Machine(binary.LittleEndian.Uint16(start[machineAt:]))], "another processor")
+}
+
+// checkPrograms refuses the programs of the script that no site can run, and notes the platform of the others.
+func (s *Script) checkPrograms(context.Context) error {
+	for _, p := range slices.Sorted(maps.Keys(s.files)) {
+		switch platform := platformOf(s.files[p].start); {
+		case platform == "":
+		case !s.isMentioned(p):
+			if platform != packages.X86 {
+				s.note("Warning: built for "+platform, p)
+			}
+		case packages.Machines[platform] == "":
+			return fmt.Errorf("%s was built for %s, and the sites run Linux; build it for Linux, or let the script compile "+
+				"it and add --without %[1]s", p, platform)
+		case s.platform != "" && s.platform != platform:
+			return fmt.Errorf("%s was built for %s, and another program for %s; leave one out with --without", p, platform, s.platform)
+		default:
+			s.platform = platform
+		}
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package ownscript
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/script"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+// rowPaths returns the paths of the files of rows, by their cells.
+func (s *Script) rowPaths() map[string]string {
+	paths := map[string]string{}
+	for _, c := range s.Rows.columns {
+		for i := 0; c.kind == ofFiles && i < len(c.cells); i++ {
+			paths[c.cells[i]] = s.relative(config.ExpandHome(c.cells[i][1:]))
+		}
+	}
+	return paths
+}
+
+// withFolders yields a path and the folders in which it is.
+func withFolders(p string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for ; !isAncestor(p) && p != path.Dir(p) && yield(p); p = path.Dir(p) {
+		}
+	}
+}
+
+// addRows adds the files of rows. Other rows do not get them, unless the command also names them.
+func (s *Script) addRows(ctx context.Context) error {
+	isForAll, isOfRow := maps.Clone(s.visited), map[string]bool{}
+	for cell, p := range s.rowPaths() {
+		if err := s.addNamed(ctx, p); err != nil || s.files[p] == nil {
+			return cmp.Or(err, fmt.Errorf("%s: there is no such file or folder, as seen from the current folder", cell))
+		}
+		if isOfRow[p] = true; filepath.IsAbs(cell[1:]) {
+			s.note(rewritten, cell[1:]+" as "+p)
+		}
+	}
+	for p, f := range s.files {
+		for above := range withFolders(p) {
+			if f.isOfRow = (f.isOfRow || isOfRow[above]) && !isForAll[above]; isForAll[above] {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// RowFiles returns userapi.SubmitSweep.Files. Each is a folder with the stored paths of the file or folder of a cell.
+func (s *Script) RowFiles() map[string]userapi.SweepFile {
+	files, members := map[string]userapi.SweepFile{}, map[string]map[string]userapi.SweepFile{}
+	for cell, p := range s.rowPaths() {
+		if members[p] == nil {
+			members[p] = map[string]userapi.SweepFile{}
+		}
+		files[cell[1:]] = userapi.SweepFile{Members: members[p]}
+	}
+	for p := range s.files {
+		for above := range withFolders(p) {
+			if e := s.entry(p); members[above] != nil {
+				members[above][e.Path] = userapi.SweepFile{SHA256: e.SHA256, Size: e.Size}
+			}
+		}
+	}
+	return files
+}
+
+// Requests returns script.Request of all rows.
+func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
+	lists := map[string]siteapi.Input{}
+	for key, f := range s.RowFiles() {
+		list, err := f.List(path.Base(key))
+		if err != nil {
+			return nil, err
+		}
+		lists["@"+key] = siteapi.Input{SHA256: list.Hash(), ListSize: int64(list.TextSize())}
+	}
+	for row := range s.Rows.Len() {
+		var values []siteapi.Parameter
+		var inputs []siteapi.Input
+		for _, c := range s.Rows.columns {
+			switch cell := s.Rows.cell(c, row); c.kind {
+			case ofValues:
+				values = append(values, siteapi.Parameter{Name: c.name, Values: []string{cell}})
+			case ofFiles:
+				inputs = append(inputs, siteapi.Input{Name: c.name, SHA256: lists[cell].SHA256, ListSize: lists[cell].ListSize})
+			}
+		}
+		all = append(all, script.Request(d, values, inputs))
+	}
+	return all, nil
+}
+
+// FirstResources returns those that vary, as the first row has them.
+func (r *Rows) FirstResources() (fields []userapi.Field) {
+	for _, c := range r.columns {
+		if c.kind == ofResources && c.cells[0] != "" {
+			fields = append(fields, userapi.Field{Name: c.name, Value: strings.TrimSpace(c.cells[0] + " " + c.unit)})
+		}
+	}
+	return fields
+}

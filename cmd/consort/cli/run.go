@@ -1,0 +1,236 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/packages/solve"
+	"consort/shared/userapi"
+	"consort/shared/userkey"
+)
+
+// exitNotRun is the status of "consort run" if it has none of the script.
+const exitNotRun = 125
+
+// scriptRun is one "consort run".
+type scriptRun struct {
+	*App
+	cmd *cobra.Command
+	c   *userapi.Client
+
+	asked                           ownscript.Command
+	flags                           sweepFlags
+	attach                          string
+	detach, yes, onlyFailed, update bool
+
+	key     *userkey.Key
+	script  *ownscript.Script
+	project *solve.Project
+	job     userapi.Submission // its resources and settings
+}
+
+const runHelp = `Run a script as it is, but at a site. Options of this command come before the script; all after it belongs to the
+script. The site's policy must have your key ("consort key"); that of "consort dev" has it.
+
+The script gets a copy of the current folder, without hidden files and those that git ignores, and with all that its
+arguments name. Only what the server lacks is sent. Its packages are those of its PEP 723 metadata, of environment.yml or of
+requirements.txt. An argument consort:JOB/RESULT or sweep:NAME/RESULT becomes the path of that result.
+
+You see its log, and then get its new and changed files, also after a failure. A file that you have edited meanwhile is
+kept. Hidden files and code come back only with --fetch. Ctrl-C asks whether to abort the job.
+
+With --name and --each or --rows, it is a sweep: {NAME} in an argument is the value of a row. "consort sweep submit
+--help" explains the values. Each row gets a folder below NAME or -d, and its values.json goes into the table. The same
+command again does what is missing. After an edit, it needs --replace or --only-failed.
+
+The exit status is that of the script, or 128 + n after signal n; of a sweep, that of the first row that failed. It is
+125 if the script did not run to its end, whatever the cause.`
+
+func (a *App) scriptCommand() *cobra.Command {
+	r := &scriptRun{App: a}
+	r.cmd = command("run [OPTIONS] SCRIPT [ARGUMENT...]", "Run your own script at a site", runHelp,
+		`  consort run fit.py --steps 1000 data.fits
+  consort run --cores 8 --memory 16GiB --duration 4h ./model.sh input.par
+  consort run --name scan --each a=lin:7:10:12 fit.py --a {a}
+  job=$(consort run --detach fit.py data.fits); consort run --attach "$job"`,
+		cobra.ArbitraryArgs, func(cmd *cobra.Command, args []string) error {
+			r.asked.Words = args
+			return r.withStatus(r.run(cmd.Context()))
+		})
+	r.cmd.DisableFlagsInUseLine = true
+	r.cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return r.withStatus(usageError(cmd, "%v", err)) })
+	r.addFlags()
+	return r.cmd
+}
+
+func (r *scriptRun) addFlags() {
+	flags, asked, f := r.cmd.Flags(), &r.asked, &r.flags
+	flags.SetInterspersed(false)
+	flags.StringArrayVar(&asked.With, "with", nil, "also send this `path`; repeatable")
+	flags.StringArrayVar(&asked.Without, "without", nil, "do not send what matches this `pattern`; repeatable")
+	flags.StringArrayVar(&asked.Fetch, "fetch", nil, "also fetch hidden files or code that match this `pattern`; repeatable")
+	flags.StringVarP(&asked.Results, "dir", "d", "", "`folder` for the new and changed files")
+	flags.StringArrayVar(&asked.Software, "software", nil, "use the site's software with this `name`; repeatable")
+	flags.StringVar(&asked.Packages, "packages", "", "`file` with the list of packages, or "+ownscript.NoPackages)
+	flags.BoolVar(&r.update, "update-packages", false, "take the newest versions that the list allows")
+	flags.BoolVarP(&r.yes, "yes", "y", false, "send large files without asking")
+	flags.BoolVar(&r.detach, "detach", false, "print the id, and do not wait")
+	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` of this machine, and fetch its files")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only say what would be sent, and which sites could run it")
+	flags.BoolVar(&f.reuse, "reuse", false, "use the results of a completed job that did the same, if there is one")
+	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second command with the same key creates no second job")
+
+	flags.String("cores", "", "`number` of cores for each task (default 1)")
+	flags.String("memory", "", "`size` of the memory on each node (default 2GiB)")
+	flags.String("gpus", "", "`number` of GPUs for each task")
+	flags.String("nodes", "", "`number` of nodes; the script starts once, on the first")
+	flags.String("tasks", "", "`number` of tasks, which the script starts itself")
+	flags.String("scratch", "", "`size` of the free disk space that it needs (default 1GiB)")
+	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a resource as job submit does, `resource_NAME=VALUE`")
+	addSettingFlags(r.cmd)
+
+	flags.StringVar(&asked.Sweep, "name", "", "`name` of the sweep")
+	flags.StringArrayVar(&f.each, "each", nil, "what varies, `NAME=VALUES` or NAME=@PATTERN; repeatable")
+	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; a cell @PATH is a file that only its row gets")
+	flags.StringArrayVar(&f.columns, "column", nil, "give a column of --rows another name, `NAME=COLUMN`; repeatable")
+	flags.BoolVar(&f.replace, "replace", false, "after an edit: run all rows again")
+	flags.BoolVar(&r.onlyFailed, "only-failed", false, "after an edit: keep the rows that have completed or run")
+	addLimitFlags(r.cmd)
+}
+
+// scriptStatus is the exit status of a script that has failed.
+type scriptStatus int
+
+func (scriptStatus) Error() string { return "" }
+
+// withStatus prints an error. Its usual status could be taken for that of the script.
+func (r *scriptRun) withStatus(err error) error {
+	status, isOfScript := errors.AsType[scriptStatus](err)
+	if r.reportError(err) == exitOK {
+		return nil
+	} else if !isOfScript {
+		status = exitNotRun
+	}
+	return &statusError{status: int(status)}
+}
+
+func (r *scriptRun) checkFlags() error {
+	f, varies := &r.flags, len(r.flags.each) > 0 || r.flags.rows != ""
+	switch limits := readLimitFlags(r.cmd); {
+	case (len(r.asked.Words) == 0) == (r.attach == ""):
+		return usageError(r.cmd, "give a script with its arguments, or --attach JOB")
+	case f.replace && r.onlyFailed:
+		return usageError(r.cmd, "--replace and --only-failed cannot be used together")
+	case !varies && (r.asked.Sweep != "" || f.replace || r.onlyFailed || f.columns != nil || limits != userapi.SweepLimits{}):
+		return usageError(r.cmd, "these options are for a sweep: add --each NAME=VALUES or --rows FILE; a job has a --label")
+	case !varies:
+		return nil
+	case r.asked.Sweep != "" && !ids.ValidSweepName(r.asked.Sweep):
+		return usageError(r.cmd, "--name %s", ids.SweepNameRule)
+	}
+	f.name = r.asked.Sweep
+	return f.check(r.cmd)
+}
+
+func (r *scriptRun) run(ctx context.Context) (err error) {
+	if err := cmp.Or(r.checkFlags(), r.readSettings()); err != nil {
+		return err
+	}
+	if r.c, err = r.client(); err != nil {
+		return err
+	}
+	defer r.c.Close()
+	if r.attach != "" {
+		return r.attachTo(ctx)
+	}
+	if err := r.readScript(ctx); err != nil {
+		return err
+	}
+	if r.asked.Sweep != "" {
+		return r.runSweep(ctx)
+	}
+	return r.runJob(ctx)
+}
+
+func (r *scriptRun) readSettings() (err error) {
+	r.job = userapi.Submission{Reuse: r.flags.reuse, Key: cmp.Or(r.flags.key, ids.NewKey())}
+	for _, kind := range definition.ResourceKinds {
+		if flag := r.cmd.Flags().Lookup(kind.Key); flag.Changed {
+			r.job.Fields = append(r.job.Fields, userapi.Field{Name: kind.Field(), Value: flag.Value.String()})
+		}
+	}
+	r.job.Settings, err = readSettingFlags(r.cmd)
+	return cmp.Or(err, addParameters(r.cmd, r.flags.parameters, &r.job))
+}
+
+func (r *scriptRun) readScript(ctx context.Context) (err error) {
+	if r.key, _, err = r.OpenKey(); err != nil {
+		return err
+	}
+	asked := &r.asked
+	asked.Key, asked.Notef, asked.Results = r.key.Public(), r.notify, cmp.Or(asked.Results, asked.Sweep)
+	for _, stream := range []any{r.Out, r.Err} {
+		if info := statOf(stream); info != nil {
+			asked.Own = append(asked.Own, info)
+		}
+	}
+	if in := statOf(r.In); in != nil && r.flags.rows != "-" && (in.Size() > 0 || in.Mode().Type() == fs.ModeNamedPipe) {
+		r.notify("Warning: the script gets no standard input. For a file, write: consort run sh -c 'COMMAND < FILE'")
+	}
+	for i, word := range asked.Words {
+		if asked.Words[i], err = r.withWholeID(ctx, word); err != nil {
+			return err
+		}
+	}
+	asked.Dir, err = os.Getwd()
+	if err := cmp.Or(err, r.readRows(ctx)); err != nil {
+		return err
+	}
+	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
+		return err
+	}
+	for name, reference := range r.script.References() {
+		r.job.Fields = append(r.job.Fields, userapi.Field{Name: name, Value: reference})
+	}
+	return nil
+}
+
+var namesJob = regexp.MustCompile(`^((?:[\w.-]+=)?(?:consort|each):)(j[0-9a-z]+)(/.+)$`)
+
+// withWholeID completes the id of a job in a reference.
+func (r *scriptRun) withWholeID(ctx context.Context, word string) (string, error) {
+	m := namesJob.FindStringSubmatch(word)
+	if m == nil {
+		return word, nil
+	}
+	id, err := r.c.FindID(ctx, m[2])
+	return m[1] + id + m[3], err
+}
+
+func statOf(stream any) fs.FileInfo {
+	f, _ := stream.(*os.File)
+	info, _ := f.Stat() // nil for other streams
+	return info
+}
+
+// canAsk reports whether a person reads and answers.
+func (r *scriptRun) canAsk() bool {
+	in, _ := r.In.(io.Writer)
+	return isTerminal(in)
+}
+
+func (r *scriptRun) agrees(ctx context.Context, question string) bool {
+	answer, _ := r.ask(ctx, safeText(question)+" [y/N] ")
+	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
+}

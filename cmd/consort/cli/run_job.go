@@ -1,0 +1,251 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/atomicfile"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+func (r *scriptRun) runJob(ctx context.Context) error {
+	const maxLabel = 60
+	r.job.Settings.Label = cmp.Or(r.job.Settings.Label, new(r.script.Title(maxLabel)))
+	if err := r.makeProject(ctx); err != nil {
+		return err
+	}
+	if err := r.checkSites(ctx); err != nil {
+		return err
+	}
+	var made userapi.Submitted
+	err := r.send(ctx, func() (err error) {
+		if made, err = r.c.Submit(ctx, r.job); userapi.IsTemporary(err) || ctx.Err() != nil {
+			return explainSubmitError(err, &r.job, "")
+		}
+		return err
+	})
+	if err != nil || r.flags.dryRun {
+		return err
+	}
+	if err := r.saveOrigin(made.ID); err != nil {
+		r.notify("Warning: --attach will not work for this job: %v", err)
+	}
+	if r.warnAboutJob(&made); r.flags.reuse {
+		r.reportReuse(ctx, r.c, &made, true)
+	}
+	job, err := r.c.Job(context.WithoutCancel(ctx), made.ID)
+	if err != nil {
+		return adviseAttaching(err, made.ID)
+	}
+	if !r.detach {
+		return r.finishJob(ctx, job, &r.script.Origin)
+	}
+	r.notify("The job has %s. Get its log and its files with: consort run --attach %s", grantText(job), job.ID)
+	return r.printID(job.ID, job)
+}
+
+func (r *scriptRun) printID(id string, whole any) error {
+	if r.output == jsonFormat {
+		return r.printJSON(whole)
+	}
+	_, err := fmt.Fprintln(r.Out, safeLine(id))
+	return err
+}
+
+func grantText(j *userapi.Job) string {
+	cores := "1 core"
+	if n := j.Resources.Cores * j.Resources.Tasks; n > 1 {
+		cores = fmt.Sprint(n, " cores")
+	}
+	return fmt.Sprintf("%s, %s of memory and a run limit of %s",
+		cores, sizeText(j.Resources.MemoryBytes), secondsText(float64(j.RunLimitSeconds)))
+}
+
+func adviseAttaching(err error, id string) error {
+	return &advice{err, "Get its log and its files with: consort run --attach " + id}
+}
+
+func (r *scriptRun) originFile(job string) string {
+	return filepath.Join(filepath.Dir(r.loginsFile()), "runs", allowedName(job)+".json")
+}
+
+// saveOrigin also removes the notes of jobs that have long been forgotten.
+func (r *scriptRun) saveOrigin(job string) error {
+	const life = 400 * 24 * time.Hour
+	dir := filepath.Dir(r.originFile(job))
+	notes, _ := os.ReadDir(dir) // ids sort by time
+	for _, note := range notes {
+		if info, err := note.Info(); err != nil || time.Since(info.ModTime()) < life || os.Remove(filepath.Join(dir, note.Name())) != nil {
+			break
+		}
+	}
+	text, err := json.Marshal(r.script.Origin)
+	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
+		return err
+	}
+	return atomicfile.Write(r.originFile(job), text, 0o600)
+}
+
+func (r *scriptRun) attachTo(ctx context.Context) error {
+	job, err := r.findJob(ctx, r.c, r.attach)
+	if err != nil {
+		return err
+	}
+	var origin ownscript.Origin
+	if text, err := os.ReadFile(r.originFile(job.ID)); err != nil || json.Unmarshal(text, &origin) != nil {
+		return &advice{fmt.Errorf("job %s is no single script of this machine whose files are still to be fetched", job.ID),
+			"Get its files with: consort job results get " + job.ID + " -d FOLDER"}
+	}
+	origin.Fetch = append(origin.Fetch, r.asked.Fetch...)
+	if r.asked.Results != "" {
+		origin.Results, err = filepath.Abs(r.asked.Results)
+	} else if _, err = os.Stat(origin.Here); err != nil {
+		err = &advice{err, "Choose a folder for its files with -d."}
+	}
+	if err != nil {
+		return err
+	}
+	r.notify("Its files go to %s.", origin.Results)
+	return r.finishJob(ctx, job, &origin)
+}
+
+// finishJob follows a job, fetches its files, and returns its status.
+func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *ownscript.Origin) error {
+	id := job.ID
+	err := r.follow(ctx, job)
+	if ctx.Err() != nil {
+		var stop func()
+		ctx, stop, err = r.offerAbort(ctx, "job "+id, func(ctx context.Context) error {
+			if err := r.c.Abort(ctx, job.Ref()); err != nil {
+				return err
+			}
+			r.notify("Waiting for the files that it has left.")
+			return r.copyLog(ctx, r.c, id, "stderr", logFlags{follow: true}, io.Discard) // it ends with the attempt
+		})
+		defer stop()
+	}
+	if err == nil {
+		job, err = r.c.Job(ctx, id)
+	}
+	back := &scriptFiles{scriptRun: r, origin: origin, said: map[string][]string{}}
+	if err == nil {
+		r.warnAll(job.Notes)
+		_, err = back.fetch(ctx, job, origin.Results, nil)
+	}
+	if back.report("consort run --attach " + id + " --fetch PATTERN"); err != nil {
+		return adviseAttaching(err, id)
+	}
+	if uws.Phase(job.Phase).Final() && !back.hasLeftFiles && r.attach == "" {
+		_ = os.Remove(r.originFile(id)) // or saveOrigin does it later
+	}
+	if r.output == jsonFormat {
+		err = r.printJSON(job)
+	}
+	return cmp.Or(err, endOfScript(job))
+}
+
+// offerAbort is called after a signal. If the user wants the abort, it returns a context that the next Ctrl-C ends.
+func (r *scriptRun) offerAbort(
+	interrupted context.Context, what string, abort func(context.Context) error,
+) (context.Context, func(), error) {
+	ctx, stop := signal.NotifyContext(context.WithoutCancel(interrupted), os.Interrupt)
+	isCtrlC := strings.Contains(context.Cause(interrupted).Error(), os.Interrupt.String())
+	if !isCtrlC || !r.canAsk() || !r.agrees(ctx, "\nAbort "+what+"?") {
+		kind, id, _ := strings.Cut(what, " ")
+		return ctx, stop, fmt.Errorf("%s continues; end it with: consort %s abort %s", what, kind, id)
+	}
+	return ctx, stop, abort(ctx)
+}
+
+// follow says what a job waits for, and copies its logs until it has ended or is HELD.
+func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var logs errgroup.Group
+	var hasEnded atomic.Bool
+	startLogs := sync.OnceFunc(func() {
+		for stream, to := range map[string]io.Writer{"stdout": r.Out, "stderr": r.Err} {
+			if r.output == jsonFormat {
+				to = r.Err
+			}
+			f := logFlags{follow: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
+			out, closeOut := forRawBytes(to)
+			logs.Go(func() error { return errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut()) })
+		}
+	})
+
+	shown, begun := "", time.Now()
+	doc, err := r.c.Wait(ctx, job.Ref(), userapi.WaitOptions{Every: 2 * time.Second, Update: func(doc *uws.Job) {
+		info, line := cmp.Or(doc.Info, new(uws.JobInfo)), shown
+		if doc.Phase != uws.Queued && info.Site != "" {
+			line = fmt.Sprintf("Job %s runs at %s, with %s.", job.ID, info.Site, grantText(job))
+			defer startLogs()
+		} else if doc.Phase == uws.Queued && time.Since(begun) > time.Second {
+			line = fmt.Sprintf("Job %s waits: %s", job.ID, cmp.Or(info.Reason, "it is queued"))
+		}
+		if withoutDigits(line) != withoutDigits(shown) { // a reason can have a progress
+			shown = line
+			r.notify("%s", safeLine(line))
+		}
+	}})
+	if hasEnded.Store(true); err != nil || !doc.Phase.Final() || doc.Phase == uws.Archived {
+		cancel()
+		_ = logs.Wait() // they have been stopped
+		return err
+	}
+	startLogs()
+	return logs.Wait()
+}
+
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
+}
+
+// linuxSignals are in the order of their numbers, which other systems do not share.
+var linuxSignals = strings.Fields(`HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT
+	STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS`)
+
+// endOfScript returns nil, a scriptStatus, or why the script did not run to its end.
+func endOfScript(job *userapi.Job) error {
+	why := cmp.Or(job.Error, &userapi.Error{Message: job.Reason})
+	if job.Phase == string(uws.Completed) {
+		return nil
+	}
+	if job.Phase == string(uws.Error) && why.Class == string(definition.ClassUser) && len(job.Attempts) > 0 {
+		last := job.Attempts[len(job.Attempts)-1]
+		if i := slices.Index(linuxSignals, strings.TrimPrefix(last.Signal, "SIG")); i >= 0 {
+			return fmt.Errorf("%s%w", why.Message, scriptStatus(128+i+1))
+		} else if last.ExitCode != nil && *last.ExitCode != 0 {
+			return scriptStatus(*last.ExitCode)
+		}
+	}
+	err := fmt.Errorf("job %s is %s: %s", job.ID, job.Phase, why.Message)
+	switch {
+	case strings.Contains(why.Message, "reached its run limit"):
+		return &advice{err, "Give it more time with --duration."}
+	case strings.Contains(why.Message, siteapi.MemoryFailure):
+		return &advice{err, "Give it more with --memory."}
+	case job.Phase == string(uws.Held):
+		return &advice{err, fmt.Sprintf("Continue with: consort job run %s; consort run --attach %[1]s", job.ID)}
+	}
+	return err
+}

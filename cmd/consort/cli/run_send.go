@@ -1,0 +1,197 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/filelist"
+	"consort/shared/packages/solve"
+	"consort/shared/retry"
+	"consort/shared/shellword"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+	"consort/shared/userkey"
+)
+
+// The user is asked before more than this is sent.
+const largeBytes, largeCount = 100e6, 5000
+
+func (r *scriptRun) makeProject(ctx context.Context) (err error) {
+	var update *solve.Update
+	if r.update {
+		update = new(solve.Update)
+	}
+	r.project, err = r.script.Project(ctx, update)
+	return err
+}
+
+// send stores and signs the script, and calls submit while the server holds the files of its rows.
+func (r *scriptRun) send(ctx context.Context, submit func() error) error {
+	b := r.project.Bundle
+	requests, err := r.script.Requests(b.Definition)
+	if err != nil {
+		return err
+	}
+	holder := userapi.FolderPrefix + filelist.Hash([]byte(r.job.Key + b.Digest))[:16]
+	hasSent, err := r.sendFolder(ctx, holder)
+	if err != nil || r.flags.dryRun {
+		return err
+	}
+
+	stored, err := r.c.UploadScript(ctx, b)
+	if userapi.IsPackagesMissing(err) {
+		if err = r.sendPackages(ctx, r.c, r.project); err == nil {
+			stored, err = r.c.UploadScript(ctx, b)
+		}
+	}
+	if r.job.Definition = stored.Name + "@" + stored.Version; err == nil {
+		err = r.sign(ctx, requests)
+	}
+	if err == nil {
+		err = submit()
+	}
+	if hasSent && err == nil {
+		r.c.ReleaseFiles(ctx, holder)
+	} else if hasSent {
+		r.notify("What was sent is kept for a day. To free its space now: consort upload rm %s", holder)
+	}
+	return err
+}
+
+func (r *scriptRun) sign(ctx context.Context, requests []string) error {
+	server, err := r.c.Version(ctx)
+	account, accountErr := r.c.Account(ctx, "")
+	if err := cmp.Or(err, accountErr); err != nil {
+		return err
+	}
+	if account.Anonymous {
+		account.Name = ""
+	}
+	signed := make([]userapi.SignedRequest, len(requests))
+	for i, request := range requests {
+		message := userkey.OfRequest(server.ClusterID, account.Name, r.project.Bundle.Digest, request)
+		signed[i] = userapi.SignedRequest{SHA256: request, Signature: r.key.Sign(message)}
+	}
+	return r.c.SignScript(ctx, r.job.Definition, signed)
+}
+
+// sendFolder sends what the server lacks.
+func (r *scriptRun) sendFolder(ctx context.Context, holder string) (hasSent bool, _ error) {
+	contents := r.script.Contents()
+	var all []userapi.SweepFile
+	for _, e := range contents {
+		all = append(all, userapi.SweepFile{SHA256: e.SHA256, Size: e.Size})
+	}
+	answer, err := r.c.MissingFiles(ctx, holder, all)
+	if err != nil {
+		return false, err
+	}
+	var missing []userapi.SweepFile
+	var files filelist.List
+	for _, f := range answer {
+		if e, isOwn := contents[f.SHA256]; isOwn {
+			missing, files = append(missing, userapi.SweepFile{SHA256: e.SHA256, Size: e.Size}), append(files, e)
+		}
+	}
+	if err := r.announce(ctx, files, len(all)); err != nil || r.flags.dryRun || len(files) == 0 {
+		return false, err
+	}
+
+	options, endBar, err := r.uploadOptions()
+	if err != nil {
+		return false, err
+	}
+	defer endBar()
+	held := userapi.HeldFiles{Holder: holder, Title: r.script.Name(), Open: func(e filelist.Entry) (filelist.File, error) {
+		return os.Open(contents[e.SHA256].Path)
+	}}
+	if err := r.c.SendFiles(ctx, held, missing, 0, options); err != nil {
+		return true, &advice{err, "The same command continues within a day. To free what has arrived: consort upload rm " + holder}
+	}
+	return true, nil
+}
+
+// announce says which of all files are sent, the largest first, and asks if that is much.
+func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) error {
+	if len(files) == 0 {
+		r.notify("Nothing to send: the server has all files.")
+		return nil
+	}
+	slices.SortFunc(files, func(a, b filelist.Entry) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Path, b.Path)) })
+	var paths []string
+	for _, e := range files {
+		paths = append(paths, e.Path)
+	}
+	what := fmt.Sprintf("%d of %d files, %s: %s", len(files), all, bytesText(files.Size()), ownscript.Some(paths))
+	doubt := r.script.Doubt
+	if files.Size() > largeBytes || len(files) > largeCount {
+		doubt = cmp.Or(doubt, "that is much")
+	}
+	switch {
+	case r.flags.dryRun:
+		r.notify("It would send %s", what)
+	case doubt == "" || r.yes:
+		r.notify("Sending %s", what)
+	case !r.canAsk() || !r.agrees(ctx, "It would send "+what+"; "+doubt+". Send it?"):
+		return &advice{fmt.Errorf("it would send %s; %s", what, doubt),
+			"Nothing was sent. Leave files out with --without PATTERN, or agree with --yes."}
+	}
+	return nil
+}
+
+// checkSites fails if the job could wait for ever. A site needs a moment to report a new policy, so it asks several times.
+func (r *scriptRun) checkSites(ctx context.Context) error {
+	const patience, gap = 3 * time.Second, 500 * time.Millisecond
+	trial := r.job
+	trial.Fields = slices.Concat(trial.Fields, r.script.Rows.FirstResources())
+	mayRun := func(s userapi.SiteAnswer) bool {
+		return s.Accepts || slices.Contains([]string{"problem", "drain", "downtime"}, s.Rule)
+	}
+	for end := time.Now().Add(patience); ; {
+		answers, err := r.c.CheckScript(ctx, r.project.Bundle, trial)
+		switch {
+		case userapi.IsNotFound(err):
+			return errors.New("the server is too old to run scripts; ask its operator for an upgrade")
+		case err != nil:
+			return err
+		case r.flags.dryRun && r.output == jsonFormat:
+			return cmp.Or(r.printJSON(answers), noSiteError(answers))
+		case r.flags.dryRun:
+			return cmp.Or(r.printSiteAnswers(answers, ""), noSiteError(answers))
+		case len(answers.Sites) == 0 || slices.ContainsFunc(answers.Sites, mayRun):
+			return nil
+		case r.detach || time.Now().After(end) || retry.Sleep(ctx, gap) != nil:
+			return r.explainRefusals(ctx, answers)
+		}
+	}
+}
+
+func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAnswers) error {
+	var lines []string
+	for _, s := range answers.Sites {
+		lines = append(lines, "  "+safeLine(s.Site+": "+s.Text))
+	}
+	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" }) {
+		allow := "consort-agent allow --scripts --key " + r.key.Public()
+		if account, err := r.c.Account(ctx, ""); err == nil && !account.Anonymous {
+			allow += " --owners " + shellword.Quote(account.Name)
+		}
+		lines = append(lines, "The administrator of a site allows your scripts with: "+allow)
+	}
+	text := strings.Join(append(lines, answers.Advice...), "\n")
+	isBuiltForOthers := func(s userapi.SiteAnswer) bool { return strings.HasPrefix(s.Needs, siteapi.FeaturePlatform("")) }
+	if slices.ContainsFunc(answers.Sites, isBuiltForOthers) {
+		return &advice{noSiteError(answers), text + "\nNothing was sent."}
+	} else if !r.detach {
+		return &advice{noSiteError(answers), text + "\nNothing was sent. With --detach, the job waits until a site accepts it."}
+	}
+	r.notify("Warning: %v, so it waits.\n%s", noSiteError(answers), text)
+	return nil
+}

@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/packages"
+	"consort/shared/script"
+	"consort/shared/sweep"
+	"consort/shared/userapi"
+)
+
+func (r *scriptRun) readRows(ctx context.Context) error {
+	if r.flags.rows != "" {
+		if err := r.readTable(ctx); err != nil {
+			return fmt.Errorf("--rows %s: %w", r.flags.rows, err)
+		}
+	}
+	for _, text := range r.flags.each {
+		if err := r.readEach(ctx, text); err != nil {
+			return fmt.Errorf("--each %s: %w", text, err)
+		}
+	}
+	return nil
+}
+
+func (r *scriptRun) readEach(ctx context.Context, text string) error {
+	text, err := r.withWholeID(ctx, text)
+	name, values, _ := strings.Cut(text, "=")
+	if values == "" || err != nil {
+		return cmp.Or(err, errors.New("expected NAME=VALUES"))
+	}
+	if !strings.HasPrefix(values, "@") {
+		doubt, err := r.asked.Rows.AddValues(ctx, name, values)
+		if doubt != "" {
+			r.notify("Warning: %s", doubt)
+		}
+		return err
+	}
+	var all []string
+	for pattern := range strings.SplitSeq(values[1:], ",@") {
+		paths, err := matchingFiles(r.system, config.ExpandHome(pattern))
+		if err != nil {
+			return err
+		}
+		for _, p := range paths {
+			all = append(all, filepath.ToSlash(filepath.Clean(p)))
+		}
+	}
+	return r.asked.Rows.AddFiles(name, all)
+}
+
+func (r *scriptRun) readTable(ctx context.Context) error {
+	file, size, err := r.openInput(config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@")))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	r.asked.Own = append(r.asked.Own, statOf(file)) // further rows are no edit of the script
+	table, notes, err := sweep.ReadRows(ctx, io.NewSectionReader(file, 0, size), sweep.Choice{})
+	renamed, columnErr := sweep.ParseColumns(r.flags.columns)
+	if err := cmp.Or(err, columnErr); err != nil {
+		return err
+	}
+	r.warnAll(notes)
+	for _, name := range slices.Sorted(maps.Keys(renamed)) {
+		i, err := sweep.FindColumn(table.Columns, renamed[name])
+		if err != nil {
+			return err
+		}
+		table.Columns[i] = name
+	}
+	return r.asked.Rows.AddTable(table, r.asked.Words[1:])
+}
+
+// compareWithSweep makes the definition, and fails if it differs from that of the sweep without the user's consent.
+func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error) {
+	old, err := r.c.Sweep(ctx, r.asked.Sweep)
+	switch {
+	case userapi.IsNotFound(err):
+		return false, r.makeProject(ctx)
+	case err != nil:
+		return false, err
+	case old.Definition != ids.ScriptName(old.Owner, r.script.Name()):
+		return false, fmt.Errorf("the sweep %s runs %s; choose another name, or delete it first", old.Name, ids.ShortName(old.Definition))
+	}
+	var earlier *definition.Bundle
+	published, err := r.c.Definition(ctx, old.Definition+"@"+old.DefinitionVersion)
+	if err == nil {
+		earlier, err = r.c.Bundle(ctx, published)
+	}
+	if err != nil {
+		return false, err
+	}
+	folder, err := script.FolderOf(earlier)
+	if err != nil {
+		return false, err
+	}
+	changed := r.script.Compare(folder)
+	r.script.Rows.KeepTypes(earlier.Definition)
+	if err := r.makeProject(ctx); err != nil || r.project.Bundle.Digest == earlier.Digest || r.flags.replace || r.onlyFailed {
+		return err == nil && r.project.Bundle.Digest == earlier.Digest, err
+	}
+
+	done := old.Counts.Completed + old.Counts.Running
+	return false, &advice{
+		fmt.Errorf("the sweep %s exists (%s), and this has changed: %s", old.Name, countsText(old.Counts),
+			ownscript.Some(append(otherChanges(earlier.Definition, r.project.Bundle.Definition), changed...))),
+		fmt.Sprintf("Nothing was started. --replace would run its %s again. --only-failed would run %d again, and keep the %d "+
+			"that have completed or run.\nIf a file does not matter, leave it out with --without.",
+			countRows(old.Counts.Rows), old.Counts.Rows-done, done),
+	}
+}
+
+// otherChanges names what differs in two versions of a script, except for their folders.
+func otherChanges(a, b *definition.Definition) (changed []string) {
+	for what, isSame := range map[string]bool{
+		"the command":                  a.Description == b.Description && reflect.DeepEqual(a.Run, b.Run),
+		"the packages":                 slices.EqualFunc(a.Lock.All(), b.Lock.All(), func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
+		"the software":                 reflect.DeepEqual(a.Software, b.Software),
+		"your key":                     a.Key == b.Key,
+		"the kind of values that vary": reflect.DeepEqual(a.Parameters, b.Parameters) && reflect.DeepEqual(a.Inputs, b.Inputs),
+	} {
+		if !isSame {
+			changed = append(changed, what)
+		}
+	}
+	return slices.Sorted(slices.Values(changed))
+}
+
+func (r *scriptRun) runSweep(ctx context.Context) error {
+	isKnown, err := r.compareWithSweep(ctx)
+	if err == nil && (!isKnown || r.flags.dryRun) { // to fetch results needs no site
+		err = r.checkSites(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var change *userapi.SweepChange
+	err = r.send(ctx, func() (err error) {
+		change, err = r.c.SubmitSweep(ctx, userapi.SubmitSweep{
+			Name: r.asked.Sweep, Definition: r.job.Definition, Each: r.script.Rows.Each, Rows: r.script.Rows.Table,
+			Files: r.script.RowFiles(), Values: fieldValues(r.job.Fields), Settings: userapi.SettingTexts(r.job.Settings),
+			Replace: r.flags.replace, OnlyFailed: r.onlyFailed, Reuse: r.flags.reuse, Key: r.flags.key,
+			SweepLimits: readLimitFlags(r.cmd),
+		})
+		return err
+	})
+	if err != nil {
+		return err
+	} else if r.flags.dryRun {
+		r.notify("The command has %s. Nothing was created.", countRows(r.script.Rows.Len()))
+		return nil
+	}
+	r.warnAll(change.Notes)
+	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))
+	if r.sayGrant(change); r.detach {
+		r.notify("Get its files with the same command without --detach.")
+		return r.printID(change.Sweep.ID, change)
+	}
+	return r.finishRows(ctx, change)
+}
+
+func (r *scriptRun) sayGrant(change *userapi.SweepChange) {
+	d := r.project.Bundle.Definition
+	asked, _ := d.Resources(fieldValues(r.job.Fields))
+	if change.Jobs() > 0 && r.script.Rows.FirstResources() == nil {
+		r.notify("Each row has %s.", grantText(&userapi.Job{
+			Resources:       userapi.Resources{Cores: asked.Cores, Tasks: asked.Tasks, MemoryBytes: asked.MemoryBytes},
+			RunLimitSeconds: *cmp.Or(r.job.Settings.RunLimit, new(int64(d.Duration.Default.Std().Seconds()))),
+		}))
+	}
+}

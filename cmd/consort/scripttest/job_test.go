@@ -1,0 +1,97 @@
+package scripttest
+
+import (
+	"strings"
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestWhatIsSent(t *testing.T) {
+	u := atDev(t)
+	u.ok(`git init -q; mkdir plots raw ../data ../out; printf '*.png\nraw/\n*.dat\n' >.gitignore
+		for f in .env 'a b.txt' plots/old.png raw/1 named.dat extra.dat big.log ../data/x ../data/y; do echo "$f" >"$f"; done
+		: >empty; echo 'find . ../data -printf "<%p>"; printf "[%s]" "$@"; echo more >>empty' >list.sh`)
+	u.ok(`consort run --with extra.dat --without '*.log' list.sh --in=named.dat ../data/x "$PWD/a b.txt" /no/such --help '' '{x}'`,
+		"<./a b.txt>", "<./plots>", "<./named.dat>", "<./extra.dat>", "<../data/x>", "!<./.", "!<./raw", "!<./plots/old.png>",
+		"!<./big.log>", "!<../data/y>", "[--in=named.dat][../data/x][a b.txt][/no/such][--help][][{x}]",
+		"Sending 5 of 5 files", ".env, plots/old.png, raw", "Rewritten", "the same at the site: ../data/x", "of the site: /no/such",
+		"runs at local, with 1 core, 2 GiB of memory and a run limit of 1 h", "Fetched: empty\n")
+	u.ok(`echo '# edited' >>list.sh; rm -r .git; consort run --without '*.log' list.sh ~/study/data; cat empty`,
+		"Sending 2 of 5 files", "<../data/y>", "!<./raw", "more\nmore")
+
+	u.ok(`consort run sh -c 'echo 1 >$1; echo 2 >../out/other' - ~/study/out/named; ls ../out | tr '\n' /`,
+		"\nnamed/", "!other/", "outside this folder: ../out/other")
+	u.ok(`touch -d 2001-01-01 big.log; touch -d 2002-01-01 empty; consort run test empty -nt big.log
+		touch big.log; consort run test empty -ot big.log`)
+	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was sent")
+}
+
+func TestWhatComesBack(t *testing.T) {
+	u := atDev(t)
+	u.ok(`echo old | tee notes kept gone ignored >helper.py; echo ignored >.gitignore; cat >job.sh <<-'END'
+		mkdir -p deep/empty numpy __pycache__; rm gone; touch -r kept "$TMPDIR/time"
+		echo new | tee notes kept ignored deep/file .bashrc helper.py json.py numpy/__init__.py >__pycache__/x.pyc
+		touch -r "$TMPDIR/time" kept; exit 7
+	END`)
+	job := u.ok("consort run -q --detach job.sh")
+	u.want(7, "echo mine >notes; cd /; consort run --attach "+job,
+		"hidden: .bashrc", "code: helper.py, json.py, numpy/__init__.py\n", `stay in your folder: "gone"`, "notes."+job)
+	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", job+":new", "./kept:new", "./deep/file:new", "./helper.py:old",
+		"./ignored:new", "replaced/ignored."+job+":old", "!.bashrc:", "!json.py:", "!__init__.py:", "!.pyc:")
+	u.want(7, "consort run --fetch .bashrc --attach "+job, "Fetched: .bashrc")
+	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
+	u.ok(`consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`, "which did the same")
+}
+
+func TestExitStatus(t *testing.T) {
+	u := atDev(t)
+	u.ok(`echo 'eval "$1"' >do.sh; consort run do.sh 'echo out; echo err >&2' 2>&1 >log | tail -1; cat log`, "err\nout")
+	u.want(3, `consort run do.sh 'exit 3'`)
+	u.want(127, `consort run do.sh no-such-program`)
+	u.want(139, `consort run do.sh 'kill -SEGV $$'`, "SIGSEGV")
+	u.want(125, `consort run --duration 1s do.sh 'echo >partial; sleep 600'`, "--duration", "Fetched: partial")
+	u.want(125, `consort run no-such-program`, "could not be started")
+	u.want(125, `consort run missing.py`, "no file missing.py")
+	u.want(125, `consort run --no-such-flag do.sh`)
+	u.want(125, `consort run --memory much do.sh`, "must be a size")
+	u.want(125, `HOME=$PWD/.other consort run do.sh`, "allows no scripts", "Nothing was sent")
+	u.want(125, `printf '\xcf\xfa\xed\xfe' >model; echo ./model >m.sh; consort run m.sh`, "model was built for macOS", "!Sending")
+}
+
+func TestLiveLogAndCtrlC(t *testing.T) {
+	testenv.Need(t, "script")
+	u := atDev(t)
+	const interrupt = `: >../seen; after() { until grep -q "$1" ../seen; do sleep 0.05; done; }
+		{ after begun; printf '\003'; after Abort; echo $answer; after consort:; } |
+		script -qefc 'exec consort run long.sh' ../seen`
+	u.ok("echo 'echo >partial; echo begun; sleep 600' >long.sh")
+	u.want(125, "answer=n; "+interrupt, "continues", "--attach")
+	u.ok("consort job abort $(consort job ls | grep EXECUTING | cut -d' ' -f1)")
+	u.want(125, "answer=y; "+interrupt, "ABORTED", "Fetched: partial")
+}
+
+// TestSameFolderAsHere runs the scripts of testdata twice at a site, and twice on this machine.
+func TestSameFolderAsHere(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Need(t, "cc")
+	u := atDev(t, testenv.NeedChannel(t)...)
+	u.ok(`cp -r ` + testenv.RepositoryPath("cmd/consort/scripttest/testdata") + `/* .
+		cp environment.yml plot; cp environment.yml fit; cc -o model/orbit model/orbit.c -lm; cp -r . ../here`)
+	for _, c := range []struct{ dir, here, script, words string }{
+		{"plot", "python ", "plot.py --out plot.png", "plot.png"},
+		{"fit", "python ", "fit.py config.yaml", "chain.h5"},
+		{"model", "", "./model.sh input.par", "runs.log"},
+	} {
+		for range 2 {
+			there := u.ok("cd "+c.dir+"; consort run "+c.script, c.words)
+			here := u.ok(`PATH=$(echo ~/.local/state/consort/dev/agent/packages/*/*/env/bin):$PATH
+				cd ../here/` + c.dir + "; PYTHONDONTWRITEBYTECODE=1 " + c.here + c.script + " 2>/dev/null")
+			if !strings.Contains(there, here) {
+				t.Errorf("want %q in the log of %s", here, c.script)
+			}
+			u.ok("diff -r . ../here")
+		}
+	}
+	u.ok("cd fit; echo >>fit.py; consort run fit.py config.yaml", "60 steps", "Sending 1 of", "!Choosing")
+}

@@ -1,0 +1,3 @@
+data: data/line.txt
+chain: chain.h5
+steps: 20

@@ -1,0 +1,119 @@
+package scripttest
+
+import (
+	"bufio"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
+)
+
+// user has a home folder, and a shell in its folder "study/work".
+type user struct {
+	*testing.T
+	home string
+	env  []string
+}
+
+func newUser(t *testing.T, env ...string) *user {
+	bin := filepath.Dir(testenv.Build{Failpoints: true}.Programs(t).Consort)
+	u := &user{T: t, home: t.TempDir()}
+	u.env = append([]string{"HOME=" + u.home, "LC_ALL=C.UTF-8", "PATH=" + bin + ":/usr/local/bin:/usr/bin:/bin"}, env...)
+	if err := os.MkdirAll(u.home+"/study/work", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return u
+}
+
+func (u *user) command(ctx context.Context, lines string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "bash", "-ec", lines)
+	cmd.Dir, cmd.Env, cmd.WaitDelay = u.home+"/study/work", u.env, time.Minute
+	return cmd
+}
+
+// want runs shell commands, and checks their status and words of their output. A word after "!" must be absent.
+func (u *user) want(status int, lines string, words ...string) string {
+	u.Helper()
+	ctx, cancel := context.WithTimeout(u.Context(), 10*time.Minute)
+	defer cancel()
+	cmd := u.command(ctx, lines)
+	out, _ := cmd.CombinedOutput()
+	u.Logf("$ %s\n%s", lines, out)
+	if got := cmd.ProcessState.ExitCode(); got != status {
+		u.Fatalf("the status is %d, want %d", got, status)
+	}
+	for _, word := range words {
+		if text, isAbsent := strings.CutPrefix(word, "!"); strings.Contains(string(out), text) == isAbsent {
+			u.Errorf("want %q in that output", word)
+		}
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func (u *user) ok(lines string, words ...string) string {
+	u.Helper()
+	return u.want(0, lines, words...)
+}
+
+func (u *user) until(lines string) {
+	u.Helper()
+	testenv.WaitFor(u, lines, func() bool { return u.command(u.Context(), lines).Run() == nil })
+}
+
+// serve starts a program that runs until the test ends, and returns its output.
+func (u *user) serve(line string) *bufio.Reader {
+	cmd := u.command(u.Context(), "exec "+line)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	var log strings.Builder
+	out, err := cmd.StdoutPipe()
+	if cmd.Stderr = &log; err != nil || cmd.Start() != nil {
+		u.Fatalf("cannot start %s", line)
+	}
+	u.Cleanup(func() {
+		if _ = cmd.Wait(); u.Failed() {
+			u.Log(log.String())
+		}
+	})
+	return bufio.NewReader(out)
+}
+
+// atDev returns a user who has started "consort dev".
+func atDev(t *testing.T, env ...string) *user {
+	t.Parallel()
+	u := newUser(t, env...)
+	ready, err := u.serve("consort dev --http 127.0.0.1:0 --sftp 127.0.0.1:0").ReadString('\n')
+	if err != nil {
+		t.Fatalf("consort dev has not started: %v", err)
+	}
+	u.env = append(u.env, "CONSORT_SERVER="+strings.TrimPrefix(strings.Fields(ready)[1], "http="))
+	u.until("consort site ls | grep -q online")
+	return u
+}
+
+// federation has users without roles, and a site whose policy allows nothing yet.
+type federation struct {
+	*coordtest.Node
+	alice, bob, operator, anonymous *user
+}
+
+func newFederation(t *testing.T) *federation {
+	t.Parallel()
+	node := coordtest.New(t)
+	as := func(token string) *user { return newUser(t, "CONSORT_SERVER="+node.URL, "CONSORT_TOKEN="+token) }
+	f := &federation{node, as(coordtest.Alice), as(coordtest.Bob), as(coordtest.Operator), as("")}
+	f.operator.ok(`consort -q site add -o json rome | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
+		consort-agent enroll --server $CONSORT_SERVER --token-file - --batch local --dir ~/site`)
+	f.operator.serve("consort-agent run --config ~/site/agent.toml")
+	f.operator.until("consort site ls | grep -q online")
+	return f
+}
+
+func (f *federation) allow(flags string) {
+	f.operator.ok("consort-agent --config ~/site/agent.toml allow --yes "+flags, "Added")
+}
