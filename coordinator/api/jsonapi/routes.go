@@ -46,6 +46,7 @@ var PathParameters = map[string]string{
 	"content/:sha256":   "SHA-256 of the file, in hexadecimal",
 	"definitions/:name": "name of the definition, or NAME@VERSION",
 	"aliases/:name":     "the alias",
+	"scripts/:name":     "NAME@VERSION of the script",
 	"sites/:site":       "name of the site",
 	"sites/:name":       "name of the site",
 	"verify/:id":        "id of the job",
