@@ -106,7 +106,9 @@ func (s *Service) openNeeded(files *neededFiles, sha256 string) (*content.Reader
 		}
 	}
 	if errors.Is(err, command.ErrNotFound) && s.isInFolder(files.definition, sha256) {
-		file, err = &MissingFile{Name: "a file of the script's folder"}, nil
+		file, err = &MissingFile{
+			Name: "a file of the script's folder", Why: "is missing or damaged on the coordinator; use consort run --resend",
+		}, nil
 	}
 	var in *command.Input // that has the file as data
 	if i := slices.IndexFunc(files.inputs, func(in *command.Input) bool {
@@ -137,7 +139,7 @@ func (s *Service) openNeeded(files *neededFiles, sha256 string) (*content.Reader
 }
 
 func (s *Service) isInFolder(d *state.Definition, sha256 string) (found bool) {
-	return d.Folder != "" && s.viewLocal(func(v *state.View) error {
+	return len(d.Folder) > 0 && s.viewLocal(func(v *state.View) error {
 		found = v.IsInFolder(d, sha256)
 		return nil
 	}) == nil && found

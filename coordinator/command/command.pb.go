@@ -2888,9 +2888,8 @@ type PublishDefinition struct {
 	Packages      int32        `protobuf:"varint,681,opt,name=packages,proto3" json:"packages,omitempty"`                                // how many these are
 	Key           string       `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                           // public key of its author, or of the owner of a script
 	Signature     string       `protobuf:"bytes,691,opt,name=signature,proto3" json:"signature,omitempty"`                               // of its author
-	// Only a script has these. It gets the next version of its name, unless a version has its digest.
-	Folder        string `protobuf:"bytes,692,opt,name=folder,proto3" json:"folder,omitempty"`                               // SHA-256 of folder.list, whose files the principal holds like packages
-	FolderFiles   int32  `protobuf:"varint,693,opt,name=folder_files,json=folderFiles,proto3" json:"folder_files,omitempty"` // how many these are
+	// Only a script has a folder. It gets the next version of its name, unless a version has its digest.
+	Folder        []*FolderPart `protobuf:"bytes,692,rep,name=folder,proto3" json:"folder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3051,18 +3050,11 @@ func (x *PublishDefinition) GetSignature() string {
 	return ""
 }
 
-func (x *PublishDefinition) GetFolder() string {
+func (x *PublishDefinition) GetFolder() []*FolderPart {
 	if x != nil {
 		return x.Folder
 	}
-	return ""
-}
-
-func (x *PublishDefinition) GetFolderFiles() int32 {
-	if x != nil {
-		return x.FolderFiles
-	}
-	return 0
+	return nil
 }
 
 // SetDefinitionStatus deprecates or withdraws one version of a definition, or undoes that.
@@ -11527,6 +11519,60 @@ func (x *DeletePackages) GetVersion() string {
 	return ""
 }
 
+// FolderPart has some files of a script, which its owner holds like packages. Versions share the parts that they do not
+// change; see state.PartOf.
+type FolderPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Set           string                 `protobuf:"bytes,1,opt,name=set,proto3" json:"set,omitempty"`      // in place of the SHA-256 of a lock
+	Files         int32                  `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"` // how many it has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderPart) Reset() {
+	*x = FolderPart{}
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderPart) ProtoMessage() {}
+
+func (x *FolderPart) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
+func (*FolderPart) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+}
+
+func (x *FolderPart) GetSet() string {
+	if x != nil {
+		return x.Set
+	}
+	return ""
+}
+
+func (x *FolderPart) GetFiles() int32 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
 // SignScript stores the signatures of jobs that a version of the principal's script may have.
 type SignScript struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11539,7 +11585,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11551,7 +11597,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11564,7 +11610,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SignScript) GetName() string {
@@ -11600,7 +11646,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11612,7 +11658,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11625,7 +11671,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -11660,7 +11706,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11672,7 +11718,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11720,7 +11766,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11732,7 +11778,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11779,7 +11825,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11791,7 +11837,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11804,7 +11850,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -12083,7 +12129,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xbb\x05\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb1\x05\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -12104,9 +12150,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04lock\x18\xa8\x05 \x01(\tB\x04\x80\xb5\x18\fR\x04lock\x12!\n" +
 	"\bpackages\x18\xa9\x05 \x01(\x05B\x04\x80\xb5\x18\fR\bpackages\x12\x17\n" +
 	"\x03key\x18\xb2\x05 \x01(\tB\x04\x80\xb5\x18\fR\x03key\x12#\n" +
-	"\tsignature\x18\xb3\x05 \x01(\tB\x04\x80\xb5\x18\fR\tsignature\x12\x1d\n" +
-	"\x06folder\x18\xb4\x05 \x01(\tB\x04\x80\xb5\x18\fR\x06folder\x12(\n" +
-	"\ffolder_files\x18\xb5\x05 \x01(\x05B\x04\x80\xb5\x18\fR\vfolderFiles\"\x80\x02\n" +
+	"\tsignature\x18\xb3\x05 \x01(\tB\x04\x80\xb5\x18\fR\tsignature\x12=\n" +
+	"\x06folder\x18\xb4\x05 \x03(\v2\x1e.consort.command.v1.FolderPartB\x04\x80\xb5\x18\fR\x06folder\"\x80\x02\n" +
 	"\x13SetDefinitionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
@@ -12921,7 +12966,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tbefore_us\x18\x03 \x01(\x03R\bbeforeUs\">\n" +
 	"\x0eDeletePackages\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\tR\aversion\"\xbf\x01\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\"4\n" +
+	"\n" +
+	"FolderPart\x12\x10\n" +
+	"\x03set\x18\x01 \x01(\tR\x03set\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\x05R\x05files\"\xbf\x01\n" +
 	"\n" +
 	"SignScript\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -12951,7 +13000,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 131)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -13087,13 +13136,14 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*HoldPackages)(nil),                  // 131: consort.command.v1.HoldPackages
 	(*ReleasePackages)(nil),               // 132: consort.command.v1.ReleasePackages
 	(*DeletePackages)(nil),                // 133: consort.command.v1.DeletePackages
-	(*SignScript)(nil),                    // 134: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 135: consort.command.v1.ExpireScript
-	(*ResetRows_Row)(nil),                 // 136: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 137: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 138: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 139: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 140: google.protobuf.EnumValueOptions
+	(*FolderPart)(nil),                    // 134: consort.command.v1.FolderPart
+	(*SignScript)(nil),                    // 135: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 136: consort.command.v1.ExpireScript
+	(*ResetRows_Row)(nil),                 // 137: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 138: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 139: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 140: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 141: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -13168,8 +13218,8 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	131, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
 	132, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
 	133, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	134, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	135, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	135, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	136, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
 	31,  // 74: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	32,  // 75: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
 	116, // 76: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
@@ -13193,89 +13243,90 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	1,   // 94: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	21,  // 95: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
 	28,  // 96: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 97: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 98: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	33,  // 99: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	30,  // 100: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	29,  // 101: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	29,  // 102: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	63,  // 103: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 104: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 105: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 106: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 107: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 108: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 109: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 110: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	123, // 111: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	28,  // 112: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 113: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 114: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 115: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	53,  // 116: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	50,  // 117: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	55,  // 118: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	56,  // 119: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	57,  // 120: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	59,  // 121: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	60,  // 122: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	61,  // 123: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	63,  // 124: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	66,  // 125: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 126: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	63,  // 127: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	72,  // 128: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 129: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 130: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 131: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 132: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 133: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	70,  // 134: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 135: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	72,  // 136: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	71,  // 137: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	65,  // 138: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	112, // 139: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 140: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 141: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 142: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 143: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 144: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	88,  // 145: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	88,  // 146: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 147: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	104, // 148: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 149: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 150: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	63,  // 151: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	63,  // 152: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	63,  // 153: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 154: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	119, // 155: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	107, // 156: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	119, // 157: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	136, // 158: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 159: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	137, // 160: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	125, // 161: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 162: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 163: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	65,  // 164: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	126, // 165: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	63,  // 166: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	126, // 167: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 168: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	130, // 169: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	92,  // 170: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	63,  // 171: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	138, // 172: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	139, // 173: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	140, // 174: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	175, // [175:175] is the sub-list for method output_type
-	175, // [175:175] is the sub-list for method input_type
-	175, // [175:175] is the sub-list for extension type_name
-	173, // [173:175] is the sub-list for extension extendee
-	0,   // [0:173] is the sub-list for field type_name
+	134, // 97: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	2,   // 98: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 99: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	33,  // 100: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	30,  // 101: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	29,  // 102: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	29,  // 103: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	63,  // 104: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 105: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	38,  // 106: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 107: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 108: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 109: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	37,  // 110: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 111: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	123, // 112: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	28,  // 113: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 114: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 115: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	41,  // 116: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	53,  // 117: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	50,  // 118: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	55,  // 119: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	56,  // 120: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	57,  // 121: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	59,  // 122: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	60,  // 123: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	61,  // 124: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	63,  // 125: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	66,  // 126: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 127: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	63,  // 128: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	72,  // 129: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 130: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 131: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 132: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 133: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 134: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	70,  // 135: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 136: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	72,  // 137: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	71,  // 138: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	65,  // 139: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	112, // 140: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 141: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 142: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 143: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 144: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 145: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	88,  // 146: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	88,  // 147: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 148: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	104, // 149: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 150: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 151: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	63,  // 152: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	63,  // 153: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	63,  // 154: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 155: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	119, // 156: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	107, // 157: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	119, // 158: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	137, // 159: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 160: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	138, // 161: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	125, // 162: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 163: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 164: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	65,  // 165: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	126, // 166: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	63,  // 167: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	126, // 168: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 169: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	130, // 170: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	92,  // 171: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	63,  // 172: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	139, // 173: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	140, // 174: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	141, // 175: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	176, // [176:176] is the sub-list for method output_type
+	176, // [176:176] is the sub-list for method input_type
+	176, // [176:176] is the sub-list for extension type_name
+	174, // [174:176] is the sub-list for extension extendee
+	0,   // [0:174] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -13391,7 +13442,7 @@ func file_coordinator_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   131,
+			NumMessages:   132,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -3,7 +3,6 @@ package definitions
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,24 +43,17 @@ func (s *Service) UploadScript(ctx context.Context, p auth.Principal, b *definit
 	if _, err := Unsaved(p, b.Definition); err != nil {
 		return nil, err
 	}
+	if err := cmp.Or(s.log.WaitRead(ctx), s.checkSource(p, b)); err != nil { // another node may have taken the files
+		return nil, err
+	}
+	parts, err := s.holdFolder(ctx, p, b)
+	if err == nil {
+		err = s.publish(ctx, p.Command(&command.PublishDefinition{Folder: parts}), b, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
 	known, err := s.scriptWithDigest(ctx, b)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		return nil, err
-	}
-	if err := s.checkSource(p, b); err != nil {
-		return nil, err
-	}
-	body := &command.PublishDefinition{Folder: b.File(definition.FolderFile).SHA256}
-	files, err := s.ownFiles(ctx, p, b)
-	if body.FolderFiles = int32(len(files)); err == nil && known.GetFolder() == "" {
-		err = s.hold(ctx, p.Owner(), &command.HoldPackages{Lock: body.Folder, OfFolder: true, Files: files})
-	}
-	if err == nil {
-		err = s.publish(ctx, p.Command(body), b, nil)
-	}
-	if err == nil {
-		known, err = s.scriptWithDigest(ctx, b)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +83,8 @@ func (s *Service) scriptWithDigest(ctx context.Context, b *definition.Bundle) (f
 	return found, err
 }
 
-// ownFiles returns the files of a script's folder. To know a hash is not enough: each must be an input or result of p.
-func (s *Service) ownFiles(ctx context.Context, p auth.Principal, b *definition.Bundle) (all []*command.File, _ error) {
+// holdFolder makes p hold the files of a script. After an edit, most parts are held already.
+func (s *Service) holdFolder(ctx context.Context, p auth.Principal, b *definition.Bundle) ([]*command.FolderPart, error) {
 	if err := meter.From(ctx).Take(2 * int(filelist.Memory(b.File(definition.FolderFile).Size))); err != nil {
 		return nil, err
 	}
@@ -100,17 +92,41 @@ func (s *Service) ownFiles(ctx context.Context, p auth.Principal, b *definition.
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
-	err = s.state.View(func(v *state.View) error {
-		for _, f := range folder.Contents() {
-			if isOwn, err := v.OwnsFile(p.Owner(), f.Size, f.SHA256); !isOwn {
-				return cmp.Or(err, fmt.Errorf("%w: %.200q was not sent, or has changed or expired; run the script again",
-					command.ErrInvalid, f.Path))
+	contents := folder.Contents()
+	lists := make([]filelist.List, state.FolderParts(len(contents)))
+	for _, f := range contents {
+		i := state.PartOf(f.SHA256, len(lists))
+		lists[i] = append(lists[i], f)
+	}
+
+	var parts []*command.FolderPart
+	var holds []*command.HoldPackages
+	err = s.state.View(func(v *state.View) (err error) {
+		for i := 0; i < len(lists) && err == nil; i++ {
+			hold := &command.HoldPackages{Lock: lists[i].Hash(), OfFolder: true}
+			if parts = append(parts, &command.FolderPart{Set: hold.Lock, Files: int32(len(lists[i]))}); !v.IsSetInUse(p.Owner(), hold.Lock) {
+				holds = append(holds, hold)
+				hold.Files, err = ownFiles(v, p.Owner(), lists[i])
 			}
-			all = append(all, &command.File{Sha256: f.SHA256, Size: f.Size})
 		}
-		return nil
+		return err
 	})
-	return all, err
+	for i := 0; i < len(holds) && err == nil; i++ {
+		err = s.hold(ctx, p.Owner(), holds[i])
+	}
+	return parts, err
+}
+
+// ownFiles fails unless all files are inputs or results of an owner. To know a hash is not enough.
+func ownFiles(v *state.View, owner string, list filelist.List) (all []*command.File, _ error) {
+	for _, f := range list {
+		if isOwn, err := v.OwnsFile(owner, f.Size, f.SHA256); !isOwn {
+			return nil, cmp.Or(err, fmt.Errorf("%w: %.200q was not sent, or has changed or expired; run the script again",
+				command.ErrInvalid, f.Path))
+		}
+		all = append(all, &command.File{Sha256: f.SHA256, Size: f.Size})
+	}
+	return all, nil
 }
 
 // SignScript stores signatures for name@version.
@@ -146,7 +162,7 @@ func (s *Service) federation() (id string) {
 // addSignature gives a command the key of a script, or the signature of an author if the cluster can store it.
 func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bundle) error {
 	switch d := b.Definition; {
-	case d.Script != nil && body.Folder == "":
+	case d.Script != nil && len(body.Folder) == 0:
 		return fmt.Errorf("%w: [script] is only for consort run; to publish a script, use: "+
 			"consort definition init NAME --from SCRIPT", ErrRefused)
 	case d.Script != nil:

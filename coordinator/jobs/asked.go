@@ -15,6 +15,7 @@ func (j *Job) Asked() userapi.Job {
 	view := userapi.Job{
 		ID: j.Id, Owner: j.Owner, Phase: j.Phase,
 		Definition: j.Job.Definition, DefinitionVersion: j.DefinitionVersion, DefinitionDigest: j.Digest,
+		Command:    j.Definition.CommandLine(),
 		Parameters: j.parameterViews(), Inputs: j.inputViews(),
 		Resources: userapi.Resources{
 			Nodes: max(1, r.Nodes), Tasks: r.TotalTasks(), Cores: max(1, r.Cores), GPUs: r.GPUs,

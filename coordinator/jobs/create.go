@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -166,6 +167,10 @@ func (s *Service) prepare(
 		return nil, nil, err
 	}
 	d := entry.Definition
+	if d.Script != nil && !strings.Contains(r.Definition, "@") {
+		return nil, nil, fmt.Errorf("%w: each version of a script is another command, so name one, as in %s",
+			command.ErrInvalid, entry.Record.Ref())
+	}
 	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Definition(d.Name)); err != nil {
 		return nil, nil, err
 	}

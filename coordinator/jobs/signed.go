@@ -23,7 +23,7 @@ func (s *Service) checkSigned(ctx context.Context, published *definitions.Publis
 	if d.Script == nil || published.Record.Digest == "" {
 		return nil
 	}
-	if published.Record.Folder == "" {
+	if len(published.Record.Folder) == 0 {
 		return fmt.Errorf("%w: %s", command.ErrInvalid, state.ScriptExpired)
 	}
 	for name, given := range inputReferences(d, r.Parameters) {
@@ -32,7 +32,7 @@ func (s *Service) checkSigned(ctx context.Context, published *definitions.Publis
 			_, repeated, _, _ := ref.JobResult()
 			return ref.Ref != in.Default && repeated != in.Name
 		}
-		if in.Default != "" && slices.ContainsFunc(given, isOther) {
+		if isOfRow := in.Default == "" && r.Late; !isOfRow && !in.InWorkFolder() && slices.ContainsFunc(given, isOther) {
 			return errUnsigned
 		}
 	}

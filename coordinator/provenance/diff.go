@@ -169,6 +169,7 @@ func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, erro
 			side.add(SectionPackage, p.Name, p.Label())
 		}
 	}
+	side.addScript(j.Definition)
 	side.addRun(stored)
 	return side, nil
 }

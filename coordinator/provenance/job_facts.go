@@ -73,6 +73,7 @@ func newDefinitionFacts(d *definition.Definition, digest string) prov.Definition
 			Multiplicity: o.Multiplicity.String(), ContentTypes: []string{o.ContentType},
 		})
 	}
+	describeScript(&facts, d)
 	return facts
 }
 
@@ -110,6 +111,10 @@ func configType(style definition.Style) string {
 }
 
 func addParameters(facts *prov.Job, j *jobs.Job) {
+	if line := j.Definition.CommandLine(); line != "" {
+		facts.Parameters = append(facts.Parameters,
+			prov.Parameter{Name: commandLine, Type: string(definition.String), Values: []string{line}})
+	}
 	for v := range j.Values.All() {
 		p := prov.Parameter{
 			Name: v.Name, Type: string(j.Definition.ParameterOfValue(v.Name).Type), Default: v.Default, Secret: v.Secret,

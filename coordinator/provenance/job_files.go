@@ -126,6 +126,7 @@ func addConfigFiles(facts *prov.Job, d *state.Definition) {
 	for i := range facts.Definition.Configs {
 		description := &facts.Definition.Configs[i]
 		config := prov.ConfigFile{Name: description.Name, Script: description.Script, Fixed: description.Template == ""}
+		config.SHA256 = description.SHA256 // of a file that a script names
 		if f := files[cmp.Or(description.Template, description.Name)]; f != nil {
 			description.SHA256 = f.Sha256
 			if config.Fixed {

@@ -22,7 +22,7 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 	if refusal := checkDefinition(c); refusal != nil {
 		return refusal
 	}
-	if c.Folder != "" {
+	if len(c.Folder) > 0 {
 		return t.addScript(c)
 	}
 	if refusal := t.claimName(c); refusal != nil {
@@ -209,7 +209,7 @@ func (t *tx) checkVersion(name, version, digest string) *command.Result {
 		return refuse(command.Result_REFUSED, "definition %s has another digest", d.Ref())
 	case d.IsWithdrawn():
 		return refuse(command.Result_CLOSED, "%s", d.Notice())
-	case ids.IsScript(name) && d.Folder == "":
+	case ids.IsScript(name) && len(d.Folder) == 0:
 		return refuse(command.Result_INVALID, ScriptExpired)
 	}
 	return nil
@@ -219,7 +219,7 @@ func checkDefinition(c *command.PublishDefinition) *command.Result {
 	isMalformedFile := func(f *command.BundleFile) bool { return !ids.ValidSHA256(f.Sha256) || f.Size < 0 }
 	isMalformedAlias := func(alias string) bool { return !definition.ValidAlias(alias) }
 	switch {
-	case !ids.ValidStoredName(c.Name) || ids.IsScript(c.Name) != (c.Folder != "") || !ids.ValidVersion(c.Version):
+	case !ids.ValidStoredName(c.Name) || ids.IsScript(c.Name) != (len(c.Folder) > 0) || !ids.ValidVersion(c.Version):
 		return refuse(command.Result_INVALID, "%.64q@%.64q is not a valid name and version of a definition",
 			c.Name, c.Version)
 	case c.Digest == "" || len(c.Digest) > maxText:

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
@@ -10,7 +11,10 @@ import (
 )
 
 // A version of a script has its folder, packages and signatures until its last job is archived, and its record with its
-// source until its last job is deleted. An upload keeps all of it until a job follows, or for uploadLife.
+// source until its last job is deleted.
+
+// unusedScriptLife is for how long an upload keeps a version, unless a job follows.
+const unusedScriptLife = 15 * time.Minute
 
 // SignaturesAtOnce is how many signatures one command stores or deletes.
 const SignaturesAtOnce = 300
@@ -33,13 +37,17 @@ func (t *tx) script(name, version string) *Definition {
 	return d
 }
 
+func (t *tx) isScriptInUse(d *Definition) bool {
+	return len(t.storedKeys(scriptKey(scriptUse, d.Name, d.Version), 1)) > 0
+}
+
 func (t *tx) saveScript(d *Definition) {
 	t.put(keyScript(d.Name, d.Version), d)
 	delete(t.batch.versions, versionKey{d.Name, d.Version})
 }
 
 func (t *tx) addScript(c *command.PublishDefinition) *command.Result {
-	if !ids.IsScriptOf(c.Name, t.principal) || !userkey.Valid(c.Key) || !ids.ValidSHA256(c.Digest) {
+	if !ids.IsScriptOf(c.Name, t.principal) || !userkey.Valid(c.Key) || !ids.ValidSHA256(c.Digest) || len(c.Folder) > maxFolderParts {
 		return refuse(command.Result_INVALID, "the script is malformed")
 	}
 	version, _ := t.getBytes(scriptKey(scriptDigest, c.Name, c.Digest))
@@ -50,15 +58,21 @@ func (t *tx) addScript(c *command.PublishDefinition) *command.Result {
 			return refusal
 		}
 	}
-	if d.Folder == "" {
-		if d.Folder = c.Folder; !t.takeSet(c.Folder, c.FolderFiles) || t.takePackages(d, c) != nil {
+	if len(d.Folder) == 0 {
+		isWhole := t.takePackages(d, c) == nil
+		for _, part := range c.Folder {
+			d.Folder, isWhole = append(d.Folder, part.GetSet()), isWhole && t.takeSet(part.GetSet(), part.GetFiles())
+		}
+		if !isWhole {
 			return refuse(command.Result_INCOMPLETE, "the files of the script are not stored any more; run it again")
 		}
 	}
 
-	t.delete(keyScriptDue(d.KeptUntilUs, d.Name, d.Version))
-	d.KeptUntilUs = t.now + uploadLife.Microseconds()
-	t.putIndex(keyScriptDue(d.KeptUntilUs, d.Name, d.Version))
+	if !t.isScriptInUse(d) {
+		t.delete(keyScriptDue(d.KeptUntilUs, d.Name, d.Version))
+		d.KeptUntilUs = t.now + unusedScriptLife.Microseconds()
+		t.putIndex(keyScriptDue(d.KeptUntilUs, d.Name, d.Version))
+	}
 	t.saveScript(d)
 	return &command.Result{Definition: c.Name}
 }
@@ -93,7 +107,7 @@ func (t *tx) signScript(c *command.SignScript) *command.Result {
 	switch {
 	case d == nil || d.PublishedBy != t.principal:
 		return refuse(command.Result_NOT_FOUND, "you have no such script")
-	case d.Folder == "":
+	case len(d.Folder) == 0:
 		return refuse(command.Result_INVALID, ScriptExpired)
 	}
 	var added int64
@@ -134,15 +148,16 @@ func (t *tx) expireScript(c *command.ExpireScript) *command.Result {
 	}
 	t.delete(keyScriptDue(c.DueUs, c.Name, c.Version))
 	d := t.script(c.Name, c.Version)
-	if d == nil || t.has(keyScriptDue(d.KeptUntilUs, d.Name, d.Version)) ||
-		len(t.storedKeys(scriptKey(scriptUse, d.Name, d.Version), 1)) > 0 {
+	if d == nil || t.has(keyScriptDue(d.KeptUntilUs, d.Name, d.Version)) || t.isScriptInUse(d) {
 		return &command.Result{Done: true}
 	}
 
-	if d.Folder != "" {
-		t.giveUpSet(d.PublishedBy, d.Folder)
+	if len(d.Folder) > 0 {
+		for _, set := range d.Folder {
+			t.giveUpSet(d.PublishedBy, set)
+		}
 		t.giveUpPackages(d)
-		d.Folder = ""
+		d.Folder = nil
 		t.saveScript(d)
 	}
 	if signatures := t.storedKeys(scriptKey(scriptSignature, d.Name, d.Version), SignaturesAtOnce); len(signatures) > 0 {

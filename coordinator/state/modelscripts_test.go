@@ -43,12 +43,13 @@ func (m *scriptsModel) do(body proto.Message, isAccepted bool) *command.Result {
 func (m *scriptsModel) step() (passedUs int64) {
 	n := rapid.IntRange(0, 1).Draw(m.T, "edit")
 	s, sum := &m.edits[n], sha(fmt.Sprint("edit", n))
-	switch rapid.SampledFrom([]string{"upload", "sign", "run", "archive", "delete", "a day"}).Draw(m.T, "step") {
+	switch rapid.SampledFrom([]string{"upload", "sign", "run", "archive", "delete", "time passes"}).Draw(m.T, "step") {
 	case "upload":
 		m.do(&command.HoldPackages{Lock: sum, OfFolder: true, Files: []*command.File{{Sha256: sha("data"), Size: 7}}}, true)
-		m.do(&command.PublishDefinition{Name: modelScriptName, Version: "1", Digest: sum, Folder: sum, FolderFiles: 1,
-			Key: "ed25519:" + strings.Repeat("A", 43), Files: []*command.BundleFile{{Sha256: sum, Size: 10}}}, true)
-		if s.hasFolder, s.isKept = true, true; s.version == "" {
+		m.do(&command.PublishDefinition{Name: modelScriptName, Version: "1", Digest: sum,
+			Folder: []*command.FolderPart{{Set: sum, Files: 1}},
+			Key:    "ed25519:" + strings.Repeat("A", 43), Files: []*command.BundleFile{{Sha256: sum, Size: 10}}}, true)
+		if s.hasFolder, s.isKept = true, len(s.jobs) == 0; s.version == "" {
 			m.versions++
 			s.version = fmt.Sprint(m.versions)
 		}
@@ -75,7 +76,7 @@ func (m *scriptsModel) step() (passedUs int64) {
 			m.do(&command.Purge{Ids: []string{id}, Limit: 1000}, true)
 		}
 		s.jobs, s.archived = nil, nil
-	case "a day":
+	case "time passes":
 		m.edits[0].isKept, m.edits[1].isKept = false, false
 		return math.MaxInt64
 	}

@@ -2251,7 +2251,7 @@ type Definition struct {
 	PackagesOf          *string                            `protobuf:"bytes,681,opt,name=packages_of,json=packagesOf,proto3,oneof" json:"packages_of,omitempty"` // the owner of its PackageSet; absent after DeletePackages
 	Key                 string                             `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                       // as in PublishDefinition
 	Signature           string                             `protobuf:"bytes,691,opt,name=signature,proto3" json:"signature,omitempty"`
-	Folder              string                             `protobuf:"bytes,692,opt,name=folder,proto3" json:"folder,omitempty"`                                 // of a script; empty after its last job was archived
+	Folder              []string                           `protobuf:"bytes,692,rep,name=folder,proto3" json:"folder,omitempty"`                                 // the sets of a script; none after its last job was archived
 	KeptUntilUs         int64                              `protobuf:"varint,693,opt,name=kept_until_us,json=keptUntilUs,proto3" json:"kept_until_us,omitempty"` // by its last upload, unless a job has followed
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -2420,11 +2420,11 @@ func (x *Definition) GetSignature() string {
 	return ""
 }
 
-func (x *Definition) GetFolder() string {
+func (x *Definition) GetFolder() []string {
 	if x != nil {
 		return x.Folder
 	}
-	return ""
+	return nil
 }
 
 func (x *Definition) GetKeptUntilUs() int64 {
@@ -5900,7 +5900,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"packagesOf\x88\x01\x01\x12\x11\n" +
 	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1d\n" +
 	"\tsignature\x18\xb3\x05 \x01(\tR\tsignature\x12\x17\n" +
-	"\x06folder\x18\xb4\x05 \x01(\tR\x06folder\x12#\n" +
+	"\x06folder\x18\xb4\x05 \x03(\tR\x06folder\x12#\n" +
 	"\rkept_until_us\x18\xb5\x05 \x01(\x03R\vkeptUntilUsB\x0e\n" +
 	"\f_packages_of\"n\n" +
 	"\x0eDefinitionName\x12\x12\n" +

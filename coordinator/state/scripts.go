@@ -1,6 +1,8 @@
 package state
 
 import (
+	"hash/crc32"
+	"math/bits"
 	"strconv"
 	"strings"
 
@@ -94,7 +96,21 @@ func (v *View) ScriptSignature(d *Definition, request string) (string, error) {
 
 // IsInFolder reports whether a file is stored for the folder of a script.
 func (v *View) IsInFolder(d *Definition, sha string) bool {
-	return d.Folder != "" && v.isInSet(d.PublishedBy, d.Folder, sha)
+	return len(d.Folder) > 0 && v.isInSet(d.PublishedBy, d.Folder[PartOf(sha, len(d.Folder))], sha)
+}
+
+const maxFolderParts = 128
+
+// FolderParts returns into how many parts the files of a script are divided.
+func FolderParts(files int) int { return min(maxFolderParts, 1<<bits.Len(uint(files/PackagesAtOnce))) }
+
+// PartOf returns the part of a file.
+func PartOf(sha string, parts int) int { return int(crc32.ChecksumIEEE([]byte(sha)) % uint32(parts)) }
+
+// IsSetInUse reports whether a version needs a set of an owner, which is then whole.
+func (v *View) IsSetInUse(owner, set string) bool {
+	found, _ := readOne(v, keyPackageSet(owner, set), new(PackageSet))
+	return found.GetVersions() > 0 && found.OfFolder
 }
 
 // DueScripts returns the commands for some versions that may not be needed any more.

@@ -18,9 +18,13 @@ const MaxScriptFiles = 150
 // Script is the table [script], which "consort run" writes. The other files of such a definition are only the record of
 // its source: the code gets the files of FolderFile instead.
 type Script struct {
-	Key       string `toml:"key" json:"key"`                                 // that signs its jobs
-	Directory string `toml:"directory,omitempty" json:"directory,omitempty"` // in the working directory, where it starts
-	Platform  string `toml:"platform,omitempty" json:"platform,omitempty"`   // for which its programs are compiled
+	Key       string `toml:"key" json:"key"`                       // that signs its jobs
+	Directory string `toml:"directory" json:"directory,omitempty"` // in the working directory, where it starts
+	Platform  string `toml:"platform" json:"platform,omitempty"`   // for which its programs are compiled
+
+	// For the provenance: the command as it was typed, and the SHA-256 of the first files that it names.
+	Line  string            `toml:"line" json:"line,omitempty"`
+	Named map[string]string `toml:"named" json:"named,omitempty"`
 }
 
 func (l *lint) checkScript(d *Definition) {
@@ -37,6 +41,12 @@ func (l *lint) checkScript(d *Definition) {
 	if s.Platform != "" && !ids.ValidName(s.Platform) {
 		l.add("script.platform", "must be a name such as linux-64")
 	}
+	l.checkLongText("script.line", s.Line)
+	for path, sum := range s.Named {
+		if filelist.CheckPath(path) != nil || !ids.ValidSHA256(sum) || len(s.Named) > MaxScriptFiles {
+			l.add("script.named", "must have at most %d paths, each with a SHA-256", MaxScriptFiles)
+		}
+	}
 	if len(d.Name) > ids.MaxScriptName {
 		l.add("name", "of a script has at most %d characters", ids.MaxScriptName)
 	}
@@ -48,6 +58,9 @@ func (l *lint) checkScript(d *Definition) {
 		l.add("script", "cannot be used with aliases, config, checkpoint, opus, secrets or defaults of parameters")
 	}
 }
+
+// CommandLine returns Script.Line, or "" for a published code.
+func (d *Definition) CommandLine() string { return cmp.Or(d.Script, new(Script)).Line }
 
 // PlacedFiles returns those of Files that are in the working directory.
 func (d *Definition) PlacedFiles() []string {

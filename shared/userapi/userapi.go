@@ -66,6 +66,8 @@ type Job struct {
 	FormerBatchID string `json:"formerBatchId,omitempty"` // its id in the batch system there
 
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
+
+	Command string `json:"command,omitempty"` // of a script, as it was typed
 }
 
 // Settings returns the settings that the job has.

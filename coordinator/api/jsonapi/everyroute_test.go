@@ -29,6 +29,7 @@ func TestEveryRoute(t *testing.T) {
 	c.useUploads()
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
+	operator.useScripts()
 	operator.useAccounts()
 	operator.useSums(job)
 	operator.useImports()
@@ -193,6 +194,21 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 	c.call(204, "DELETE /aliases/tiny", "")
 	c.call(204, "PUT /closed", `{"kind":"definition","name":"small","closed":true}`)
 	c.call(204, "PUT /access", `{"kind":"definition","name":"small","users":["alice"]}`)
+}
+
+func (c *contract) useScripts() {
+	source := `format = 2
+name = "mine"
+title = "Mine"
+version = "1"
+files = ["folder.list"]
+run.command = ["true"]
+output = [{ name = "files", main = true, file = "out" }]
+script.key = "ed25519:` + strings.Repeat("A", 43) + `"`
+	c.call(200, "POST /scripts/check", fmt.Sprintf(`{"source":%q,"job":{}}`, source))
+	stored := parse[userapi.DefinitionSummary](c.T,
+		c.upload(200, "POST /scripts", part{"definition.toml", "main", source}, part{"folder.list", "list", "- 0 755 a/\n"}))
+	c.call(204, "POST /scripts/"+stored.Name+"@1/signatures", `{"requests":[]}`)
 }
 
 func (c *contract) useImports() {

@@ -26,6 +26,13 @@ main = true
 description = "What the script has written"
 file = "*"
 multiplicity = "*"
+
+[[output]]
+name = "values"
+description = "Numbers for the table of a sweep"
+file = "values.json"
+multiplicity = "0..1"
+values = true
 `
 
 // scriptConverter makes a definition from the calls of argparse.

@@ -59,6 +59,8 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	}
 	if ids.IsDraft(d.DefinitionVersion) {
 		h.CodeURL = v.path("codes", code+"@"+ids.NewestDraft)
+	} else if ids.IsScript(code) { // its next version may be another command
+		h.CodeURL = v.path("codes", code+"@"+d.DefinitionVersion)
 	}
 	since := func(status string, us int64) { h.Status, h.Since = status, time.UnixMicro(us) }
 	switch phase := d.phase(); {

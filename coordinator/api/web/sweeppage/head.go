@@ -42,6 +42,8 @@ func (v *sweepView) head(view *userapi.Sweep) head {
 	}
 	if ids.IsDraft(r.DefinitionVersion) {
 		h.CodeURL = v.path("codes", r.Definition+"@"+ids.NewestDraft)
+	} else if ids.IsScript(r.Definition) {
+		h.CodeURL = v.path("codes", r.Definition+"@"+r.DefinitionVersion)
 	}
 	if v.may(auth.ShareJob) {
 		h.ShareURL = v.below("share")
@@ -49,7 +51,7 @@ func (v *sweepView) head(view *userapi.Sweep) head {
 	if !v.may(auth.ChangeJob) {
 		return h
 	}
-	if r.Owner == v.user.Owner() {
+	if r.Owner == v.user.Owner() && !ids.IsScript(r.Definition) { // a page cannot sign other rows
 		h.AgainURL = h.CodeURL + "?from=" + r.Id
 	}
 	if r.Paused || r.HasStopped() && r.WithoutJob() > 0 {
