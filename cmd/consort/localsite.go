@@ -61,12 +61,12 @@ func (s *localSite) start(ctx context.Context) error {
 	cfg.Version = telemetry.Version().Version
 	cfg.Logger = s.logger.With("part", "agent")
 	cfg.Hide = []string{s.hiddenDir}
-	if key, dir, err := cli.New("").OpenKey(); err != nil {
+	if key, file, err := cli.New("").OpenKey(); err != nil {
 		s.logger.Warn("consort run will not work", "error", err)
 	} else if err := allowScripts(cfg.Policy, key.Public()); err != nil {
 		return fmt.Errorf("write the local site's policy: %w", err)
 	} else {
-		cfg.Hide = append(cfg.Hide, dir)
+		cfg.Hide = append(cfg.Hide, filepath.Dir(file))
 	}
 
 	allowAll := func(ctx context.Context) error {

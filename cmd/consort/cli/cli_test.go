@@ -213,7 +213,7 @@ func TestFollowingALogOutlastsAnOutage(t *testing.T) {
 	defer c.Close()
 	var out, messages bytes.Buffer
 	app := &App{Err: &messages}
-	if err := app.copyLog(t.Context(), c, fold, 0, "stdout", true, &out); err != nil || out.String() != "hello" ||
+	if err := app.copyLog(t.Context(), c, fold, "stdout", logFlags{follow: true}, &out); err != nil || out.String() != "hello" ||
 		messages.String() != "(starting; retrying)\n" {
 		t.Errorf("%q %q %v", out.String(), messages.String(), err)
 	}
@@ -246,7 +246,7 @@ func TestFollowingALogGoesOnWithTheNextAttempt(t *testing.T) {
 	defer c.Close()
 	var out, messages bytes.Buffer
 	app := &App{Err: &messages}
-	if err := app.copyLog(t.Context(), c, fold, 0, "stdout", true, &out); err != nil || out.String() != "first\nsecond\n" ||
+	if err := app.copyLog(t.Context(), c, fold, "stdout", logFlags{follow: true}, &out); err != nil || out.String() != "first\nsecond\n" ||
 		messages.String() != "(the job was started again: attempt 2)\n" {
 		t.Errorf("%q %q %v", out.String(), messages.String(), err)
 	}

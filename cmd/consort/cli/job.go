@@ -225,6 +225,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"definition", j.Definition + " " + j.DefinitionVersion},
 		{"warning", j.DefinitionNotice},
 		{"newer version", j.NewerVersion},
+		{"command", j.Command},
 		{"label", j.Label},
 		{"owner", j.Owner},
 		{"phase", j.Phase},

@@ -31,14 +31,14 @@ you copy that folder. Whoever has it and your login can run programs at these si
 		})
 }
 
-// OpenKey returns the user's key and its folder. It makes both at their first use.
-func (a *App) OpenKey() (key *userkey.Key, dir string, err error) {
+// OpenKey returns the user's key and its file. It makes both at their first use.
+func (a *App) OpenKey() (key *userkey.Key, path string, err error) {
 	if a.loginsFile() == "" {
 		return nil, "", fmt.Errorf("cannot store your key: %s is not set", a.system.homeVariable())
 	}
-	dir = filepath.Join(filepath.Dir(a.loginsFile()), "keys")
-	key, err = userkey.Open(filepath.Join(dir, "ed25519.pem"))
-	return key, dir, err
+	path = filepath.Join(filepath.Dir(a.loginsFile()), "keys", "ed25519.pem")
+	key, err = userkey.Open(path)
+	return key, path, err
 }
 
 // signCode signs a definition for the sites that trust its author. Other sites need no signature.

@@ -29,10 +29,10 @@ type scriptRun struct {
 	cmd *cobra.Command
 	c   *userapi.Client
 
-	asked                           ownscript.Command
-	flags                           sweepFlags
-	attach                          string
-	detach, yes, onlyFailed, update bool
+	asked                                   ownscript.Command
+	flags                                   sweepFlags
+	attach                                  string
+	detach, yes, onlyFailed, update, resend bool
 
 	key     *userkey.Key
 	script  *ownscript.Script
@@ -85,6 +85,7 @@ func (r *scriptRun) addFlags() {
 	flags.StringVar(&asked.Packages, "packages", "", "`file` with the list of packages, or "+ownscript.NoPackages)
 	flags.BoolVar(&r.update, "update-packages", false, "take the newest versions that the list allows")
 	flags.BoolVarP(&r.yes, "yes", "y", false, "send large files without asking")
+	flags.BoolVar(&r.resend, "resend", false, "send all files, after the server has lost some")
 	flags.BoolVar(&r.detach, "detach", false, "print the id, and do not wait")
 	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` of this machine, and fetch its files")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only say what would be sent, and which sites could run it")
@@ -175,7 +176,8 @@ func (r *scriptRun) readSettings() (err error) {
 }
 
 func (r *scriptRun) readScript(ctx context.Context) (err error) {
-	if r.key, _, err = r.OpenKey(); err != nil {
+	var keyFile string
+	if r.key, keyFile, err = r.OpenKey(); err != nil {
 		return err
 	}
 	asked := &r.asked
@@ -183,6 +185,11 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	for _, stream := range []any{r.Out, r.Err} {
 		if info := statOf(stream); info != nil {
 			asked.Own = append(asked.Own, info)
+		}
+	}
+	for _, path := range []string{keyFile, r.loginsFile(), r.tokenFile, r.Getenv(envTokenFile)} {
+		if info, err := os.Stat(path); err == nil {
+			asked.Secret = append(asked.Secret, info)
 		}
 	}
 	if in := statOf(r.In); in != nil && r.flags.rows != "-" && (in.Size() > 0 || in.Mode().Type() == fs.ModeNamedPipe) {

@@ -173,16 +173,25 @@ func (f *scriptFiles) download(ctx context.Context, job string, part *os.Root, f
 func (f *scriptFiles) put(job, from string, file *returnedFile) error {
 	to, topic := file.local, "Fetched"
 	dir, name := filepath.Split(to)
-	switch f.origin.FateOf(to, file.SHA256, file.before) {
-	case ownscript.Edited:
-		to = dir + withSuffix(name, "."+allowedName(job))
-		topic = "Warning: files that have changed here meanwhile are kept; those of the job are"
+	switch fate := f.origin.FateOf(to, file.SHA256, file.before); fate {
+	case ownscript.Edited, ownscript.Protected:
+		for suffix := "." + allowedName(job); ; suffix += "_" {
+			if to = dir + withSuffix(name, suffix); len(suffix) > maxLocalName/4 || f.origin.FateOf(to, file.SHA256, "") <= ownscript.IsThere {
+				break
+			}
+		}
+		if topic = "Warning: files that have changed here meanwhile are kept; those of the job are"; fate == ownscript.Protected {
+			topic = "Warning: links and read-only files are kept; the files of the job are"
+		}
 	case ownscript.Unseen:
+		if old, err := os.Stat(to); err == nil {
+			_ = os.Chmod(from, old.Mode()) // not all disks have modes
+		}
 		kept := filepath.Join(dir, definition.ReservedDir+"-replaced", withSuffix(name, "."+allowedName(job)))
 		if err := ownscript.Move(to, kept); err != nil {
 			return err
 		}
-		f.say("The script has replaced files that it did not get; the old ones are", kept)
+		f.say("The script has replaced files that it did not get, or that are behind a link; the old ones are", kept)
 	}
 	if err := ownscript.Move(from, to); err != nil {
 		return err

@@ -25,6 +25,8 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 		var stop func()
 		ctx, stop, err = r.offerAbort(ctx, "sweep "+name, func(ctx context.Context) error { return r.c.AbortSweep(ctx, name) })
 		defer stop()
+	} else if last != nil && last.DefinitionVersion != change.Sweep.DefinitionVersion {
+		return fmt.Errorf("another command has changed the script of the sweep %s meanwhile, so nothing was fetched", name)
 	} else if last != nil && last.HasEnded() {
 		change.Sweep, err = last, nil
 	}

@@ -60,7 +60,7 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 	if hasSent && err == nil {
 		r.c.ReleaseFiles(ctx, holder)
 	} else if hasSent {
-		r.notify("What was sent is kept for a day. To free its space now: consort upload rm %s", holder)
+		r.notify("What was sent is kept for a day. To free its space sooner: consort upload rm %s", holder)
 	}
 	return err
 }
@@ -92,6 +92,9 @@ func (r *scriptRun) sendFolder(ctx context.Context, holder string) (hasSent bool
 	answer, err := r.c.MissingFiles(ctx, holder, all)
 	if err != nil {
 		return false, err
+	}
+	if r.resend {
+		answer = all
 	}
 	var missing []userapi.SweepFile
 	var files filelist.List

@@ -108,30 +108,36 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	if err != nil {
 		return false, err
 	}
-	changed := r.script.Compare(folder)
+	changed := r.script.Compare(folder, r.flags.replace || r.onlyFailed)
 	r.script.Rows.KeepTypes(earlier.Definition)
 	if err := r.makeProject(ctx); err != nil || r.project.Bundle.Digest == earlier.Digest || r.flags.replace || r.onlyFailed {
 		return err == nil && r.project.Bundle.Digest == earlier.Digest, err
 	}
 
+	changed = append(otherChanges(earlier.Definition, r.project.Bundle.Definition), changed...)
+	if r.onlyFailed = slices.Equal(changed, []string{otherTypes}) && len(earlier.Definition.Inputs) == 0; r.onlyFailed {
+		return false, nil // whole numbers were refined, which changes nothing for the script
+	}
 	done := old.Counts.Completed + old.Counts.Running
 	return false, &advice{
 		fmt.Errorf("the sweep %s exists (%s), and this has changed: %s", old.Name, countsText(old.Counts),
-			ownscript.Some(append(otherChanges(earlier.Definition, r.project.Bundle.Definition), changed...))),
+			ownscript.Some(changed)),
 		fmt.Sprintf("Nothing was started. --replace would run its %s again. --only-failed would run %d again, and keep the %d "+
-			"that have completed or run.\nIf a file does not matter, leave it out with --without.",
+			"that have completed or run. Both add new rows.\nIf a file does not matter, leave it out with --without.",
 			countRows(old.Counts.Rows), old.Counts.Rows-done, done),
 	}
 }
 
+const otherTypes = "the kind of values that vary"
+
 // otherChanges names what differs in two versions of a script, except for their folders.
 func otherChanges(a, b *definition.Definition) (changed []string) {
 	for what, isSame := range map[string]bool{
-		"the command":                  a.Description == b.Description && reflect.DeepEqual(a.Run, b.Run),
-		"the packages":                 slices.EqualFunc(a.Lock.All(), b.Lock.All(), func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
-		"the software":                 reflect.DeepEqual(a.Software, b.Software),
-		"your key":                     a.Key == b.Key,
-		"the kind of values that vary": reflect.DeepEqual(a.Parameters, b.Parameters) && reflect.DeepEqual(a.Inputs, b.Inputs),
+		"the command":  a.Script.Line == b.Script.Line && reflect.DeepEqual(a.Run, b.Run),
+		"the packages": slices.EqualFunc(a.Lock.All(), b.Lock.All(), func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
+		"the software": reflect.DeepEqual(a.Software, b.Software),
+		"your key":     a.Key == b.Key,
+		otherTypes:     reflect.DeepEqual(a.Parameters, b.Parameters) && reflect.DeepEqual(a.Inputs, b.Inputs),
 	} {
 		if !isSame {
 			changed = append(changed, what)

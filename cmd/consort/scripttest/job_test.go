@@ -1,6 +1,8 @@
 package scripttest
 
 import (
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -13,12 +15,12 @@ func TestWhatIsSent(t *testing.T) {
 		for f in .env 'a b.txt' plots/old.png raw/1 named.dat extra.dat big.log ../data/x ../data/y; do echo "$f" >"$f"; done
 		: >empty; echo 'find . ../data -printf "<%p>"; printf "[%s]" "$@"; echo more >>empty' >list.sh`)
 	u.ok(`consort run --with extra.dat --without '*.log' list.sh --in=named.dat ../data/x "$PWD/a b.txt" /no/such --help '' '{x}'`,
-		"<./a b.txt>", "<./plots>", "<./named.dat>", "<./extra.dat>", "<../data/x>", "!<./.", "!<./raw", "!<./plots/old.png>",
+		"<./a b.txt>", "<./plots>", "<./named.dat>", "<./extra.dat>", "<../data/x>", "!<./.", "<./raw>", "!<./raw/", "!<./plots/old.png>",
 		"!<./big.log>", "!<../data/y>", "[--in=named.dat][../data/x][a b.txt][/no/such][--help][][{x}]",
-		"Sending 5 of 5 files", ".env, plots/old.png, raw", "Rewritten", "the same at the site: ../data/x", "of the site: /no/such",
+		"Sending 5 of 5 files", "plots/old.png, raw", "Rewritten", "the same at the site: ../data/x", "of the site: /no/such",
 		"runs at local, with 1 core, 2 GiB of memory and a run limit of 1 h", "Fetched: empty\n")
 	u.ok(`echo '# edited' >>list.sh; rm -r .git; consort run --without '*.log' list.sh ~/study/data; cat empty`,
-		"Sending 2 of 5 files", "<../data/y>", "!<./raw", "more\nmore")
+		"Sending 2 of 5 files", "<../data/y>", "<./raw>", "!<./raw/", "more\nmore")
 
 	u.ok(`consort run sh -c 'echo 1 >$1; echo 2 >../out/other' - ~/study/out/named; ls ../out | tr '\n' /`,
 		"\nnamed/", "!other/", "outside this folder: ../out/other")
@@ -42,6 +44,46 @@ func TestWhatComesBack(t *testing.T) {
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Fetched: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
 	u.ok(`consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`, "which did the same")
+}
+
+func TestSecretsStayAndOriginalsAreKept(t *testing.T) {
+	u := atDev(t)
+	u.ok(`git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; ln -s ../common .; ln -s ../common/a link
+		(umask 77; : >token); echo old | tee common/{a,b,secret,.env} >frozen; chmod -w frozen; echo >setup.env
+		echo '. ./setup.env; chmod +w *; echo new | tee link common/b frozen setup.env ../new >>job; exit' >job`)
+	u.ok(`consort run --token-file token --with ~/.config find ../.. -type f -printf '<%f>'`,
+		"<a>", "!<token>", "!<ed25519.pem>", "!<secret>", "!<.env>")
+	u.ok(`consort run --fetch 'n*' sh job ..; grep -r . frozen ../common; test ! -e ../new`,
+		"code: job, setup.env", "frozen:old", "common/a:old", "common/b:new", "replaced/b.j")
+}
+
+func TestRecordOfScript(t *testing.T) {
+	u := atDev(t)
+	first := u.ok("echo 1 >stars.dat; echo true >m.sh; consort run -q --detach --label x m.sh seed4711 stars.dat")
+	sum := u.ok("sha256sum stars.dat")[:8]
+	second := u.ok("echo 2 >stars.dat; consort run -q --detach m.sh seed2 stars.dat")
+	u.ok("consort job wait "+first+" "+second+"; consort job get "+first, "m.sh seed4711 stars.dat")
+	u.ok("consort prov show "+first, "m.sh seed4711", "./stars.dat", sum)
+	u.ok("consort prov export "+first, "m.sh seed4711", sum)
+	u.ok("consort prov export --format rocrate " + first + " >crate.zip")
+	u.want(1, "consort prov diff "+first+" "+second, "seed4711", "./stars.dat")
+
+	page, err := http.Get(u.ok("echo $CONSORT_SERVER") + "/jobs/" + first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer page.Body.Close()
+	if text, _ := io.ReadAll(page.Body); !strings.Contains(string(text), "@1?from="+first) {
+		t.Errorf("want a link that runs the job's own version again:\n%s", text)
+	}
+}
+
+func TestManyFilesAndALostOne(t *testing.T) {
+	u := atDev(t)
+	u.ok(`mkdir data; for n in $(seq 400); do echo $n >data/$n; done; echo 'cat data/* | wc -l' >count.sh; consort run count.sh`, "\n400")
+	u.want(125, `find ~/.local/state/consort/dev -name "*$(sha256sum data/7 | cut -c 9-64)" -delete
+		echo >>count.sh; consort run count.sh`, "Sending 1 of 401", "--resend")
+	u.ok("consort run --resend count.sh", "\n400")
 }
 
 func TestExitStatus(t *testing.T) {

@@ -60,7 +60,7 @@ func TestOnlySignedRowsAndOwnFiles(t *testing.T) {
 
 	var sweep userapi.Sweep
 	f.JSON(coordtest.Alice, "/sweeps/s", &sweep)
-	draft := f.alice.ok("consort -q job submit --draft -p n=1 " + sweep.Definition)
+	draft := f.alice.ok("consort -q job submit --draft -p n=1 " + sweep.Definition + "@1")
 	change := coordtest.Form(f.View(draft).URL+"/parameters", "n", "3")
 	if change.Token = coordtest.Alice; !strings.Contains(f.Do(change).Text(), "has signed") {
 		t.Error("a draft got another value, want a refusal")

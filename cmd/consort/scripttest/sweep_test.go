@@ -1,6 +1,10 @@
 package scripttest
 
-import "testing"
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
 
 func TestSweepOfScript(t *testing.T) {
 	u := atDev(t)
@@ -14,7 +18,7 @@ func TestSweepOfScript(t *testing.T) {
 	u.want(9, "touch bad; "+scan+"fit.sh --a={a}", "new jobs for 1 row", "Nothing to send")
 	u.want(125, "echo 0 >bad; "+scan+"fit.sh --a={a}", "has changed: bad\n", "3 rows again", "would run 1 again")
 	u.ok(scan+"--only-failed fit.sh --a={a}; test ! -e scan/7.5/trace", "new jobs for 1 row")
-	u.ok("rm -r scan/8; "+scan+"fit.sh --a={a}", "nothing is missing", "Fetched: scan/8/values.json\n")
+	u.ok("rm -r scan/8; echo >plot.png; "+scan+"fit.sh --a={a}", "nothing is missing", "only-failed: plot.png", "Fetched: scan/8/values.json\n")
 	u.ok("consort run --name scan --each a=8,9 fit.sh --a={a}", "new jobs for 1 row")
 	u.ok("consort sweep table scan --columns a,chi2,bad,version", "7,7,7.5,1", "7.5,7.5,0,2", "9,9,0,2")
 	u.ok("echo 1 >bad; "+scan+"--replace fit.sh --a={a}; cat scan/7/values.json", "new jobs for 3 rows", `"bad": 1`)
@@ -22,6 +26,8 @@ func TestSweepOfScript(t *testing.T) {
 
 	u.ok("consort run cat sweep:scan/values scan/9/values.json", `{"chi2": 7.5, "bad": 1}`, "!Fetched")
 	u.ok("consort run --name next --each v=sweep:scan/values cp {v} copy; cat next/9/copy", `"chi2": 9`)
+	u.ok("consort run --detach --site nowhere --name waits --each a=1,2 fit.sh {a}")
+	u.want(125, "echo >>fit.sh; consort run --only-failed --name waits --each a=1 fit.sh {a}", "such as 2 have not started")
 	u.want(125, scan+"fit.sh --a={b}", "no argument of the script has {a}")
 }
 
@@ -38,4 +44,13 @@ func TestRowsOfScript(t *testing.T) {
 	u.ok(table, "<$(id); x>\n<-v>\n<007>\n", ",mag,")
 	u.ok("echo 'd,1.50,4,' >>rows.csv; "+table, "new jobs for 1 row", "<1.50>")
 	u.ok("consort run --name x --each x=+1,1.50,1e3,.5 do.sh {x}; cat x/*/out", "<+1>", "<1.50>", "<1e3>", "<.5>")
+}
+
+func TestRefinedSweepInPython(t *testing.T) {
+	testenv.Slow(t)
+	u := atDev(t, "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH="+testenv.RepositoryPath("shared/python/src"))
+	u.ok(`echo 'echo "{\"chi2\": $1}" >values.json' >fit.sh; consort run --name scan --each phase=1,2 fit.sh {phase}`)
+	u.ok("consort run --name scan --each phase=1,2,2.5 fit.sh {phase}", "new jobs for 1 row")
+	u.ok(testenv.Need(t, "/usr/bin/python3")[0]+` -c 'import consort; print(consort.connect().sweep("scan").table()["chi2"].sum())'`,
+		"5.5")
 }

@@ -96,6 +96,7 @@ func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
 		s.note(rewritten, typed+" as "+forSite)
 	}
 
+	s.given = append(s.given, extension.ReplaceAllString(s.relative(forSite), ""))
 	for text := range s.Rows.instances(forSite) {
 		if filepath.IsAbs(text) {
 			s.note(ofSite+" (write @ before the files of rows to send them)", text)
@@ -130,6 +131,9 @@ func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) e
 		case s.isExcluded(p):
 			s.Origin.Named = append(s.Origin.Named, p)
 		default:
+			if s.ignored[p] && strings.ContainsAny(text, "*?") {
+				s.note("Warning: sent although git ignores it, because an argument matches it", p)
+			}
 			if levelsUp(p) > 0 && isAsTyped {
 				s.note(kept, text)
 			}

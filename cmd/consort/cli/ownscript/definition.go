@@ -105,9 +105,11 @@ func (s *Script) document() table {
 		command = append(command, s.argv[1:]) // a list can have any number of arguments
 	}
 	doc := table{
-		"name": s.Name(), "title": s.Title(100), "description": "```\nconsort run " + s.Title(4000) + "\n```",
-		"script": definition.Script{Key: s.Key, Directory: s.Origin.Directory, Platform: s.platform},
-		"run":    table{"command": command},
+		"name": s.Name(), "title": s.Title(100),
+		"script": definition.Script{
+			Key: s.Key, Directory: s.Origin.Directory, Platform: s.platform, Line: s.Title(4000), Named: s.namedFiles(),
+		},
+		"run": table{"command": command},
 		"output": []table{
 			{"name": FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
 			{"name": ValuesResult, "file": s.stored(ValuesFile), "multiplicity": "0..1", "values": true},
@@ -131,14 +133,24 @@ func (s *Script) document() table {
 	for _, c := range s.Rows.columns {
 		switch c.kind {
 		case ofValues:
-			add("parameter", table{"name": c.name, "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()})
+			add("parameter", table{"name": field(c.name), "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()})
 		case ofFiles:
-			add("input", table{"name": c.name, "file": "./", "writable": true, "from": []string{"upload"}})
+			add("input", table{"name": field(c.name), "file": "./", "writable": true, "from": []string{"upload"}})
 		case ofResults:
-			add("input", s.earlierInput(c.name, c.cells[0]))
+			add("input", s.earlierInput(field(c.name), c.cells[0]))
 		}
 	}
 	return doc
+}
+
+func (s *Script) namedFiles() map[string]string {
+	named := map[string]string{}
+	for _, p := range s.given {
+		if f := s.files[p]; f != nil && f.sha256 != "" && len(named) < definition.MaxScriptFiles {
+			named[s.stored(p)] = f.sha256
+		}
+	}
+	return named
 }
 
 // earlierInput is in a folder from which Python imports nothing, because its files are not signed.

@@ -3,26 +3,19 @@ package ownscript
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
-	"golang.org/x/sync/errgroup"
 
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/script"
 )
 
 // file is a file or a folder that is sent.
@@ -31,6 +24,7 @@ type file struct {
 	sha256  string
 	start   []byte // enough to recognise a program
 	isOfRow bool   // only some rows get it
+	isNamed bool   // by the command
 }
 
 const notSent = "Not sent"
@@ -146,16 +140,19 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 	case err != nil, info.Mode().Type()&^(fs.ModeIrregular|fs.ModeDir) != 0, slices.ContainsFunc(above, isIt):
 		s.note(notSent+", because it is a broken or circular link, a pipe or a device", p)
 		return nil
+	case slices.ContainsFunc(s.Secret, isIt):
+		s.note(notSent+", because it has your key or a token", p)
+		return nil
 	case !isNamed && slices.ContainsFunc(s.Own, isIt):
 		s.note(notSent+", because this command uses it; add it with --with", p)
 		return nil
 	case !isAncestor(p):
-		s.files[p] = &file{info: info}
+		s.files[p] = &file{info: info, isNamed: isNamed || s.files[p] != nil && s.files[p].isNamed}
 	}
 	if !info.IsDir() {
 		return nil
 	}
-	if p != "." && !isNamed && s.exists(p+"/.git") {
+	if p != "." && !isNamed && (s.exists(p+"/.git") || isLink(s.local(p))) {
 		s.askGit(ctx, p)
 	}
 	return s.addContent(ctx, p, isNamed, append(above, info))
@@ -186,6 +183,9 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 			}
 			isEmpty, isForRows = isEmpty && s.files[p] == nil, isForRows || e.IsDir() && s.files[p] == nil
 		case why != noContent:
+			if info, err := os.Stat(s.local(p)); why == ofGit && err == nil && info.IsDir() && s.files[p] == nil {
+				s.files[p] = &file{info: info} // the script may write into it
+			}
 			s.note(notSent+why, p)
 		}
 	}
@@ -198,16 +198,20 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 // Reasons of whyLeftOut that are treated specially.
 const (
 	noContent   = "nothing to say"
+	ofGit       = ", because git ignores it; add it with --with"
 	ofOwnRows   = "results of this sweep"
 	ofOtherRows = ", the results of another sweep; add them with --with"
 )
+
+// ofZarr are hidden names without which such a store cannot be read.
+var ofZarr = []string{".zarray", ".zattrs", ".zgroup", ".zmetadata"}
 
 // whyLeftOut continues notSent, or returns "".
 func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	name := e.Name()
 	switch {
 	case p == ".", s.isExcluded(p), filelist.IsDesktopFile(name), strings.HasPrefix(name, definition.ReservedDir),
-		name == ".git", name == "__pycache__", !isNamed && strings.HasPrefix(name, ".git"):
+		name == "__pycache__", strings.HasPrefix(name, ".git"):
 		return noContent
 	case !isAncestor(p) && filelist.CheckPath(p[3*levelsUp(p):]) != nil:
 		return ", because its name is not UTF-8, has control characters or is too long"
@@ -220,126 +224,17 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 		}
 	}
 	switch {
+	case strings.HasPrefix(name, ".") && !slices.Contains(ofZarr, name):
+		return ", because it is hidden; add it with --with"
 	case isNamed:
-	case strings.HasPrefix(name, "."), s.ignored[p]:
-		return ", because it is hidden or git ignores it; add it with --with"
 	case e.IsDir() && (s.exists(p+"/pyvenv.cfg") || s.exists(p+"/conda-meta")):
 		return ", because it is an environment of this machine"
-	case s.Sweep == "" && s.local(p) == s.Origin.Results:
+	case s.local(p) == s.Origin.Results && (s.ignored[p] || s.Sweep == "" && s.files[p] == nil && s.glob(p+"/*.py") == nil):
 		return ", because it gets the results; add it with --with"
+	case s.ignored[p]:
+		return ofGit
+	case s.Sweep != "" && (ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
+		return ", because a log that grows would be an edit of the sweep; add it with --with"
 	}
 	return ""
-}
-
-// hashFiles reads all files, and makes Folder.
-func (s *Script) hashFiles(ctx context.Context) error {
-	var size int64
-	for _, f := range s.files {
-		size += f.info.Size()
-	}
-	if size > 1e9 {
-		s.Notef("Reading %s, to find what the server lacks.", config.Size(size).Text())
-	}
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(runtime.NumCPU())
-	for p, f := range s.files {
-		if !f.info.IsDir() {
-			work.Go(func() error { return f.read(ctx, s.local(p)) })
-		}
-	}
-	if err := work.Wait(); err != nil {
-		return err
-	}
-	s.listFolder()
-	_, err := s.Folder.List()
-	return err
-}
-
-// read hashes as many bytes as the file had when it was found, because it may be a log that grows.
-func (f *file) read(ctx context.Context, local string) error {
-	const startSize, piece = 64, 64 << 20
-	content, err := os.Open(local)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	sum := sha256.New()
-	f.start = make([]byte, min(startSize, f.info.Size()))
-	_, err = content.ReadAt(f.start, 0)
-	for left := f.info.Size(); left > 0 && cmp.Or(err, ctx.Err()) == nil; left -= piece {
-		_, err = io.CopyN(sum, content, min(left, piece))
-	}
-	if f.sha256 = hex.EncodeToString(sum.Sum(nil)); err == io.EOF {
-		return errChanged(local)
-	}
-	return cmp.Or(err, ctx.Err())
-}
-
-func errChanged(p string) error { return fmt.Errorf("%s has changed while it was read; try again", p) }
-
-func (s *Script) listFolder() {
-	up := 0
-	for _, p := range s.Origin.Named {
-		up = max(up, levelsUp(p))
-	}
-	if names := strings.Split(filepath.ToSlash(s.Origin.Here), "/"); up > 0 {
-		s.Origin.Directory = path.Join(names[len(names)-up:]...)
-		s.Folder = script.Folder{{Entry: filelist.Entry{Path: s.Origin.Directory + "/"}}}
-	}
-
-	age := func(p string) int64 {
-		if info := s.files[p].info; !info.IsDir() {
-			return info.ModTime().UnixNano()
-		}
-		return 0
-	}
-	for _, p := range slices.SortedFunc(maps.Keys(s.files), func(a, b string) int {
-		return cmp.Or(cmp.Compare(age(a), age(b)), cmp.Compare(a, b))
-	}) {
-		f := s.files[p]
-		if s.Origin.Sent[p] = f.sha256; isCode(p, f.start) || p == s.main {
-			s.Origin.addCode(p)
-		}
-		if !f.isOfRow {
-			lacksMode := definition.IsProgram(f.start) && (runtime.GOOS == "windows" || p == s.main)
-			s.Folder = append(s.Folder,
-				script.File{Entry: s.entry(p), Executable: !f.info.IsDir() && f.info.Mode()&0o100 != 0 || lacksMode})
-		}
-	}
-}
-
-func (s *Script) entry(p string) filelist.Entry {
-	if f := s.files[p]; !f.info.IsDir() {
-		return filelist.Entry{Path: s.stored(p), SHA256: f.sha256, Size: f.info.Size()}
-	}
-	return filelist.Entry{Path: s.stored(p) + "/"}
-}
-
-// Contents returns all that the server must have, by SHA-256. The paths are those of this machine.
-func (s *Script) Contents() map[string]filelist.Entry {
-	all := map[string]filelist.Entry{}
-	for p, f := range s.files {
-		if !f.info.IsDir() && (f.info.Size() > 0 || s.Sweep != "") { // the lists of rows also hold empty files
-			all[f.sha256] = filelist.Entry{Path: p, SHA256: f.sha256, Size: f.info.Size()}
-		}
-	}
-	return all
-}
-
-// Compare returns the stored paths that differ in an earlier folder. If none does, the script takes the order of that
-// folder: to save a file without a change is no edit.
-func (s *Script) Compare(earlier script.Folder) (changed []string) {
-	counts := map[script.File]int{}
-	for _, f := range slices.Concat(earlier, s.Folder) {
-		counts[f]++
-	}
-	for f, n := range counts {
-		if n == 1 {
-			changed = append(changed, f.Path)
-		}
-	}
-	if changed == nil {
-		s.Folder = earlier
-	}
-	return slices.Compact(slices.Sorted(slices.Values(changed)))
 }

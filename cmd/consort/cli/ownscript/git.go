@@ -6,26 +6,41 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 )
 
 // askGit adds what git ignores in a folder. If git cannot say that, the user decides.
 func (s *Script) askGit(ctx context.Context, dir string) {
-	listed, err := listIgnored(ctx, s.local(dir))
-	if err != nil || slices.Equal(listed, []string{"./"}) { // no repository has the folder, so only its own rules count
-		if listed = nil; !s.exists(path.Join(dir, ".gitignore")) {
-			return
-		}
-		if listed, err = listWithoutRepository(ctx, s.local(dir)); err != nil {
-			s.Doubt = fmt.Sprintf("git cannot say which files it ignores (%v)", err)
-		}
+	local := withoutLinks(s.local(dir))
+	hasRepository := isInRepository(local)
+	if hasRepository && !s.exists(dir+"/.git") &&
+		exec.CommandContext(ctx, "git", "-C", filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
+		hasRepository = false
+		s.note("Warning: git ignores these folders as a whole, so only their own .gitignore counts", dir)
+	}
+
+	var listed []string
+	var err error
+	if hasRepository {
+		listed, err = listIgnored(ctx, local)
+	} else if s.exists(path.Join(dir, ".gitignore")) {
+		listed, err = listWithoutRepository(ctx, local)
+	}
+	if err != nil {
+		s.Doubt = fmt.Sprintf("git cannot say which files it ignores (%v)", err)
 	}
 	for i, p := range listed {
 		if !strings.HasSuffix(p, "/") || i+1 == len(listed) || !strings.HasPrefix(listed[i+1], p) { // else only its files are
 			s.ignored[path.Join(dir, p)] = true
 		}
 	}
+}
+
+func isInRepository(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, ".git"))
+	return err == nil || dir != filepath.Dir(dir) && isInRepository(filepath.Dir(dir))
 }
 
 func listIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -46,13 +47,28 @@ func (o *Origin) addCode(p string) {
 	o.Code[strings.ToLower(p)], o.Code[strings.ToLower(path.Dir(p))+"/"] = true, true
 }
 
-// isNamed reports whether the command names a path, its folder, or the start of its name as in "--out ../chain".
+// isNamed reports whether the command names a path, its folder, or the stem of its name as in "--out ../chain".
 func (o *Origin) isNamed(p string) bool {
-	return slices.ContainsFunc(o.Named, func(named string) bool {
+	return o.Sent[p] != "" || slices.ContainsFunc(o.Named, func(named string) bool {
 		_, existed := o.Sent[named]
-		return levelsUp(p) == levelsUp(named) &&
-			(isWithin(p, named) || !existed && strings.HasPrefix(p, named) && path.Dir(p) == path.Dir(named))
+		rest, begins := strings.CutPrefix(p, named)
+		return begins && !isAncestor(named) && (isWithin(p, named) || !existed && afterStem.MatchString(rest))
 	})
+}
+
+var afterStem = regexp.MustCompile(`^[._\d-][^/]*$`)
+
+// isAsked reports whether a pattern of Fetch is for a path. It must spell out a hidden name, and "..".
+func (o *Origin) isAsked(p string) bool {
+	return slices.ContainsFunc(o.Fetch, func(pattern string) bool {
+		pattern = filepath.ToSlash(pattern)
+		return matches(pattern, p) && (isHidden(pattern) || !isHidden(p)) && levelsUp(pattern) == levelsUp(p)
+	})
+}
+
+func isLink(local string) bool {
+	info, err := os.Lstat(local)
+	return err == nil && info.Mode()&fs.ModeSymlink != 0
 }
 
 // isModule reports whether Python or the linker would load a file.
@@ -84,7 +100,7 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 		local = filepath.Join(dir, "outside", stored)
 	}
 	switch {
-	case slices.ContainsFunc(o.Fetch, func(pattern string) bool { return matches(pattern, p) }):
+	case o.isAsked(p):
 	case isHidden(p):
 		return local, whyHidden
 	case dir == o.Here && levelsUp(p) > 0 && !o.isNamed(p), o.hasOtherLink(dir, local):
@@ -100,7 +116,7 @@ func (o *Origin) hasOtherLink(dir, local string) bool {
 	below, _ := filepath.Rel(dir, local)
 	for p := range withFolders(filepath.ToSlash(below)) {
 		_, isSent := o.Sent[p]
-		if info, err := os.Lstat(filepath.Join(dir, p)); err == nil && info.Mode()&fs.ModeSymlink != 0 && (!isSent || dir != o.Here) {
+		if isLink(filepath.Join(dir, p)) && (!isSent || dir != o.Here) {
 			return true
 		}
 	}
@@ -134,10 +150,11 @@ type Fate int
 
 // The fates of files.
 const (
-	Write   Fate = iota
-	IsThere      // with the same content
-	Edited       // the user's file is kept
-	Unseen       // it replaces a file that the script has not got, and so could not continue
+	Write     Fate = iota
+	IsThere        // with the same content
+	Edited         // the user's file is kept
+	Unseen         // it replaces a file that the script has not got, or one in a linked folder
+	Protected      // the user's link or read-only file is kept
 )
 
 // FateOf compares a file of a job with what is at its Target. before is the SHA-256 that this should have, if known.
@@ -152,10 +169,12 @@ func (o *Origin) FateOf(local, sha256, before string) Fate {
 		return Edited
 	case f.sha256 == sha256:
 		return IsThere
-	case f.sha256 == before:
-		return Write
-	case before != "" || info.ModTime().After(o.Started):
+	case isLink(local) || info.Mode()&0o200 == 0: // here, the script might have replaced only the link, or have failed
+		return Protected
+	case f.sha256 != before && (before != "" || info.ModTime().After(o.Started)):
 		return Edited
+	case f.sha256 == before && (withoutLinks(local) == local || o.Results != o.Here):
+		return Write
 	}
 	return Unseen
 }

@@ -4,7 +4,7 @@
 // Paths are relative to the current folder, with "/", and can begin with "..". The job's working directory is the
 // highest folder that they reach, so such paths mean the same at a site. A stored path is relative to that folder.
 //
-//   - folder.go, git.go: which files are sent; arguments.go: those that arguments name
+//   - folder.go, git.go: which files are sent; arguments.go: those that arguments name; list.go: their list
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
 //   - rows.go: what varies in a sweep; requests.go: what is signed for each row
 //   - origin.go: which files come back; rowfolder.go: the folders of rows
@@ -40,6 +40,7 @@ type Command struct {
 	Rows                 Rows
 	Own                  []fs.FileInfo // files that belong to the command and not to the script, such as its log
 	Notef                func(format string, args ...any)
+	Secret               []fs.FileInfo // keys and tokens, which are never sent
 }
 
 // Script is a Command with its files.
@@ -51,6 +52,7 @@ type Script struct {
 
 	main     string // its path; empty if the command is only a program of the site
 	argv     []string
+	given    []string // what the arguments name in all rows
 	platform string
 	chained  []definition.Input
 	source   map[string][]byte
@@ -136,7 +138,7 @@ func (s *Script) note(topic, p string) { s.notes[topic] = append(s.notes[topic],
 func (s *Script) report() {
 	for _, topic := range slices.Sorted(maps.Keys(s.notes)) {
 		paths := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(s.notes[topic]))), func(p string) bool {
-			return strings.HasPrefix(topic, notSent) && s.files[p] != nil && (s.visited[p] || !s.files[p].info.IsDir())
+			return strings.HasPrefix(topic, notSent) && s.files[p] != nil && s.files[p].isNamed
 		})
 		if len(paths) > 0 {
 			s.Notef("%s: %s", topic, Some(paths))

@@ -55,6 +55,8 @@ func (s *Script) isFile(typed string) bool {
 
 var programName = regexp.MustCompile(`^\w[\w+-]*[\d.]*$`)
 
+var isInterpreter = regexp.MustCompile(`^((ba|da|k|z|c|tc)?sh|python[\d.]*|Rscript|julia|perl|ruby|gnuplot|octave)$`)
+
 // findProgram begins the command. Its first word is a script, or a program of the site as in "Rscript fit.R".
 func (s *Script) findProgram(ctx context.Context) error {
 	typed := s.Words[0]
@@ -66,6 +68,9 @@ func (s *Script) findProgram(ctx context.Context) error {
 			s.argv[0] = interpreters[".py"]
 		}
 		i := slices.IndexFunc(s.Words, func(word string) bool { return interpreters[ending(word)] != "" && s.isFile(word) })
+		if i < 0 && isInterpreter.MatchString(typed) && !slices.Contains(s.Words, "-c") && !slices.Contains(s.Words, "-m") {
+			i = slices.IndexFunc(s.Words, s.isFile)
+		}
 		if i < 0 {
 			s.Notef("There is no file %s here, so it is taken for a program of the site or of the packages.", typed)
 			return nil
@@ -117,6 +122,8 @@ func (s *Script) chooseInterpreter(typed string, text []byte) error {
 		words[0] = path.Base(words[0])
 	case interpreters[ending(file)] != "":
 		words = []string{interpreters[ending(file)]}
+	case ending(file) == ".ipynb":
+		return fmt.Errorf("%s is a notebook; write: consort run jupyter execute --inplace %[1]s", typed)
 	default:
 		return fmt.Errorf(`%s has no "#!" line and no known ending; name its program, as in: consort run sh %[1]s`, typed)
 	}
@@ -146,6 +153,8 @@ func (s *Script) isMentioned(p string) bool {
 	return s.visited[p]
 }
 
+var sourced = regexp.MustCompile(`(?m)(?:^|[;&])\s*(?:source|\.) +"?([\w./-]+)`)
+
 var pathAbove = regexp.MustCompile(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
 
 // readSource chooses what the provenance keeps: the script, its modules, and the code that these name.
@@ -160,6 +169,9 @@ func (s *Script) readSource(context.Context) error {
 		}
 	}
 	for _, text := range s.source {
+		for _, m := range sourced.FindAllSubmatch(text, -1) {
+			s.Origin.addCode(path.Clean(string(m[1])))
+		}
 		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
 			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.isNamed(p) {
 				s.note("Warning: the script names paths above this folder, which are sent and fetched only with --with", p)

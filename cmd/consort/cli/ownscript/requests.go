@@ -40,6 +40,9 @@ func withFolders(p string) iter.Seq[string] {
 func (s *Script) addRows(ctx context.Context) error {
 	isForAll, isOfRow := maps.Clone(s.visited), map[string]bool{}
 	for cell, p := range s.rowPaths() {
+		if s.isExcluded(p) {
+			return fmt.Errorf("%s is the file of a row, and --without leaves it out; name the rows without it", p)
+		}
 		if err := s.addNamed(ctx, p); err != nil || s.files[p] == nil {
 			return cmp.Or(err, fmt.Errorf("%s: there is no such file or folder, as seen from the current folder", cell))
 		}
@@ -92,9 +95,9 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 		for _, c := range s.Rows.columns {
 			switch cell := s.Rows.cell(c, row); c.kind {
 			case ofValues:
-				values = append(values, siteapi.Parameter{Name: c.name, Values: []string{cell}})
+				values = append(values, siteapi.Parameter{Name: field(c.name), Values: []string{cell}})
 			case ofFiles:
-				inputs = append(inputs, siteapi.Input{Name: c.name, SHA256: lists[cell].SHA256, ListSize: lists[cell].ListSize})
+				inputs = append(inputs, siteapi.Input{Name: field(c.name), SHA256: lists[cell].SHA256, ListSize: lists[cell].ListSize})
 			}
 		}
 		all = append(all, script.Request(d, values, inputs))

@@ -40,7 +40,15 @@ type column struct {
 	cells      []string
 }
 
-var placeholder = regexp.MustCompile(`\{[A-Za-z]\w*\}`)
+var placeholder = regexp.MustCompile(`\{[A-Za-z]\w*(:[\w.+]+)?\}`)
+
+// field returns the name for the server. UWS has taken some, such as "phase".
+func field(name string) string {
+	if definition.IsReservedField(name) && !strings.HasPrefix(name, definition.ResourcePrefix) {
+		return "my_" + name
+	}
+	return name
+}
 
 func (r *Rows) column(name string) *column {
 	name = strings.Trim(name, "{}")
@@ -64,8 +72,10 @@ func (r *Rows) addAxis(length int, columns ...*column) error {
 		switch isFile := func(cell string) bool { return strings.HasPrefix(cell, "@") }; {
 		case strings.HasPrefix(c.name, definition.ResourcePrefix):
 			c.kind = ofResources
-		case !ids.ValidField(c.name) || definition.IsReservedField(c.name) || r.column(c.name) != nil:
-			return fmt.Errorf("%q is reserved, given twice, or not only letters, digits and _; choose another name", c.name)
+		case !ids.ValidField(c.name):
+			return fmt.Errorf("the name %q must be a letter followed by letters, digits or _", c.name)
+		case r.column(c.name) != nil:
+			return fmt.Errorf("%s is given twice", c.name)
 		case slices.Contains(c.cells, ""):
 			return fmt.Errorf("%s has no value in row %d, and an argument needs one", c.name, slices.Index(c.cells, "")+1)
 		case c.kind == ofValues && !slices.ContainsFunc(c.cells, func(cell string) bool { return !isFile(cell) }):
@@ -115,14 +125,14 @@ func (r *Rows) AddFiles(name string, paths []string) error {
 	for i := range paths {
 		paths[i] = "@" + paths[i]
 	}
-	r.Each = append(r.Each, userapi.Each{Name: name, Values: paths})
+	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: paths})
 	return r.addAxis(len(paths), &column{name: name, cells: paths})
 }
 
 // AddValues adds an axis of values, of ranges, or of the results of other jobs. It returns a doubt for the user.
 func (r *Rows) AddValues(ctx context.Context, name, text string) (doubt string, _ error) {
 	if strings.HasPrefix(text, definition.SweepScheme) || strings.HasPrefix(text, definition.EachScheme) {
-		r.Each = append(r.Each, userapi.Each{Name: name, Text: text})
+		r.Each = append(r.Each, userapi.Each{Name: field(name), Text: text})
 		return "", r.addAxis(1, &column{name: name, kind: ofResults, cells: []string{text}})
 	}
 	c := &column{name: name}
@@ -136,7 +146,7 @@ func (r *Rows) AddValues(ctx context.Context, name, text string) (doubt string, 
 	if strings.Contains(text, ":") { // more steps of this range need not be whole numbers
 		c.values = definition.Double
 	}
-	r.Each = append(r.Each, userapi.Each{Name: name, Values: c.cells})
+	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: c.cells})
 	return list.Doubt(), r.addAxis(len(c.cells), c)
 }
 
@@ -157,7 +167,7 @@ func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 		for _, line := range t.Rows {
 			c.cells = append(c.cells, line.Cells[i])
 		}
-		columns = append(columns, c)
+		columns, t.Columns[i] = append(columns, c), field(name)
 	}
 	if r.Table = t; columns == nil {
 		return fmt.Errorf("no argument has a column as {NAME}; the columns are %s", Some(t.Columns))
@@ -178,7 +188,7 @@ func (r *Rows) checkUse(arguments []string, notef func(string, ...any)) error {
 	}
 	for _, name := range placeholder.FindAllString(strings.Join(arguments, " "), -1) {
 		if r.columns != nil && r.column(name) == nil {
-			notef("Warning: %s does not vary, so the script gets it as it is written.", name)
+			notef("Warning: %s is not the plain name of something that varies, so the script gets it as it is written.", name)
 		}
 	}
 	return nil
@@ -189,9 +199,9 @@ func (r *Rows) template(argument string) string {
 	var pairs []string
 	for _, c := range r.columns {
 		if c.kind == ofValues {
-			pairs = append(pairs, "{"+c.name+"}", "{param."+c.name+"}")
+			pairs = append(pairs, "{"+c.name+"}", "{param."+field(c.name)+"}")
 		} else if c.kind != ofResources {
-			pairs = append(pairs, "{"+c.name+"}", "{input."+c.name+"}")
+			pairs = append(pairs, "{"+c.name+"}", "{input."+field(c.name)+"}")
 		}
 	}
 	return strings.NewReplacer(append(pairs, "{", escape("{"))...).Replace(argument)

@@ -1,0 +1,153 @@
+package ownscript
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/script"
+)
+
+// hashFiles reads all files, and makes Folder.
+func (s *Script) hashFiles(ctx context.Context) error {
+	var size int64
+	for _, f := range s.files {
+		size += f.info.Size()
+	}
+	if size > 1e9 {
+		s.Notef("Reading %s, to find what the server lacks.", config.Size(size).Text())
+	}
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(runtime.NumCPU())
+	for p, f := range s.files {
+		if !f.info.IsDir() {
+			work.Go(func() error { return f.read(ctx, s.local(p)) })
+		}
+	}
+	if err := work.Wait(); err != nil {
+		return err
+	}
+	s.listFolder()
+	_, err := s.Folder.List()
+	return err
+}
+
+// read hashes as many bytes as the file had when it was found, because it may be a log that grows.
+func (f *file) read(ctx context.Context, local string) error {
+	const startSize, piece = 64, 64 << 20
+	content, err := os.Open(local)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	sum := sha256.New()
+	f.start = make([]byte, min(startSize, f.info.Size()))
+	_, err = content.ReadAt(f.start, 0)
+	for left := f.info.Size(); left > 0 && cmp.Or(err, ctx.Err()) == nil; left -= piece {
+		_, err = io.CopyN(sum, content, min(left, piece))
+	}
+	if f.sha256 = hex.EncodeToString(sum.Sum(nil)); err == io.EOF {
+		return errChanged(local)
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+func errChanged(p string) error { return fmt.Errorf("%s has changed while it was read; try again", p) }
+
+func (s *Script) listFolder() {
+	up := 0
+	for _, p := range s.Origin.Named {
+		up = max(up, levelsUp(p))
+	}
+	if names := strings.Split(filepath.ToSlash(s.Origin.Here), "/"); up > 0 {
+		s.Origin.Directory = path.Join(names[len(names)-up:]...)
+		s.Folder = script.Folder{{Entry: filelist.Entry{Path: s.Origin.Directory + "/"}}}
+	}
+
+	age := func(p string) int64 {
+		if info := s.files[p].info; !info.IsDir() {
+			return info.ModTime().UnixNano()
+		}
+		return 0
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(s.files), func(a, b string) int {
+		return cmp.Or(cmp.Compare(age(a), age(b)), cmp.Compare(a, b))
+	}) {
+		f := s.files[p]
+		if s.Origin.Sent[p] = f.sha256; isCode(p, f.start) || p == s.main {
+			s.Origin.addCode(p)
+		}
+		if !f.isOfRow {
+			lacksMode := definition.IsProgram(f.start) && (runtime.GOOS == "windows" || p == s.main)
+			s.Folder = append(s.Folder,
+				script.File{Entry: s.entry(p), Executable: !f.info.IsDir() && f.info.Mode()&0o100 != 0 || lacksMode})
+		}
+	}
+}
+
+func (s *Script) entry(p string) filelist.Entry {
+	if f := s.files[p]; !f.info.IsDir() {
+		return filelist.Entry{Path: s.stored(p), SHA256: f.sha256, Size: f.info.Size()}
+	}
+	return filelist.Entry{Path: s.stored(p) + "/"}
+}
+
+// Contents returns all that the server must have, by SHA-256. The paths are those of this machine.
+func (s *Script) Contents() map[string]filelist.Entry {
+	all := map[string]filelist.Entry{}
+	for p, f := range s.files {
+		if !f.info.IsDir() && (f.info.Size() > 0 || s.Sweep != "") { // the lists of rows also hold empty files
+			all[f.sha256] = filelist.Entry{Path: p, SHA256: f.sha256, Size: f.info.Size()}
+		}
+	}
+	return all
+}
+
+// Compare returns the stored paths that differ in an earlier folder. If none does, the script takes that folder with its
+// order: to save a file without a change is no edit. Unless all counts, neither is a new file that nothing names.
+func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []string) {
+	counts, matters := map[script.File]int{}, map[string]bool{s.Origin.Directory + "/": true}
+	for i, f := range slices.Concat(earlier, s.Folder) {
+		counts[f]++
+		matters[f.Path] = matters[f.Path] || i < len(earlier) || allCounts
+	}
+	var added []string
+	for p, f := range s.files {
+		if stored := s.entry(p).Path; matters[stored] || f.isOfRow || f.isNamed || s.isMentioned(p) || s.source[p] != nil {
+			matters[stored] = true
+		} else {
+			added = append(added, p)
+		}
+	}
+	for f, n := range counts {
+		if n == 1 && matters[f.Path] {
+			changed = append(changed, f.Path)
+		}
+	}
+	if changed != nil {
+		return slices.Compact(slices.Sorted(slices.Values(changed)))
+	}
+	for _, p := range added {
+		delete(s.files, p)
+	}
+	if s.Folder = earlier; added != nil {
+		s.Notef("Warning: these files are newer than the sweep, so its rows get them only with --replace or --only-failed: %s",
+			Some(slices.Sorted(slices.Values(added))))
+	}
+	return nil
+}
