@@ -23,7 +23,7 @@ func measureScript(ctx context.Context, b *bench) error {
 			_, err := a.command(ctx, "sh", "-ec", "mkdir -p work; cd work; "+line, a.program)
 			return time.Since(start), err
 		}
-		_, err := timed(`git init -q; seq 1000000 >data.txt; : >fit.py
+		_, err := timed(`git init -q; seq 1000000 >data.txt; : >fit.py; mkdir stars; seq 200 | split -l 1 - stars/
 			echo 'dependencies: [python=3.13, astropy-base, matplotlib-base, emcee]' >environment.yml
 			printf '[[allow]]\nscripts = true\nkeys = ["%s"]\n' "$("$0" key)" >>../agent/policy.toml; "$0" run fit.py`)
 
