@@ -54,7 +54,8 @@ def main(script: str, *rules: str) -> None:
     for name, files in read_json("CONSORT_INPUTS").items():
         values[name] = [file["path"] for file in files or []]
 
-    options, positional, rest, skipped = [], [], [], ""
+    options: list[str] = []
+    positional, rest, skipped = [], [], ""
     for style, field, option in (rule.split(":", 2) for rule in rules):
         words = texts(values.get(field))
         if style == "folder":
