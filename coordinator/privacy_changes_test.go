@@ -137,12 +137,16 @@ var changes = map[route][]string{
 	{"POST", "/sweeps/:name/keep"}:   {"until=2030-01-01"},
 	{"POST", "/sweeps/:name/share"}:  {"user=bob"},
 
-	{"PUT", "/api/v1/sites/:name/downtime"}:    {`{"end":"2100-01-01T00:00:00Z","reason":"stolen"}`},
-	{"DELETE", "/api/v1/sites/:name/downtime"}: {""},
-	{"POST", "/api/v1/sites/:name/tests"}:      {""},
-	{"PUT", "/api/v1/announcement"}:            {`{"text":"stolen"}`},
-	{"POST", "/site/:site"}:                    {"do=plan&end=2100-01-01&reason=stolen", "do=drain", "do=test"},
-	{"POST", "/announcement"}:                  {"text=stolen"},
+	{"PUT", "/api/v1/sites/:name/downtime"}:      {`{"end":"2100-01-01T00:00:00Z","reason":"stolen"}`},
+	{"DELETE", "/api/v1/sites/:name/downtime"}:   {""},
+	{"POST", "/api/v1/sites/:name/tests"}:        {""},
+	{"POST", "/api/v1/scripts/check"}:            {`{"source":"","job":{"values":{"data":["consort:JOB/answer"]}}}`},
+	{"POST", "/api/v1/scripts"}:                  {""},
+	{"POST", "/api/v1/scripts/:name/signatures"}: {`{"requests":[]}`},
+
+	{"PUT", "/api/v1/announcement"}: {`{"text":"stolen"}`},
+	{"POST", "/site/:site"}:         {"do=plan&end=2100-01-01&reason=stolen", "do=drain", "do=test"},
+	{"POST", "/announcement"}:       {"text=stolen"},
 
 	{"POST", "/publish/:code/sites"}:                    {"grant=paris"},
 	{"POST", "/publish/:code/delete"}:                   {""},
