@@ -25,6 +25,9 @@ type Script struct {
 	// For the provenance: the command as it was typed, and the SHA-256 of the first files that it names.
 	Line  string            `toml:"line" json:"line,omitempty"`
 	Named map[string]string `toml:"named" json:"named,omitempty"`
+
+	Site  *ScriptSite  `toml:"site,omitempty" json:"site,omitempty"`
+	Batch *ScriptBatch `toml:"batch,omitempty" json:"batch,omitempty"`
 }
 
 func (l *lint) checkScript(d *Definition) {
@@ -41,6 +44,7 @@ func (l *lint) checkScript(d *Definition) {
 	if s.Platform != "" && !ids.ValidName(s.Platform) {
 		l.add("script.platform", "must be a name such as linux-64")
 	}
+	l.checkScriptSite(d)
 	l.checkLongText("script.line", s.Line)
 	for path, sum := range s.Named {
 		if filelist.CheckPath(path) != nil || !ids.ValidSHA256(sum) || len(s.Named) > MaxScriptFiles {

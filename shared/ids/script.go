@@ -15,9 +15,11 @@ const ownerDigits = 20
 const MaxScriptName = MaxName - len(scriptMark) - ownerDigits
 
 // ScriptName returns the name under which a script of an owner is stored. No other owner and no code can have it.
-func ScriptName(owner, name string) string {
+func ScriptName(owner, name string) string { return name + scriptMark + hashOfOwner(owner) }
+
+func hashOfOwner(owner string) string {
 	sum := sha256.Sum256([]byte("consort script owner\n" + owner))
-	return name + scriptMark + hex.EncodeToString(sum[:])[:ownerDigits]
+	return hex.EncodeToString(sum[:])[:ownerDigits]
 }
 
 // IsScript reports whether a stored name is that of a script.

@@ -60,6 +60,8 @@ type Facts struct {
 	Configs      []Config   `json:"configs,omitempty"` // at most MaxConfigs
 	// Notes report to the user what was left out, renamed, cut or ended. There are at most MaxNotes, of one line each.
 	Notes []string `json:"notes,omitempty"`
+	// SiteFiles are what a script uses in place, as it was when the job was prepared.
+	SiteFiles []SiteFile `json:"siteFiles,omitempty"`
 }
 
 // InputNote begins each note that can name an input's files. Not every reader of a job may know them.

@@ -47,6 +47,8 @@ type Lease struct {
 	// Signature is that of a user's Key: for this job of a script, or for the version of a published code.
 	Key       string `json:"key,omitempty"`
 	Signature string `json:"signature,omitempty"`
+
+	Row string `json:"row,omitempty"` // its name in a sweep; only for personal sites
 }
 
 // SavedFile is a file or a folder of a checkpoint.

@@ -228,6 +228,8 @@ type PollResponse struct {
 	// Downtime is the start of the site's next planned downtime, or of the current one. Jobs with checkpoints stop
 	// before it.
 	Downtime time.Time `json:"downtime,omitzero"`
+	// Questions are those of the owner of a personal site. They are repeated until FilesPath gets their answers.
+	Questions []FileQuestion `json:"questions,omitempty"`
 }
 
 // AttemptRef identifies an attempt.

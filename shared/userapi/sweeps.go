@@ -30,6 +30,8 @@ type SubmitSweep struct {
 	OnlyFirst bool `json:"onlyFirst,omitempty"`
 	// OnlyFailed is Replace for a script, except that rows which have completed or run stay as they are.
 	OnlyFailed bool `json:"onlyFailed,omitempty"`
+	// Outdated are jobs whose files at a personal site have changed. With Replace, their rows run again.
+	Outdated []string `json:"outdated,omitempty"`
 
 	// Key is sent as KeyHeader. With the key of the sweep's last change, a request changes nothing, not even failed rows.
 	Key string `json:"-"`

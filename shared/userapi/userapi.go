@@ -10,6 +10,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/setting"
+	"consort/shared/siteapi"
 )
 
 // Job is the response to GET /api/v1/jobs/{id}.
@@ -237,6 +238,8 @@ type Attempt struct {
 	EarlierSeconds float64     `json:"earlierSeconds,omitempty"` // of the run limit, used by the parts before it
 	Stopped        string      `json:"stopped,omitempty"`        // why, if its state is stopped
 	Checkpoint     *Checkpoint `json:"checkpoint,omitempty"`     // that it has left, if that was new
+
+	SiteFiles []siteapi.SiteFile `json:"siteFiles,omitempty"` // what a script has used in place
 }
 
 // Checkpoint describes the files in which a code has saved its state.
@@ -286,6 +289,8 @@ type Site struct {
 	Unprotected string `json:"unprotected,omitempty"`
 	// Downtimes are planned or have begun, the next one first.
 	Downtimes []Downtime `json:"downtimes,omitempty"`
+	// Owner is the user whose personal site it is.
+	Owner string `json:"owner,omitempty"`
 }
 
 // SiteList is the response to GET /api/v1/sites.
@@ -297,6 +302,8 @@ type SiteList struct {
 type AddSite struct {
 	Name  string `json:"name"`
 	Title string `json:"title,omitempty"`
+	// Personal asks for a site of the caller. Its name gets a dot and the name of its owner.
+	Personal bool `json:"personal,omitempty"`
 }
 
 // Invitation is the response to AddSite. Its token works once, and cannot be requested again.

@@ -89,6 +89,11 @@ func OfRequest(federation, owner, digest, request string) Message {
 	return fmt.Appendf(nil, "consort script 1\n%x\n%x\n%x\n%x\n", federation, owner, digest, request)
 }
 
+// OfQuestion is the message of the owner of a site that asks about its files; see siteapi.FileQuestion.
+func OfQuestion(federation, site, content string) Message {
+	return fmt.Appendf(nil, "consort question 1\n%x\n%x\n%s\n", federation, site, content)
+}
+
 // Sign returns the signature of a message in base64.
 func (k *Key) Sign(m Message) string {
 	return base64.RawURLEncoding.EncodeToString(ed25519.Sign(k.private, m))

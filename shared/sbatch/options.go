@@ -1,0 +1,116 @@
+package sbatch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var letters = map[byte]string{
+	'A': "account", 'a': "array", 'B': "extra-node-info", 'b': "begin", 'C': "constraint", 'c': "cpus-per-task",
+	'D': "chdir", 'd': "dependency", 'e': "error", 'F': "nodefile", 'G': "gpus", 'H': "hold", 'i': "input",
+	'J': "job-name", 'k': "no-kill", 'L': "licenses", 'M': "clusters", 'm': "distribution", 'N': "nodes", 'n': "ntasks",
+	'O': "overcommit", 'o': "output", 'p': "partition", 'Q': "quiet", 'q': "qos", 'S': "core-spec",
+	's': "oversubscribe", 't': "time", 'v': "verbose", 'W': "wait", 'w': "nodelist", 'x': "exclude",
+}
+
+var (
+	withValue = strings.Fields(`account acctg-freq batch bb begin chdir constraint core-spec cores-per-socket cpu-freq
+		cpus-per-gpu cpus-per-task deadline delay-boot dependency distribution error exclude export extra extra-node-info
+		gpu-bind gpu-freq gpus gpus-per-node gpus-per-socket gpus-per-task gres gres-flags hint job-name
+		kill-on-invalid-dep licenses mail-type mail-user mcs-label mem mem-bind mem-per-cpu mem-per-gpu mincpus network
+		nodelist nodes ntasks ntasks-per-core ntasks-per-gpu ntasks-per-node ntasks-per-socket open-mode output partition
+		prefer priority profile qos reservation segment sockets-per-node switches tasks-per-node thread-spec
+		threads-per-core time tmp tres-bind tres-per-task wait-all-nodes wckey`)
+	withoutValue = strings.Fields(`contiguous exclusive get-user-env nice no-kill no-requeue overcommit oversubscribe
+		propagate reboot requeue spread-job stepmgr use-min-nodes`)
+)
+
+const (
+	notForJob  = "it is about the command sbatch, which the agent runs; remove it"
+	readsFile  = "the file would be read where the agent runs; remove it"
+	ofOtherJob = "the agent could not follow such a job; remove it"
+)
+
+// refused says why Consort cannot obey an option.
+var refused = map[string]string{
+	"array": "write an array as a sweep: remove the line, and run " +
+		"consort run --name NAME --each i=1..10 env SLURM_ARRAY_TASK_ID={i} bash SCRIPT",
+	"clusters":  "a site is one cluster; choose it with --site",
+	"comment":   "the comment names the Consort job; use --label",
+	"input":     "write < FILE after the command that reads it",
+	"signal":    "the batch job has more time than the script, so the signal would come too late; use timeout in the script",
+	"time-min":  "a job gets its whole run limit; remove it",
+	"container": ofOtherJob, "gid": ofOtherJob, "hold": ofOtherJob, "uid": ofOtherJob, "wrap": ofOtherJob,
+	"bbf": readsFile, "export-file": readsFile, "nodefile": readsFile,
+	"parsable": notForJob, "quiet": notForJob, "test-only": notForJob, "verbose": notForJob, "wait": notForJob,
+}
+
+// wholeName returns the option that a name or its beginning means, or "".
+func wholeName(name string) string {
+	all := slices.AppendSeq(slices.Concat(withValue, withoutValue), maps.Keys(refused))
+	if !slices.Contains(all, name) {
+		all = slices.DeleteFunc(all, func(known string) bool { return !strings.HasPrefix(known, name) })
+		if len(all) != 1 {
+			return ""
+		}
+		name = all[0]
+	}
+	if name == "tasks-per-node" {
+		return "ntasks-per-node"
+	}
+	return name
+}
+
+var timeForm = regexp.MustCompile(`^(\d{1,4}-)?\d{1,7}(:\d{1,7}){0,2}$`)
+
+// Seconds reads the value of --time. It returns 0 for no limit, and for a wrong text.
+func Seconds(text string) (seconds int64) {
+	if !timeForm.MatchString(text) {
+		return 0
+	}
+	parts, units := strings.Split(strings.Replace(text, "-", ":", 1), ":"), []int64{86400, 3600, 60, 1}
+	if !strings.Contains(text, "-") {
+		units = units[min(2, len(units)-len(parts)):]
+	}
+	for i, part := range parts {
+		n, _ := strconv.ParseInt(part, 10, 64)
+		seconds += n * units[i]
+	}
+	return (seconds + 59) / 60 * 60 // as Slurm does
+}
+
+var memoryForm = regexp.MustCompile(`^(\d{1,9})(?:([KMGT])I?B?)?$`)
+
+// MiB reads the value of --mem. It returns 0 for all memory of a node, and for a wrong text.
+func MiB(text string) int64 {
+	m := memoryForm.FindStringSubmatch(strings.ToUpper(text))
+	if m == nil {
+		return 0
+	}
+	n, _ := strconv.ParseInt(m[1], 10, 64)
+	return (n<<(10*strings.Index("KMGT", cmp.Or(m[2], "M"))) + 1023) >> 10
+}
+
+var inFileName = regexp.MustCompile(`%\d{0,2}.?`)
+
+// FileName fills in the pattern of --output or --error. It also returns a part that it does not know, or "".
+func FileName(pattern, id, jobName, user, node string) (name, unknown string) {
+	values := map[string]string{
+		"%": "%", "j": id, "J": id, "A": id, "x": jobName, "u": user, "N": node, "n": "0", "t": "0", "s": "batch",
+		"a": "4294967294", // outside an array
+	}
+	name = inFileName.ReplaceAllStringFunc(pattern, func(part string) string {
+		letter := strings.TrimLeft(part[1:], "0123456789")
+		width, _ := strconv.Atoi(part[1 : len(part)-len(letter)])
+		if _, isKnown := values[letter]; !isKnown {
+			unknown = part
+		}
+		return fmt.Sprintf("%0*s", width, values[letter])
+	})
+	return name, unknown
+}

@@ -1,0 +1,70 @@
+package siteapi
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// FeatureSite returns the feature that only one personal site has. Users read it after "it cannot run".
+func FeatureSite(name string) string { return "scripts that use what is at " + name }
+
+// OwnNote begins the notes about what a job has used of its owner's account at a site. Such a job is never reused.
+const OwnNote = "used at its site: "
+
+// IsOwnNote reports whether a note begins with OwnNote.
+func IsOwnNote(note string) bool { return strings.HasPrefix(note, OwnNote) }
+
+// SiteFile describes what a path or a pattern names at a personal site, without reading it.
+type SiteFile struct {
+	Path     string    `json:"path"`
+	Files    int64     `json:"files"` // with those in folders
+	Size     int64     `json:"size"`
+	Modified time.Time `json:"modified,omitzero"` // of the newest; zero: nothing exists
+	Stamp    string    `json:"stamp"`             // changes with each name, size and time
+	Changed  bool      `json:"changed,omitempty"` // while the job waited or ran, as an output does
+}
+
+// MaxDescribed is how many entries of folders a SiteFile covers.
+const MaxDescribed = 20_000
+
+// Text describes the file for the notes of a job.
+func (f SiteFile) Text() string {
+	if f.Modified.IsZero() {
+		return fmt.Sprintf("%q (absent at the start)", f.Path)
+	}
+	files := ""
+	if f.Files != 1 {
+		files = fmt.Sprint(f.Files, " files, ")
+	}
+	return fmt.Sprintf("%q (%s%d bytes, modified %s)", f.Path, files, f.Size, f.Modified.UTC().Format(time.RFC3339))
+}
+
+// FilesPath takes a POST of FileAnswer.
+const FilesPath = "/sites/v1/files"
+
+// MaxFileAnswer is the greatest size in bytes of a FileAnswer.
+const MaxFileAnswer = 12 << 20
+
+// FileQuestion asks a personal site about its files. It answers only if a key for scripts has signed the question.
+type FileQuestion struct {
+	ID        string    `json:"id"`
+	Time      time.Time `json:"time"`               // a site refuses old questions
+	Patterns  []string  `json:"patterns,omitempty"` // to expand, as a shell does; absolute, or below "~"
+	Paths     []string  `json:"paths,omitempty"`    // to describe
+	Key       string    `json:"key"`
+	Signature string    `json:"signature"`
+}
+
+// Content returns what is signed.
+func (q FileQuestion) Content() string {
+	return fmt.Sprintf("%x %d %x %x", q.ID, q.Time.Unix(), q.Patterns, q.Paths)
+}
+
+// FileAnswer answers a FileQuestion, in its order.
+type FileAnswer struct {
+	ID      string     `json:"id"`
+	Problem string     `json:"problem,omitempty"` // why there is no other answer
+	Matches [][]string `json:"matches,omitempty"`
+	Files   []SiteFile `json:"files,omitempty"`
+}
