@@ -99,6 +99,7 @@ type Server struct {
 	providers   []*openid.Provider // at which users can log in
 	definitions *definitions.Service
 	presence    *sites.Presence
+	questions   *sites.Questions
 	siteStatus  *sitestatus.Service
 	sites       *sites.Service
 	attempts    *attempts.Service
@@ -270,8 +271,10 @@ func (s *Server) buildServices(context.Context) error {
 	s.usage = &usage.Service{Log: s.log, State: s.state, Guard: guard, Now: s.log.now}
 	s.definitions = definitions.New(s.log, s.state, s.allFiles, guard)
 	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
+	s.questions = sites.NewQuestions(s.replica, s.hub)
 	s.sites = sites.New(sites.Config{
-		Log: s.log, State: s.state, Guard: guard, Presence: s.presence,
+		Questions: s.questions,
+		Log:       s.log, State: s.state, Guard: guard, Presence: s.presence,
 		WallClock: s.cfg.WallClock, SFTP: s.sftpAddresses,
 	})
 	s.siteStatus = sitestatus.New(sitestatus.Config{
@@ -343,7 +346,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
 		WallClock: s.cfg.WallClock, Progress: s.progress,
-		StayChanges: &s.stayChanges, Needed: s.neededByRows,
+		StayChanges: &s.stayChanges, Needed: s.neededByRows, Questions: s.questions,
 		MostMemory: func(needs *shape.Needs, wanted int64) int64 {
 			return s.scheduler.MostMemory(needs, wanted) // the scheduler is built later
 		},

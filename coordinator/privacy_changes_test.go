@@ -140,6 +140,8 @@ var changes = map[route][]string{
 	{"PUT", "/api/v1/sites/:name/downtime"}:      {`{"end":"2100-01-01T00:00:00Z","reason":"stolen"}`},
 	{"DELETE", "/api/v1/sites/:name/downtime"}:   {""},
 	{"POST", "/api/v1/sites/:name/tests"}:        {""},
+	{"PUT", "/api/v1/personal-sites"}:            {`{"limit":0}`},
+	{"POST", "/api/v1/sites/:name/files"}:        {`{"paths":["/"]}`},
 	{"POST", "/api/v1/scripts/check"}:            {`{"source":"","job":{"values":{"data":["consort:JOB/answer"]}}}`},
 	{"POST", "/api/v1/scripts"}:                  {""},
 	{"POST", "/api/v1/scripts/:name/signatures"}: {`{"requests":[]}`},

@@ -29,6 +29,7 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -105,13 +106,15 @@ type Config struct {
 	Overrun       time.Duration // how late a site may stop a job that is over its run limit; default 5 min
 
 	// Needed returns what the rows of sweeps will use when they get their jobs. Default: nothing.
-	Needed func() (state.Needed, error)
+	Needed    func() (state.Needed, error)
+	Questions *sites.Questions
 }
 
 // Service is safe for concurrent use.
 type Service struct {
-	folders folderMembers
-	sent    sentInputs
+	folders  folderMembers
+	sent     sentInputs
+	arrivals sync.Map // *arrivals by owner
 
 	cfg     Config
 	poll    func(context.Context, sitePoll) (*siteapi.PollResponse, error)
@@ -216,7 +219,7 @@ func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (s
 		fitToLevel(report.GetFacts(), s.cfg.State.Level())
 	}
 	result, err := command.Do(ctx, s.cfg.Log, command.New(command.PrincipalSite+a.Site, body))
-	if errors.Is(err, command.ErrNotFound) {
+	if errors.Is(err, command.ErrNotFound) || ids.IsPersonal(a.Site) && errors.Is(err, command.ErrStale) {
 		err = command.ErrStale // as in openAttempt
 	}
 	if err != nil {
@@ -250,6 +253,9 @@ func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint6
 	}
 	if err != nil {
 		return sftpserver.Lease{}, err
+	}
+	if r := s.arrivalsOf(site, j); r != nil {
+		lease.Count = func(bytes int64) error { return r.setFiles(Attempt{site, job, epoch}, bytes) }
 	}
 	return lease, nil
 }

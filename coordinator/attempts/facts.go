@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"consort/coordinator/command"
+	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
 )
 
-// Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 80 KiB: each
+// Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 105 KiB: each
 // change of an attempt writes its whole record, and a command may write 256 KiB. What honest agents report is shorter.
 const (
 	maxText      = siteapi.MaxFactText
@@ -52,6 +53,12 @@ func facts(f siteapi.Facts) *command.Facts {
 	}
 	for _, note := range first(f.Notes, siteapi.MaxNotes) {
 		c.Notes = append(c.Notes, usertext.Clip(note, siteapi.MaxNote))
+	}
+	for _, s := range first(f.SiteFiles, definition.MaxSitePaths) {
+		c.SiteFiles = append(c.SiteFiles, &command.SiteFile{
+			Path: usertext.Clip(s.Path, definition.MaxSitePath), Files: s.Files, Size: s.Size,
+			ModifiedUs: micros(s.Modified), Stamp: usertext.Clip(s.Stamp, maxName), Changed: s.Changed,
+		})
 	}
 	if f.ExitCode != nil {
 		code := int32(*f.ExitCode)

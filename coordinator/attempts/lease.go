@@ -104,6 +104,9 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 		Created:    time.UnixMicro(j.CreatedUs).UTC(),
 		Resources:  shape.Resources(spec.ResourcesWith(a.RaisedMemory)),
 	}
+	if ids.IsPersonal(a.Site) {
+		l.Row = j.Row
+	}
 	if lost := spec.Retry.GetLost(); lost == "stop" {
 		l.SilenceSeconds = int64(s.cfg.SilenceLimits.For(lost, j.RunLimitSeconds).Seconds())
 	}

@@ -26,10 +26,14 @@ func (s *Service) StoreLog(ctx context.Context, a Attempt, name string, r io.Rea
 	} else if err := CheckStream(name); err != nil && name != siteapi.LogPiece {
 		return siteapi.StoredLog{}, err
 	}
-	if _, _, err := s.openAttempt(ctx, a); err != nil {
+	j, _, err := s.openAttempt(ctx, a)
+	if err != nil {
 		return siteapi.StoredLog{}, err
 	}
-	file, err := s.cfg.Files.Put(ctx, r, limit)
+	if j.Deleted && ids.IsPersonal(a.Site) { // it has no owner whose quota would count
+		return siteapi.StoredLog{}, fmt.Errorf("%w: the job is deleted", command.ErrInvalid)
+	}
+	file, err := s.cfg.Files.Put(ctx, countedLog{r, s.arrivalsOf(a.Site, j), a}, limit)
 	if errors.Is(err, content.ErrTooLarge) {
 		return siteapi.StoredLog{}, fmt.Errorf("%w: %s has at most %d bytes", command.ErrTooLarge, name, limit)
 	}

@@ -1,6 +1,7 @@
 package attempts
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -149,7 +151,8 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 	if part.Part < 0 || part.Part > MaxFiles {
 		return siteapi.Answer{}, fmt.Errorf("%w: part %d", command.ErrInvalid, part.Part)
 	}
-	if _, _, err := s.openAttempt(ctx, a); err != nil {
+	j, _, err := s.openAttempt(ctx, a)
+	if err != nil {
 		return siteapi.Answer{}, err
 	}
 	body := &command.StageManifest{Job: a.Job, Epoch: a.Epoch, Site: a.Site, Part: int32(part.Part)}
@@ -166,7 +169,7 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		}
 		body.Files = append(body.Files, file)
 	}
-	if err := checks.Wait(); err != nil {
+	if err := cmp.Or(checks.Wait(), s.arrivalsOf(a.Site, j).add(a, proto.Size(body))); err != nil {
 		return siteapi.Answer{}, err
 	}
 	answer, err := s.propose(ctx, a, body)
@@ -186,7 +189,9 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 	if err := sftpserver.CheckPath(f.Path); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
-	if f.Stays { // it is not read before the site has sent it
+	if f.Stays && ids.IsPersonal(a.Site) { // it could claim the hash of another user's file
+		return fmt.Errorf("%w: no result can stay at a personal site", command.ErrInvalid)
+	} else if f.Stays { // it is not read before the site has sent it
 		return nil
 	}
 	if f.Proof == "" { // an older agent

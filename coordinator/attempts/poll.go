@@ -62,6 +62,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 			return nil, err
 		}
 		s.cfg.Presence.MarkCompared(site)
+		answer.Questions = s.cfg.Questions.For(site, p.Arrived.Time)
 		// A revoked site gets the reason with its next call.
 		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) {
 			return answer, nil
@@ -92,7 +93,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 
 // hasNews reports whether the answer contains anything that the agent is not doing already.
 func hasNews(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
-	if len(answer.Leases)+len(answer.Forget)+len(answer.Repeat) > 0 {
+	if len(answer.Leases)+len(answer.Forget)+len(answer.Repeat)+len(answer.Questions) > 0 {
 		return true
 	}
 	listed := listedAttempts(r)

@@ -42,7 +42,11 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 
 // Return gives back a lease under which the code never started. The job keeps its place in the queue.
 func (s *Service) Return(ctx context.Context, a Attempt, r siteapi.ReturnRequest) (siteapi.Answer, error) {
-	return s.propose(ctx, a, returnLease(a, r.Reason, false))
+	answer, err := s.propose(ctx, a, returnLease(a, r.Reason, false))
+	if err == nil {
+		s.discardLeftovers(ctx, a)
+	}
+	return answer, err
 }
 
 // returnLease is the command that takes a lease back. With hold, the job then waits for its user.

@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -30,6 +31,8 @@ func (s *Service) resume(ctx context.Context, site, workFolder string, ref sitea
 	case err != nil:
 		s.warn("read whether an attempt can continue", ref, err)
 		return true
+	case ids.IsSiteOfOther(site, job.Owner):
+		return false
 	case ref.Epoch > job.Epoch:
 		return s.resumeUnknown(ctx, site, workFolder, ref, job)
 	case canResume: // it was given up because its site was silent, or had lost the work folder
@@ -54,6 +57,9 @@ func (s *Service) resumeUnknown(
 		needs, err = shape.Of(v, ref.Job)
 		return err
 	})
+	if err == nil && ids.IsPersonal(site) && !s.isReadable(site, j) {
+		return false
+	}
 	if err == nil && needs.MayContinue(s.cfg.Presence.Poll(site)) {
 		err = command.DoIfCurrent(ctx, s.cfg.Log, &command.GrantLeases{
 			Site: site, WorkFolderId: workFolder, Resume: true, Leases: []*command.Lease{{Job: ref.Job, Epoch: ref.Epoch}},
@@ -69,4 +75,10 @@ func (s *Service) reportFor(ctx context.Context, site string, ref siteapi.Attemp
 	return command.DoIfCurrent(ctx, s.cfg.Log, &command.ReportAttempt{
 		Job: ref.Job, Epoch: ref.Epoch, Site: site, State: attemptState,
 	})
+}
+
+// isReadable reports whether a personal site may read the code of a job of its owner.
+func (s *Service) isReadable(site string, j *state.Job) bool {
+	_, _, err := s.cfg.Definitions.ForSite(site, j.Definition+"@"+j.DefinitionVersion)
+	return err == nil || ids.IsScript(j.Definition)
 }

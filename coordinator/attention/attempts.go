@@ -13,6 +13,7 @@ import (
 
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
@@ -90,6 +91,9 @@ func NewAttempts() *Attempts {
 
 // Ended takes an attempt of a code that has ended, and the owner of its job. It does not block.
 func (a *Attempts) Ended(code, owner string, ended *state.Attempt) {
+	if ids.IsPersonal(ended.Site) {
+		return
+	}
 	if a.counting.Load() {
 		a.count(ended)
 	}

@@ -264,7 +264,7 @@ func (s *Service) waitingSince() time.Time {
 	const atOnce = 100
 	for jobs := s.cfg.State.Queued(0, atOnce); len(jobs) > 0; jobs = s.cfg.State.Queued(jobs[len(jobs)-1].QueuedUs, atOnce) {
 		for _, j := range jobs {
-			if j.Owner != siteapi.TestOwner {
+			if j.Owner != siteapi.TestOwner && !s.waitsForOwnSite(j) {
 				return time.UnixMicro(j.QueuedUs)
 			}
 		}

@@ -2,17 +2,19 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 )
 
-// SiteCounts counts the sites that are enrolled and not revoked. Each is in one state.
+// SiteCounts counts the shared sites that are enrolled and not revoked. Each is in one state.
 type SiteCounts struct {
 	Online  int // and takes jobs
 	Blocked int // online, but takes no jobs because of a problem
@@ -31,7 +33,7 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 	})
 	failing := s.cfg.Attempts.lines(s.cfg.Now())
 	for _, site := range all {
-		if site.EnrolledUs == 0 || site.RevokedUs > 0 {
+		if site.EnrolledUs == 0 || site.RevokedUs > 0 || site.Owner != "" {
 			continue
 		}
 		status := s.cfg.Presence.Status(site.Name)
@@ -165,4 +167,20 @@ func testLines(site *state.Site) (lines []userapi.Attention) {
 // oneLine returns the start of a text from a site, without line breaks.
 func oneLine(text string) string {
 	return usertext.Shorten(strings.Join(strings.Fields(text), " "), 300)
+}
+
+// waitsForOwnSite reports whether a job asks only for personal sites of its owner.
+func (s *Service) waitsForOwnSite(j *state.ActiveJob) bool {
+	own := s.cfg.State.Accounts().User(j.Owner).GetSites()
+	var wanted []string
+	if len(own) > 0 {
+		_ = s.cfg.State.View(func(v *state.View) error { // the job may have been deleted
+			spec, err := v.Spec(j.ID)
+			wanted = spec.GetSiteChoice().GetWanted()
+			return err
+		})
+	}
+	return len(wanted) > 0 && !slices.ContainsFunc(wanted, func(name string) bool {
+		return !slices.Contains(own, ids.PersonalSite(j.Owner, ids.ShortSite(name)))
+	})
 }

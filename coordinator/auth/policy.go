@@ -123,6 +123,9 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if o.kind == definitionObject && ids.IsScript(o.name) && !g.mayUseScript(p, a, o.name) {
 		return ErrForbidden
 	}
+	if a == UseSite && ids.IsSiteOfOther(o.name, p.Owner()) { // not even an operator
+		return ErrForbidden
+	}
 	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
 		return ErrForbidden
 	}
@@ -148,6 +151,10 @@ func (g *Guard) MayReadVersion(p Principal, name, version string) bool {
 // SiteReads returns a function that decides whether a site may read and run a version of a definition. It is nil if the
 // site may read all: sites need grants only after the migration has given them to the sites that run such codes.
 func (g *Guard) SiteReads(v *state.View, site string) (func(name, version string) bool, error) {
+	if ids.IsPersonal(site) {
+		record, err := v.Site(site)
+		return g.OwnerReads(record.GetOwner()), err
+	}
 	if step, err := v.MigrationStep(); err != nil || step != state.Migration_FINISHED || site == g.cfg.OwnSite {
 		return nil, err
 	}
@@ -257,7 +264,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ManageDefinition, ReadDrafts:
 		return user.has(state.RoleAuthor + o.name)
 	case ManageSite:
-		return user.has(state.RoleSiteAdmin + o.name)
+		return user.has(state.RoleSiteAdmin+o.name) || !auditor && g.hasScripts(p) && ids.IsSiteOf(o.name, p.Owner())
 	case ReadAttention:
 		return auditor || user.has(state.RoleSiteAdmin+o.name) ||
 			o.kind == clusterObject && user != nil && slices.ContainsFunc(user.Roles, isSiteAdminRole)

@@ -328,7 +328,7 @@ func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeStay_Change.Descriptor instead.
 func (ChangeStay_Change) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60, 0}
 }
 
 type SetAccess_Kind int32
@@ -374,7 +374,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
 }
 
 type Value_Type int32
@@ -426,7 +426,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -481,7 +481,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -575,6 +575,7 @@ type Command struct {
 	//	*Command_DeletePackages
 	//	*Command_SignScript
 	//	*Command_ExpireScript
+	//	*Command_LimitPersonalSites
 	//	*Command_ResolveJob
 	//	*Command_GatherRows
 	//	*Command_HoldSweepFiles
@@ -1335,6 +1336,15 @@ func (x *Command) GetExpireScript() *ExpireScript {
 	return nil
 }
 
+func (x *Command) GetLimitPersonalSites() *LimitPersonalSites {
+	if x != nil {
+		if x, ok := x.Body.(*Command_LimitPersonalSites); ok {
+			return x.LimitPersonalSites
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetResolveJob() *ResolveJob {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ResolveJob); ok {
@@ -1788,6 +1798,10 @@ type Command_ExpireScript struct {
 	ExpireScript *ExpireScript `protobuf:"bytes,691,opt,name=expire_script,json=expireScript,proto3,oneof"`
 }
 
+type Command_LimitPersonalSites struct {
+	LimitPersonalSites *LimitPersonalSites `protobuf:"bytes,700,opt,name=limit_personal_sites,json=limitPersonalSites,proto3,oneof"`
+}
+
 type Command_ResolveJob struct {
 	ResolveJob *ResolveJob `protobuf:"bytes,150,opt,name=resolve_job,json=resolveJob,proto3,oneof"`
 }
@@ -2003,6 +2017,8 @@ func (*Command_DeletePackages) isCommand_Body() {}
 func (*Command_SignScript) isCommand_Body() {}
 
 func (*Command_ExpireScript) isCommand_Body() {}
+
+func (*Command_LimitPersonalSites) isCommand_Body() {}
 
 func (*Command_ResolveJob) isCommand_Body() {}
 
@@ -6120,6 +6136,7 @@ type Facts struct {
 	Configs       []*Config              `protobuf:"bytes,17,rep,name=configs,proto3" json:"configs,omitempty"`
 	AcceptedUs    int64                  `protobuf:"varint,18,opt,name=accepted_us,json=acceptedUs,proto3" json:"accepted_us,omitempty"` // the site got the lease and began with the staging
 	Notes         []string               `protobuf:"bytes,19,rep,name=notes,proto3" json:"notes,omitempty"`                              // what was left out, renamed, cut or ended
+	SiteFiles     []*SiteFile            `protobuf:"bytes,700,rep,name=site_files,json=siteFiles,proto3" json:"site_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6287,6 +6304,98 @@ func (x *Facts) GetNotes() []string {
 	return nil
 }
 
+func (x *Facts) GetSiteFiles() []*SiteFile {
+	if x != nil {
+		return x.SiteFiles
+	}
+	return nil
+}
+
+// SiteFile is siteapi.SiteFile.
+type SiteFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Files         int64                  `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	ModifiedUs    int64                  `protobuf:"varint,4,opt,name=modified_us,json=modifiedUs,proto3" json:"modified_us,omitempty"`
+	Stamp         string                 `protobuf:"bytes,5,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	Changed       bool                   `protobuf:"varint,6,opt,name=changed,proto3" json:"changed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteFile) Reset() {
+	*x = SiteFile{}
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteFile) ProtoMessage() {}
+
+func (x *SiteFile) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteFile.ProtoReflect.Descriptor instead.
+func (*SiteFile) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *SiteFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SiteFile) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *SiteFile) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *SiteFile) GetModifiedUs() int64 {
+	if x != nil {
+		return x.ModifiedUs
+	}
+	return 0
+}
+
+func (x *SiteFile) GetStamp() string {
+	if x != nil {
+		return x.Stamp
+	}
+	return ""
+}
+
+func (x *SiteFile) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
 // ReportAttempt reports the state of an open attempt. An earlier state than the stored one is ignored.
 type ReportAttempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6301,7 +6410,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6313,7 +6422,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6326,7 +6435,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -6383,7 +6492,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6395,7 +6504,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6408,7 +6517,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *File) GetOutput() string {
@@ -6495,7 +6604,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6507,7 +6616,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6520,7 +6629,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -6578,7 +6687,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6590,7 +6699,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6603,7 +6712,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Output) GetId() string {
@@ -6701,7 +6810,7 @@ type Stay struct {
 
 func (x *Stay) Reset() {
 	*x = Stay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6713,7 +6822,7 @@ func (x *Stay) String() string {
 func (*Stay) ProtoMessage() {}
 
 func (x *Stay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6726,7 +6835,7 @@ func (x *Stay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stay.ProtoReflect.Descriptor instead.
 func (*Stay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Stay) GetDigest() string {
@@ -6805,7 +6914,7 @@ type ChangeStay struct {
 
 func (x *ChangeStay) Reset() {
 	*x = ChangeStay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6817,7 +6926,7 @@ func (x *ChangeStay) String() string {
 func (*ChangeStay) ProtoMessage() {}
 
 func (x *ChangeStay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6830,7 +6939,7 @@ func (x *ChangeStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeStay.ProtoReflect.Descriptor instead.
 func (*ChangeStay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ChangeStay) GetJob() string {
@@ -6877,7 +6986,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +6998,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +7011,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Commit) GetJob() string {
@@ -6973,7 +7082,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6985,7 +7094,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6998,7 +7107,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -7110,7 +7219,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7122,7 +7231,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7135,7 +7244,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Stop) GetManifest() *Manifest {
@@ -7165,7 +7274,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7177,7 +7286,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7190,7 +7299,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Checkpoint) GetEpoch() uint64 {
@@ -7235,7 +7344,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7247,7 +7356,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7260,7 +7369,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -7313,7 +7422,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7325,7 +7434,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7338,7 +7447,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -7391,13 +7500,14 @@ type AddSite struct {
 	TokenSha256   []byte                 `protobuf:"bytes,2,opt,name=token_sha256,json=tokenSha256,proto3" json:"token_sha256,omitempty"`
 	LifeSeconds   int64                  `protobuf:"varint,3,opt,name=life_seconds,json=lifeSeconds,proto3" json:"life_seconds,omitempty"` // of the token, from the entry's time
 	Title         string                 `protobuf:"bytes,4,opt,name=title,proto3" json:"title,omitempty"`
+	Owner         string                 `protobuf:"bytes,700,opt,name=owner,proto3" json:"owner,omitempty"` // of a personal site
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7409,7 +7519,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7422,7 +7532,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AddSite) GetName() string {
@@ -7453,6 +7563,58 @@ func (x *AddSite) GetTitle() string {
 	return ""
 }
 
+func (x *AddSite) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+// LimitPersonalSites sets how many sites each user may have. With 0, those that exist get no jobs.
+type LimitPersonalSites struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limit         int32                  `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitPersonalSites) Reset() {
+	*x = LimitPersonalSites{}
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitPersonalSites) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitPersonalSites) ProtoMessage() {}
+
+func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitPersonalSites.ProtoReflect.Descriptor instead.
+func (*LimitPersonalSites) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *LimitPersonalSites) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
 // EnrolSite uses the token to enrol a public key.
 type EnrolSite struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7465,7 +7627,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7477,7 +7639,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7490,7 +7652,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -7524,7 +7686,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7698,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7711,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -7571,7 +7733,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7583,7 +7745,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7596,7 +7758,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -7631,7 +7793,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7643,7 +7805,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7656,7 +7818,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -7684,7 +7846,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7696,7 +7858,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7709,7 +7871,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -7737,7 +7899,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7749,7 +7911,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7762,7 +7924,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Announcement) GetText() string {
@@ -7791,7 +7953,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7803,7 +7965,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7816,7 +7978,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StartTests) GetSite() string {
@@ -7856,7 +8018,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7868,7 +8030,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7881,7 +8043,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *EndTests) GetSite() string {
@@ -7943,7 +8105,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7955,7 +8117,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7968,7 +8130,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -7989,7 +8151,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8001,7 +8163,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8014,7 +8176,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -8042,7 +8204,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8054,7 +8216,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8067,7 +8229,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -8100,7 +8262,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8112,7 +8274,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8125,7 +8287,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Retract) GetEntity() string {
@@ -8166,7 +8328,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8178,7 +8340,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8191,7 +8353,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -8211,7 +8373,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8223,7 +8385,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8236,7 +8398,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Names) GetNames() []string {
@@ -8265,7 +8427,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8277,7 +8439,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8290,7 +8452,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SaveUser) GetName() string {
@@ -8375,7 +8537,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8387,7 +8549,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8400,7 +8562,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -8474,7 +8636,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8486,7 +8648,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8499,7 +8661,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -8565,7 +8727,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8577,7 +8739,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8590,7 +8752,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AddToken) GetId() string {
@@ -8682,7 +8844,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8694,7 +8856,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8707,7 +8869,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -8735,7 +8897,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8747,7 +8909,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8760,7 +8922,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -8792,7 +8954,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8804,7 +8966,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8817,7 +8979,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -8875,7 +9037,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8887,7 +9049,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8900,7 +9062,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -8942,7 +9104,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8954,7 +9116,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8967,7 +9129,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -8996,7 +9158,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9008,7 +9170,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9021,7 +9183,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -9058,7 +9220,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9070,7 +9232,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9083,7 +9245,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -9133,7 +9295,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9145,7 +9307,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9158,7 +9320,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *StartSession) GetId() string {
@@ -9235,7 +9397,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9247,7 +9409,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9260,7 +9422,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -9288,7 +9450,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9300,7 +9462,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9313,7 +9475,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -9336,7 +9498,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9348,7 +9510,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9361,7 +9523,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -9403,7 +9565,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9415,7 +9577,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9428,7 +9590,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Notice) GetJob() string {
@@ -9458,7 +9620,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9470,7 +9632,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9483,7 +9645,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -9518,7 +9680,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9530,7 +9692,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9543,7 +9705,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -9574,7 +9736,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9586,7 +9748,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9599,7 +9761,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ShareJob) GetId() string {
@@ -9651,7 +9813,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9663,7 +9825,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9676,7 +9838,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *AddLink) GetJob() string {
@@ -9725,7 +9887,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9737,7 +9899,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9750,7 +9912,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -9782,7 +9944,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9794,7 +9956,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9807,7 +9969,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -9856,7 +10018,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9868,7 +10030,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9881,7 +10043,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PutFirst) GetId() string {
@@ -9911,7 +10073,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9923,7 +10085,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9936,7 +10098,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Value) GetName() string {
@@ -9981,7 +10143,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9993,7 +10155,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10006,7 +10168,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -10056,7 +10218,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10068,7 +10230,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10081,7 +10243,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -10117,7 +10279,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10129,7 +10291,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10142,7 +10304,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -10180,7 +10342,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10192,7 +10354,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10205,7 +10367,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -10264,7 +10426,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10276,7 +10438,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10289,7 +10451,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -10436,7 +10598,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10448,7 +10610,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10461,7 +10623,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -10538,7 +10700,7 @@ type SweepLimits struct {
 
 func (x *SweepLimits) Reset() {
 	*x = SweepLimits{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10550,7 +10712,7 @@ func (x *SweepLimits) String() string {
 func (*SweepLimits) ProtoMessage() {}
 
 func (x *SweepLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10563,7 +10725,7 @@ func (x *SweepLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
 func (*SweepLimits) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SweepLimits) GetParallel() uint32 {
@@ -10590,7 +10752,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10602,7 +10764,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10615,7 +10777,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *PassSweep) GetId() string {
@@ -10639,7 +10801,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10651,7 +10813,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10664,7 +10826,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ResetRows) GetId() string {
@@ -10707,7 +10869,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10719,7 +10881,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10732,7 +10894,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *StartRows) GetId() string {
@@ -10768,7 +10930,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10780,7 +10942,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10793,7 +10955,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -10828,7 +10990,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10840,7 +11002,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10853,7 +11015,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -10897,7 +11059,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10909,7 +11071,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10922,7 +11084,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -11041,7 +11203,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11053,7 +11215,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11066,7 +11228,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -11095,7 +11257,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11107,7 +11269,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11120,7 +11282,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *StageImport) GetJob() string {
@@ -11156,7 +11318,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11168,7 +11330,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11181,7 +11343,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -11219,7 +11381,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11231,7 +11393,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11244,7 +11406,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ImportUser) GetName() string {
@@ -11288,7 +11450,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11300,7 +11462,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11313,7 +11475,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *FormerUser) GetName() string {
@@ -11356,7 +11518,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11368,7 +11530,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11381,7 +11543,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -11417,7 +11579,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11429,7 +11591,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11442,7 +11604,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -11477,7 +11639,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11489,7 +11651,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11502,7 +11664,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -11531,7 +11693,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11543,7 +11705,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11556,7 +11718,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -11585,7 +11747,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11597,7 +11759,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11610,7 +11772,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SignScript) GetName() string {
@@ -11646,7 +11808,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11658,7 +11820,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11671,7 +11833,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -11706,7 +11868,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11718,7 +11880,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11731,7 +11893,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -11766,7 +11928,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11778,7 +11940,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11791,7 +11953,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -11825,7 +11987,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11837,7 +11999,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11850,7 +12012,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -11906,7 +12068,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xb44\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\x975\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -12011,7 +12173,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0fdelete_packages\x18\xaa\x05 \x01(\v2\".consort.command.v1.DeletePackagesB\x04\x80\xb5\x18\fH\x00R\x0edeletePackages\x12H\n" +
 	"\vsign_script\x18\xb2\x05 \x01(\v2\x1e.consort.command.v1.SignScriptB\x04\x80\xb5\x18\fH\x00R\n" +
 	"signScript\x12N\n" +
-	"\rexpire_script\x18\xb3\x05 \x01(\v2 .consort.command.v1.ExpireScriptB\x04\x80\xb5\x18\fH\x00R\fexpireScript\x12H\n" +
+	"\rexpire_script\x18\xb3\x05 \x01(\v2 .consort.command.v1.ExpireScriptB\x04\x80\xb5\x18\fH\x00R\fexpireScript\x12a\n" +
+	"\x14limit_personal_sites\x18\xbc\x05 \x01(\v2&.consort.command.v1.LimitPersonalSitesB\x04\x80\xb5\x18\fH\x00R\x12limitPersonalSites\x12H\n" +
 	"\vresolve_job\x18\x96\x01 \x01(\v2\x1e.consort.command.v1.ResolveJobB\x04\x80\xb5\x18\vH\x00R\n" +
 	"resolveJob\x12H\n" +
 	"\vgather_rows\x18\x97\x01 \x01(\v2\x1e.consort.command.v1.GatherRowsB\x04\x80\xb5\x18\vH\x00R\n" +
@@ -12447,7 +12610,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb9\x05\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xfd\x05\n" +
 	"\x05Facts\x12!\n" +
 	"\fbatch_system\x18\x01 \x01(\tR\vbatchSystem\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x12\n" +
@@ -12470,9 +12633,19 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\aconfigs\x18\x11 \x03(\v2\x1a.consort.command.v1.ConfigR\aconfigs\x12\x1f\n" +
 	"\vaccepted_us\x18\x12 \x01(\x03R\n" +
 	"acceptedUs\x12\x1a\n" +
-	"\x05notes\x18\x13 \x03(\tB\x04\x80\xb5\x18\vR\x05notesB\f\n" +
+	"\x05notes\x18\x13 \x03(\tB\x04\x80\xb5\x18\vR\x05notes\x12B\n" +
 	"\n" +
-	"_exit_code\"\x92\x01\n" +
+	"site_files\x18\xbc\x05 \x03(\v2\x1c.consort.command.v1.SiteFileB\x04\x80\xb5\x18\fR\tsiteFilesB\f\n" +
+	"\n" +
+	"_exit_code\"\x99\x01\n" +
+	"\bSiteFile\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1f\n" +
+	"\vmodified_us\x18\x04 \x01(\x03R\n" +
+	"modifiedUs\x12\x14\n" +
+	"\x05stamp\x18\x05 \x01(\tR\x05stamp\x12\x18\n" +
+	"\achanged\x18\x06 \x01(\bR\achanged\"\x92\x01\n" +
 	"\rReportAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -12590,12 +12763,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bfragment\x18\x05 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\x12<\n" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\v2\x1c.consort.command.v1.ManifestR\n" +
-	"incomplete\"y\n" +
+	"incomplete\"\x96\x01\n" +
 	"\aAddSite\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\ftoken_sha256\x18\x02 \x01(\fR\vtokenSha256\x12!\n" +
 	"\flife_seconds\x18\x03 \x01(\x03R\vlifeSeconds\x12\x14\n" +
-	"\x05title\x18\x04 \x01(\tR\x05title\"a\n" +
+	"\x05title\x18\x04 \x01(\tR\x05title\x12\x1b\n" +
+	"\x05owner\x18\xbc\x05 \x01(\tB\x04\x80\xb5\x18\fR\x05owner\"*\n" +
+	"\x12LimitPersonalSites\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x05R\x05limit\"a\n" +
 	"\tEnrolSite\x12!\n" +
 	"\ftoken_sha256\x18\x01 \x01(\fR\vtokenSha256\x12\x1d\n" +
 	"\n" +
@@ -13000,7 +13176,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 132)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 134)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -13064,86 +13240,88 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*Software)(nil),                      // 59: consort.command.v1.Software
 	(*Config)(nil),                        // 60: consort.command.v1.Config
 	(*Facts)(nil),                         // 61: consort.command.v1.Facts
-	(*ReportAttempt)(nil),                 // 62: consort.command.v1.ReportAttempt
-	(*File)(nil),                          // 63: consort.command.v1.File
-	(*StageManifest)(nil),                 // 64: consort.command.v1.StageManifest
-	(*Output)(nil),                        // 65: consort.command.v1.Output
-	(*Stay)(nil),                          // 66: consort.command.v1.Stay
-	(*ChangeStay)(nil),                    // 67: consort.command.v1.ChangeStay
-	(*Commit)(nil),                        // 68: consort.command.v1.Commit
-	(*FailAttempt)(nil),                   // 69: consort.command.v1.FailAttempt
-	(*Stop)(nil),                          // 70: consort.command.v1.Stop
-	(*Checkpoint)(nil),                    // 71: consort.command.v1.Checkpoint
-	(*Manifest)(nil),                      // 72: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),                  // 73: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                       // 74: consort.command.v1.AddSite
-	(*EnrolSite)(nil),                     // 75: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),                    // 76: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                      // 77: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),                  // 78: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),                // 79: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),                  // 80: consort.command.v1.Announcement
-	(*StartTests)(nil),                    // 81: consort.command.v1.StartTests
-	(*EndTests)(nil),                      // 82: consort.command.v1.EndTests
-	(*RequestTests)(nil),                  // 83: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),                 // 84: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),                // 85: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                       // 86: consort.command.v1.Retract
-	(*MarkSeen)(nil),                      // 87: consort.command.v1.MarkSeen
-	(*Names)(nil),                         // 88: consort.command.v1.Names
-	(*SaveUser)(nil),                      // 89: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),                 // 90: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),                     // 91: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                      // 92: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),            // 93: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),                   // 94: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),                     // 95: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),                   // 96: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),                   // 97: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),                    // 98: consort.command.v1.InviteUser
-	(*SetPassword)(nil),                   // 99: consort.command.v1.SetPassword
-	(*StartSession)(nil),                  // 100: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),                // 101: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),                   // 102: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),                  // 103: consort.command.v1.MarkNotified
-	(*Notice)(nil),                        // 104: consort.command.v1.Notice
-	(*SetWebhook)(nil),                    // 105: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),                     // 106: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                      // 107: consort.command.v1.ShareJob
-	(*AddLink)(nil),                       // 108: consort.command.v1.AddLink
-	(*RevokeLink)(nil),                    // 109: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 110: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 111: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 112: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 113: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 114: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 115: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 116: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 117: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 118: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 119: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 120: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 121: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 122: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 123: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 124: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 125: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 126: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 127: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 128: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 129: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 130: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 131: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 132: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 133: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 134: consort.command.v1.FolderPart
-	(*SignScript)(nil),                    // 135: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 136: consort.command.v1.ExpireScript
-	(*ResetRows_Row)(nil),                 // 137: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 138: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 139: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 140: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 141: google.protobuf.EnumValueOptions
+	(*SiteFile)(nil),                      // 62: consort.command.v1.SiteFile
+	(*ReportAttempt)(nil),                 // 63: consort.command.v1.ReportAttempt
+	(*File)(nil),                          // 64: consort.command.v1.File
+	(*StageManifest)(nil),                 // 65: consort.command.v1.StageManifest
+	(*Output)(nil),                        // 66: consort.command.v1.Output
+	(*Stay)(nil),                          // 67: consort.command.v1.Stay
+	(*ChangeStay)(nil),                    // 68: consort.command.v1.ChangeStay
+	(*Commit)(nil),                        // 69: consort.command.v1.Commit
+	(*FailAttempt)(nil),                   // 70: consort.command.v1.FailAttempt
+	(*Stop)(nil),                          // 71: consort.command.v1.Stop
+	(*Checkpoint)(nil),                    // 72: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                      // 73: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),                  // 74: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                       // 75: consort.command.v1.AddSite
+	(*LimitPersonalSites)(nil),            // 76: consort.command.v1.LimitPersonalSites
+	(*EnrolSite)(nil),                     // 77: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),                    // 78: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                      // 79: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),                  // 80: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),                // 81: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),                  // 82: consort.command.v1.Announcement
+	(*StartTests)(nil),                    // 83: consort.command.v1.StartTests
+	(*EndTests)(nil),                      // 84: consort.command.v1.EndTests
+	(*RequestTests)(nil),                  // 85: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),                 // 86: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),                // 87: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                       // 88: consort.command.v1.Retract
+	(*MarkSeen)(nil),                      // 89: consort.command.v1.MarkSeen
+	(*Names)(nil),                         // 90: consort.command.v1.Names
+	(*SaveUser)(nil),                      // 91: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),                 // 92: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),                     // 93: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                      // 94: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),            // 95: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),                   // 96: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),                     // 97: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),                   // 98: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),                   // 99: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),                    // 100: consort.command.v1.InviteUser
+	(*SetPassword)(nil),                   // 101: consort.command.v1.SetPassword
+	(*StartSession)(nil),                  // 102: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),                // 103: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),                   // 104: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),                  // 105: consort.command.v1.MarkNotified
+	(*Notice)(nil),                        // 106: consort.command.v1.Notice
+	(*SetWebhook)(nil),                    // 107: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),                     // 108: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                      // 109: consort.command.v1.ShareJob
+	(*AddLink)(nil),                       // 110: consort.command.v1.AddLink
+	(*RevokeLink)(nil),                    // 111: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),                     // 112: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 113: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 114: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 115: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 116: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 117: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 118: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 119: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 120: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 121: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 122: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 123: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 124: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 125: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 126: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 127: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),                  // 128: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 129: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 130: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 131: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 132: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 133: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 134: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 135: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 136: consort.command.v1.FolderPart
+	(*SignScript)(nil),                    // 137: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 138: consort.command.v1.ExpireScript
+	(*ResetRows_Row)(nil),                 // 139: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 140: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 141: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 142: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 143: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -13166,167 +13344,169 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	47,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
 	48,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
 	49,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	62,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	64,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	68,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	69,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	73,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	63,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	65,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	69,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	70,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	74,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
 	54,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	74,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	75,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	76,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	78,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	79,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	80,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	81,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	82,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	83,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	84,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	85,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	75,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	77,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	78,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	80,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	81,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	82,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	83,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	84,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	85,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	86,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	87,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	67,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	113, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	114, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	115, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	86,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	87,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	89,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	90,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	91,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	92,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	94,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	95,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	99,  // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	100, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	101, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	98,  // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	107, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	108, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	109, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	96,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	97,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	102, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	103, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	105, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	106, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	110, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	111, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	68,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	115, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	116, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	117, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	88,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	89,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	91,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	92,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	93,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	94,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	96,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	97,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	101, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	102, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	103, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	100, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	109, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	110, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	111, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	98,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	99,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	104, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	105, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	107, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	108, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	112, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	113, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	131, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	132, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	133, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	135, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	136, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	31,  // 74: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	32,  // 75: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	116, // 76: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	117, // 77: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	118, // 78: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	120, // 79: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	121, // 80: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	122, // 81: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	51,  // 82: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	52,  // 83: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	93,  // 84: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	124, // 85: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	127, // 86: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	129, // 87: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	19,  // 88: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	39,  // 89: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	40,  // 90: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 91: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	128, // 92: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	12,  // 93: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 94: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	21,  // 95: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	28,  // 96: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	134, // 97: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
-	2,   // 98: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 99: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	33,  // 100: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	30,  // 101: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	29,  // 102: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	29,  // 103: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	63,  // 104: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 105: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 106: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 107: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 108: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 109: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 110: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 111: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	123, // 112: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	28,  // 113: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 114: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 115: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 116: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	53,  // 117: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	50,  // 118: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	55,  // 119: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	56,  // 120: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	57,  // 121: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	59,  // 122: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	60,  // 123: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	61,  // 124: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	63,  // 125: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	66,  // 126: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 127: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	63,  // 128: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	72,  // 129: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 130: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 131: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 132: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 133: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 134: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	70,  // 135: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 136: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	72,  // 137: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	71,  // 138: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	65,  // 139: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	112, // 140: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 141: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 142: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	72,  // 143: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 144: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 145: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	88,  // 146: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	88,  // 147: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 148: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	104, // 149: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 150: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 151: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	63,  // 152: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	63,  // 153: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	63,  // 154: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 155: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	119, // 156: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	107, // 157: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	119, // 158: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	137, // 159: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 160: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	138, // 161: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	125, // 162: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 163: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 164: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	65,  // 165: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	126, // 166: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	63,  // 167: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	126, // 168: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 169: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	130, // 170: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	92,  // 171: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	63,  // 172: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	139, // 173: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	140, // 174: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	141, // 175: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	176, // [176:176] is the sub-list for method output_type
-	176, // [176:176] is the sub-list for method input_type
-	176, // [176:176] is the sub-list for extension type_name
-	174, // [174:176] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	133, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	134, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	135, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	137, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	138, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	76,  // 74: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	31,  // 75: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	32,  // 76: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	118, // 77: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	119, // 78: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	120, // 79: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	122, // 80: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	123, // 81: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	124, // 82: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	51,  // 83: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	52,  // 84: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	95,  // 85: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	126, // 86: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	129, // 87: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	131, // 88: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	19,  // 89: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	39,  // 90: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	40,  // 91: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 92: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	130, // 93: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	12,  // 94: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 95: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	21,  // 96: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	28,  // 97: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	136, // 98: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	2,   // 99: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 100: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	33,  // 101: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	30,  // 102: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	29,  // 103: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	29,  // 104: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	64,  // 105: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 106: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	38,  // 107: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 108: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 109: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 110: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	37,  // 111: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 112: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	125, // 113: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	28,  // 114: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 115: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 116: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	41,  // 117: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	53,  // 118: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	50,  // 119: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	55,  // 120: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	56,  // 121: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	57,  // 122: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	59,  // 123: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	60,  // 124: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	62,  // 125: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	61,  // 126: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	64,  // 127: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	67,  // 128: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 129: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	64,  // 130: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	73,  // 131: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 132: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 133: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 134: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 135: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	73,  // 136: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	71,  // 137: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 138: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	73,  // 139: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	72,  // 140: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	66,  // 141: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	114, // 142: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 143: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 144: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	73,  // 145: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	79,  // 146: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 147: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	90,  // 148: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	90,  // 149: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 150: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	106, // 151: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 152: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 153: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	64,  // 154: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	64,  // 155: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	64,  // 156: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 157: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	121, // 158: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	109, // 159: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	121, // 160: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	139, // 161: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 162: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	140, // 163: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	127, // 164: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 165: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 166: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	66,  // 167: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	128, // 168: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	64,  // 169: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	128, // 170: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 171: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	132, // 172: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	94,  // 173: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	64,  // 174: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	141, // 175: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	142, // 176: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	143, // 177: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	178, // [178:178] is the sub-list for method output_type
+	178, // [178:178] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	176, // [176:178] is the sub-list for extension extendee
+	0,   // [0:176] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -13409,6 +13589,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeletePackages)(nil),
 		(*Command_SignScript)(nil),
 		(*Command_ExpireScript)(nil),
+		(*Command_LimitPersonalSites)(nil),
 		(*Command_ResolveJob)(nil),
 		(*Command_GatherRows)(nil),
 		(*Command_HoldSweepFiles)(nil),
@@ -13430,19 +13611,19 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[81].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[95].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[109].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[110].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[85].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[97].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[111].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[112].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[113].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   132,
+			NumMessages:   134,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -32,6 +32,11 @@ func (c *Command) NeededLevel() uint32 {
 	if c.hasValueOfSecondRelease() {
 		needed = max(needed, LevelSecondRelease)
 	}
+	for _, choice := range []*SiteChoice{c.GetCreateJob().GetSiteChoice(), c.GetUpdateJob().GetSiteChoice()} {
+		if slices.ContainsFunc(slices.Concat(choice.GetWanted(), choice.GetAvoided()), ids.IsPersonal) {
+			needed = max(needed, LevelThirdRelease)
+		}
+	}
 	return needed
 }
 

@@ -45,9 +45,15 @@ type Site struct {
 // AddSite adds and enrols a site.
 func (n *Node) AddSite(name string) *Site {
 	n.t.Helper()
-	body, _ := json.Marshal(userapi.AddSite{Name: name})
+	return n.AddSiteAs(Operator, userapi.AddSite{Name: name})
+}
+
+// AddSiteAs is AddSite for the user of a token.
+func (n *Node) AddSiteAs(token string, site userapi.AddSite) *Site {
+	n.t.Helper()
+	body, _ := json.Marshal(site)
 	a := n.Do(Request{
-		Method: http.MethodPost, Path: "/api/v1/sites", Token: Operator, Type: "application/json",
+		Method: http.MethodPost, Path: "/api/v1/sites", Token: token, Type: "application/json",
 		Body: bytes.NewReader(body),
 	})
 	var invitation userapi.Invitation
@@ -60,7 +66,7 @@ func (n *Node) AddSite(name string) *Site {
 	}
 	s := &Site{node: n, t: n.t, key: private, boot: ids.NewKey(), Clock: time.Now}
 	s.call(siteapi.EnrolPath, siteapi.EnrolRequest{
-		Protocol: siteapi.Protocol, Token: invitation.Token, PublicKey: public, Site: name, Version: "test",
+		Protocol: siteapi.Protocol, Token: invitation.Token, PublicKey: public, Site: invitation.Site, Version: "test",
 	}, &s.Enrolment)
 	return s
 }

@@ -96,7 +96,7 @@ func setServer(c *command.Credential, endpoint, region string) error {
 func siteNames(given []string) ([]string, error) {
 	var names []string
 	for _, name := range given {
-		if name = usertext.Trim(name); !ids.ValidName(name) {
+		if name = usertext.Trim(name); !ids.ValidSite(name) {
 			return nil, invalid("a site has a name of lower-case letters, digits and hyphens; see consort site ls")
 		}
 		names = append(names, name)

@@ -73,7 +73,7 @@ func (h *Housekeeper) readMigration() (step state.Migration_Step, awaited []stri
 		}
 		sites, err := v.Sites()
 		for _, s := range sites {
-			if s.EnrolledUs > 0 && s.RevokedUs == 0 {
+			if s.Owner == "" && s.EnrolledUs > 0 && s.RevokedUs == 0 {
 				awaited = append(awaited, s.Name)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
@@ -147,7 +148,7 @@ func (s *Service) reusable(v *state.View, p auth.Principal, id string) (*state.J
 	if err != nil || uws.Phase(j.Phase) != uws.Completed || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil {
 		return nil, ignoreNotFound(err)
 	}
-	if known, err := s.mayReadInputs(v, p, j); err != nil || !known {
+	if known, err := s.mayReadInputs(v, p, j); err != nil || !known || ids.IsSiteOfOther(j.Site, p.Owner()) {
 		return nil, err
 	}
 	if retracted, err := v.Retracted(j); err != nil || len(retracted) > 0 {

@@ -32,7 +32,8 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 			return
 		}
 		for _, name := range sites {
-			if name != "" && !ids.ValidName(name) {
+			isPersonal := ids.ValidSite(name) && s.cfg.State.Level() >= command.LevelThirdRelease
+			if name != "" && !ids.ValidName(name) && !isPersonal {
 				add(field, "%.64q cannot be the name of a site or tag", name)
 			}
 		}

@@ -154,7 +154,7 @@ func (s *Service) isAgentVisible(v *state.View, p auth.Principal, n node) (bool,
 	}
 
 	if property == state.BySite {
-		if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
+		if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil || !s.cfg.Guard.SeesSite(p, values[0]) {
 			return false, nil
 		}
 		_, err := v.Site(values[0])

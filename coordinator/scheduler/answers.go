@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -38,7 +39,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
 		return nil, nil
 	}
-	answers, advice = s.answersOf(s.currentSurvey().sites, j)
+	answers, advice = s.answersOf(p, s.currentSurvey().sites, j)
 	s.addKeptRoom(j.Id, answers)
 	return answers, advice
 }
@@ -61,13 +62,13 @@ func (s *Scheduler) Summary(p auth.Principal, j *jobs.Job) Summary {
 	online, needs := s.currentSurvey(), s.withCredentials(j.Needs())
 	// Answers and advice name values that a shape leaves out.
 	topic := sha256.New()
-	fmt.Fprintln(topic, needs.RunLimit, j.Spec.Resources)
+	fmt.Fprintln(topic, needs.RunLimit, j.Spec.Resources, s.cfg.Guard.SeesSite(p, ids.PersonalSite(j.Owner, "")))
 	for _, in := range j.Spec.Inputs {
 		fmt.Fprintln(topic, in.Url)
 	}
 	found := remember(online, string(topic.Sum(nil)), needs, func(*shape.Shape) (first Summary) {
 		var all []Answer
-		all, first.Advice = s.answersOf(online.sites, j)
+		all, first.Advice = s.answersOf(p, online.sites, j)
 		for _, a := range all {
 			count := &first.Accepting
 			if a.Refusal != nil {
@@ -84,7 +85,10 @@ func (s *Scheduler) Summary(p auth.Principal, j *jobs.Job) Summary {
 	return found
 }
 
-func (s *Scheduler) answersOf(sites []shape.Site, j *jobs.Job) (answers []Answer, advice []string) {
+func (s *Scheduler) answersOf(p auth.Principal, sites []shape.Site, j *jobs.Job) (answers []Answer, advice []string) {
+	sites = slices.DeleteFunc(slices.Clone(sites), func(site shape.Site) bool {
+		return ids.IsSiteOfOther(site.Name, j.Owner) || !s.cfg.Guard.SeesSite(p, site.Name)
+	})
 	needs := s.withCredentials(j.Needs())
 	answers = make([]Answer, len(sites))
 	for i, refusal := range needs.Refusals(sites) {

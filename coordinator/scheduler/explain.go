@@ -17,6 +17,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -192,6 +193,7 @@ func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Sha
 		switch reason := jobs.Refusal(site); {
 		case reason == nil:
 			return nil
+		case ids.IsSiteOfOther(site.Name, needs.Owner()):
 		case jobs.Excludes(site):
 			excluded = append(excluded, refusal{site: site})
 		case reason.Rule == shape.RuleDowntime:
@@ -230,8 +232,8 @@ func (s *Scheduler) awaitedSites(online *survey, needs *shape.Needs, jobs *shape
 		case jobs.Excludes(site) && (poll != nil || d == nil): // without a poll, its tags are not known
 		case d != nil && (poll == nil || needs.Refusal(site) == nil):
 			found = append(found, refusal{text: site.Name + ": it is in a " + state.DowntimeText(d)})
-		case len(needs.Wanted) > 0, len(online.sites) > 0 && poll != nil && needs.Refusal(site) == nil:
-			found = append(found, refusal{text: site.Name + ": it is offline"})
+		case len(needs.Wanted) > 0, (len(online.sites) > 0 || record.Owner != "") && poll != nil && needs.Refusal(site) == nil:
+			found = append(found, refusal{text: site.Name + ": it is offline" + userapi.RestartAdvice(site.Name)})
 		}
 	}
 	return found

@@ -266,6 +266,7 @@ type siteRules struct {
 	downtime    downtime
 	failedTests string // name@version, with spaces between them
 	keyExposed  bool
+	owner       string // of a personal site
 }
 
 func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
@@ -276,8 +277,14 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 	accounts := s.cfg.State.Accounts()
 	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion(), keyExposed: site.IsKeyExposed()}
 	rules.downtime, rules.failedTests = s.downtimeOf(site), strings.Join(site.FailedTests, " ")
+	if rules.owner = site.Owner; site.Owner != "" {
+		if v.PersonalSites() == 0 {
+			rules.closed = state.PersonalSitesOff
+		}
+		return rules, nil
+	}
 	rules.access = accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: name})
-	if month := s.month(); accounts.HasSpentBudget(name, month) {
+	if month := s.month(); accounts.HasSpentBudget(name, month) || accounts.HasSpentBudget("", month) {
 		rules.spentIn = month
 	} else if rules.access == nil {
 		rules.rights = 0
@@ -298,11 +305,14 @@ func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
 		closed.Drain, closed.Problem = true, rules.closed
 		site.Poll = &closed
 	}
+	if rules.owner != "" {
+		site.MayRead = s.cfg.Guard.OwnerReads(rules.owner)
+	}
 	if name := site.Name; rules.needsGrants {
 		site.MayRead = func(code, version string) bool { return s.cfg.State.Accounts().SiteMayRead(name, code, version) }
 	}
 	if name := site.Name; rules.spentIn != 0 {
-		site.OverBudget = func(owner string) string { return s.overBudget(owner, name, rules.spentIn) }
+		site.OverBudget = func(owner string) string { return s.overBudgetAt(owner, name, rules.spentIn) }
 	}
 	if rules.access != nil {
 		object := auth.Site(site.Name)

@@ -376,7 +376,7 @@ func (s *Scheduler) awaitReports() time.Duration {
 		return left
 	}
 	for _, site := range all {
-		if site.EnrolledUs > 0 && site.RevokedUs == 0 && !s.cfg.Presence.Compared(site.Name) {
+		if site.EnrolledUs > 0 && site.RevokedUs == 0 && site.Owner == "" && !s.cfg.Presence.Compared(site.Name) {
 			return left
 		}
 	}

@@ -44,7 +44,7 @@ func (s *Scheduler) resumedSites(v *state.View) (*resumed, error) {
 		}
 		site := shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}
 		if site.Poll == nil {
-			if !isOffline {
+			if !isOffline && record.Owner == "" {
 				all.awaited = append(all.awaited, site.Name)
 			}
 			continue

@@ -15,7 +15,7 @@ func (s *Scheduler) whyStopped(owner string) string {
 	if s.cfg.State.Accounts().User(owner).GetDisabled() {
 		return "the account of its owner is disabled; the job waits until an operator enables the account again"
 	}
-	if over := s.overBudget(owner, "", s.month()); over != "" {
+	if over := s.overBudget(owner, "", s.month()); over != "" && !s.cfg.State.Accounts().HasSites(owner) {
 		return over + "; the job waits until that period ends, or an operator raises the budget"
 	}
 	return ""
@@ -30,6 +30,15 @@ func (s *Scheduler) overBudget(owner, site string, month state.Month) string {
 	}
 	period := usagetext.Period(state.Month(budget.After).Start(), state.Month(budget.Before).Start())
 	return "the group of the job's owner has used up its budget for " + period
+}
+
+// overBudgetAt is overBudget for a shared site. The jobs of an owner with personal sites stay in the queue, so each
+// shared site checks the budget for all of them.
+func (s *Scheduler) overBudgetAt(owner, site string, month state.Month) string {
+	if over := s.overBudget(owner, site, month); over != "" || !s.cfg.State.Accounts().HasSites(owner) {
+		return over
+	}
+	return s.overBudget(owner, "", month)
 }
 
 func (s *Scheduler) month() state.Month { return state.MonthOf(s.cfg.Now()) }
@@ -49,7 +58,9 @@ func (s *Scheduler) reviewOwners() bool {
 	accounts, before := s.cfg.State.Accounts(), s.stopped
 	s.rights, s.stopped = accounts.RightsVersion(), accounts.DisabledUsers()
 	for _, owner := range accounts.OwnersOverBudget(s.month()) {
-		s.stopped[owner] = true
+		if !accounts.HasSites(owner) {
+			s.stopped[owner] = true
+		}
 	}
 	if maps.Equal(before, s.stopped) {
 		return false

@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -119,12 +120,17 @@ func (s *Scheduler) Sites(needs *shape.Needs) (names []string) {
 // SitesWithoutGrant returns the online sites that may not read the code of a job, by name.
 func (s *Scheduler) SitesWithoutGrant(needs *shape.Needs) (names []string) {
 	for _, site := range s.currentSurvey().sites {
-		if code := needs.Code(); site.MayRead != nil && !site.MayRead(code.Definition, code.Version) {
+		code := needs.Code()
+		if !ids.IsPersonal(site.Name) && site.MayRead != nil && !site.MayRead(code.Definition, code.Version) {
 			names = append(names, site.Name)
 		}
 	}
 	return names
 }
 
-// HasSite reports whether a site is online.
-func (s *Scheduler) HasSite() bool { return len(s.currentSurvey().sites) > 0 }
+// HasSite reports whether a site is online that is shared, or that of an owner.
+func (s *Scheduler) HasSite(owner string) bool {
+	return slices.ContainsFunc(s.currentSurvey().sites, func(site shape.Site) bool {
+		return !ids.IsSiteOfOther(site.Name, owner)
+	})
+}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"consort/shared/ids"
 )
 
 // maxKnownAddresses is how many addresses of sites are remembered.
@@ -112,7 +114,7 @@ func (c *connections) login(conn net.Conn, site string) bool {
 		if o.site != "" {
 			all++
 		}
-		if o.site == site {
+		if ids.SiteAccount(o.site) == ids.SiteAccount(site) {
 			own++
 		}
 	}

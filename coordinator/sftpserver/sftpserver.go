@@ -53,6 +53,8 @@ type Lease struct {
 	MaxFiles     int   // also the limit for directories
 	MaxBytes     int64 // of all files together
 	MaxFileBytes int64 // of one file
+	// Count gets the size of all files together before it grows, and can refuse it. It may be nil.
+	Count func(bytes int64) error
 }
 
 // Leases returns the lease of a site for an attempt, or ErrNoLease. It is called for every request except writes, and

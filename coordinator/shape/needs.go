@@ -51,6 +51,7 @@ type resources struct {
 	features     string // siteapi.Feature… and requirements of Features, each with a line break at its end
 	software     string // names of all software of the code, if there are several; see joinLines
 	lock         *packages.Lock
+	choosesNodes bool // only the batch system of its personal site knows whether it fits
 }
 
 // Of returns what a job needs.
@@ -98,7 +99,7 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 	}
 
 	r := n.resources.Value()
-	r.lock = d.Lock
+	r.lock, r.choosesNodes = d.Lock, d.OwnSite().ChoosesNodes()
 	if len(d.Software) > 1 {
 		var names []string
 		for _, s := range d.Software {
@@ -186,6 +187,9 @@ func Features(d *definition.Definition, values definition.Values) []string {
 	}
 	if slices.ContainsFunc(d.Inputs, func(in definition.Input) bool { return in.Unpack }) {
 		all = append(all, siteapi.FeatureUnpack)
+	}
+	if name := d.OwnSite().Name; name != "" {
+		all = append(all, siteapi.FeatureSite(name))
 	}
 	if d.Script != nil && d.Script.Platform != "" {
 		all = append(all, siteapi.FeaturePlatform(d.Script.Platform))

@@ -257,6 +257,7 @@ func (s *Shape) checkRule(needs *resources, a *siteapi.AcceptRule) Reason {
 func (s *Shape) checkResources(needs *resources, has *siteapi.Capabilities) Reason {
 	short := has.Shortage(needs.Demand)
 	switch {
+	case needs.choosesNodes && needs.scratchBytes <= has.ScratchBytes:
 	case s.isTooLong(has.MaxSeconds):
 		return Reason{Rule: RuleWallTime, need: s.runLimit, limit: has.MaxSeconds}
 	case short.Of != "":

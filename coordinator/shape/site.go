@@ -3,6 +3,7 @@ package shape
 import (
 	"slices"
 
+	"consort/shared/ids"
 	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
@@ -25,6 +26,9 @@ func (d *Downtime) reason(runLimit int64) Reason {
 
 // isOpenTo reports whether the coordinators let an owner use the site. A test job is for the site itself.
 func (s *Site) isOpenTo(owner string) bool {
+	if ids.IsPersonal(s.Name) {
+		return ids.IsSiteOf(s.Name, owner)
+	}
 	return s.MayUse == nil || owner == siteapi.TestOwner || s.MayUse(owner)
 }
 

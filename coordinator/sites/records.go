@@ -1,6 +1,8 @@
 package sites
 
 import (
+	"slices"
+
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
@@ -28,6 +30,12 @@ func (s *Service) All() ([]*state.Site, error) {
 	}
 	s.records.Store(read)
 	return read.all, nil
+}
+
+// Shared is All without the personal sites.
+func (s *Service) Shared() ([]*state.Site, error) {
+	all, err := s.All()
+	return slices.DeleteFunc(slices.Clone(all), func(r *state.Site) bool { return r.Owner != "" }), err
 }
 
 // Shows reports whether p may read the downtimes and tests of a site: p may use it, or looks after it.

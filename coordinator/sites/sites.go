@@ -13,6 +13,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -67,7 +68,8 @@ type Config struct {
 	// would be invalid.
 	WallClock func() time.Time
 	// SFTP returns the addresses to which sites upload.
-	SFTP func() []siteapi.SFTP
+	SFTP      func() []siteapi.SFTP
+	Questions *Questions
 }
 
 // Service adds, enrols, authenticates, revokes and lists sites.
@@ -98,6 +100,12 @@ func (s *Service) Add(
 			name, ids.MaxName,
 		)
 	}
+	return s.invite(ctx, p, name, title, "")
+}
+
+func (s *Service) invite(
+	ctx context.Context, p auth.Principal, name, title, owner string,
+) (token string, expires time.Time, err error) {
 	if len(title) > 200 {
 		return "", time.Time{}, fmt.Errorf("%w: the title is longer than 200 bytes", ErrInvalid)
 	}
@@ -106,12 +114,14 @@ func (s *Service) Add(
 	sum := sha256.Sum256([]byte(token))
 	expires = s.cfg.WallClock().Add(TokenLife)
 	result, err := s.cfg.Log.Propose(ctx, p.Command(&command.AddSite{
-		Name: name, Title: title, TokenSha256: sum[:], LifeSeconds: int64(TokenLife / time.Second),
+		Name: name, Title: title, TokenSha256: sum[:], LifeSeconds: int64(TokenLife / time.Second), Owner: owner,
 	}))
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	if result.Code != command.Result_OK {
+	if result.Code != command.Result_OK && owner != "" {
+		return "", time.Time{}, fmt.Errorf("%w: %s", command.ErrInvalid, result.Message)
+	} else if result.Code != command.Result_OK {
 		return "", time.Time{}, fmt.Errorf("%w: %s", ErrExists, result.Message)
 	}
 	return token, expires, nil
@@ -172,7 +182,7 @@ func (s *Service) Authenticate(ctx context.Context, token string) (string, error
 	err := s.cfg.State.View(func(v *state.View) (err error) {
 		cluster, _ := v.Cluster()
 		name, err = siteapi.VerifyToken(token, cluster, s.cfg.WallClock(), func(site string) (ed25519.PublicKey, error) {
-			return enrolledKey(v, site)
+			return s.enrolledKey(v, site)
 		})
 		return err
 	})
@@ -191,8 +201,8 @@ func (s *Service) waitForState(ctx context.Context) error {
 	return s.cfg.Log.WaitRead(ctx)
 }
 
-func enrolledKey(v *state.View, name string) (ed25519.PublicKey, error) {
-	if !ids.ValidName(name) {
+func (s *Service) enrolledKey(v *state.View, name string) (ed25519.PublicKey, error) {
+	if !ids.ValidSite(name) {
 		return nil, ErrNotFound
 	}
 	site, err := v.Site(name)
@@ -201,7 +211,7 @@ func enrolledKey(v *state.View, name string) (ed25519.PublicKey, error) {
 		return nil, ErrNotFound
 	case err != nil:
 		return nil, err
-	case site.RevokedUs > 0:
+	case s.isRefused(site):
 		return nil, ErrRevoked
 	case len(site.PublicKey) != ed25519.PublicKeySize:
 		return nil, ErrNotFound
@@ -236,7 +246,7 @@ func (s *Service) siteByPublicKey(ctx context.Context, key ed25519.PublicKey) (s
 		return "", ErrNotFound
 	case err != nil:
 		return "", err
-	case site.RevokedUs > 0:
+	case s.isRefused(site):
 		return "", ErrRevoked
 	}
 	return site.Name, nil
@@ -268,7 +278,7 @@ func (s *Service) SeesWeaknesses(p auth.Principal, site string) bool {
 	return s.CountsJobs(p) || s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(site)) == nil
 }
 
-// List returns every site, by name. Neither the list nor the records may be changed.
+// List returns every site that p may see, by name. The records must not be changed.
 func (s *Service) List(ctx context.Context, p auth.Principal) ([]*state.Site, error) {
 	if err := s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster); err != nil {
 		return nil, err
@@ -276,7 +286,8 @@ func (s *Service) List(ctx context.Context, p auth.Principal) ([]*state.Site, er
 	if err := s.cfg.Log.WaitRead(ctx); err != nil {
 		return nil, err
 	}
-	return s.All()
+	all, err := s.All()
+	return slices.DeleteFunc(slices.Clone(all), func(r *state.Site) bool { return !s.cfg.Guard.SeesSite(p, r.Name) }), err
 }
 
 // Status returns the current status of a site.

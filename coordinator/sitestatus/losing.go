@@ -22,7 +22,7 @@ type change struct {
 }
 
 func (s *Service) compare(from, to shape.Version) (c change, err error) {
-	all, err := s.cfg.Sites.All()
+	all, err := s.cfg.Sites.Shared()
 	for _, record := range all {
 		switch site := (shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}); {
 		case record.EnrolledUs == 0 || record.RevokedUs > 0:

@@ -19,7 +19,7 @@ func (s *Service) Installations(p auth.Principal, published *definitions.Publish
 		return nil, nil
 	}
 	var all []userapi.Installation
-	sites, err := s.cfg.Sites.All()
+	sites, err := s.cfg.Sites.Shared()
 	for _, record := range sites {
 		site := shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}
 		if site.Poll == nil || record.RevokedUs > 0 || !site.Runs(shape.Version{Code: v.Code}) {

@@ -115,6 +115,7 @@ func (b *batch) apply(c *command.Command, e Entry) (*command.Result, error) {
 		}
 		if t.clusterMeta != nil {
 			b.meta.ClusterId, b.meta.Authority = t.clusterMeta.ClusterId, t.clusterMeta.Authority
+			b.meta.PersonalSites = t.clusterMeta.PersonalSites
 		}
 	}
 
@@ -247,6 +248,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.putFirst(body.PutFirst)
 	case *command.Command_ChangeStay:
 		return t.changeStay(body.ChangeStay)
+	case *command.Command_LimitPersonalSites:
+		return t.limitPersonalSites(body.LimitPersonalSites)
 	case *command.Command_SignScript:
 		return t.signScript(body.SignScript)
 	case *command.Command_ExpireScript:
@@ -351,6 +354,9 @@ func (t *tx) createCluster(c *command.CreateCluster) *command.Result {
 	switch {
 	case stored.ClusterId == "":
 		t.clusterMeta, t.level = &Meta{ClusterId: c.ClusterId, Authority: c.Authority}, c.Level
+		if c.Level.GetLevel() >= command.LevelThirdRelease {
+			t.clusterMeta.PersonalSites = usualPersonalSites
+		}
 	case stored.ClusterId != c.ClusterId || stored.Authority != c.Authority:
 		return refuse(command.Result_EXISTS, "this is cluster %s with authority %s; neither can change",
 			stored.ClusterId, stored.Authority)

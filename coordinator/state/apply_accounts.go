@@ -364,6 +364,9 @@ func (t *tx) setAccess(c *command.SetAccess) *command.Result {
 	if len(c.Users)+len(c.Groups) > maxNames {
 		return refuse(command.Result_TOO_LARGE, "a rule has at most %d users and groups", maxNames)
 	}
+	if c.Kind == command.SetAccess_SITE && ids.IsPersonal(c.Name) {
+		return refuse(command.Result_NOT_FOUND, "a personal site has no access rule: only its owner uses it")
+	}
 	name, refusal := t.restrictedName(c.Kind, c.Name)
 	if refusal != nil && t.isRuleAhead(c) {
 		name = c.Name

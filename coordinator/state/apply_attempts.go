@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -193,7 +194,8 @@ func (t *tx) commit(c *command.Commit) *command.Result {
 	t.publishResults(after, a, t.beginStays(a, c.Manifest), false)
 	t.endJob(after, uws.Completed, "")
 	after.Failure = nil
-	if !hasStays(c.Manifest.GetOutputs()) { // the only copy belongs to one job
+	usesOwn := ids.IsPersonal(a.Site) && slices.ContainsFunc(a.Facts.GetNotes(), siteapi.IsOwnNote)
+	if !usesOwn && !hasStays(c.Manifest.GetOutputs()) { // the only copy belongs to one job
 		after.Request = t.requestDigestOf(after, a.Facts)
 	}
 	t.shareMemoryWithSweep(after)

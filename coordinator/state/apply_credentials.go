@@ -80,7 +80,7 @@ func (t *tx) checkCredential(u *User, c *command.Credential) *command.Result {
 		return refuse(command.Result_TOO_LARGE, "a user has at most %d credentials; remove one first", maxCredentials)
 	}
 	for _, name := range c.Sites {
-		if t.site(name) == nil {
+		if t.site(name) == nil || ids.IsSiteOfOther(name, u.Name) {
 			return refuse(command.Result_INVALID, "there is no site %.64q; see consort site ls", name)
 		}
 	}

@@ -44,6 +44,9 @@ func (t *tx) mergeFacts(j *Job, a *Attempt, f *command.Facts) {
 	})
 	a.adjustClock(t.now)
 	for _, l := range f.Logs {
+		if ids.IsPersonal(a.Site) && !t.has(keyReference(l.Sha256, logHolder(a.Job, a.Epoch))) {
+			a.ExtraBytes += l.Size
+		}
 		t.addReference(logHolder(a.Job, a.Epoch), l.Sha256, l.Size)
 	}
 }

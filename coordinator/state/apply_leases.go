@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/shared/ids"
 	"consort/shared/uws"
 )
 
@@ -43,7 +44,7 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 		case j != nil && isLeased(j, l, c.Site): // repeated
 		case j == nil || !t.canLease(j, l) || !c.Resume && (s.ClosedUs > 0 || t.isClosed(j.Definition, closed)):
 			r.RefusedJobs = append(r.RefusedJobs, l.Job)
-		case !c.Resume && t.isOwnerDisabled(j), !t.openAttempt(j, l, c, s):
+		case ids.IsSiteOfOther(c.Site, j.Owner), !c.Resume && t.isOwnerDisabled(j), !t.openAttempt(j, l, c, s):
 			r.RefusedJobs = append(r.RefusedJobs, l.Job)
 		}
 	}

@@ -29,6 +29,7 @@ func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 		}
 	}
 
+	t.countReplacedPart(a, c)
 	if t.storePart(c.Job, c.Epoch, c.Part, c.Files) {
 		a.Parts++
 		t.put(keyAttempt(c.Job, c.Epoch), a)
@@ -89,5 +90,5 @@ func (t *tx) checkManifest(j *Job, a *Attempt, m *command.Manifest) *command.Res
 	if !bytes.Equal(command.ManifestHash(hashes), m.GetHash()) {
 		return refuseJob(j, command.Result_INCOMPLETE, "the hash of the manifest differs from that of the staged parts")
 	}
-	return nil
+	return t.checkOwnResults(j, a, m)
 }

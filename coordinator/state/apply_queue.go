@@ -44,7 +44,7 @@ func checkSiteChoice(p *command.SiteChoice) *command.Result {
 			return refuse(command.Result_TOO_LARGE, "a job can want, and avoid, at most %d sites and tags", MaxChosenSites)
 		}
 		for _, name := range names {
-			if !ids.ValidName(name) {
+			if !ids.ValidSite(name) {
 				return refuse(command.Result_INVALID, "%.64q cannot be the name of a site or tag", name)
 			}
 		}

@@ -38,6 +38,9 @@ func (t *tx) removeUser(name string) *command.Result {
 			used.Jobs+used.Waiting)
 	}
 	t.audit(&AuditEntry{Action: "remove", Kind: "user", Name: name, User: name})
+	for _, site := range u.Sites {
+		t.removeSite(site)
+	}
 	t.releaseCredentials(name, u.Credentials...)
 	return t.storeAccount(keyUser(name), &User{
 		Name: name, CreatedUs: u.CreatedUs, RemovedUs: t.now, Disabled: true,
@@ -83,8 +86,8 @@ func (t *tx) isRemovedDefinition(name string) bool {
 	return t.get(keyClosed(name), d) && d.Removed
 }
 
-// Sites returns all sites but the removed ones, by name.
+// Sites returns all sites but the removed and the disconnected ones, by name.
 func (v *View) Sites() ([]*Site, error) {
 	all, err := readAll[Site](v, newKey(tagSite))
-	return slices.DeleteFunc(all, func(s *Site) bool { return s.RemovedUs > 0 }), err
+	return slices.DeleteFunc(all, (*Site).IsDisconnected), err
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"consort/coordinator/command"
+	"consort/shared/ids"
 	"consort/shared/uws"
 )
 
@@ -21,6 +22,8 @@ func (t *tx) reuseResults(j *Job, spec *Spec, from string) *command.Result {
 		return refuse(command.Result_ILLEGAL_PHASE, "job %s is %s: it has no results", from, old.Phase)
 	case old.RanElsewhere():
 		return refuse(command.Result_REFUSED, "job %s was imported, so its results are not reused", from)
+	case ids.IsSiteOfOther(old.Site, j.Owner):
+		return refuse(command.Result_REFUSED, "job %s ran at a personal site, so only its owner reuses it", from)
 	case hasStays(results.Outputs):
 		return refuse(command.Result_REFUSED, "results of job %s stayed at their site, so they are not reused", from)
 	case !t.sameRequest(j, spec, old):

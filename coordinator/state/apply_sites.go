@@ -26,12 +26,14 @@ func (t *tx) saveSite(s *Site) {
 
 // addSite registers a site or gives it a new enrolment token. An enrolled site keeps its key until the token is used.
 func (t *tx) addSite(c *command.AddSite) *command.Result {
-	if !ids.ValidName(c.Name) || len(c.TokenSha256) != sha256.Size || len(c.Title) > maxText || c.LifeSeconds < 0 {
+	isValid := c.Owner == "" && ids.ValidName(c.Name) ||
+		c.Owner != "" && ids.ValidSite(c.Name) && ids.IsSiteOf(c.Name, c.Owner)
+	if !isValid || len(c.TokenSha256) != sha256.Size || len(c.Title) > maxText || c.LifeSeconds < 0 {
 		return refuse(command.Result_INVALID, "the site's name, title or token is malformed")
 	}
 	s := t.site(c.Name)
 	if s == nil {
-		s = &Site{Name: c.Name, AddedUs: t.now}
+		s = &Site{Name: c.Name, AddedUs: t.now, Owner: c.Owner}
 	}
 	if s.RemovedUs > 0 {
 		return refuseRemoved("site", s.Name)
@@ -41,6 +43,11 @@ func (t *tx) addSite(c *command.AddSite) *command.Result {
 	}
 	if t.has(keySiteToken(c.TokenSha256)) {
 		return refuse(command.Result_EXISTS, "this token belongs to another site")
+	}
+	if s.Owner != "" {
+		if refusal := t.giveSite(s); refusal != nil {
+			return refusal
+		}
 	}
 	if len(s.TokenSha256) > 0 {
 		t.delete(keySiteToken(s.TokenSha256))
@@ -121,9 +128,11 @@ func (t *tx) revokeSite(c *command.RevokeSite) *command.Result {
 	if s == nil {
 		return refuse(command.Result_NOT_FOUND, "there is no site %.64q", c.Name)
 	}
-	if s.RevokedUs != 0 {
+	isBarred := s.Barred || s.Owner != "" && t.principal != s.Owner
+	if s.RevokedUs != 0 && (s.Owner == "" || len(s.TokenSha256) == 0 && isBarred == s.Barred) {
 		return new(command.Result)
 	}
+	s.Barred = isBarred
 	if len(s.TokenSha256) > 0 {
 		t.delete(keySiteToken(s.TokenSha256))
 	}

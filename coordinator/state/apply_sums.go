@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"consort/coordinator/command"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -25,6 +26,9 @@ func (t *tx) countUse(j *Job, a *Attempt) {
 	c := &CountedUse{Group: a.Counted.GetGroup(), First: a.Counted.GetFirst()}
 	if a.Counted == nil {
 		c.Group, c.First = t.fairGroup(j.Owner), a.reachedCode() && !t.jobCountsEarlier(a)
+	}
+	if ids.IsPersonal(a.Site) {
+		c.Group = PersonalGroup
 	}
 	resources := t.spec(j.Id).Resources
 	c.Cores, c.Gpus = CoresOf(resources), gpusOf(resources)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -37,7 +38,9 @@ func (t *tx) countCoreTime(j *Job, a *Attempt) {
 	if added <= 0 {
 		return
 	}
-	a.CoreSeconds += added
+	if a.CoreSeconds += added; ids.IsPersonal(a.Site) { // it takes nothing from other users
+		return
+	}
 	u := t.usage(j.Owner)
 	before := u.computingAt(t.now)
 	u.CoreSeconds, u.GpuSeconds, u.Week = before.CoreSeconds+added, before.GPUSeconds, weekOf(t.now)

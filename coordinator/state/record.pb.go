@@ -138,8 +138,9 @@ type Meta struct {
 	ClusterId     string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Authority     string                 `protobuf:"bytes,6,opt,name=authority,proto3" json:"authority,omitempty"`
 	Level         *command.FeatureLevel  `protobuf:"bytes,11,opt,name=level,proto3" json:"level,omitempty"`
-	PurgedIndex   uint64                 `protobuf:"varint,10,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`  // of the last command that purged a job
-	ClockJumpUs   int64                  `protobuf:"varint,9,opt,name=clock_jump_us,json=clockJumpUs,proto3" json:"clock_jump_us,omitempty"` // time of the last command that came more than a day after the one before it
+	PurgedIndex   uint64                 `protobuf:"varint,10,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`        // of the last command that purged a job
+	ClockJumpUs   int64                  `protobuf:"varint,9,opt,name=clock_jump_us,json=clockJumpUs,proto3" json:"clock_jump_us,omitempty"`       // time of the last command that came more than a day after the one before it
+	PersonalSites int32                  `protobuf:"varint,700,opt,name=personal_sites,json=personalSites,proto3" json:"personal_sites,omitempty"` // see LimitPersonalSites; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +234,13 @@ func (x *Meta) GetPurgedIndex() uint64 {
 func (x *Meta) GetClockJumpUs() int64 {
 	if x != nil {
 		return x.ClockJumpUs
+	}
+	return 0
+}
+
+func (x *Meta) GetPersonalSites() int32 {
+	if x != nil {
+		return x.PersonalSites
 	}
 	return 0
 }
@@ -1586,6 +1594,7 @@ type Attempt struct {
 	Counted        *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                                        // these from level 11
 	Energy         *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                          // of the site, at the time of the lease
 	TestOutcome    string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`             // failed or differs, if the code's test had that outcome there at the lease
+	ExtraBytes     int64                 `protobuf:"varint,700,opt,name=extra_bytes,json=extraBytes,proto3" json:"extra_bytes,omitempty"`               // at a personal site, until the end: of its logs, and of replaced parts of its manifest
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1800,6 +1809,13 @@ func (x *Attempt) GetTestOutcome() string {
 		return x.TestOutcome
 	}
 	return ""
+}
+
+func (x *Attempt) GetExtraBytes() int64 {
+	if x != nil {
+		return x.ExtraBytes
+	}
+	return 0
 }
 
 // CountedUse is what an attempt has added to the sums of use. It is subtracted if the attempt is counted again.
@@ -2908,8 +2924,11 @@ type Site struct {
 	FailedTests      []string            `protobuf:"bytes,281,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"` // name@version of the codes whose SiteTest has that outcome
 	DifferingTests   []string            `protobuf:"bytes,282,rep,name=differing_tests,json=differingTests,proto3" json:"differing_tests,omitempty"`
 	TestsRequestedUs int64               `protobuf:"varint,283,opt,name=tests_requested_us,json=testsRequestedUs,proto3" json:"tests_requested_us,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// These are for personal sites, from level 12.
+	Owner         string `protobuf:"bytes,700,opt,name=owner,proto3" json:"owner,omitempty"`
+	Barred        bool   `protobuf:"varint,701,opt,name=barred,proto3" json:"barred,omitempty"` // an operator has revoked it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Site) Reset() {
@@ -3080,6 +3099,20 @@ func (x *Site) GetTestsRequestedUs() int64 {
 		return x.TestsRequestedUs
 	}
 	return 0
+}
+
+func (x *Site) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Site) GetBarred() bool {
+	if x != nil {
+		return x.Barred
+	}
+	return false
 }
 
 // SiteTest has the last outcome of the tests of a definition at a site, and the run that has none yet.
@@ -3889,6 +3922,7 @@ type User struct {
 	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 11
 	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 11
 	MailProblem      string                 `protobuf:"bytes,670,opt,name=mail_problem,json=mailProblem,proto3" json:"mail_problem,omitempty"`                  // why the last mail was not sent; from level 12
+	Sites            []string               `protobuf:"bytes,700,rep,name=sites,proto3" json:"sites,omitempty"`                                                 // its personal sites, also revoked ones; from level 12
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4068,6 +4102,13 @@ func (x *User) GetMailProblem() string {
 		return x.MailProblem
 	}
 	return ""
+}
+
+func (x *User) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
 }
 
 // Invitation is a secret with which a user can set a password once.
@@ -5646,7 +5687,7 @@ var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1ecoordinator/state/record.proto\x12\x10consort.state.v1\x1a!coordinator/command/command.proto\"\xd0\x02\n" +
+	"\x1ecoordinator/state/record.proto\x12\x10consort.state.v1\x1a!coordinator/command/command.proto\"\xf8\x02\n" +
 	"\x04Meta\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fapplied_term\x18\x02 \x01(\x04R\vappliedTerm\x12 \n" +
@@ -5659,7 +5700,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05level\x18\v \x01(\v2 .consort.command.v1.FeatureLevelR\x05level\x12!\n" +
 	"\fpurged_index\x18\n" +
 	" \x01(\x04R\vpurgedIndex\x12\"\n" +
-	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUsJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xf6\x01\n" +
+	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUs\x12&\n" +
+	"\x0epersonal_sites\x18\xbc\x05 \x01(\x05R\rpersonalSitesJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xf6\x01\n" +
 	"\x05Nodes\x12.\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x18.consort.command.v1.NodeR\x05nodes\x12B\n" +
 	"\vinvitations\x18\x02 \x03(\v2 .consort.state.v1.NodeInvitationR\vinvitations\x12>\n" +
@@ -5808,7 +5850,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x87\a\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xa9\a\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5841,7 +5883,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x127\n" +
 	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
 	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
-	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcomeJ\x04\b\n" +
+	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcome\x12 \n" +
+	"\vextra_bytes\x18\xbc\x05 \x01(\x03R\n" +
+	"extraBytesJ\x04\b\n" +
 	"\x10\v\"\xad\x01\n" +
 	"\n" +
 	"CountedUse\x12\x14\n" +
@@ -5943,7 +5987,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\arunning\x18\x9e\x05 \x03(\v2\x1f.consort.state.v1.RunningBackupR\arunning\"C\n" +
 	"\rRunningBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x19\n" +
-	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"\xdb\x05\n" +
+	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"\x8b\x06\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -5971,7 +6015,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tdowntimes\x18\x98\x02 \x03(\v2\x1c.consort.command.v1.DowntimeR\tdowntimes\x12\"\n" +
 	"\ffailed_tests\x18\x99\x02 \x03(\tR\vfailedTests\x12(\n" +
 	"\x0fdiffering_tests\x18\x9a\x02 \x03(\tR\x0edifferingTests\x12-\n" +
-	"\x12tests_requested_us\x18\x9b\x02 \x01(\x03R\x10testsRequestedUs\"\xea\x01\n" +
+	"\x12tests_requested_us\x18\x9b\x02 \x01(\x03R\x10testsRequestedUs\x12\x15\n" +
+	"\x05owner\x18\xbc\x05 \x01(\tR\x05owner\x12\x17\n" +
+	"\x06barred\x18\xbd\x05 \x01(\bR\x06barred\"\xea\x01\n" +
 	"\bSiteTest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1e\n" +
 	"\n" +
@@ -6045,7 +6091,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xe3\x05\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfa\x05\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -6073,7 +6119,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12A\n" +
 	"\vcredentials\x18\xd4\x02 \x03(\v2\x1e.consort.command.v1.CredentialR\vcredentials\x12\"\n" +
-	"\fmail_problem\x18\x9e\x05 \x01(\tR\vmailProblem\"C\n" +
+	"\fmail_problem\x18\x9e\x05 \x01(\tR\vmailProblem\x12\x15\n" +
+	"\x05sites\x18\xbc\x05 \x03(\tR\x05sites\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +

@@ -51,11 +51,17 @@ func withHash(tag, whole string) string {
 	return tag + "~" + hex.EncodeToString(sum[:4])
 }
 
+// namesFiles reports whether the cells of a column are files, here or at a personal site.
+func namesFiles(d *definition.Definition, column string) bool {
+	p := d.Parameter(column)
+	return d.Input(column) != nil || d.Script != nil && p != nil && p.UCD == definition.SitePathUCD
+}
+
 // nameAfterValues prepares the tags of choices that the user has not named. typed returns a cell as the user gave it.
 func (e *expansion) nameAfterValues(a *axis, typed func(row, column int) string) {
 	a.fileTags = make([][]string, len(a.columns))
 	for column, name := range a.columns {
-		if e.definition.Input(name) == nil {
+		if !namesFiles(e.definition, name) {
 			continue
 		}
 		texts, bytes := make([]string, len(a.choices)), 0

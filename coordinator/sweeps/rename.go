@@ -12,7 +12,7 @@ import (
 // of a file depends on the other files: img.fits alone is "img", but "night-1_img" next to night-2/img.fits. Without
 // this, a wider pattern would add a row twice. The columns must be aligned.
 func (m *merger) keepNames() {
-	hasFiles := slices.ContainsFunc(m.next.Columns, func(name string) bool { return m.definition.Input(name) != nil })
+	hasFiles := slices.ContainsFunc(m.next.Columns, func(name string) bool { return namesFiles(m.definition, name) })
 	if m.hasOwnNames || !hasFiles {
 		return
 	}

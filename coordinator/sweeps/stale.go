@@ -71,3 +71,12 @@ func (s *Service) doubts(sheet *Sheet) []string {
 	}
 	return notes
 }
+
+// orOneOf extends a test of rows to those that have one of some jobs.
+func orOneOf(test func(*Row) bool, jobs []string) func(*Row) bool {
+	slices.Sort(jobs)
+	return func(r *Row) bool {
+		_, found := slices.BinarySearch(jobs, r.Job)
+		return found || test(r)
+	}
+}

@@ -187,6 +187,9 @@ func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, by
 	e.axes = nil // they can be large
 	if e.old != nil {
 		m.isStale = e.service.staleTest(e.old)
+		if r.Replace {
+			m.isStale = orOneOf(m.isStale, r.Outdated)
+		}
 		if m.generation = e.old.Record.Generation + 1; e.old.plan.Split.isEmpty() {
 			m.old = nil
 		}

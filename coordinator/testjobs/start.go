@@ -39,7 +39,7 @@ func (t *Tester) startRuns(ctx context.Context, records []*state.SiteTest) error
 	if err != nil {
 		return err
 	}
-	all, err := t.cfg.Sites.All()
+	all, err := t.cfg.Sites.Shared()
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
@@ -259,7 +260,15 @@ func (c *contract) useSites() {
 	c.call(204, "PUT /sites/nice/downtime", `{"end":"2100-01-01T00:00:00Z","reason":"new disks"}`)
 	c.call(204, "POST /sites/nice/tests", "")
 	c.call(204, "PUT /announcement", `{"text":"Hello","until":"2100-01-01T00:00:00Z"}`)
-	for _, path := range []string{"site-status", "sites", "announcement"} {
+	c.call(204, "PUT /personal-sites", `{"limit":1}`)
+	own := c.AddSiteAs(coordtest.Operator, userapi.AddSite{Name: "desk", Personal: true})
+	var agent sync.WaitGroup
+	agent.Go(func() {
+		own.Post(siteapi.FilesPath, siteapi.FileAnswer{ID: own.Poll(0, 20).Questions[0].ID, Files: []siteapi.SiteFile{{}}})
+	})
+	c.call(200, "POST /sites/desk.operator/files", `{"id":"1","time":"2030-01-01T00:00:00Z","paths":["/"],"key":"","signature":""}`)
+	agent.Wait()
+	for _, path := range []string{"site-status", "sites", "announcement", "personal-sites"} {
 		c.call(200, "GET /"+path, "")
 	}
 	c.call(204, "DELETE /sites/nice/downtime", "")

@@ -9,6 +9,8 @@ import (
 	"consort/coordinator/api/route"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 )
@@ -19,6 +21,12 @@ func (h *Handlers) siteRoutes() []*route.Route {
 		route.New("POST /sites", "addSite", h.addSite, "Invite a site").
 			Takes(userapi.AddSite{}).Creates(userapi.Invitation{}),
 		route.New("DELETE /sites/:name", "revokeSite", h.revokeSite, "Revoke a site").GivesNothing(),
+		route.New("POST /sites/:name/files", "askSite", h.forScripts(h.askSite), "Ask your personal site about its files").
+			Takes(siteapi.FileQuestion{}).Gives(siteapi.FileAnswer{}),
+		route.New("GET /personal-sites", "getPersonalSites", h.getPersonalSites, "How many sites a user may have").
+			Gives(userapi.PersonalSites{}),
+		route.New("PUT /personal-sites", "limitPersonalSites", h.limitPersonalSites, "Limit the sites of users").
+			Takes(userapi.PersonalSites{}).GivesNothing(),
 		route.New("PUT /closed", "setClosed", h.setClosed, "Drain a site or close a definition, or end that").
 			Takes(userapi.Closed{}).GivesNothing(),
 	}
@@ -32,7 +40,7 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 	list := userapi.SiteList{Sites: []userapi.Site{}}
 	for _, site := range all {
 		view := h.siteView(site)
-		if h.Sites.CountsJobs(request.Principal(c)) {
+		if h.Sites.CountsJobs(request.Principal(c)) || site.Owner != "" {
 			view.Running = new(h.Sites.Status(site.Name).OpenAttempts)
 		}
 		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
@@ -55,6 +63,7 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	site := userapi.Site{
 		Name: r.Name, Title: r.Title, Added: state.Time(r.AddedUs), Batch: now.Batch, Version: now.Version,
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
+		Owner: r.Owner,
 	}
 	if site.State = sites.StateWord(r, now); site.State == "online" {
 		site.Problem = usertext.Clip(now.Problem, maxProblem)
@@ -70,14 +79,20 @@ func (h *Handlers) addSite(c *fiber.Ctx) error {
 	if err := request.JSON(c, maxBody, &r); err != nil {
 		return err
 	}
-	token, expires, err := h.Sites.Add(request.Context(c), request.Principal(c), r.Name, r.Title)
+	add := h.Sites.Add
+	if r.Personal {
+		add, r.Name = h.Sites.AddPersonal, ids.PersonalSite(request.Principal(c).Owner(), r.Name)
+	}
+	token, expires, err := add(request.Context(c), request.Principal(c), r.Name, r.Title)
 	if err != nil {
 		return err
 	}
 
 	invitation := userapi.Invitation{Site: r.Name, Token: token, Expires: expires.UTC()}
-	if err := h.addCommand(c, &invitation); err != nil {
-		return err
+	if !r.Personal { // its lines have the key of its owner, which must not come from a server
+		if err := h.addCommand(c, &invitation); err != nil {
+			return err
+		}
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	return c.Status(http.StatusCreated).JSON(invitation)

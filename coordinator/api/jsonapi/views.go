@@ -110,6 +110,11 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		Part: int(a.Part), Continues: a.Continues, EarlierSeconds: float64(a.EarlierPartsMs) / 1000,
 		Checkpoint: checkpointView(a.Checkpoint),
 	}
+	for _, s := range f.GetSiteFiles() {
+		view.SiteFiles = append(view.SiteFiles, siteapi.SiteFile{
+			Path: s.Path, Files: s.Files, Size: s.Size, Modified: state.Time(s.ModifiedUs), Stamp: s.Stamp, Changed: s.Changed,
+		})
+	}
 	if a.State == state.AttemptStopped {
 		view.Stopped = a.Message
 	}

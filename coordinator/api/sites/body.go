@@ -55,11 +55,11 @@ func (h *Handlers) readMessage(c *fiber.Ctx, a attempts.Attempt, limit int64, me
 	return request.DecodeJSON(c, data, message)
 }
 
-func readPoll(c *fiber.Ctx, poll any) error {
+func readPoll(c *fiber.Ctx, limit int64, poll any) error {
 	if !takeEncoding(c, "gzip") {
-		return request.JSON(c, maxPoll, poll)
+		return request.JSON(c, limit, poll)
 	}
-	packed, err := request.ReadBody(c, maxPoll)
+	packed, err := request.ReadBody(c, limit)
 	if err != nil {
 		return err
 	}
@@ -67,12 +67,12 @@ func readPoll(c *fiber.Ctx, poll any) error {
 	if err != nil {
 		return errNoGzip
 	}
-	data, err := request.ReadAll(c, unpacked{io.LimitReader(plain, maxPoll+1)})
+	data, err := request.ReadAll(c, unpacked{io.LimitReader(plain, limit+1)})
 	if err != nil {
 		return err
 	}
-	if len(data) > maxPoll {
-		return httperror.TooLarge(fmt.Sprintf("the poll is too large; the limit is %d MiB", maxPoll>>20))
+	if int64(len(data)) > limit {
+		return httperror.TooLarge(fmt.Sprintf("the poll is too large; the limit is %d MiB", limit>>20))
 	}
 	return request.DecodeJSON(c, data, poll)
 }

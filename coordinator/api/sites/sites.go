@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -41,10 +42,13 @@ type Config struct {
 }
 
 // Handlers answers the requests.
-type Handlers struct{ Config }
+type Handlers struct {
+	Config
+	waiting sync.Map // *atomic.Int32 by personal site; see admitPersonal
+}
 
 // New returns the handlers.
-func New(cfg Config) *Handlers { return &Handlers{cfg} }
+func New(cfg Config) *Handlers { return &Handlers{Config: cfg} }
 
 // AddRoutes adds the routes.
 func (h *Handlers) AddRoutes(r fiber.Router) {
@@ -54,6 +58,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post(siteapi.EnrolPath, h.enrol)
 	r.Post(siteapi.PollPath, h.poll)
 	r.Post(siteapi.ConfirmPath, h.confirm)
+	r.Post(siteapi.FilesPath, h.answerQuestion)
 	r.Post(siteapi.StaysPath, h.stays)
 	r.Post(siteapi.StayChangesPath, h.stays)
 	a := r.Group("/sites/v1/attempts/:job/:epoch")
@@ -82,7 +87,7 @@ func (h *Handlers) authenticate(c *fiber.Ctx) (string, error) {
 		return "", siteapi.ErrBadToken
 	}
 	site, err := h.Sites.Authenticate(request.Context(c), strings.TrimSpace(token))
-	request.Meter(c).SetUser("site " + site)
+	request.Meter(c).SetUser("site " + ids.SiteAccount(site))
 	return site, err
 }
 
@@ -121,8 +126,15 @@ func (h *Handlers) poll(c *fiber.Ctx) error {
 		return err
 	}
 	var r siteapi.PollRequest
-	if err := readPoll(c, &r); err != nil {
+	if err := readPoll(c, pollLimit(site), &r); err != nil {
 		return err
+	}
+	if ids.IsPersonal(site) {
+		leave, err := h.admitPersonal(site, &r)
+		if err != nil {
+			return err
+		}
+		defer leave()
 	}
 	if err := sites.CheckProtocol(r.Protocol); err != nil {
 		return err
@@ -146,7 +158,7 @@ func (h *Handlers) confirm(c *fiber.Ctx) error {
 		return err
 	}
 	var r siteapi.ConfirmRequest
-	if err := request.JSON(c, maxPoll, &r); err != nil {
+	if err := request.JSON(c, pollLimit(site), &r); err != nil {
 		return err
 	}
 	answer, err := h.Attempts.Confirm(request.Context(c), site, r)
@@ -161,8 +173,11 @@ func (h *Handlers) stays(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if ids.IsPersonal(site) {
+		return httperror.NotFound("no result can stay at a personal site")
+	}
 	var r siteapi.StaysRequest
-	if err := readPoll(c, &r); err != nil {
+	if err := readPoll(c, maxPoll, &r); err != nil {
 		return err
 	}
 	answer, err := h.Attempts.Stays(request.Context(c), site, r)

@@ -83,7 +83,7 @@ func (h *Handlers) getCodes(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	p.Welcome, p.NoSite = h.welcome(c), !o.Scheduler.HasSite()
+	p.Welcome, p.NoSite = h.welcome(c), !o.Scheduler.HasSite(o.user.Owner())
 	if err := o.addCodes(p, search, o.code); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -148,7 +149,9 @@ func (q *Queue) lease(e *entry, s *site, now time.Time) Lease {
 	q.passOthers(e, s, now)
 	l := Lease{Job: e.Job, Site: s.Name, passed: q.passed[e], late: e.owner.late == e, failed: e.failed}
 	q.Remove(e.ID)
-	q.leases++
+	if !ids.IsPersonal(s.Name) { // or its owner could choose the turns at other sites
+		q.leases++
+	}
 	s.free = s.free.Minus(e.Needs.Capacity())
 	if s.isFull() {
 		delete(q.open, s)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -100,7 +101,7 @@ func (q *Queue) EndRun(job string, now time.Time) {
 	if r.started == 0 {
 		return
 	}
-	used := use{past: max(0, weight(r.room.Cores, r.room.GPUs)*r.atMost(seconds(now)-r.started))}
+	used := use{past: max(0, r.weight()*r.atMost(seconds(now)-r.started))}
 	r.owner.use.add(used, 1)
 	r.owner.group.use.add(used, 1)
 }
@@ -119,7 +120,7 @@ func (q *Queue) dropRun(job string) *run {
 
 // count adds a run to what its owner has now, or subtracts it.
 func (r *run) count(sign float64) {
-	cores := weight(r.room.Cores, r.room.GPUs)
+	cores := r.weight()
 	now := use{cores: cores, growing: cores, since: cores * r.leased}
 	if r.full {
 		now = use{cores: cores, since: -cores * (float64(r.limit) + expected)}
@@ -140,4 +141,12 @@ func (q *Queue) Return(l Lease) {
 	if l.late {
 		q.setLate(e, true)
 	}
+}
+
+// weight returns as how many cores a run counts for the shares. One at a personal site takes nothing from others.
+func (r *run) weight() float64 {
+	if ids.IsPersonal(r.site.Name) {
+		return 0
+	}
+	return weight(r.room.Cores, r.room.GPUs)
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"consort/coordinator/shape"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -48,7 +49,7 @@ func (q *Queue) SetSite(s shape.Site) {
 // addRules makes kinds distinguish what the rules of a site look at. It reports whether this changes kinds.
 func (q *Queue) addRules(s *shape.Site) (changed bool) {
 	changed = q.rules.Add(s.Poll)
-	if s.MayUse != nil || s.OverBudget != nil {
+	if s.MayUse != nil || s.OverBudget != nil || ids.IsPersonal(s.Name) {
 		changed = q.rules.SeparateOwners() || changed
 	}
 	if s.Downtime != nil {
