@@ -5,6 +5,7 @@
 //   - poll.go: polls, accepts leases, and offers free slots
 //   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
 //   - batchsystem.go: the supported batch systems
+//   - personal.go: what only the site of a single user does
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
 //   - suspects.go: connects package suspect, which finds broken nodes, with the batch system and the polls
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
@@ -83,6 +84,8 @@ type Agent struct {
 	exposed  exposureCache
 	work     workDisk
 	suspects atomic.Pointer[[]siteapi.Suspect]
+
+	answering sync.Map // by the ids of questions
 
 	slotMu sync.Mutex // held while an attempt takes a slot
 
@@ -171,6 +174,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 
 	a.policy = openPolicy(a.cfg.Policy, a.cfg.State, batchSystems[a.cfg.Batch.System].checkPlacement, a.logger)
 	a.policy.capabilities, a.policy.federation, rt.Allow = a.capabilities, rt.ClusterID, a.policy.allowLease
+	a.policy.site, a.policy.system = a.cfg.Site, a.cfg.Batch.System
 
 	if err := a.connect(rt.Key, rt.Downloader.Limit); err != nil {
 		return nil, err

@@ -177,7 +177,7 @@ func (c *Config) Validate() error {
 	switch {
 	case len(c.Servers) == 0:
 		return errors.New("servers: must have the URL of at least one coordinator")
-	case !ids.ValidName(c.Site):
+	case !ids.ValidSite(c.Site):
 		return fmt.Errorf("site: %q is not a valid site name", c.Site)
 	case c.Cluster == "":
 		return errors.New("cluster: missing; copy the value that the enrolment wrote")

@@ -22,6 +22,7 @@ import (
 	"consort/agent/policy"
 	"consort/shared/atomicfile"
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/tlsconfig"
 	"consort/shared/usertext"
@@ -94,6 +95,10 @@ func Enrol(ctx context.Context, cfg EnrolConfig) (*Enrolled, error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+
+	if ids.IsPersonal(answer.Site) && answer.Site != cfg.Site { // its scripts could do more than the policy says
+		return nil, fmt.Errorf("the token was for the personal site %.64q; use: consort site connect", answer.Site)
 	}
 
 	return writeEnrolment(dir, configFile, cfg, answer, public)

@@ -91,6 +91,8 @@ func (a *Agent) knownExposure() Exposure {
 // exposure returns what the jobs of this agent can do.
 func (a *Agent) exposure() Exposure {
 	switch {
+	case a.cfg.IsPersonal(): // all its jobs are those of its owner
+		return Exposure{}
 	case a.cfg.Batch.System != systemLocal:
 		return a.cfg.ClusterExposure()
 	case a.rt.Sandboxed:
@@ -111,7 +113,7 @@ func (c *Config) exposureIf(sees func(path string) bool) Exposure {
 
 // exposureWarning describes an exposure, and how to end it. It is empty for a protected site.
 func (c *Config) exposureWarning(e Exposure) string {
-	if e == (Exposure{}) {
+	if e == (Exposure{}) || c.IsPersonal() {
 		return ""
 	}
 	return "jobs run as this account and can " + e.describe(c.KeyFile, c.Policy) + "; " + c.ProtectionAdvice()

@@ -43,6 +43,7 @@ type policyFile struct {
 	// batchProblem returns why a part of the batch system takes no jobs at the moment. It is set with capabilities.
 	batchProblem func(batch.Placement) string
 	federation   string // its id; it is set with capabilities
+	site, system string // likewise
 	refusals     refusals
 
 	mu      sync.Mutex
@@ -231,6 +232,13 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 	rule := &now.Allow[number-1]
 	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), PlacementOf(rule)
 	permission.MaxDuration = rule.MaxDuration.Std()
+	if ids.IsPersonal(p.site) {
+		permission.StayRoom = stay.Room{} // the coordinators would refuse such results
+	}
+	if own := d.OwnSite(); own.Name != "" { // its refusals say nothing about the rule
+		err = cmp.Or(err, p.placeScript(own, &permission.Placement))
+		return permission, err
+	}
 	p.refusals.allowed(d, permission.Placement)
 	return permission, err
 }
@@ -258,6 +266,7 @@ func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permissio
 		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
 		Cache: p.Cache, StayRoom: room, Packages: p.Packages, Offer: offer,
+		VariablesOver: func(login map[string]string) map[string]string { return p.VariablesOver(login, names...) },
 	}, err
 }
 

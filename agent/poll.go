@@ -170,6 +170,9 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 	capabilities := func(p batch.Placement) siteapi.Capabilities {
 		c := a.capabilities(p)
 		c.Features = append(c.Features, ready.containers...)
+		if a.cfg.IsPersonal() {
+			c.Features = append(c.Features, siteapi.FeatureSite(a.cfg.Site))
+		}
 		return c
 	}
 	r := &siteapi.PollRequest{
@@ -236,6 +239,9 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 		a.serveStays(ctx, answer.Stays)
 	}
 
+	for _, q := range answer.Questions {
+		a.answerQuestion(ctx, q)
+	}
 	for _, ref := range answer.Cancel {
 		news = a.cancelAttempt(ctx, ref) || news
 	}

@@ -14,6 +14,9 @@ import (
 // sandbox returns the sandbox that keeps jobs from the agent's own files, or nil if there is none. It logs what jobs
 // can still read or change.
 func (a *Agent) sandbox() *local.Sandbox {
+	if a.cfg.IsPersonal() { // its scripts use the files of the account
+		return nil
+	}
 	box, err := a.newSandbox()
 	if err != nil {
 		a.logger.Warn(a.cfg.exposureWarning(a.cfg.exposureIf(func(string) bool { return true })), "reason", err)

@@ -67,7 +67,7 @@ func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
 			Subject: b.cfg.Batch.System, Problem: err.Error(), Fix: "make the folders state and work writable for this account",
 		}}
 	}
-	if b.cfg.Batch.System == systemLocal {
+	if b.cfg.Batch.System == systemLocal && !b.cfg.IsPersonal() {
 		found = append(found, b.checkSandbox())
 	}
 	return found

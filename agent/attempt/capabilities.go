@@ -14,6 +14,9 @@ import (
 // another version of a software. The coordinators know both from the polls, so this is a second check.
 func (a *Attempt) checkCapabilities(d *definition.Definition, p *Permission) error {
 	has, class := a.rt.Capabilities(p.Placement), definition.ClassSiteConfig
+	if own := d.OwnSite(); own.AsWritten || own.QOS != "" || own.Partition != "" && has.NodeCores == 0 {
+		return nil // the batch system decides: a QoS can lift limits, and a partition can be hidden
+	}
 	missing := cmp.Or(MissingCapability(d, &a.lease, has), wrongVersion(d, p.Software))
 	if missing == "" {
 		return nil

@@ -18,6 +18,7 @@ type linkedFile struct {
 
 // noteChanges names the files of the site that have changed since their hashes were taken for the provenance.
 func (a *Attempt) noteChanges(ctx context.Context) error {
+	a.noteSiteFiles(ctx)
 	var changed []string
 	for _, l := range a.data.Linked {
 		if !a.isUnchanged(ctx, l) {

@@ -18,7 +18,7 @@ import (
 // batch system set. A variable with an empty value is not set.
 func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSecrets bool) map[string]string {
 	cores := strconv.Itoa(a.lease.Resources.NodeCores()) // without a launcher, the code has all cores of its node
-	if d.Run.Launcher != "" {
+	if d.Run.Launcher != "" || d.Script != nil {         // a script starts its tasks itself
 		cores = strconv.Itoa(max(1, a.lease.Resources.Cores))
 	}
 	var threads, inputs, secrets string
@@ -84,6 +84,10 @@ func (a *Attempt) environment(
 
 	env := a.defaultVariables(d, site.Cache.Path, secrets)
 	maps.DeleteFunc(env, func(_, value string) bool { return value == "" })
+	maps.DeleteFunc(env, func(name, _ string) bool { // sbatch would set none of these
+		return site.Setup.HasAccount() && (name == "LC_ALL" || name == "TZ" || name == "XDG_CACHE_HOME") ||
+			site.Placement.AsWritten && (strings.HasSuffix(name, "_THREADS") || name == "CONSORT_CORES" || name == "CONSORT_MEMORY_MB")
+	})
 	maps.Copy(env, site.Variables)
 	for _, v := range own {
 		name, value, _ := strings.Cut(v, "=")

@@ -11,6 +11,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/terminal"
 )
@@ -140,6 +141,9 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		// A person there decided that. Another attempt could run at the same site.
 		return failf(definition.ClassSiteConfig, "the job was cancelled at the site%s", reasonSuffix(end.Reason))
 	case batch.OutOfMemory:
+		if d.OwnSite().AsWritten {
+			return failf(definition.ClassDefinition, siteapi.MemoryFailure+" Slurm gave it%s", reasonSuffix(end.Reason))
+		}
 		return failf(definition.ClassDefinition, siteapi.MemoryFailure+" the %d MiB it had%s",
 			a.lease.Resources.MemoryBytes>>20, reasonSuffix(end.Reason))
 	case batch.NodeFailed:
@@ -211,6 +215,9 @@ func (a *Attempt) noteMissingModule(d *definition.Definition) {
 	if d.Script != nil {
 		advice = "a script does not get the environment of your machine; list its packages in environment.yml, in " +
 			"requirements.txt or in its PEP 723 metadata, or use those of a site with --software"
+		if ids.IsPersonal(a.rt.Site) {
+			advice += ", --module or --conda"
+		}
 	} else if d.Packages == nil && len(d.Software) > 0 {
 		advice += fmt.Sprintf(`, or write into the site's policy.toml: [software.%q] and path = ["/ENVIRONMENT/bin"]`,
 			d.Software[0].Name)

@@ -22,7 +22,7 @@ const launchFile = "launching"
 // that comes from modules and containers.
 const launchedFile = "launched"
 
-var markLaunched = []string{"/bin/sh", "-c", `(wc -c <../meta/` + stderrFile + ` >>../meta/` + launchedFile +
+var markLaunched = []string{"-c", `(wc -c <../meta/` + stderrFile + ` >>../meta/` + launchedFile +
 	`) 2>/dev/null; : >../meta/` + launchFile + ` && exec "$@"`, "consort"}
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
@@ -47,7 +47,7 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
 			return preparationFailure(err)
 		}
-		p.Args = slices.Concat(markLaunched, p.Args)
+		p.Args = slices.Concat([]string{site.Setup.Shell()}, markLaunched, p.Args)
 	}
 	p.Args = launch.Command(p.Args)
 	for i, report := range p.Reports {
@@ -109,5 +109,5 @@ func (dir folder) launchOffset() int64 {
 
 // softwareFailure allows another attempt, because another node or site may have the software.
 func (a *Attempt) softwareFailure(reason string) *Failure {
-	return failf(definition.ClassSiteTransient, "%s%s", siteapi.SoftwareFailure(a.rt.Site), reasonSuffix(reason))
+	return failf(a.classOfSite(), "%s%s", siteapi.SoftwareFailure(a.rt.Site), reasonSuffix(reason))
 }

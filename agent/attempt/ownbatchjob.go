@@ -30,6 +30,10 @@ func (a *Attempt) needsOwnBatchJob(
 		return false, nil
 	}
 
+	if own := b.Definition.OwnSite(); site.Setup.HasAccount() || own.Name != "" || b.Definition.JobScript() != nil {
+		return true, nil // its code can be anywhere at the site, and its options are for a whole batch job
+	}
+
 	sign, err := a.rt.Definitions.signs.of(b)
 	if err != nil {
 		return false, err

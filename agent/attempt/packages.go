@@ -68,9 +68,11 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 // installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
 func (a *Attempt) installJob(site *Permission) batch.Spec {
 	has, asked := a.rt.Capabilities(site.Placement), a.lease.Resources
+	where := site.Placement
+	where.Request, where.AsWritten = nil, false // they can ask for many nodes
 	longest := cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)
 	return batch.Spec{
-		Placement:   site.Placement,
+		Placement:   where,
 		DataFolders: a.readOnlyFolders(nil, site), CutNetwork: a.rt.CutsNetwork,
 		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{

@@ -161,6 +161,12 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 
+	own := bundle.Definition.OwnSite()
+	siteFiles, err := a.describeSiteFiles(ctx, own)
+	if err := cmp.Or(err, a.useAccount(ctx, bundle.Definition, &permission)); err != nil {
+		return nil, err
+	}
+
 	for _, doubt := range bundle.Definition.Doubts(values.Values) {
 		a.notef("parameter %v", doubt)
 	}
@@ -208,7 +214,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
-		d.OwnBatchJob = ownBatchJob
+		d.OwnBatchJob, d.IsBound, d.Facts.SiteFiles = ownBatchJob, own.Name != "", siteFiles
 		d.Facts.Staged, d.InputTime, d.Restored = staged, inputTime, restored
 		d.Linked, d.Image = in.linked, permission.Setup.Image()
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
@@ -288,6 +294,10 @@ func (a *Attempt) writeJobFiles(
 		return nil, nil, failf(definition.ClassUser, "%v", err)
 	}
 
+	if err := a.ownArguments(d, argv); err != nil {
+		return nil, nil, err
+	}
+
 	configs, err := a.writeConfigs(bundle, given)
 	if err != nil {
 		return nil, nil, err
@@ -302,7 +312,7 @@ func (a *Attempt) writeJobFiles(
 	if err != nil {
 		return nil, nil, err
 	}
-	program := batch.Program{Args: inDirectory(d, argv), Env: env, Reports: reports}
+	program := batch.Program{Args: scriptCommand(site.Setup.Shell(), d, argv), Env: env, Reports: reports}
 	if err := a.addLaunch(ctx, &program, d, site); err != nil {
 		return nil, nil, err
 	}

@@ -112,4 +112,7 @@ type Permission struct {
 
 	Packages *policy.Packages // nil: the site installs none
 	Offer    *packages.Offer  // only for a code with packages
+
+	// VariablesOver returns Variables for a script that has those of a login.
+	VariablesOver func(login map[string]string) map[string]string
 }

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -121,16 +120,9 @@ func (p *placedInputs) seenFrom(s *definition.Script) {
 	}
 }
 
-// inDirectory returns a command that starts a script in its directory. The shell reads none of the arguments.
-func inDirectory(d *definition.Definition, argv []string) []string {
-	if d.Script == nil || d.Script.Directory == "" {
-		return argv
-	}
-	return slices.Concat([]string{"/bin/sh", "-c", `cd "./$1" && shift && exec "$@"`, "consort", d.Script.Directory}, argv)
-}
-
 // matchWritten is matchOutputs without what a script has found and left as it was.
 func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all []sentFile, missing, err error) {
+	a.copyLogs(b.Definition)
 	var unchanged []string
 	folder, _, err := a.scriptFolder(ctx, b)
 	if len(folder) > 0 {
@@ -141,7 +133,10 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	if err != nil {
 		return nil, nil, err
 	}
-	return a.matchOutputs(b.Definition, unchanged...)
+	if all, missing, err = a.matchOutputs(b.Definition, unchanged...); err != nil {
+		return nil, nil, err
+	}
+	return a.leaveAtSite(ctx, b.Definition, all), missing, context.Cause(ctx)
 }
 
 // unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed.

@@ -48,6 +48,7 @@ type entryData struct {
 	Image         software.Image    `json:"image,omitzero"`
 	Packages      string            `json:"packages,omitempty"`  // the folder of their installation
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
+	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
 }
 
 func (a *Attempt) stage() journal.Stage {

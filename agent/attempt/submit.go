@@ -87,7 +87,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
 		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
-		return refusedf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)
+		return refusedf(a.classOfSite(), "site %s: %v", a.rt.Site, err)
 	}
 	if errors.Is(err, batch.ErrDeleted) {
 		return failf(definition.ClassSiteTransient, "%v", err)

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -85,11 +86,20 @@ type Placement struct {
 	Account   string   `json:"account,omitempty"`
 	QOS       string   `json:"qos,omitempty"`
 	Options   []string `json:"options,omitempty"` // further options of the submit command, such as "--constraint=avx2"
+
+	// Request has the options of sbatch that the owner of a personal site has signed. With AsWritten, they replace
+	// those for Spec.Resources.
+	Request   []string `json:"request,omitempty"`
+	AsWritten bool     `json:"asWritten,omitempty"`
 }
 
 // Key identifies a placement. Limits of the batch system can apply to any part of it.
 func (p Placement) Key() string {
-	return strings.Join(append([]string{p.Partition, p.Account, p.QOS}, p.Options...), "\x00")
+	parts := slices.Concat([]string{p.Partition, p.Account, p.QOS}, p.Options, p.Request)
+	if p.AsWritten {
+		parts = append(parts, "as written")
+	}
+	return strings.Join(parts, "\x00")
 }
 
 var namePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,127}$`)

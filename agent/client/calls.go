@@ -251,3 +251,12 @@ func (c *Client) repeatCall(ctx context.Context, r *request, answer any) error {
 func path(ref Ref, verb string) string {
 	return siteapi.AttemptPath(url.PathEscape(ref.Job), ref.Epoch) + "/" + verb
 }
+
+// Answer sends the answer to a question of the site's owner.
+func (c *Client) Answer(ctx context.Context, answer siteapi.FileAnswer) error {
+	r, err := jsonRequest(siteapi.FilesPath, answer, smallTimeout)
+	if err != nil {
+		return err
+	}
+	return c.repeatCall(ctx, r, new(struct{}))
+}

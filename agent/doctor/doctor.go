@@ -75,14 +75,22 @@ func Run(ctx context.Context, cfg Config) []Result {
 	if len(site.Warnings) > 0 {
 		all[0] = problem("configuration", strings.Join(site.Warnings, "\n"), "correct "+cfg.ConfigFile)
 	}
-	for _, server := range site.Servers {
-		all = append(all, checkServer(ctx, server, site.CAFile)...)
-	}
-	all = append(all, checkIdentity(ctx, site)...)
+	all = append(all, Network(ctx, site)...)
 	all = append(all, checkPolicy(site.Policy))
 	all = append(all, checkData(site)...)
 	all = append(all, checkDisks(site)...)
 	return append(all, checkBatch(ctx, cfg, site)...)
+}
+
+// Network checks the way to the coordinators. Before the enrolment, site has no key.
+func Network(ctx context.Context, site agent.Config) (all []Result) {
+	for _, server := range site.Servers {
+		all = append(all, checkServer(ctx, server, site.CAFile)...)
+	}
+	if site.KeyFile == "" {
+		return all
+	}
+	return append(all, checkIdentity(ctx, site)...)
 }
 
 func runBeforeEnrolment(ctx context.Context, cfg Config) []Result {

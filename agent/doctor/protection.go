@@ -75,7 +75,9 @@ func checkProtection(site agent.Config, reads, writes, home []string) Result {
 	if len(writes) > 0 {
 		access = append(access, "write "+strings.Join(writes, ", "))
 	}
-	if len(access) > 0 {
+	if len(access) > 0 && site.IsPersonal() {
+		return ok(check, "note: your jobs can read the site's key and change its policy, like all your files")
+	} else if len(access) > 0 {
 		return problem(check, "a job can "+strings.Join(access, " and ")+stored, site.ProtectionAdvice())
 	}
 

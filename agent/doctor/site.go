@@ -54,7 +54,10 @@ func checkPolicy(path string) Result {
 
 // checkDisks checks the folders of the agent that exist, or will be created.
 func checkDisks(site agent.Config) []Result {
-	all := []Result{checkState(site.State)}
+	var all []Result
+	if !site.IsPersonal() { // its state is small, and all login nodes must see it
+		all = append(all, checkState(site.State))
+	}
 	if site.Work != "" {
 		all = append(all, checkDisk("work", site.Work))
 		all = append(all, checkFileServer(site)...)

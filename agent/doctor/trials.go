@@ -37,6 +37,9 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		case errors.Is(err, attempt.ErrNotShared):
 			return append(all, ok("trial job", "it was accepted"), problem("work folder", err.Error(),
 				"set work in agent.toml (at the enrolment: --work) to a folder that this machine and all compute nodes share"))
+		case err != nil && site.IsPersonal():
+			all = append(all, t.problemUnlessWaiting("trial job", err))
+			continue
 		case err != nil:
 			all = append(all, t.problem("trial job", err))
 			continue
@@ -45,7 +48,10 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		default:
 			all, hasRun = slices.Concat(all, readTrial(site, output), t.checkPackages(site, output), t.checkSoftware(ctx)), true
 		}
-		all = slices.Concat(all, t.runLarger(ctx, has), t.checkCodes(ctx, site))
+		if !site.IsPersonal() { // its owner would pay for a GPU, and starts tasks in scripts
+			all = append(all, t.runLarger(ctx, has)...)
+		}
+		all = append(all, t.checkCodes(ctx, site)...)
 	}
 	return all
 }

@@ -14,7 +14,13 @@ import (
 // the policy, then those of each software, whose directories are in front of PATH. Software that is not in the policy
 // must be in the ordinary PATH.
 func (p *Policy) Variables(software ...string) map[string]string {
+	return p.VariablesOver(nil, software...)
+}
+
+// VariablesOver is Variables for a code that has some before.
+func (p *Policy) VariablesOver(before map[string]string, software ...string) map[string]string {
 	env := map[string]string{"PATH": DefaultPath}
+	maps.Copy(env, before)
 	setVariables(env, p.Environment)
 
 	for _, name := range software {

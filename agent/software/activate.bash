@@ -36,6 +36,24 @@ consort_conda() {
 	done
 }
 
+# The steps for a personal site. A job need not use modules, and a login of csh defines none for bash.
+consort_umask() { umask "$1"; }
+consort_define() { eval "$1" && export -f "${1%% *}"; }
+consort_offer() {
+	for consort_script in "$1" "$MODULESHOME/init/bash" /etc/profile.d/{z00_lmod,lmod,modules}.sh; do
+		! declare -F module >/dev/null || break
+		[ ! -r "$consort_script" ] || SLURM_NODELIST='' PBS_NODEFILE='' consort_source "$consort_script"
+	done
+}
+consort_venv() { consort_source "$1/bin/activate"; }
+consort_find() {
+	local consort_found
+	consort_found=$({ conda env list || cat ~/.conda/environments.txt; } 2>/dev/null |
+		awk -v name="$1" '{ n = split($NF, part, "/") } $1 == name || NF == 1 && part[n] == name { print $NF; exit }')
+	[ -n "$consort_found" ] || consort_fail "there is no conda environment $1"
+	consort_conda "$consort_found"
+}
+
 # The code's own environment comes first, also before a kept PATH and before the Python packages of modules.
 consort_first=
 consort_own() {

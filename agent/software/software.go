@@ -26,6 +26,7 @@ type Setup struct {
 	conda       []string
 	container   policy.Software // its Container is empty if there is none
 	own         string          // the environment that the code has brought
+	account     []string        // steps for what the owner of a personal site has
 }
 
 // Choose returns the Setup for the software of a definition, or why the site cannot provide it.
@@ -158,7 +159,7 @@ func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
 var activateScript string
 
 func (s Setup) activate(keep []string) []string {
-	var steps []string
+	steps := slices.Clone(s.account)
 	if len(s.modules) > 0 {
 		steps = append(steps, "init", s.modulesInit)
 	}
@@ -166,11 +167,7 @@ func (s Setup) activate(keep []string) []string {
 		steps = append(steps, "load", name)
 	}
 	for _, prefix := range s.conda {
-		variables := condaVariables(prefix)
-		for _, name := range slices.Sorted(maps.Keys(variables)) {
-			steps = append(steps, "set", name+"="+variables[name])
-		}
-		steps = append(steps, "conda", prefix)
+		steps = append(steps, condaSteps(prefix)...)
 	}
 	if s.own != "" {
 		steps = append(steps, "own", s.own)
@@ -184,6 +181,14 @@ func (s Setup) activate(keep []string) []string {
 		command = append(command, "keep", name)
 	}
 	return slices.Concat(command, steps, []string{"--"})
+}
+
+func condaSteps(prefix string) (steps []string) {
+	variables := condaVariables(prefix)
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		steps = append(steps, "set", name+"="+variables[name])
+	}
+	return append(steps, "conda", prefix)
 }
 
 // condaVariables returns what packages and "conda env config vars" have set. Most environments have none.

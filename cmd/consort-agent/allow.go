@@ -88,7 +88,7 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 		return err
 	}
 	site.Version = version
-	if err := flags.parseLimits(); err != nil {
+	if err := cmp.Or(flags.parseLimits(), placeLikeScripts(cmd.Context(), site, &flags.rule)); err != nil {
 		return err
 	}
 

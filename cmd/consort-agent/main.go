@@ -86,7 +86,7 @@ The next start collects their results.`,
 	}
 	cmd.SetVersionTemplate("consort-agent {{.Version}}\n")
 	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), softwareCommand(), runCommand(), statusCommand(),
-		packagesCommand(), drainCommand(), resumeCommand(), moveCommand(), versionCommand())
+		packagesCommand(), drainCommand(), resumeCommand(), moveCommand(), personalCommand(), versionCommand())
 	return cmd
 }
 

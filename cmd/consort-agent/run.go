@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"consort/agent"
+	"consort/agent/personal"
 )
 
 func runCommand() *cobra.Command {
@@ -37,6 +39,9 @@ Exit status:
 			cfg, err := agent.LoadConfig(configFile)
 			if err != nil {
 				return err
+			}
+			if cfg.IsPersonal() { // another login node may have its agent
+				return personal.Folder(filepath.Dir(cfg.File)).Run(cmd.Context(), version)
 			}
 			for _, warning := range cfg.Warnings {
 				logger.Warn(warning)

@@ -19,7 +19,7 @@ func (*System) AvoidsNodes() {}
 // counts. With a slash, its value is a file of names.
 func excluded(spec batch.Spec) (string, error) {
 	own := ""
-	for _, o := range spec.Placement.Options {
+	for _, o := range slices.Concat(spec.Placement.Options, spec.Placement.Request) {
 		if name, value, _ := strings.Cut(o, "="); name == "--exclude" || name == "--exclud" {
 			own = value
 		}

@@ -77,6 +77,9 @@ func shapeOf(r siteapi.Resources) shape {
 
 // request spells the resources of a job as the site needs. The job gets at least what it asks for.
 func (l *layout) request(spec batch.Spec, s Settings) (q request) {
+	if spec.Placement.AsWritten {
+		return q
+	}
 	j, partitions := shapeOf(spec.Resources), l.selected(spec.Placement.Partition)
 	memory := memoryOption(j, partitions, s)
 	j.cores = coresForMemory(j, partitions, s, memory)

@@ -72,7 +72,7 @@ func (l *layout) command(spec batch.Spec, s Settings, more ...string) program.Co
 // the policy can replace only the first: by default, Slurm would give a job the ulimits of the login node.
 func options(spec batch.Spec) []string {
 	p := spec.Placement
-	args := append([]string{"--propagate=NONE"}, p.Options...)
+	args := slices.Concat([]string{"--propagate=NONE"}, p.Options, p.Request)
 	add := func(name, value string) {
 		if value != "" {
 			args = append(args, "--"+name+"="+value)

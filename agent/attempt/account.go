@@ -1,0 +1,166 @@
+package attempt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/agent/inplace"
+	"consort/agent/login"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// This file has what a script gets of its owner's account at a personal site; see definition.ScriptSite.
+
+// useAccount adds the owner's login to a Permission, and notes for the record what the job uses.
+func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site *Permission) error {
+	own := d.OwnSite()
+	if d.Script == nil || !ids.IsPersonal(a.rt.Site) {
+		return nil
+	}
+	var used []string
+	if d.Packages == nil || own.Conda != "" || len(own.Modules) > 0 || d.JobScript() != nil {
+		e, err := login.Read(ctx)
+		if err != nil {
+			return cmp.Or[error](context.Cause(ctx), failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err))
+		}
+		site.Setup.UseAccount(e, own)
+		if site.Variables = site.VariablesOver(e.Variables); d.Packages != nil {
+			site.Variables["PYTHONNOUSERSITE"] = "1" // ~/.local would come before its packages
+		}
+		used = append(used, "its owner's home folder and login environment")
+	}
+	for _, name := range own.Modules {
+		used = append(used, "the module "+name)
+	}
+	for what, value := range map[string]string{
+		"the environment ": own.Conda, "the partition ": own.Partition, "the account ": own.Account, "the QoS ": own.QOS,
+		"the options ": strings.Join(own.Options, " "), "for its outputs ": a.withHome(own.Results),
+	} {
+		if value != "" {
+			used = append(used, what+value)
+		}
+	}
+	slices.Sort(used)
+	a.noteList(ownTopic, used, "")
+	return a.checkResultFolder(own)
+}
+
+var ownTopic = strings.TrimSuffix(siteapi.OwnNote, ": ")
+
+func (a *Attempt) withHome(text string) string {
+	return strings.ReplaceAll(text, definition.SiteHome(a.rt.Site), os.Getenv("HOME"))
+}
+
+// describeSiteFiles records the paths that a job uses in place.
+func (a *Attempt) describeSiteFiles(ctx context.Context, own *definition.ScriptSite) (all []siteapi.SiteFile, _ error) {
+	pairs := []string{"{{", "{"}
+	for _, p := range a.lease.Parameters {
+		pairs = append(pairs, "{param."+p.Name+"}", strings.Join(p.Values, ""))
+	}
+	var texts, partly []string
+	for _, p := range own.Paths {
+		f, isWhole := inplace.Describe(ctx, a.withHome(strings.NewReplacer(pairs...).Replace(p)))
+		if len(f.Path) > definition.MaxSitePath {
+			return nil, failf(definition.ClassDefinition, "the path %.80q… has more than %d bytes", f.Path, definition.MaxSitePath)
+		}
+		if all, texts = append(all, f), append(texts, f.Text()); !isWhole {
+			partly = append(partly, strconv.Quote(f.Path))
+		}
+	}
+	a.noteList(ownTopic, texts, "")
+	a.noteList(fmt.Sprintf("size and time are recorded only for the first %d files of", siteapi.MaxDescribed), partly, "")
+	return all, context.Cause(ctx)
+}
+
+// noteSiteFiles marks those that have changed since. The next save writes that to the journal.
+func (a *Attempt) noteSiteFiles(ctx context.Context) {
+	all, changed := slices.Clone(a.facts().SiteFiles), []string{}
+	for i, before := range all {
+		now, _ := inplace.Describe(ctx, before.Path)
+		if ctx.Err() != nil {
+			return
+		}
+		if all[i].Changed = now.Stamp != before.Stamp; all[i].Changed && before.Files > 0 {
+			changed = append(changed, strconv.Quote(before.Path))
+		}
+	}
+	a.noteList("the job has written to these, or they have changed while it waited or ran", changed, "")
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Facts.SiteFiles = all
+}
+
+// classOfSite is for a failure after which another site may run the job. To try the only one again is useless.
+func (a *Attempt) classOfSite() definition.Class {
+	if a.data.IsBound {
+		return definition.ClassSiteConfig
+	}
+	return definition.ClassSiteTransient
+}
+
+func (a *Attempt) resultFolder(own *definition.ScriptSite) inplace.Folder {
+	row := strings.ReplaceAll(a.lease.Row, "/", "_") // it is not signed
+	if strings.HasPrefix(row, ".") {
+		row = "_" + row
+	}
+	return inplace.Folder{Dir: filepath.Join(a.withHome(own.Results), row), Job: a.lease.Job, IsRow: row != ""}
+}
+
+func (a *Attempt) checkResultFolder(own *definition.ScriptSite) error {
+	if own.Results == "" {
+		return nil
+	}
+	if err := a.resultFolder(own).Check(); err != nil {
+		return failf(definition.ClassSiteConfig, "%s cannot get the outputs: %v", a.resultFolder(own).Dir, err)
+	}
+	return nil
+}
+
+// leaveAtSite puts outputs into the folder that their owner has chosen. It returns those that are still to be sent: the
+// values for the table of a sweep or, if the folder takes no more, all of them.
+func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all []sentFile) []sentFile {
+	if d.OwnSite().Results == "" {
+		return all
+	}
+	to := a.resultFolder(d.OwnSite())
+	moved, err := to.Begin()
+	if moved != "" {
+		a.notef("the outputs of the row's earlier job are now in %s", filepath.Dir(moved))
+	}
+	for i := 0; i < len(all) && err == nil; i++ {
+		err = cmp.Or(ctx.Err(), a.leaveFile(to, d.Script.Directory, &all[i]))
+	}
+	if err != nil {
+		if ctx.Err() == nil {
+			a.notef(siteapi.DoubtNote+"%s has not got all outputs, so they were sent to the server: %v", to.Dir, err)
+		}
+		return all
+	}
+	return slices.DeleteFunc(all, func(f sentFile) bool { return f.Output == d.Main().Name })
+}
+
+func (a *Attempt) leaveFile(to inplace.Folder, directory string, f *sentFile) error {
+	name, _ := filepath.Rel("/"+directory, "/"+f.Path) // both are absolute
+	if !filepath.IsLocal(name) {
+		name = filepath.Join("outside", f.Path)
+	}
+	if filelist.IsFolder(f.Path) {
+		return os.MkdirAll(filepath.Join(to.Dir, name), 0o777)
+	}
+	original := filepath.Join(a.dir.work(), f.localPath())
+	from, _, err := a.dir.open(original)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	return to.Put(from, original, name)
+}

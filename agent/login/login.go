@@ -1,0 +1,157 @@
+// Package login finds out which environment the agent's account has after a login. A personal site gives it to its
+// owner's scripts, as sbatch would. It is read on the agent's machine, because many login scripts do nothing in a job.
+package login
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"consort/agent/batch/program"
+	"consort/agent/policy"
+)
+
+// Environment is what a login shell passes to its commands.
+type Environment struct {
+	Variables map[string]string
+	Functions []string // of bash, such as module; each is its definition
+	Umask     string
+}
+
+const (
+	timeout = 30 * time.Second
+	life    = 3 * time.Second // so that the rows of a sweep share a login, and an edit of .bashrc counts at once
+)
+
+var last struct {
+	sync.Mutex
+	*Environment
+	read time.Time
+}
+
+// Read starts the user's shell. The result must not be changed.
+func Read(ctx context.Context) (*Environment, error) {
+	last.Lock()
+	defer last.Unlock()
+	if time.Since(last.read) < life {
+		return last.Environment, nil
+	}
+	e, err := ask(ctx, "-i") // many files, such as Debian's .bashrc, end early in other shells
+	if err != nil {          // and some start tmux in those
+		e, err = ask(ctx)
+	}
+	if err == nil {
+		last.Environment, last.read = e, time.Now()
+	}
+	return e, err
+}
+
+// Each shell reads this command in the same way. With the blank, most do not add it to their history.
+const (
+	mark    = "\x00consort\x00"
+	command = ` exec /bin/bash --norc -c 'printf "\0consort\0%s\0" $(umask); /usr/bin/env -0; printf "\0consort\0"'`
+)
+
+func ask(ctx context.Context, options ...string) (*Environment, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	shell := cmp.Or(os.Getenv("SHELL"), "/bin/bash")
+	cmd := exec.CommandContext(ctx, shell, slices.Concat([]string{"-l"}, options, []string{"-c", command})...)
+	if strings.HasSuffix(shell, "csh") { // it is a login shell only without arguments
+		cmd.Args = []string{"-" + filepath.Base(shell)}
+	}
+	var out, messages strings.Builder
+	cmd.Stdin = strings.NewReader(command + "\n") // also for a shell that the login starts in its place
+	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = &out, &messages, os.Getenv("HOME"), beforeLogin(shell)
+	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setsid: true}, 200*time.Millisecond
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	err := cmd.Run()
+
+	parts := strings.Split(out.String(), mark)
+	if len(parts) != 3 {
+		return nil, fmt.Errorf("the login of %s does not reach a prompt (%v): %.300q", shell, err, messages.String())
+	}
+	return parse(strings.Split(parts[1], "\x00")), nil
+}
+
+// beforeLogin returns the variables that sshd would set, and those by which the agent finds Slurm.
+func beforeLogin(shell string) []string {
+	env := []string{"SHELL=" + shell, "TERM=dumb", "PATH=" + policy.DefaultPath}
+	common, _ := os.ReadFile("/etc/environment") // some systems have none
+	for line := range strings.Lines(string(common)) {
+		if name, value, _ := strings.Cut(strings.TrimSpace(line), "="); policy.MaySet(name) {
+			env = append(env, name+"="+strings.Trim(value, `"'`))
+		}
+	}
+	return append(env, program.Inherit("HOME", "USER", "LOGNAME", "SLURM_CONF", "SLURM_CONF_SERVER")...)
+}
+
+var (
+	// ofSession matches the variables that are wrong in another process or on another machine.
+	ofSession = regexp.MustCompile(`^(_|(OLD)?PWD|SHLVL|TERM|DISPLAY|HOST(NAME)?|PS\d|XDG_RUNTIME_DIR|(SSH|DBUS)_\w+)$`)
+	function  = regexp.MustCompile(`^BASH_FUNC_([\w.:-]+)(%%|\(\))$`)
+)
+
+func parse(fields []string) *Environment {
+	e := &Environment{Umask: fields[0], Variables: map[string]string{}}
+	for _, field := range fields[1:] {
+		name, value, _ := strings.Cut(field, "=")
+		if m := function.FindStringSubmatch(name); m != nil {
+			e.Functions = append(e.Functions, m[1]+" "+value)
+		} else if policy.MaySet(name) && !ofSession.MatchString(name) {
+			e.Variables[name] = value
+		}
+	}
+	return e
+}
+
+// Adopt gives this process the variables of a login, such as PATH and proxies. ssh and services start it without them.
+func Adopt(ctx context.Context) error {
+	e, err := Read(ctx)
+	if err != nil {
+		return err
+	}
+	for name, value := range e.Variables {
+		if name == "PATH" {
+			value += ":" + cmp.Or(os.Getenv(name), policy.DefaultPath)
+		}
+		err = cmp.Or(err, os.Setenv(name, value))
+	}
+	return err
+}
+
+// Conda returns the folder of an environment by its name or its path, or "" if only the command conda can find it.
+func (e *Environment) Conda(name string) string {
+	v := e.Variables
+	if filepath.IsAbs(name) {
+		return name
+	} else if strings.Contains(name, "/") {
+		return filepath.Join(v["HOME"], strings.TrimPrefix(name, "~/"))
+	}
+	roots := []string{strings.TrimSuffix(v["CONDA_EXE"], "/bin/conda"), v["MAMBA_ROOT_PREFIX"], v["HOME"] + "/.conda"}
+	var all []string
+	for _, dir := range filepath.SplitList(cmp.Or(v["CONDA_ENVS_PATH"], v["CONDA_ENVS_DIRS"])) {
+		all = append(all, filepath.Join(dir, name))
+	}
+	for _, root := range roots {
+		if name != "base" {
+			root = filepath.Join(root, "envs", name)
+		}
+		all = append(all, root)
+	}
+	for _, dir := range all {
+		if _, err := os.Stat(dir + "/conda-meta"); err == nil && filepath.IsAbs(dir) {
+			return dir
+		}
+	}
+	return ""
+}

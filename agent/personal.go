@@ -1,0 +1,69 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/inplace"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+	"consort/shared/userkey"
+)
+
+// IsPersonal reports whether the site is one user's own account.
+func (c *Config) IsPersonal() bool { return ids.IsPersonal(c.Site) }
+
+// placeScript adds to the placement of a rule what a script has chosen. Only its owner's own site obeys that.
+func (p *policyFile) placeScript(own *definition.ScriptSite, where *batch.Placement) error {
+	if own.Name != p.site {
+		return fmt.Errorf("the script is only for the site %s", own.Name)
+	}
+	if p.system != systemSlurm && (own.AsWritten || len(own.Options) > 0) {
+		return fmt.Errorf("--constraint and #SBATCH lines need Slurm, and the batch system is %s", p.system)
+	}
+	where.Partition, where.Account = cmp.Or(own.Partition, where.Partition), cmp.Or(own.Account, where.Account)
+	where.QOS, where.AsWritten = cmp.Or(own.QOS, where.QOS), own.AsWritten
+	where.Request = own.Options
+	return p.checkPlacement(*where)
+}
+
+// trustsKey reports whether a rule allows the scripts of a key.
+func (p *policyFile) trustsKey(key string) bool {
+	return slices.ContainsFunc(p.summary().accepts, func(r siteapi.AcceptRule) bool {
+		return r.Definition == siteapi.Scripts && slices.Contains(r.Keys, key)
+	})
+}
+
+// questionLife is how long a coordinator could repeat a question. It also covers the clock of the owner's machine.
+const questionLife = time.Hour
+
+// answerQuestion answers in the background, unless it is doing that already.
+func (a *Agent) answerQuestion(ctx context.Context, q siteapi.FileQuestion) {
+	if _, isBegun := a.answering.LoadOrStore(q.ID, true); isBegun {
+		return
+	}
+	go func() { // the agent's end does not wait for a file server that hangs
+		defer a.answering.Delete(q.ID)
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		if err := a.client.Answer(ctx, a.answerTo(ctx, q)); err != nil && ctx.Err() == nil {
+			a.logger.Warn("cannot answer a question about files", "error", err)
+		}
+	}()
+}
+
+func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.FileAnswer {
+	isSigned := userkey.OfQuestion(a.cfg.Cluster, a.cfg.Site, q.Content()).IsSigned(q.Key, q.Signature)
+	switch {
+	case !a.cfg.IsPersonal() || !isSigned || !a.policy.trustsKey(q.Key):
+		return siteapi.FileAnswer{ID: q.ID, Problem: "its policy lacks the key of this machine; add it with: consort site connect"}
+	case time.Since(q.Time).Abs() > questionLife:
+		return siteapi.FileAnswer{ID: q.ID, Problem: "its clock and that of this machine differ by more than an hour"}
+	}
+	return inplace.Answer(ctx, q)
+}

@@ -1,0 +1,164 @@
+package personal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"consort/shared/shellword"
+	"consort/shared/userapi"
+)
+
+// The values of Options.Restart.
+const (
+	byService  = "systemd"
+	byScrontab = "scrontab"
+	byHand     = "none"
+)
+
+// arrangeRestart sets up what starts the agent after its end, and says so.
+func (s *setup) arrangeRestart(ctx context.Context) (text string, err error) {
+	how := cmp.Or(s.Restart, s.setting(restartFile))
+	if how == "" && lingers(ctx) {
+		how = byService
+	} else if _, noTable := readTable(ctx); how == "" && noTable == nil && cronPlace(ctx) != "" {
+		how = byScrontab // elsewhere, the agent would take a compute node
+	}
+	if how != s.setting(restartFile) {
+		err = s.endRestart(ctx)
+	}
+	switch how {
+	case byService:
+		text, err = "A user service of systemd restarts it.", cmp.Or(err, s.addService(ctx))
+	case byScrontab:
+		text, err = "Your scrontab restarts it within 15 minutes.", cmp.Or(err, s.changeTable(ctx, s.cronEntry(ctx)))
+	}
+	if err != nil && s.Restart == "" {
+		fmt.Fprintf(s.Out, "Warning: %s cannot restart the agent: %v\n", how, err)
+		text, err = "", nil
+	}
+	return cmp.Or(text, "Nothing restarts it here. If it is ended, your jobs continue; to get their results"+
+		strings.Replace(userapi.RestartAdvice(s.Site), ";", ",", 1)), cmp.Or(err, s.set(restartFile, how))
+}
+
+// name identifies the site among those of all federations.
+func (f Folder) name() string {
+	return largePrefix + filepath.Base(string(f)) + "-" + filepath.Base(filepath.Dir(string(f)))
+}
+
+// lingers reports whether the centre lets the user's services run without a login.
+func lingers(ctx context.Context) bool {
+	if _, err := output(ctx, "", "systemctl", "--user", "show-environment"); err != nil {
+		return false
+	}
+	_, _ = output(ctx, "", "loginctl", "--no-ask-password", "enable-linger") // it may be on already
+	answer, _ := output(ctx, "", "loginctl", "show-user", "--property=Linger", strconv.Itoa(os.Getuid()))
+	return answer == "Linger=yes"
+}
+
+func (f Folder) unitFile(folder string) string {
+	config, _ := os.UserConfigDir() // the agent has a home folder
+	return filepath.Join(config, "systemd/user", folder, f.name()+".service")
+}
+
+// unit is for one node: all login nodes read it, but on the others it would end with the user's login.
+func (f Folder) unit() string {
+	return fmt.Sprintf(`[Unit]
+Description=Consort agent of a personal site
+ConditionHost=%s
+
+[Service]
+ExecStart=%s personal run
+Restart=always
+RestartSec=30
+RestartPreventExitStatus=3
+SuccessExitStatus=3
+KillMode=process
+
+[Install]
+WantedBy=default.target
+`, host(), strconv.Quote(strings.ReplaceAll(f.program(), "%", "%%")))
+}
+
+func (f Folder) addService(ctx context.Context) error {
+	if c, _, _ := f.newest(); f.setting(restartFile) == byService && c.host() != host() && c.isAlive(ctx) {
+		return nil // it is that of the node on which the agent runs
+	}
+	if !lingers(ctx) {
+		return errors.New("this centre ends the services of users at their logout")
+	}
+	path := f.unitFile("")
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(f.unit()), 0o644)); err != nil {
+		return err
+	}
+	_, err := output(ctx, "", "systemctl", "--user", "enable", filepath.Base(path))
+	return err
+}
+
+func (f Folder) startService(ctx context.Context) error {
+	if text, err := os.ReadFile(f.unitFile("")); string(text) != f.unit() {
+		return cmp.Or(err, errors.New("the service is for another node"))
+	}
+	_, err := output(ctx, "", "systemctl", "--user", "restart", filepath.Base(f.unitFile("")))
+	return err
+}
+
+func (f Folder) endRestart(ctx context.Context) error {
+	switch f.setting(restartFile) {
+	case byService:
+		_, _ = output(ctx, "", "systemctl", "--user", "disable", "--now", filepath.Base(f.unitFile(""))) // on its node
+		return errors.Join(os.RemoveAll(f.unitFile("default.target.wants")), os.RemoveAll(f.unitFile("")))
+	case byScrontab:
+		return f.changeTable(ctx, "")
+	}
+	return nil
+}
+
+var forCron = regexp.MustCompile(`(?m)^s?cron(tab)?$`)
+
+// cronPlace returns the option for the partition or QoS that the centre has for scrontab, or "".
+func cronPlace(ctx context.Context) string {
+	if names, _ := output(ctx, "", "sacctmgr", "-nP", "show", "qos", "format=name"); forCron.MatchString(names) {
+		return "--qos=" + forCron.FindString(names)
+	}
+	if names, _ := output(ctx, "", "sinfo", "--all", "--noheader", "--format=%R"); forCron.MatchString(names) {
+		return "--partition=" + forCron.FindString(names)
+	}
+	return ""
+}
+
+// cronEntry starts a job that ends at once if the agent runs, and else is the agent until its time is over.
+func (s *setup) cronEntry(ctx context.Context) (text string) {
+	place := cmp.Or(cronPlace(ctx), "--partition="+s.Partition)
+	for _, option := range []string{"--job-name=agent-of-" + s.Site, "--output=/dev/null", "--account=" + s.Account, place} {
+		if !strings.HasSuffix(option, "=") {
+			text += "#SCRON " + option + "\n"
+		}
+	}
+	return text + "*/15 * * * * " + shellword.Join([]string{"env", "SHELL=" + os.Getenv("SHELL"), s.program(), "personal", "run"}) + "\n"
+}
+
+func readTable(ctx context.Context) (string, error) {
+	table, err := output(ctx, "", "scrontab", "-l")
+	if strings.HasPrefix(table, "no crontab for") {
+		return "", nil
+	}
+	return table + "\n", err
+}
+
+// changeTable replaces the site's entry. It leaves an unchanged table alone, because Slurm would end its running jobs.
+func (f Folder) changeTable(ctx context.Context, entry string) error {
+	before, err := readTable(ctx)
+	if table := withBlock(before, f.name(), entry); err == nil && strings.TrimSpace(table) == "" && before != "" {
+		_, err = output(ctx, "", "scrontab", "-r")
+	} else if err == nil && table != before {
+		_, err = output(ctx, table, "scrontab", "-")
+	}
+	return err
+}

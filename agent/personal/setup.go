@@ -1,0 +1,157 @@
+package personal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"consort/agent"
+	"consort/agent/doctor"
+	"consort/agent/login"
+	"consort/shared/atomicfile"
+)
+
+// Options are what the owner has given.
+type Options struct {
+	Place
+	Server, Site string
+	Token        string // empty: the site is enrolled
+	Key          string // the owner's public one
+	Restart      string // systemd, scrontab or none; empty: what the centre allows
+	IsUpgraded   bool   // the program is new
+	Version      string
+}
+
+type setup struct {
+	Folder
+	Options
+}
+
+// Setup does what a site still lacks, until its agent runs. It can be repeated.
+func (f Folder) Setup(ctx context.Context, o Options) error {
+	if !slices.Contains([]string{"", byService, byScrontab, byHand}, o.Restart) {
+		return fmt.Errorf("--restart must be %s, %s or %s", byService, byScrontab, byHand)
+	}
+	s := &setup{f, o}
+	if err := cmp.Or(login.Adopt(ctx), f.checkCluster(ctx)); err != nil {
+		return err
+	}
+	cfg, err := s.enrol(ctx)
+	if err != nil {
+		return err
+	}
+	if err := unreachable(doctor.Network(ctx, cfg)); err != nil {
+		return err
+	}
+	if err := cmp.Or(s.AllowKey(ctx, cfg, o.Key), f.provideLarge()); err != nil {
+		return err
+	}
+	if err := s.examine(ctx); err != nil {
+		return err
+	}
+	if o.IsUpgraded || o.Restart != "" && o.Restart != f.setting(restartFile) {
+		if err := f.Stop(ctx); err != nil {
+			return err
+		}
+	}
+	restart, err := s.arrangeRestart(ctx)
+	on, isNew, startErr := f.start(ctx, cfg.State)
+	if err := cmp.Or(startErr, err); err != nil {
+		return err
+	}
+	verb := map[bool]string{true: "has started", false: "runs already"}[isNew]
+	_, err = fmt.Fprintf(o.Out, "The agent of %s %s on %s. %s\n", cfg.Site, verb, on, restart)
+	return err
+}
+
+func unreachable(results []doctor.Result) error {
+	for _, r := range results {
+		if !r.OK && r.Check != "clock" {
+			return fmt.Errorf("%s cannot reach the server: %s: %s\nTo correct that: %s", host(), r.Check, r.Problem, r.Fix)
+		}
+	}
+	return nil
+}
+
+// enrol returns the configuration. With a token, it makes a new one, and keeps the policy.
+func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
+	cfg, err := agent.LoadConfig(s.config())
+	large := s.LargeFolder(s.name(), string(s.Folder))
+	if err == nil && (s.Work != "" && large != s.setting(largeFile) || cmp.Or(s.Batch, cfg.Batch.System) != cfg.Batch.System) {
+		return cfg, errors.New("the site has another --work or --batch; to change that, disconnect it first")
+	} else if s.Token == "" {
+		return cfg, err
+	} else if err == nil {
+		large, s.Batch = cmp.Or(s.setting(largeFile), large), cfg.Batch.System
+	}
+
+	e := agent.EnrolConfig{Server: s.Server, Token: s.Token, Dir: string(s.Folder), Site: s.Site, Version: s.Version}
+	if _, err := os.Stat(s.file("ca.pem")); err == nil {
+		e.CAFile = s.file("ca.pem")
+	}
+	for _, step := range []func() error{
+		func() error {
+			return unreachable(doctor.Network(ctx, agent.Config{Servers: []string{e.Server}, CAFile: e.CAFile}))
+		},
+		s.findBatch,
+		func() error { return s.Stop(ctx) },
+		func() error { return s.prepareFolders(ctx, large) },
+	} {
+		if err := step(); err != nil {
+			return cfg, err
+		}
+	}
+	e.Batch, e.Work = s.Settings(), filepath.Join(large, "jobs")
+	if _, err := agent.Enrol(ctx, e); err != nil {
+		return cfg, err
+	}
+	fmt.Fprintf(s.Out, "Enrolled %s, with the batch system %s. Jobs and packages are in %s.\n", s.Site, s.Batch, large)
+	return agent.LoadConfig(s.config())
+}
+
+func (s *setup) prepareFolders(ctx context.Context, large string) error {
+	if err := MakePrivate(large); err != nil {
+		return fmt.Errorf("%w; choose another folder with --work", err)
+	}
+	err := atomicfile.Create(s.file("policy.toml"), []byte(FirstPolicy(large)), 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		err = nil
+	}
+	if s.Batch == "slurm" {
+		err = cmp.Or(err, s.set(clusterFile, slurmCluster(ctx)))
+	}
+	return errors.Join(err, s.set(largeFile, large), os.RemoveAll(s.config()), os.RemoveAll(s.file("agent.key")))
+}
+
+// examine runs the doctor, unless a job has been accepted in the same place before. It fails if none can run.
+func (s *setup) examine(ctx context.Context) error {
+	place := fmt.Sprintf("%q %q %q", s.Account, s.Partition, s.QOS)
+	if s.setting(checkedFile) == place {
+		return nil
+	}
+	for _, name := range []string{"SBATCH_ACCOUNT", "SBATCH_PARTITION", "SBATCH_QOS"} {
+		_ = os.Unsetenv(name) // the rule has them
+	}
+	fmt.Fprintln(s.Out, "Checking the site with a trial job.")
+	results := doctor.Run(ctx, doctor.Config{
+		ConfigFile: s.config(), Version: s.Version, TrialTimeout: 45 * time.Second,
+		Batch: func(c agent.Config) doctor.Batch { return agent.NewBatchCheck(c) },
+	})
+	doctor.Print(s.Out, slices.DeleteFunc(slices.Clone(results), func(r doctor.Result) bool {
+		return r.OK && !slices.Contains([]string{"HTTPS", "SFTP", "trial job", "work folder", "protection"}, r.Check)
+	}))
+	for _, r := range results {
+		if !r.OK && r.Check == "work folder" {
+			return errors.New("disconnect the site, and connect it with --work and a folder that the compute nodes see")
+		} else if !r.OK && r.Check == "trial job" {
+			return errors.New("no job can run like this; repeat the command with --account, --partition or --qos")
+		}
+	}
+	return cmp.Or(ctx.Err(), s.set(checkedFile, place))
+}

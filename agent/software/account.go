@@ -1,0 +1,43 @@
+package software
+
+import (
+	"os"
+
+	"consort/agent/login"
+	"consort/shared/definition"
+)
+
+// UseAccount gives a script the functions of its owner's login, and the modules and the environment that it asks for.
+func (s *Setup) UseAccount(e *login.Environment, own *definition.ScriptSite) {
+	steps := []string{"umask", e.Umask}
+	for _, f := range e.Functions {
+		steps = append(steps, "define", f)
+	}
+	steps = append(steps, "offer", s.modulesInit)
+	for _, name := range own.Modules {
+		steps = append(steps, "load", name)
+	}
+
+	prefix := e.Conda(own.Conda)
+	switch _, noVenv := os.Stat(prefix + "/pyvenv.cfg"); {
+	case own.Conda == "":
+	case prefix == "":
+		steps = append(steps, "find", own.Conda)
+	case noVenv == nil:
+		steps = append(steps, "venv", prefix)
+	default:
+		steps = append(steps, condaSteps(prefix)...)
+	}
+	s.account = steps
+}
+
+// HasAccount reports whether UseAccount was called.
+func (s Setup) HasAccount() bool { return s.account != nil }
+
+// Shell returns the shell for the steps before a code. Only bash passes functions on.
+func (s Setup) Shell() string {
+	if s.HasAccount() && s.container.Container == "" {
+		return "/bin/bash"
+	}
+	return "/bin/sh"
+}

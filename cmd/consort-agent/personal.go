@@ -1,0 +1,74 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"consort/agent"
+	"consort/agent/login"
+	"consort/agent/personal"
+	"consort/agent/policy"
+)
+
+// tokenVariable has the token for "personal setup". Other users of a login node can read arguments.
+const tokenVariable = "CONSORT_SITE_TOKEN"
+
+func personalCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "personal",
+		Short: "Look after the site of a single user",
+		Long: `Set up, run, stop or remove a personal site, whose files are in the folder of
+this program. "consort site connect" runs these commands for you.`,
+	}
+	add := func(name, short string, run func(personal.Folder, *cobra.Command) error) *cobra.Command {
+		sub := &cobra.Command{Use: name, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+			program, err := os.Executable()
+			if err != nil {
+				return err
+			}
+			return run(personal.Folder(filepath.Dir(program)), cmd)
+		}}
+		cmd.AddCommand(sub)
+		return sub
+	}
+	add("run", "Run the agent, unless it runs on some node", func(f personal.Folder, cmd *cobra.Command) error {
+		return f.Run(cmd.Context(), version)
+	})
+	add("stop", "End the agent, on whichever node it runs", func(f personal.Folder, cmd *cobra.Command) error {
+		return f.Stop(cmd.Context())
+	})
+	add("remove", "End the agent, and delete its service, jobs and packages", func(f personal.Folder, cmd *cobra.Command) error {
+		return f.Remove(cmd.Context(), cmd.OutOrStdout())
+	})
+
+	o := personal.Options{Version: version}
+	flags := add("setup", "Enrol and check the site, and start its agent", func(f personal.Folder, cmd *cobra.Command) error {
+		o.Token, o.In, o.Out = os.Getenv(tokenVariable), cmd.InOrStdin(), cmd.OutOrStdout()
+		return cmp.Or(os.Unsetenv(tokenVariable), f.Setup(cmd.Context(), o))
+	}).Flags()
+	flags.StringVar(&o.Server, "server", "", "base `URL` of a coordinator; the token is in $"+tokenVariable)
+	flags.StringVar(&o.Site, "site", "", "whole `NAME` of the site")
+	flags.StringVar(&o.Key, "key", "", "public `KEY` of its owner")
+	flags.BoolVar(&o.IsUpgraded, "upgraded", false, "end the agent that runs")
+	for name, value := range map[string]*string{
+		"batch": &o.Batch, "work": &o.Work, "account": &o.Account, "partition": &o.Partition, "qos": &o.QOS, "restart": &o.Restart,
+	} {
+		flags.StringVar(value, name, "", `as for "consort site connect"`)
+	}
+	return cmd
+}
+
+// placeLikeScripts gives a new rule of a personal site the account and the partition of its owner's scripts.
+func placeLikeScripts(ctx context.Context, site agent.Config, rule *policy.Rule) error {
+	if !site.IsPersonal() {
+		return nil
+	}
+	own, err := personal.OwnRule(site.Policy)
+	rule.Account, rule.Partition = cmp.Or(rule.Account, own.Account), cmp.Or(rule.Partition, own.Partition)
+	rule.QOS = cmp.Or(rule.QOS, own.QOS)
+	return cmp.Or(err, login.Adopt(ctx))
+}
