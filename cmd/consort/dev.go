@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/agent/personal"
+	"consort/cmd/consort/cli"
 	"consort/coordinator"
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
@@ -33,6 +35,7 @@ type serverFlags struct {
 	data, http, sftp, peer, metrics, config, token, logLevel string
 	definitions                                              []string
 	publish                                                  bool
+	place                                                    personal.Place // with --batch
 }
 
 func newDevCommand() *cobra.Command {
@@ -46,6 +49,9 @@ func newDevCommand() *cobra.Command {
 Without --token, everybody on this machine can use the server, and other machines cannot reach it. With --token, every
 request needs the token, and --http may be an address that other machines reach.
 
+With --batch, on a login node, the site is your own account: jobs run in the batch system, and "consort run" can use
+your modules and files. The server makes a token, logs you in, and prints how to reach its pages through ssh.
+
 When the server is ready, it prints the address to open in a browser, and one line for scripts on standard output:
 
     ready http=http://127.0.0.1:8080 sftp=127.0.0.1:2222 peer=127.0.0.1:… metrics=127.0.0.1:…
@@ -57,6 +63,9 @@ directory. What the site may run is in agent/policy.toml there; you can change i
   consort dev --data /tmp/trial --http 127.0.0.1:0 --sftp 127.0.0.1:0`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := f.prepareForBatch(cmd); err != nil {
+				return err
+			}
 			return runDev(cmd.Context(), &f, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
@@ -71,6 +80,11 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 		"without --token: let everybody on this machine publish codes, which then run under your account")
 	flags.StringVar(&f.token, "token", "", "require this bearer `token` from every client")
 	flags.StringVar(&f.config, "config", "", "coordinator.toml `file` with data, tokens, origins, definitions and more")
+	flags.StringVar(&f.place.Batch, "batch", "", "run jobs in this batch `system`, such as slurm")
+	flags.StringVar(&f.place.Work, "work", "", "with --batch: `folder` for jobs and packages, which the compute nodes see")
+	flags.StringVar(&f.place.Account, "account", "", "with --batch: `name` of the account that pays for jobs")
+	flags.StringVar(&f.place.Partition, "partition", "", "with --batch: `name` of the usual partition")
+	flags.StringVar(&f.place.QOS, "qos", "", "with --batch: `name` of the usual quality of service")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd
 }
@@ -97,10 +111,19 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 
 	site := &localSite{
 		dir: filepath.Join(dir, "agent"), hiddenDir: cfg.Dir, server: server, token: f.token, logger: logger,
+		place: &f.place,
 	}
 	err = site.start(ctx)
+	base := "http://" + localAddress(server.Addresses().HTTP)
+	steps := firstSteps(ownCommand(), base, f.token != "")
+	if err == nil && f.place.Batch != "" {
+		var logOut func() error
+		logOut, err = cli.New("").UseServer(base, devUser, f.token)
+		defer logOut()
+		steps = batchSteps(ownCommand(), localAddress(server.Addresses().HTTP), dir)
+	}
 	if err == nil {
-		printReady(out, messages, server, f.token != "")
+		printReady(out, messages, server, steps)
 		err = waitForFirst(ctx, server.Wait, site.wait)
 	}
 
@@ -144,7 +167,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 
 	if f.token != "" {
 		cfg.Auth.Anonymous, cfg.Auth.AnonymousOperator, cfg.LocalOnly = false, false, false
-		cfg.Auth.Tokens = append(cfg.Auth.Tokens, auth.Token{Name: "dev", SHA256: auth.HashToken(f.token), Operator: true})
+		cfg.Auth.Tokens = append(cfg.Auth.Tokens, auth.Token{Name: devUser, SHA256: auth.HashToken(f.token), Operator: true})
 	}
 	for _, d := range f.definitions {
 		if info, err := os.Stat(d); err != nil || !info.IsDir() {
@@ -255,9 +278,9 @@ func readyLine(scheme string, a coordinator.Addresses) string {
 }
 
 // printReady prints what a person reads first, and then the line for scripts.
-func printReady(out, messages io.Writer, server *coordinator.Server, token bool) {
+func printReady(out, messages io.Writer, server *coordinator.Server, steps string) {
 	a := server.Addresses()
-	fmt.Fprint(messages, firstSteps(ownCommand(), "http://"+localAddress(a.HTTP), token))
+	fmt.Fprint(messages, steps)
 	for _, p := range server.DefinitionErrors() {
 		fmt.Fprintf(messages, "This job definition has an error and was not published: %s\n", p)
 	}

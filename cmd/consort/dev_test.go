@@ -72,7 +72,7 @@ func TestDevKeepsThePolicy(t *testing.T) {
 	published := []userapi.DefinitionSummary{{Name: "fold"}, {Name: "probe"}, {Name: "many"}}
 	start := func() string {
 		t.Helper()
-		if err := errors.Join(site.writePolicy(), allowPublished(path, published)); err != nil {
+		if err := errors.Join(site.writePolicy(firstPolicy), allowPublished(path, published)); err != nil {
 			t.Fatal(err)
 		}
 		text, err := os.ReadFile(path)

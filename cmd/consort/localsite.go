@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pelletier/go-toml/v2"
+
 	"consort/agent"
+	"consort/agent/personal"
 	"consort/agent/policy"
 	"consort/cmd/consort/cli"
 	"consort/coordinator"
@@ -32,6 +36,7 @@ type localSite struct {
 	hiddenDir string // the coordinator's files, which jobs must not see
 	server    *coordinator.Server
 	token     string
+	place     *personal.Place
 	logger    *slog.Logger
 
 	cancel    context.CancelFunc
@@ -63,7 +68,7 @@ func (s *localSite) start(ctx context.Context) error {
 	cfg.Hide = []string{s.hiddenDir}
 	if key, file, err := cli.New("").OpenKey(); err != nil {
 		s.logger.Warn("consort run will not work", "error", err)
-	} else if err := allowScripts(cfg.Policy, key.Public()); err != nil {
+	} else if err := s.allowOwner(ctx, cfg, key.Public()); err != nil {
 		return fmt.Errorf("write the local site's policy: %w", err)
 	} else {
 		cfg.Hide = append(cfg.Hide, filepath.Dir(file))
@@ -110,31 +115,36 @@ func (s *localSite) loadOrEnrol(ctx context.Context, client *userapi.Client, bas
 	file := filepath.Join(s.dir, "agent.toml")
 	_, err := os.Stat(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := s.writePolicy(); err != nil {
-			return agent.Config{}, err
-		}
-		invitation, err := client.AddSite(ctx, userapi.AddSite{Name: siteName, Title: "this machine"})
-		if err != nil {
-			return agent.Config{}, err
-		}
-		_, err = agent.Enrol(ctx, agent.EnrolConfig{
-			Server: base, Token: invitation.Token, Dir: s.dir, Site: siteName, Version: telemetry.Version().Version,
-		})
-		if err != nil {
-			return agent.Config{}, err
-		}
-	} else if err != nil {
+		err = s.enrol(ctx, client, base)
+	}
+	if err != nil {
 		return agent.Config{}, err
 	}
 	return agent.LoadConfig(file)
 }
 
+func (s *localSite) enrol(ctx context.Context, client *userapi.Client, base string) (err error) {
+	e, first := agent.EnrolConfig{Server: base, Dir: s.dir, Site: siteName, Version: telemetry.Version().Version}, firstPolicy
+	if s.place.Batch != "" {
+		if first, err = s.asPersonal(&e); err != nil {
+			return err
+		}
+	}
+	invitation, err := client.AddSite(ctx, userapi.AddSite{Name: siteName, Title: "this machine", Personal: s.place.Batch != ""})
+	if err := cmp.Or(err, s.writePolicy(first)); err != nil {
+		return err
+	}
+	e.Token = invitation.Token
+	_, err = agent.Enrol(ctx, e)
+	return err
+}
+
 // writePolicy creates the site's policy if there is none.
-func (s *localSite) writePolicy() error {
+func (s *localSite) writePolicy(text string) error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
-	err := atomicfile.Create(filepath.Join(s.dir, "policy.toml"), []byte(firstPolicy), 0o600)
+	err := atomicfile.Create(filepath.Join(s.dir, "policy.toml"), []byte(text), 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
@@ -158,6 +168,8 @@ func allowPublished(path string, definitions []userapi.DefinitionSummary) error 
 	if err != nil {
 		return err
 	}
+	own, _ := personal.OwnRule(path) // the agent reports an error
+	placement, _ := toml.Marshal(policy.Rule{Account: own.Account, Partition: own.Partition, QOS: own.QOS})
 	before := len(text)
 	if !bytes.Contains(text, []byte("[packages]")) {
 		text = append(text, policy.UsualPackages(filepath.Join(filepath.Dir(path), "packages")).Text()...)
@@ -167,6 +179,7 @@ func allowPublished(path string, definitions []userapi.DefinitionSummary) error 
 		if !named.Match(text) {
 			text = fmt.Appendf(text, "\n[[allow]]\ndefinition = %q\nversion = [%q]\ndrafts = true\n",
 				d.Name, policy.AnyVersion)
+			text = append(text, placement...)
 		}
 	}
 	return changePolicy(path, text[:before], text)

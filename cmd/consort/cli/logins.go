@@ -121,3 +121,18 @@ func (a *App) readSecretFile(path string) ([]byte, error) {
 
 // withoutSlash returns a URL as the key of a login.
 func withoutSlash(server string) string { return strings.TrimRight(server, "/") }
+
+// UseServer makes a server the current one, with a token. The function that it returns takes that back.
+func (a *App) UseServer(server, user, token string) (undo func() error, _ error) {
+	var before string
+	err := a.changeLogins(func(l *logins) {
+		before, l.Current, l.Servers[server] = l.Current, server, login{User: user, Token: token}
+	})
+	return func() error {
+		return a.changeLogins(func(l *logins) {
+			if delete(l.Servers, server); l.Current == server {
+				l.Current = strings.TrimSuffix(before, server)
+			}
+		})
+	}, err
+}

@@ -29,6 +29,8 @@ type scriptRun struct {
 	cmd *cobra.Command
 	c   *userapi.Client
 
+	account                                 ownscript.Account
+	constraint                              string
 	asked                                   ownscript.Command
 	flags                                   sweepFlags
 	attach                                  string
@@ -53,6 +55,9 @@ kept. Hidden files and code come back only with --fetch. Ctrl-C asks whether to 
 With --name and --each or --rows, it is a sweep: {NAME} in an argument is the value of a row. "consort sweep submit
 --help" explains the values. Each row gets a folder below NAME or -d, and its values.json goes into the table. The same
 command again does what is missing. After an edit, it needs --replace or --only-failed.
+
+At a site of your own ("consort site connect"), a script without packages gets your login environment. An argument
+SITE:/path is used in place, also as a pattern in --each; -d SITE:/path leaves the files there. #SBATCH lines are obeyed.
 
 The exit status is that of the script, or 128 + n after signal n; of a sweep, that of the first row that failed. It is
 125 if the script did not run to its end, whatever the cause.`
@@ -100,6 +105,7 @@ func (r *scriptRun) addFlags() {
 	flags.String("scratch", "", "`size` of the free disk space that it needs (default 1GiB)")
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a resource as job submit does, `resource_NAME=VALUE`")
 	addSettingFlags(r.cmd)
+	r.addSiteFlags()
 
 	flags.StringVar(&asked.Sweep, "name", "", "`name` of the sweep")
 	flags.StringArrayVar(&f.each, "each", nil, "what varies, `NAME=VALUES` or NAME=@PATTERN; repeatable")
@@ -152,12 +158,17 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer r.c.Close()
+	if err := r.findOwnSites(ctx); err != nil {
+		return err
+	}
 	if r.attach != "" {
+		defer r.watchOwnSites(ctx)()
 		return r.attachTo(ctx)
 	}
 	if err := r.readScript(ctx); err != nil {
 		return err
 	}
+	defer r.watchOwnSites(ctx)()
 	if r.asked.Sweep != "" {
 		return r.runSweep(ctx)
 	}
@@ -178,6 +189,9 @@ func (r *scriptRun) readSettings() (err error) {
 func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	var keyFile string
 	if r.key, keyFile, err = r.OpenKey(); err != nil {
+		return err
+	}
+	if err := r.readSiteFlags(); err != nil {
 		return err
 	}
 	asked := &r.asked
@@ -207,6 +221,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
 		return err
 	}
+	r.applyScript()
 	for name, reference := range r.script.References() {
 		r.job.Fields = append(r.job.Fields, userapi.Field{Name: name, Value: reference})
 	}

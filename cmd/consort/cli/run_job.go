@@ -59,7 +59,7 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if !r.detach {
 		return r.finishJob(ctx, job, &r.script.Origin)
 	}
-	r.notify("The job has %s. Get its log and its files with: consort run --attach %s", grantText(job), job.ID)
+	r.notify("The job has %s. Get its log and its files with: consort run --attach %s", r.grantText(job), job.ID)
 	return r.printID(job.ID, job)
 }
 
@@ -71,7 +71,10 @@ func (r *scriptRun) printID(id string, whole any) error {
 	return err
 }
 
-func grantText(j *userapi.Job) string {
+func (r *scriptRun) grantText(j *userapi.Job) string {
+	if r.account.AsWritten {
+		return "what its #SBATCH lines ask for, and a run limit of " + secondsText(float64(j.RunLimitSeconds))
+	}
 	cores := "1 core"
 	if n := j.Resources.Cores * j.Resources.Tasks; n > 1 {
 		cores = fmt.Sprint(n, " cores")
@@ -115,6 +118,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 		return &advice{fmt.Errorf("job %s is no single script of this machine whose files are still to be fetched", job.ID),
 			"Get its files with: consort job results get " + job.ID + " -d FOLDER"}
 	}
+	r.account.AsWritten = origin.AsWritten
 	origin.Fetch = append(origin.Fetch, r.asked.Fetch...)
 	if r.asked.Results != "" {
 		origin.Results, err = filepath.Abs(r.asked.Results)
@@ -148,7 +152,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	}
 	back := &scriptFiles{scriptRun: r, origin: origin, said: map[string][]string{}}
 	if err == nil {
-		r.warnAll(job.Notes)
+		r.warnAll(warningsOf(job))
 		_, err = back.fetch(ctx, job, origin.Results, nil)
 	}
 	if back.report("consort run --attach " + id + " --fetch PATTERN"); err != nil {
@@ -197,7 +201,7 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
 	doc, err := r.c.Wait(ctx, job.Ref(), userapi.WaitOptions{Every: 2 * time.Second, Update: func(doc *uws.Job) {
 		info, line := cmp.Or(doc.Info, new(uws.JobInfo)), shown
 		if doc.Phase != uws.Queued && info.Site != "" {
-			line = fmt.Sprintf("Job %s runs at %s, with %s.", job.ID, info.Site, grantText(job))
+			line = fmt.Sprintf("Job %s runs at %s, with %s.", job.ID, info.Site, r.grantText(job))
 			defer startLogs()
 		} else if doc.Phase == uws.Queued && time.Since(begun) > time.Second {
 			line = fmt.Sprintf("Job %s waits: %s", job.ID, cmp.Or(info.Reason, "it is queued"))

@@ -113,7 +113,7 @@ func (f *scriptFiles) fetchRow(ctx context.Context, job *userapi.Job, dir string
 			return err
 		}
 	}
-	for _, note := range job.Notes {
+	for _, note := range warningsOf(job) {
 		f.say("Warning: "+safeLine(note)+"; rows", dir)
 	}
 	files, err := f.fetch(ctx, job, dir, known.Files)

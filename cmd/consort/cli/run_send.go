@@ -12,6 +12,7 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/filelist"
+	"consort/shared/ids"
 	"consort/shared/packages/solve"
 	"consort/shared/retry"
 	"consort/shared/shellword"
@@ -168,7 +169,7 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 			return cmp.Or(r.printJSON(answers), noSiteError(answers))
 		case r.flags.dryRun:
 			return cmp.Or(r.printSiteAnswers(answers, ""), noSiteError(answers))
-		case len(answers.Sites) == 0 || slices.ContainsFunc(answers.Sites, mayRun):
+		case len(answers.Sites) == 0 || slices.ContainsFunc(r.account.Sites, r.isAwaited) || slices.ContainsFunc(answers.Sites, mayRun):
 			return nil
 		case r.detach || time.Now().After(end) || retry.Sleep(ctx, gap) != nil:
 			return r.explainRefusals(ctx, answers)
@@ -181,7 +182,15 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 	for _, s := range answers.Sites {
 		lines = append(lines, "  "+safeLine(s.Site+": "+s.Text))
 	}
-	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" }) {
+	for _, s := range r.account.Sites {
+		lacksKey := func(a userapi.SiteAnswer) bool { return a.Site == s.Name && a.Rule == "policy" }
+		if isDown(s) {
+			lines = append(lines, "  "+s.Name+": it is offline"+userapi.RestartAdvice(s.Name))
+		} else if slices.ContainsFunc(answers.Sites, lacksKey) {
+			lines = append(lines, "Give "+s.Name+" the key of this machine with: consort site connect USER@HOST")
+		}
+	}
+	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" && !ids.IsPersonal(s.Site) }) {
 		allow := "consort-agent allow --scripts --key " + r.key.Public()
 		if account, err := r.c.Account(ctx, ""); err == nil && !account.Anonymous {
 			allow += " --owners " + shellword.Quote(account.Name)

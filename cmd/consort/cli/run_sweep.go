@@ -42,6 +42,9 @@ func (r *scriptRun) readEach(ctx context.Context, text string) error {
 	if values == "" || err != nil {
 		return cmp.Or(err, errors.New("expected NAME=VALUES"))
 	}
+	if site, _, _ := strings.Cut(values, ":"); ownscript.LooksLikeSitePath(values) {
+		values = "@" + strings.ReplaceAll(values, ","+site+":", ",@"+site+":")
+	}
 	if !strings.HasPrefix(values, "@") {
 		doubt, err := r.asked.Rows.AddValues(ctx, name, values)
 		if doubt != "" {
@@ -51,7 +54,13 @@ func (r *scriptRun) readEach(ctx context.Context, text string) error {
 	}
 	var all []string
 	for pattern := range strings.SplitSeq(values[1:], ",@") {
-		paths, err := matchingFiles(r.system, config.ExpandHome(pattern))
+		paths, err := r.sitePaths(pattern)
+		if paths != nil {
+			all = append(all, paths...)
+			continue
+		} else if err == nil {
+			paths, err = matchingFiles(r.system, config.ExpandHome(pattern))
+		}
 		if err != nil {
 			return err
 		}
@@ -133,11 +142,12 @@ const otherTypes = "the kind of values that vary"
 // otherChanges names what differs in two versions of a script, except for their folders.
 func otherChanges(a, b *definition.Definition) (changed []string) {
 	for what, isSame := range map[string]bool{
-		"the command":  a.Script.Line == b.Script.Line && reflect.DeepEqual(a.Run, b.Run),
-		"the packages": slices.EqualFunc(a.Lock.All(), b.Lock.All(), func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
-		"the software": reflect.DeepEqual(a.Software, b.Software),
-		"your key":     a.Key == b.Key,
-		otherTypes:     reflect.DeepEqual(a.Parameters, b.Parameters) && reflect.DeepEqual(a.Inputs, b.Inputs),
+		"the command":              a.Script.Line == b.Script.Line && reflect.DeepEqual(a.Run, b.Run),
+		"the packages":             slices.EqualFunc(a.Lock.All(), b.Lock.All(), func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
+		"the software":             reflect.DeepEqual(a.Software, b.Software),
+		"what it uses at its site": reflect.DeepEqual(a.OwnSite(), b.OwnSite()),
+		"your key":                 a.Key == b.Key,
+		otherTypes:                 reflect.DeepEqual(a.Parameters, b.Parameters) && reflect.DeepEqual(a.Inputs, b.Inputs),
 	} {
 		if !isSame {
 			changed = append(changed, what)
@@ -148,6 +158,10 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 
 func (r *scriptRun) runSweep(ctx context.Context) error {
 	isKnown, err := r.compareWithSweep(ctx)
+	var outdated []string
+	if isKnown {
+		outdated, err = r.outdatedRows(ctx)
+	}
 	if err == nil && (!isKnown || r.flags.dryRun) { // to fetch results needs no site
 		err = r.checkSites(ctx)
 	}
@@ -160,7 +174,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 			Name: r.asked.Sweep, Definition: r.job.Definition, Each: r.script.Rows.Each, Rows: r.script.Rows.Table,
 			Files: r.script.RowFiles(), Values: fieldValues(r.job.Fields), Settings: userapi.SettingTexts(r.job.Settings),
 			Replace: r.flags.replace, OnlyFailed: r.onlyFailed, Reuse: r.flags.reuse, Key: r.flags.key,
-			SweepLimits: readLimitFlags(r.cmd),
+			SweepLimits: readLimitFlags(r.cmd), Outdated: outdated,
 		})
 		return err
 	})
@@ -183,7 +197,7 @@ func (r *scriptRun) sayGrant(change *userapi.SweepChange) {
 	d := r.project.Bundle.Definition
 	asked, _ := d.Resources(fieldValues(r.job.Fields))
 	if change.Jobs() > 0 && r.script.Rows.FirstResources() == nil {
-		r.notify("Each row has %s.", grantText(&userapi.Job{
+		r.notify("Each row has %s.", r.grantText(&userapi.Job{
 			Resources:       userapi.Resources{Cores: asked.Cores, Tasks: asked.Tasks, MemoryBytes: asked.MemoryBytes},
 			RunLimitSeconds: *cmp.Or(r.job.Settings.RunLimit, new(int64(d.Duration.Default.Std().Seconds()))),
 		}))

@@ -14,7 +14,8 @@ func (a *App) siteCommand() *cobra.Command {
 		`A site is a cluster that runs jobs. Its agent connects to the server and asks for jobs; the server never connects to
 a site.`,
 		a.siteListCommand(), a.siteAddCommand(), a.siteRevokeCommand(), a.removalCommand("site", "meudon"),
-		a.siteDrainCommand(), a.siteResumeCommand(), a.siteStatusCommand(), a.siteDowntimeCommand(), a.siteTestCommand())
+		a.siteDrainCommand(), a.siteResumeCommand(), a.siteStatusCommand(), a.siteDowntimeCommand(), a.siteTestCommand(),
+		a.siteConnectCommand(), a.siteAllowCommand(), a.siteDisconnectCommand(), a.sitePersonalCommand())
 	cmd.Aliases = []string{"sites"}
 	return cmd
 }
@@ -74,6 +75,8 @@ func (a *App) printSiteProblems(sites []userapi.Site) error {
 // siteProblems returns texts that follow the name of a site.
 func siteProblems(s userapi.Site) (all []string) {
 	switch {
+	case s.Owner != "" && isDown(s):
+		all = append(all, " of "+s.Owner+" is offline"+userapi.RestartAdvice(s.Name))
 	case s.Problem != "":
 		all = append(all, " accepts no jobs: "+s.Problem)
 	case s.Closed != "":
@@ -97,6 +100,7 @@ func siteProblems(s userapi.Site) (all []string) {
 
 func (a *App) siteAddCommand() *cobra.Command {
 	var title string
+	var isPersonal bool
 	cmd := command("add NAME", "Invite a site",
 		`Invite a site: create a one-time token for its agent, and print the lines to run at the site. They fetch the program
 consort-agent from the server, check it, enrol the site and start the agent in the folder ~/consort.
@@ -113,6 +117,9 @@ do this.`,
 				return err
 			}
 			defer c.Close()
+			if isPersonal {
+				return a.addOwnSite(cmd, c, args[0], title)
+			}
 			invitation, err := c.AddSite(cmd.Context(), userapi.AddSite{Name: args[0], Title: title})
 			if err != nil {
 				return adviseOperator(err)
@@ -122,6 +129,7 @@ do this.`,
 			}
 			return a.printInvitation(invitation)
 		})
+	cmd.Flags().BoolVar(&isPersonal, "personal", false, `for any user: print the lines that do what "consort site connect" does`)
 	cmd.Flags().StringVar(&title, "title", "", "full `name` of the site, such as \"Observatoire de Paris, Meudon\"")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

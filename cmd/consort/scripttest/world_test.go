@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ type user struct {
 	*testing.T
 	home string
 	env  []string
+	as   []string // begins a command of another account
 }
 
 func newUser(t *testing.T, env ...string) *user {
@@ -32,7 +34,8 @@ func newUser(t *testing.T, env ...string) *user {
 }
 
 func (u *user) command(ctx context.Context, lines string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "bash", "-ec", lines)
+	words := slices.Concat(u.as, []string{"bash", "-ec", lines})
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = u.home+"/study/work", u.env, time.Minute
 	return cmd
 }

@@ -45,19 +45,37 @@ func (s *Script) readArguments(ctx context.Context) error {
 			continue
 		}
 
-		paths := []string{value}
-		if !s.exists(s.relative(value)) && !extension.MatchString(value) {
-			paths = strings.Split(value, ",")
+		if err := s.readArgument(ctx, before, value); err != nil {
+			return err
 		}
-		for i, typed := range paths {
-			var err error
-			if paths[i], err = s.readPath(ctx, typed); err != nil {
-				return err
-			}
-		}
-		s.argv = append(s.argv, s.Rows.template(before+strings.Join(paths, ",")))
 	}
 	return s.Rows.checkUse(s.Words[1:], s.Notef)
+}
+
+func (s *Script) readArgument(ctx context.Context, before, value string) error {
+	paths := []string{value}
+	if !s.exists(s.relative(value)) && !extension.MatchString(value) {
+		paths = strings.Split(value, ",")
+	}
+	for i, typed := range paths {
+		found, err := s.readSitePath(typed, before == "" && len(paths) == 1)
+		switch {
+		case len(found) > 1:
+			for _, p := range found {
+				s.argv = append(s.argv, escape(p))
+			}
+			return nil
+		case found != nil:
+			paths[i] = found[0]
+		case err == nil:
+			paths[i], err = s.readPath(ctx, typed)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.argv = append(s.argv, s.Rows.template(before+strings.Join(paths, ",")))
+	return nil
 }
 
 func escape(text string) string { return strings.ReplaceAll(text, "{", "{{") }

@@ -36,11 +36,13 @@ const (
 const common = `format = 2
 version = "1"
 duration = { default = "1h", max = "366d" }
-resources.nodes = { default = 1, max = 100000 }
+resources.scratch = { default = "1 GiB", min = "0 B", max = "1024 TiB" }
+`
+
+const openLimits = `resources.nodes = { default = 1, max = 100000 }
 resources.tasks = { default = 1, max = 10000000 }
 resources.gpus = { default = 0, max = 1024 }
 resources.memory = { default = "2 GiB", min = "1 MiB" }
-resources.scratch = { default = "1 GiB", min = "0 B", max = "1024 TiB" }
 `
 
 type table = map[string]any
@@ -62,7 +64,7 @@ func (s *Script) Project(ctx context.Context, update *solve.Update) (*solve.Proj
 		return nil, err
 	}
 
-	files[definition.MainFile] = append([]byte(common), text...)
+	files[definition.MainFile] = append([]byte(common+s.limits()), text...)
 	own := &solve.Project{Dir: s.Origin.Here, Note: func(text string) { s.Notef("%s", text) }}
 	if own.Bundle, err = definition.FromFiles(files); len(config.List(err)) > 0 { // the user has not seen that file
 		first := config.List(err)[0]
@@ -104,16 +106,24 @@ func (s *Script) document() table {
 	if len(s.argv) > 1 {
 		command = append(command, s.argv[1:]) // a list can have any number of arguments
 	}
+	var site *definition.ScriptSite
+	if s.Account.Name != "" {
+		site = &s.Account.ScriptSite
+	}
 	doc := table{
 		"name": s.Name(), "title": s.Title(100),
 		"script": definition.Script{
 			Key: s.Key, Directory: s.Origin.Directory, Platform: s.platform, Line: s.Title(4000), Named: s.namedFiles(),
+			Site: site, Batch: s.Batch,
 		},
 		"run": table{"command": command},
 		"output": []table{
 			{"name": FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
 			{"name": ValuesResult, "file": s.stored(ValuesFile), "multiplicity": "0..1", "values": true},
 		},
+	}
+	if s.runsOnce {
+		doc["retry"] = table{"max": 0, "on": []string{}}
 	}
 	add := func(key string, t table) {
 		list, _ := doc[key].([]table)
@@ -133,7 +143,10 @@ func (s *Script) document() table {
 	for _, c := range s.Rows.columns {
 		switch c.kind {
 		case ofValues:
-			add("parameter", table{"name": field(c.name), "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()})
+			t := table{"name": field(c.name), "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()}
+			if add("parameter", t); c.isAtSite {
+				t["ucd"] = definition.SitePathUCD
+			}
 		case ofFiles:
 			add("input", table{"name": field(c.name), "file": "./", "writable": true, "from": []string{"upload"}})
 		case ofResults:
@@ -180,6 +193,9 @@ func (s *Script) findPackages() (string, error) {
 		})
 		switch from := path.Join(dir, name); {
 		case name == "" || err == nil && len(list.Conda)+len(list.Pip) == 0:
+		case s.Account.Conda != "" || s.Account.Modules != nil || s.Account.AsWritten:
+			s.Notef("The script uses what is at %s, and not the packages of %s. For both, add --packages %[2]s", s.Account.Name, from)
+			return "", nil
 		case len(s.Software) > 0:
 			s.Notef("With --software, the packages of %s are not used. For both, add --packages %[1]s", from)
 			return "", nil

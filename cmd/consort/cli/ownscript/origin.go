@@ -24,10 +24,11 @@ type Origin struct {
 	Directory string            `json:"directory"` // its stored path
 	Results   string            `json:"results"`   // absolute
 	Started   time.Time         `json:"started"`
-	Sent      map[string]string `json:"sent"`  // SHA-256 by path; empty for a folder
-	Code      map[string]bool   `json:"code"`  // paths in lower case; their folders end with "/"
-	Named     []string          `json:"named"` // by the command
-	Fetch     []string          `json:"fetch"` // patterns
+	Sent      map[string]string `json:"sent"`                // SHA-256 by path; empty for a folder
+	Code      map[string]bool   `json:"code"`                // paths in lower case; their folders end with "/"
+	Named     []string          `json:"named"`               // by the command
+	Fetch     []string          `json:"fetch"`               // patterns
+	AsWritten bool              `json:"asWritten,omitempty"` // see definition.ScriptSite
 }
 
 func (o *Origin) local(p string) string {

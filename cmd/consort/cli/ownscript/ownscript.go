@@ -7,6 +7,7 @@
 //   - folder.go, git.go: which files are sent; arguments.go: those that arguments name; list.go: their list
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
 //   - rows.go: what varies in a sweep; requests.go: what is signed for each row
+//   - site.go: what it uses of a personal site; jobscript.go: its #SBATCH lines
 //   - origin.go: which files come back; rowfolder.go: the folders of rows
 package ownscript
 
@@ -23,6 +24,7 @@ import (
 	"time"
 
 	"consort/shared/definition"
+	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/shellword"
 )
@@ -41,6 +43,8 @@ type Command struct {
 	Own                  []fs.FileInfo // files that belong to the command and not to the script, such as its log
 	Notef                func(format string, args ...any)
 	Secret               []fs.FileInfo // keys and tokens, which are never sent
+	Account              *Account
+	Resources            map[string]string // by definition.ResourceKeys; #SBATCH lines add to them
 }
 
 // Script is a Command with its files.
@@ -49,6 +53,13 @@ type Script struct {
 	Origin Origin
 	Folder script.Folder
 	Doubt  string // why the user must agree before anything is sent
+
+	// From its #SBATCH lines.
+	Batch      *definition.ScriptBatch
+	RunLimit   int64 // seconds
+	Label      string
+	directives []sbatch.Option
+	runsOnce   bool
 
 	main     string // its path; empty if the command is only a program of the site
 	argv     []string
@@ -77,7 +88,8 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	}
 	s.Origin.Results = s.local(s.relative(c.Results))
 	for _, step := range []func(context.Context) error{
-		s.checkOptions, s.findProgram, s.addFolder, s.readArguments, s.addRows, s.hashFiles, s.readSource, s.checkPrograms,
+		s.checkOptions, s.readSiteColumns, s.findProgram, s.addFolder, s.readArguments, s.bindOptions, s.obeyDirectives,
+		s.addRows, s.hashFiles, s.readSource, s.checkPrograms,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err

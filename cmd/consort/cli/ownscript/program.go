@@ -6,6 +6,7 @@ import (
 	"context"
 	"debug/elf"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -61,18 +62,24 @@ var isInterpreter = regexp.MustCompile(`^((ba|da|k|z|c|tc)?sh|python[\d.]*|Rscri
 func (s *Script) findProgram(ctx context.Context) error {
 	typed := s.Words[0]
 	if !s.isFile(typed) {
-		if !programName.MatchString(typed) {
-			return fmt.Errorf("there is no file %s", typed)
+		found, err := s.readSitePath(typed, false)
+		if found == nil && !programName.MatchString(typed) {
+			return cmp.Or(err, fmt.Errorf("there is no file %s", typed))
+		} else if typed == "sbatch" {
+			return errors.New("consort run submits the job itself, and obeys #SBATCH lines; leave out the word sbatch")
 		}
-		if s.argv = []string{typed}; typed == "python" {
+		if s.argv = []string{escape(append(found, typed)[0])}; typed == "python" {
 			s.argv[0] = interpreters[".py"]
 		}
 		i := slices.IndexFunc(s.Words, func(word string) bool { return interpreters[ending(word)] != "" && s.isFile(word) })
-		if i < 0 && isInterpreter.MatchString(typed) && !slices.Contains(s.Words, "-c") && !slices.Contains(s.Words, "-m") {
+		isInterpreted := isInterpreter.MatchString(typed) || typed == "env" && slices.ContainsFunc(s.Words, isInterpreter.MatchString)
+		if i < 0 && isInterpreted && !slices.Contains(s.Words, "-c") && !slices.Contains(s.Words, "-m") {
 			i = slices.IndexFunc(s.Words, s.isFile)
 		}
-		if i < 0 {
+		if i < 0 && found == nil {
 			s.Notef("There is no file %s here, so it is taken for a program of the site or of the packages.", typed)
+		}
+		if i < 0 {
 			return nil
 		}
 		typed = s.Words[i]
@@ -80,6 +87,9 @@ func (s *Script) findProgram(ctx context.Context) error {
 
 	s.main = s.relative(typed)
 	text, err := readStart(s.local(s.main), maxSource)
+	if err == nil && platformOf(text) == "" {
+		err = s.readDirectives(string(text))
+	}
 	if err == nil && s.argv == nil {
 		err = s.chooseInterpreter(typed, text)
 	}
@@ -113,6 +123,9 @@ func (s *Script) chooseInterpreter(typed string, text []byte) error {
 	case platformOf(text) != "":
 		words = nil
 	case strings.HasPrefix(line, "#!") && len(words) > 0:
+		if s.directives != nil { // it was written for its cluster
+			break
+		}
 		if path.Base(words[0]) == "env" && len(words) > 1 {
 			words = slices.DeleteFunc(words[1:], func(word string) bool { return word == "-S" })
 		}

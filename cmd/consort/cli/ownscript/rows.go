@@ -38,6 +38,7 @@ type column struct {
 	kind       kind
 	values     definition.Type
 	cells      []string
+	isAtSite   bool // its values are paths there
 }
 
 var placeholder = regexp.MustCompile(`\{[A-Za-z]\w*(:[\w.+]+)?\}`)
@@ -219,7 +220,7 @@ func (r *Rows) cell(c *column, row int) string {
 func (r *Rows) instances(text string) map[string]bool {
 	found, rows := map[string]bool{}, 1
 	for _, name := range placeholder.FindAllString(text, -1) {
-		if c := r.column(name); c != nil && c.kind != ofValues {
+		if c := r.column(name); c != nil && (c.kind != ofValues || c.isAtSite) {
 			return map[string]bool{text: true}
 		} else if c != nil {
 			rows = r.Len()
@@ -234,4 +235,16 @@ func (r *Rows) instances(text string) map[string]bool {
 		})] = true
 	}
 	return found
+}
+
+// setCell changes a cell, also for the server. The values of Each are the cells themselves.
+func (r *Rows) setCell(c *column, row int, text string) {
+	if c.cells[row] = text; r.Table != nil && c.axis == 0 {
+		r.Table.Rows[row].Cells[slices.Index(r.Table.Columns, field(c.name))] = text
+	}
+}
+
+// Varies reports whether there is a column with a name.
+func (r *Rows) Varies(name string) bool {
+	return slices.ContainsFunc(r.columns, func(c *column) bool { return c.name == name })
 }

@@ -1,0 +1,169 @@
+package ownscript
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+// Account is what a command uses of a personal site. Its Name is set when something binds the command to one.
+type Account struct {
+	definition.ScriptSite
+	Sites  []userapi.Site // of the user
+	Wanted []string       // by --site
+	// Ask passes a question to the site with Name.
+	Ask func(siteapi.FileQuestion) (*siteapi.FileAnswer, error)
+}
+
+// FindSite returns one of some personal sites by its whole or its short name, or nil.
+func FindSite(sites []userapi.Site, name string) *userapi.Site {
+	if i := slices.IndexFunc(sites, func(s userapi.Site) bool { return s.Name == name || ids.ShortSite(s.Name) == name }); i >= 0 {
+		return &sites[i]
+	}
+	return nil
+}
+
+// candidates returns the personal sites at which the command may run.
+func (a *Account) candidates() (names []string) {
+	for _, s := range a.Sites {
+		isWanted := func(name string) bool { return name == s.Name || slices.Contains(s.Tags, name) }
+		if a.Name == s.Name || a.Name == "" && (len(a.Wanted) == 0 || slices.ContainsFunc(a.Wanted, isWanted)) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Bind chooses the site, because of something that only a personal one has.
+func (a *Account) Bind(what string) error {
+	switch names := a.candidates(); {
+	case len(a.Sites) == 0:
+		return fmt.Errorf("%s needs a site of your own; make one with: consort site connect USER@HOST", what)
+	case len(names) == 0:
+		return fmt.Errorf("%s needs a site of your own, and --site names none", what)
+	case len(names) > 1:
+		return fmt.Errorf("%s is for one site; choose with --site among %s", what, Some(names))
+	default:
+		a.Name = names[0]
+		return nil
+	}
+}
+
+var atSite = regexp.MustCompile(`^([a-z][a-z0-9.-]+):(~|~/.*|/|/[^/].*)$`)
+
+// Path returns the path in SITE:/path or SITE:~/path as the definition has it, and binds the command to that site. It
+// returns "" for any other text.
+func (a *Account) Path(text string) (string, error) {
+	m := atSite.FindStringSubmatch(text)
+	if m == nil || FindSite(a.Sites, m[1]) == nil {
+		return "", nil
+	}
+	name := FindSite(a.Sites, m[1]).Name
+	if !slices.Contains(a.candidates(), name) {
+		return "", fmt.Errorf("%s is at %s, but the command is for another site", text, name)
+	}
+	if a.Name = name; m[2][0] == '~' {
+		return definition.SiteHome(name) + m[2][1:], nil
+	}
+	return m[2], nil
+}
+
+// MustBePath is Path for a text that has no other meaning if it looks like one.
+func (a *Account) MustBePath(text string) (string, error) {
+	p, err := a.Path(text)
+	if m := atSite.FindStringSubmatch(text); p == "" && err == nil && m != nil {
+		return "", fmt.Errorf("%s: you have no personal site %s; see: consort site ls", text, m[1])
+	}
+	return p, err
+}
+
+// Expand returns what a result of Path matches. The user signs these paths, so the server must not add others.
+func (a *Account) Expand(pattern string) ([]string, error) {
+	pattern = strings.TrimPrefix(pattern, a.Name+":")
+	answer, err := a.Ask(siteapi.FileQuestion{Patterns: []string{pattern}})
+	if err != nil {
+		return nil, err
+	}
+	if len(answer.Matches) != 1 || len(answer.Matches[0]) == 0 {
+		return nil, fmt.Errorf("nothing at %s matches %s", a.Name, pattern)
+	}
+	found, clean := answer.Matches[0], path.Clean(pattern)
+	for i, p := range found {
+		isMatch := path.Clean(p) == clean || doublestar.MatchUnvalidated(clean, path.Clean(p))
+		if !isMatch || strings.ContainsFunc(p, unicode.IsControl) {
+			return nil, fmt.Errorf("%q cannot be used for %s", p, pattern)
+		} else if p[0] == '~' {
+			found[i] = a.Name + ":" + p
+		}
+	}
+	return found, nil
+}
+
+// readSitePath returns what an argument is at the site: nothing if it names none, and several paths for a pattern.
+func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
+	p, err := s.Account.Path(text)
+	if p == "" {
+		if atSite.MatchString(text) && len(s.Account.Sites) > 0 {
+			s.note("Warning: passed as it is, because you have no such site", text)
+		}
+		return nil, err
+	}
+	file := extension.ReplaceAllString(p, "")
+	if recorded := s.Rows.template(file); strings.Contains(recorded, "{input.") {
+		return nil, fmt.Errorf("%s: a path at a site can have values of rows, but not their files", text)
+	} else if !slices.Contains(s.Account.Paths, recorded) {
+		s.Account.Paths = append(s.Account.Paths, recorded)
+	}
+	s.note("Used in place", text)
+	if !strings.ContainsAny(file, "*?") {
+		return []string{p}, nil
+	} else if !mayExpand || file != p || s.Rows.template(p) != escape(p) {
+		s.note("The script gets these patterns as they are", text)
+		return []string{p}, nil
+	}
+	return s.Account.Expand(p)
+}
+
+// readSiteColumns finds the values of rows that are paths at a site.
+func (s *Script) readSiteColumns(context.Context) error {
+	for _, c := range s.Rows.columns {
+		for i, cell := range c.cells {
+			p, err := s.Account.Path(strings.TrimPrefix(cell, "@"))
+			if err != nil {
+				return err
+			} else if i > 0 && (p != "") != c.isAtSite {
+				return fmt.Errorf("%s has both paths at a site and other values, such as %s and %s", c.name, c.cells[0], cell)
+			}
+			if c.isAtSite = p != ""; c.isAtSite {
+				c.kind = ofValues
+				s.Rows.setCell(c, i, p)
+			}
+		}
+		if c.isAtSite {
+			s.Account.Paths = append(s.Account.Paths, s.Rows.template("{"+c.name+"}"))
+		}
+	}
+	return nil
+}
+
+func (s *Script) bindOptions(context.Context) error {
+	a := s.Account
+	if a.Conda+a.Partition+a.Account+a.QOS == "" && len(a.Modules)+len(a.Options) == 0 {
+		return nil
+	}
+	return a.Bind("each of --module, --conda, --partition, --account, --qos and --constraint")
+}
+
+// LooksLikeSitePath reports whether a text has the form SITE:/path.
+func LooksLikeSitePath(text string) bool { return atSite.MatchString(text) }

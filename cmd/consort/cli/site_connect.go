@@ -1,0 +1,224 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/shellword"
+	"consort/shared/userapi"
+)
+
+// siteConnect is one "consort site connect".
+type siteConnect struct {
+	ownSite
+	shortName, agentFile, caFile string
+	upgrade                      bool
+}
+
+// setupFlags are passed to "consort-agent personal setup".
+var setupFlags = map[string]string{
+	"account":   "`name` of the account that pays for jobs",
+	"partition": "`name` of the usual partition",
+	"qos":       "`name` of the usual quality of service",
+	"batch":     "batch `system`, such as slurm, or local for a workstation (default: the one in your PATH)",
+	"work":      "`path` for jobs and packages, which the compute nodes see (default: $SCRATCH, $WORK or your home)",
+	"restart":   "`how` the agent is restarted: systemd, scrontab or none (default: what the centre allows)",
+}
+
+func (a *App) siteConnectCommand() *cobra.Command {
+	o := new(siteConnect)
+	cmd := a.ownSiteCommand(&o.ownSite, command("connect USER@HOST", "Make your account at a cluster a site of your own",
+		`Log in once with your own ssh, and set up an agent under your account. Only your jobs run there: your scripts, and the
+codes of "consort site allow". The cluster must reach the server; it needs no administrator.
+
+Repeat the command to start an agent that has ended, to change the account or the partition, or to add the key of
+another machine. The name of the site is enough then. It never starts a second agent.
+
+The agent comes from the server, which you thereby trust, or from --agent. Only --upgrade replaces it.`,
+		"  consort site connect ada@login.tycho.example.org\n  consort site connect tycho --upgrade --agent ./consort-agent",
+		argumentCount(1, 1), nil), o.connect)
+	flags := cmd.Flags()
+	flags.StringVar(&o.shortName, "name", "", "`name` of the site (default: from the host)")
+	flags.StringVar(&o.agentFile, "agent", "", "`file` with consort-agent for the cluster, in place of the server's")
+	flags.StringVar(&o.caFile, "ca", "", "PEM `file` of the server's authority, if that is not a public one")
+	flags.BoolVar(&o.upgrade, "upgrade", false, "replace the agent; its jobs continue")
+	for name, usage := range setupFlags {
+		flags.String(name, "", usage)
+	}
+	return cmd
+}
+
+var (
+	ofLoginNode = regexp.MustCompile(`(^|-)(login|logon|ssh|frontend|front|head|submit|gateway|gw)-?\d*(-|$)`)
+	notInSite   = regexp.MustCompile(`[^a-z0-9]+`)
+)
+
+// nameOfHost returns the first part of a destination that is about the cluster.
+func nameOfHost(destination string) string {
+	host, _, _ := strings.Cut(destination[strings.LastIndexAny(destination, "@/")+1:], ":")
+	for label := range strings.SplitSeq(strings.ToLower(host), ".") {
+		name := strings.Trim(ofLoginNode.ReplaceAllString(notInSite.ReplaceAllString(label, "-"), "-"), "-")
+		if len(name) > 1 && ids.ValidSite(ids.PersonalSite("", name)) {
+			return name
+		}
+	}
+	return "cluster"
+}
+
+func (o *siteConnect) connect(ctx context.Context, args []string) error {
+	if o.shortName != "" {
+		if o.name = ids.PersonalSite(o.owner, o.shortName); len(o.shortName) < 2 || !ids.ValidSite(o.name) {
+			return usageError(o.cmd, "--name must have 2 to %d small letters, digits and single hyphens", ids.MaxPersonalName)
+		}
+	}
+	if setting, err := o.c.PersonalSites(ctx); userapi.IsNotFound(err) || err == nil && setting.Limit == 0 && len(o.sites) == 0 {
+		return &advice{errors.New("this server has no personal sites"), "An operator turns them on with: consort site personal --limit 3"}
+	}
+	if err := o.logIn(ctx, args[0]); err != nil {
+		return err
+	}
+	o.name = cmp.Or(o.name, ids.PersonalSite(o.owner, nameOfHost(o.destination)))
+	token, err := o.invite(ctx)
+	if err != nil {
+		return err
+	}
+	setup, err := o.setupArguments()
+	if err == nil {
+		err = cmp.Or(o.saveNote(), o.install(ctx))
+	}
+	if o.upgrade {
+		setup = append(setup, "--upgraded")
+	}
+	if err == nil {
+		err = o.finish(withToken(token, o.agentLine(setup...)), o.name+" is not ready")
+	}
+	if err != nil {
+		return &advice{err, "The same command continues. To remove what it has made: consort site disconnect " + ids.ShortSite(o.name)}
+	}
+	o.notify("Run a script there with: consort run --site %s SCRIPT", ids.ShortSite(o.name))
+	if o.output == jsonFormat {
+		return o.printJSON(map[string]string{"site": o.name})
+	}
+	return nil
+}
+
+// invite returns a token, or "" if the site is enrolled.
+func (o *siteConnect) invite(ctx context.Context) (string, error) {
+	if s := ownscript.FindSite(o.sites, o.name); s != nil && s.State != "invited" && s.State != "revoked" {
+		if _, err := o.shell.Run("test -e "+shellword.Quote(o.file("agent.toml")), nil); err != nil {
+			return "", &advice{fmt.Errorf("you have a site %s, and its files are not in this account", o.name),
+				"For a further site, add --name NAME. If its files are lost, first run: consort site revoke " + o.name}
+		}
+		return "", nil
+	}
+	invitation, err := o.c.AddSite(ctx, userapi.AddSite{Name: ids.ShortSite(o.name), Title: o.destination, Personal: true})
+	if err != nil {
+		return "", err
+	}
+	return invitation.Token, nil
+}
+
+func withToken(token, line string) string {
+	return "CONSORT_SITE_TOKEN=" + shellword.Quote(token) + " " + line
+}
+
+func (o *ownSite) setupArguments() ([]string, error) {
+	key, _, err := o.OpenKey()
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"personal", "setup", "--server", o.c.Server(), "--site", o.name, "--key", key.Public()}
+	o.cmd.Flags().Visit(func(f *pflag.Flag) {
+		if setupFlags[f.Name] != "" {
+			args = append(args, "--"+f.Name+"="+f.Value.String())
+		}
+	})
+	return args, nil
+}
+
+// install copies the files that the site lacks.
+func (o *siteConnect) install(ctx context.Context) error {
+	if o.caFile != "" {
+		text, err := os.ReadFile(o.caFile)
+		if err == nil {
+			err = o.shell.Put(o.file("ca.pem"), text, "true")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if slices.Contains(o.installed, o.name) && !o.upgrade {
+		if o.agentFile != "" {
+			o.notify("The site has an agent. To replace it, add --upgrade.")
+		}
+		return nil
+	}
+	program, err := o.readAgent(ctx)
+	if err != nil {
+		return err
+	}
+	return o.shell.Put(o.file(agentName), program, `chmod 700 "$new" && "$new" personal run --help </dev/null >/dev/null`)
+}
+
+func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
+	machine, isLinux := strings.CutPrefix(o.shell.System, "Linux ")
+	if !isLinux {
+		return nil, fmt.Errorf("a site needs Linux, and %s has %s", o.destination, o.shell.System)
+	} else if o.agentFile != "" {
+		o.notify("Copying the agent %s.", o.agentFile)
+		return os.ReadFile(o.agentFile)
+	}
+	program, err := o.c.Agent(ctx, "linux-"+strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64").Replace(machine))
+	if err != nil {
+		return nil, fmt.Errorf("%w; give the program with --agent FILE", err)
+	}
+	o.notify("Copying the agent of %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not.", o.c.Server(), filelist.Hash(program))
+	return program, nil
+}
+
+const trustsServer = "This trusts the server with your account at the cluster"
+
+// addOwnSite is "consort site add --personal". Only the token of its lines comes from the server.
+func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title string) error {
+	o := &ownSite{App: a, cmd: cmd, c: c}
+	if err := o.readServer(cmd.Context()); err != nil {
+		return err
+	}
+	o.name = ids.PersonalSite(o.owner, name)
+	setup, err := o.setupArguments()
+	if err != nil {
+		return err
+	}
+	i, err := c.AddSite(cmd.Context(), userapi.AddSite{Name: name, Title: title, Personal: true})
+	if err != nil {
+		return err
+	} else if i.Site != o.name || shellword.Quote(i.Token) != i.Token {
+		return errors.New("this server has no personal sites")
+	}
+	i.Command = strings.Join([]string{
+		fmt.Sprintf("(umask 077 && mkdir -p ~/%s) && cd ~/%[1]s", o.folder()),
+		fmt.Sprintf(`{ [ -x %s ] || curl -fsS -o %[1]s %s"$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')"; }`,
+			agentName, shellword.Quote(c.Server()+userapi.AgentPath+"linux-")),
+		"chmod 700 " + agentName,
+		withToken(i.Token, "./"+agentName+" "+shellword.Join(setup)),
+	}, " &&\n")
+	if a.output == jsonFormat {
+		return a.printJSON(i)
+	}
+	a.notify("Paste these lines into bash at the cluster before %s UTC. They fetch the agent, unless you have put one into "+
+		"that folder. "+trustsServer+".", timeText(i.Expires))
+	_, err = fmt.Fprintln(a.Out, i.Command)
+	return err
+}

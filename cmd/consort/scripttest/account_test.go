@@ -1,0 +1,96 @@
+package scripttest
+
+import (
+	"context"
+	"testing"
+
+	"consort/coordinator/coordtest"
+)
+
+// atOwnDev returns a user whose machine is the personal site local.dev.
+func atOwnDev(t *testing.T) *user {
+	t.Parallel()
+	u := newUser(t, "SHELL=/bin/bash")
+	u.ok(`echo 'echo Welcome; . ~/.bashrc' >~/.profile
+		echo '[ -n "$PS1" ] || return; export COLOUR=red; umask 027; greet() { echo hello; }; export -f greet' >~/.bashrc`)
+	if _, err := u.serve("consort dev --batch local --http 127.0.0.1:0 2>~/dev.log").ReadString('\n'); err != nil {
+		t.Fatalf("consort dev has not started: %v\n%s", err, u.ok("cat ~/dev.log"))
+	}
+	u.until("consort site ls | grep -q online")
+	return u
+}
+
+func TestLoginEnvironment(t *testing.T) {
+	u := atOwnDev(t)
+	u.ok("cat ~/dev.log", "ssh -N -L ", "!"+u.ok("cat ~/.local/state/consort/dev-local/token"))
+	u.ok(`! HOME=$PWD consort --server $(grep -om1 'http://[0-9.:]*' ~/dev.log) site ls`, "!local.dev")
+
+	const run = `consort run -o json --reuse bash -c 'echo $(greet) $COLOUR $(umask) $HOME ${TZ-none} | tee -a ~/runs'`
+	u.ok(run+"; "+run+"; [ $(wc -l <~/runs) = 2 ]", "hello red 0027 "+u.home+" none", "!Welcome",
+		"used at its site: its owner's home folder", "!Warning")
+	u.want(125, "consort run --conda nothing true", "no conda environment nothing")
+	u.want(125, "consort run --partition gpu true", "has no partitions")
+	u.want(125, "consort run --site rome --module gcc true", "--site names none")
+	u.want(125, "consort run -d tycho:/tmp true", "no personal site tycho")
+}
+
+func TestFilesInPlace(t *testing.T) {
+	u := atOwnDev(t)
+	u.ok(`mkdir ~/raw ~/made; echo 1 >~/raw/a.txt; echo 22 >"$HOME/raw/b c.txt"; touch ~/raw/.hidden.txt
+		touch -d 2020-02-02T00:00Z ~/raw/*; echo 'cp "$1" "copy$(cat "$1")"; cp "$1" "$2"; echo >>~/runs' >copy.sh`)
+	u.ok("consort run -o json cat 'local:~/raw/*.txt'", "1\n22\n", "2 files, 5 bytes, modified 2020-02-02T00:00:00Z")
+	u.want(125, "consort run cat 'local:~/raw/*.fits'", "nothing at local.dev matches")
+
+	const sweep = ` --name all -d local:~/out --each f="local:$HOME/raw/*.txt" copy.sh {f} local:~/made`
+	runs := func(want string) { u.Helper(); u.ok("echo $(wc -l <~/runs) runs", want+" runs") }
+	u.ok("consort run"+sweep+"; consort run"+sweep+"; cat ~/out/a/copy1 ~/out/b_c/copy22; find all", "!copy1")
+	runs("2")
+	u.want(125, "echo 3 >~/raw/a.txt; consort run"+sweep, "raw/a.txt", "1 row again", "!b c.txt")
+	u.ok("consort run --only-failed" + sweep)
+	runs("2")
+	u.ok("echo 4 >~/raw/d.txt; consort run --replace"+sweep+"; consort run"+sweep+"; ls ~/out/*", "copy3", "copy4", "!copy1")
+	runs("4")
+
+	u.want(3, "consort run -d local:~/one sh -c 'mkdir -p a/empty; echo x >a/b; exit 3'")
+	u.ok("ls ~/one/a/b ~/one/a/empty; [ ! -e a ]")
+	u.want(125, "consort run -d local:~/raw/a.txt true", "cannot get the outputs")
+	u.ok(`printf 'f,n\nlocal:~/raw/a.txt,1\n' >~/rows.csv; consort run --name rows --rows ~/rows.csv cp {f} x; cat rows/a/x`, "\n3")
+	u.want(125, "rm -r ~/.config/consort/keys; consort run cat 'local:~/raw/*'", "lacks the key")
+}
+
+func TestJobScriptAtSharedSite(t *testing.T) {
+	u := atDev(t)
+	script := func(lines string) string {
+		return `printf '%b\n' '#!/bin/sh' '` + lines + `' 'echo $CONSORT_MEMORY_MB; echo oh >&2' >job; consort run `
+	}
+	u.ok(script(`#SBATCH -t 3 --mem=300 -J me\n#SBATCH -o %x.out -e %x.err --no-requeue`)+"job; grep . me.*",
+		"run limit of 3", "me.out:300", "me.err:oh")
+	u.ok(script(`#SBATCH -t 3 --mem=300`)+"--memory 100MiB --duration 7m job", "run limit of 7", "\n100")
+	for lines, words := range map[string]string{
+		"#SBATCH -p gpu":        "line 2: #SBATCH --partition=gpu: only your own site",
+		`\n#SBATCH --exclusive`: "line 3: #SBATCH --exclusive: only your own site",
+		"#SBATCH -o ../log":     "must be in this folder",
+		"#SBATCH -t 0":          "needs a limit",
+	} {
+		u.want(125, script(lines)+"job", words, "!Sending")
+	}
+	u.want(125, "consort run --conda astro true", "consort site connect")
+}
+
+// TestPastedSite runs the lines of "site add --personal".
+func TestPastedSite(t *testing.T) {
+	t.Parallel()
+	node := coordtest.New(t)
+	u := newUser(t, "CONSORT_SERVER="+node.URL, "CONSORT_TOKEN="+coordtest.Alice, "CONSORT_SPEED=10")
+	t.Cleanup(func() { _ = u.command(context.Background(), stopAgents).Run() })
+	u.ok(`echo "$(consort site add --personal desk) --batch local --restart none" >~/lines
+		eval "$(head -1 ~/lines) cp $(which consort-agent) ."`)
+	u.want(1, `sed 's|--server [^ ]*|--server https://`+node.Addresses().HTTP+`|' ~/lines | bash`, "cannot reach the server")
+	u.ok("bash ~/lines", "desk.alice has started")
+	u.want(3, "cd ~/.consort/*/*; ./consort-agent run")
+
+	u.ok("consort --token " + coordtest.Operator + " user set alice --max-size 1MB")
+	u.want(125, "consort run sh -c 'echo begun; head -c 2000000 /dev/urandom >large'", "begun", "more than your 1")
+	u.ok("consort run -d desk:~/out sh -c 'head -c 2000000 /dev/urandom >large'; ls ~/out/large")
+	u.ok(stopAgents+"; consort run --detach cat desk:~/lines", "start its agent again with: consort site connect desk")
+}
