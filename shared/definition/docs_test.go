@@ -53,7 +53,7 @@ func TestEveryKeyIsDocumented(t *testing.T) {
 		}
 		seen[typ] = true
 		for _, f := range reflect.VisibleFields(typ) {
-			key := f.Tag.Get("toml")
+			key, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
 			documented := slices.ContainsFunc([]string{"`" + key + "`", "[" + key + "]"}, func(s string) bool {
 				return strings.Contains(string(text), s)
 			})

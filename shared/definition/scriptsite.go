@@ -32,7 +32,21 @@ type ScriptSite struct {
 	QOS       string   `toml:"qos,omitempty" json:"qos,omitempty"`
 	Options   []string `toml:"options,omitempty" json:"options,omitempty"` // of sbatch
 	// AsWritten means that only Options ask Slurm for cores, memory and GPUs. The job's resources are an estimate.
-	AsWritten bool `toml:"as_written,omitempty" json:"as_written,omitempty"`
+	AsWritten  bool `toml:"as_written,omitempty" json:"as_written,omitempty"`
+	ExportNone bool `toml:"export_none,omitempty" json:"export_none,omitempty"` // as --export=NONE of sbatch
+}
+
+// PathsWith returns the Paths of a job with some values of parameters.
+func (s *ScriptSite) PathsWith(values map[string]string) (paths []string) {
+	pairs := []string{"{{", "{"}
+	for name, value := range values {
+		pairs = append(pairs, "{param."+name+"}", value)
+	}
+	fill := strings.NewReplacer(pairs...)
+	for _, p := range s.Paths {
+		paths = append(paths, fill.Replace(p))
+	}
+	return paths
 }
 
 // SiteHome returns what an agent replaces by the path of its home folder.

@@ -37,3 +37,6 @@ func SiteAccount(site string) string { return site[max(0, strings.Index(site, ".
 func ValidSite(s string) bool {
 	return ValidName(strings.Replace(s, ".", "-", 1)) && (!IsPersonal(s) || len(ShortSite(s)) <= MaxPersonalName)
 }
+
+// OwnNote begins the notes about what a job has used of its owner's account at a site. Such a job is never reused.
+const OwnNote = "used at its site: "

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"consort/shared/ids"
 	"consort/shared/usertext"
 )
 
@@ -276,6 +277,8 @@ func (t *tree) drawActivity(b branch, label string, id QName, depth int) {
 	for _, a := range st.Attrs {
 		q, ok := a.Value.QName()
 		switch {
+		case a.Name == fedTerm("note") && strings.HasPrefix(a.Value.text, ids.OwnNote):
+			addLine(a.Value.text)
 		case ok && a.Name == nameRequestedInput:
 			children = append(children, func(b branch) { t.drawEntity(b, "requested input:", q, depth+1) })
 		case ok && a.Name == typeCachedFrom && depth < t.options.Depth:

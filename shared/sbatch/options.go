@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/shellword"
 )
 
 var letters = map[byte]string{
@@ -96,21 +99,33 @@ func MiB(text string) int64 {
 	return (n<<(10*strings.Index("KMGT", cmp.Or(m[2], "M"))) + 1023) >> 10
 }
 
-var inFileName = regexp.MustCompile(`%\d{0,2}.?`)
+var inFileName = regexp.MustCompile(`%\d{0,2}.?|[^%]+`)
 
-// FileName fills in the pattern of --output or --error. It also returns a part that it does not know, or "".
-func FileName(pattern, id, jobName, user, node string) (name, unknown string) {
-	values := map[string]string{
-		"%": "%", "j": id, "J": id, "A": id, "x": jobName, "u": user, "N": node, "n": "0", "t": "0", "s": "batch",
-		"a": "4294967294", // outside an array
-	}
-	name = inFileName.ReplaceAllStringFunc(pattern, func(part string) string {
-		letter := strings.TrimLeft(part[1:], "0123456789")
-		width, _ := strconv.Atoi(part[1 : len(part)-len(letter)])
-		if _, isKnown := values[letter]; !isKnown {
-			unknown = part
+// IsDevice reports whether the value of --output or --error is no file, as /dev/null.
+func IsDevice(pattern string) bool { return path.Dir(pattern) == "/dev" }
+
+// FileName returns the pattern of --output or --error as a word for the shell of the job. It also returns a part that it
+// does not know, or "". command can set the index of an array, as that of a sweep does.
+func FileName(pattern, jobName string, command []string) (word, unknown string) {
+	const id = "${SLURM_JOB_ID:-$$}"
+	numbers := map[string]string{"j": id, "J": id, "A": id, "n": "0", "t": "0", "a": "4294967294"} // as outside an array
+	texts := map[string]string{"%": "%", "x": shellword.Quote(jobName), "u": `"$USER"`, "N": `"$(uname -n | cut -d. -f1)"`, "s": "batch"}
+	for _, argument := range command {
+		if index, isIndex := strings.CutPrefix(argument, "SLURM_ARRAY_TASK_ID="); isIndex {
+			numbers["a"] = shellword.Quote(index)
 		}
-		return fmt.Sprintf("%0*s", width, values[letter])
+	}
+	word = inFileName.ReplaceAllStringFunc(pattern, func(part string) string {
+		switch letter := strings.TrimLeft(part[1:], "0123456789"); {
+		case part[0] != '%':
+			return shellword.Quote(part)
+		case numbers[letter] != "":
+			return fmt.Sprintf(`"$(printf %ss %s | tr ' ' 0)"`, strings.Replace(part[:len(part)-1], "%0", "%", 1), numbers[letter])
+		case texts[letter] != "":
+			return texts[letter]
+		}
+		unknown = part
+		return ""
 	})
-	return name, unknown
+	return word, unknown
 }

@@ -2,6 +2,7 @@ package sbatch
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -41,7 +42,9 @@ func TestValues(t *testing.T) {
 			t.Errorf("--mem=%s is %d MiB, want %d", text, got, want)
 		}
 	}
-	if name, unknown := FileName("%x-%5j%%%q", "42", "fit", "", ""); name != "fit-00042%" || unknown != "%q" {
-		t.Errorf("got %q and %q, want fit-00042%% and %%q", name, unknown)
+	word, unknown := FileName("%x-%5j%%%q $it's %02a", "fit", []string{"SLURM_ARRAY_TASK_ID=7"})
+	name, _ := exec.Command("sh", "-c", "SLURM_JOB_ID=42; printf %s "+word).Output()
+	if string(name) != "fit-00042% $it's 07" || unknown != "%q" {
+		t.Errorf("got %q and %q, want fit-00042%% $it's 07 and %%q", name, unknown)
 	}
 }

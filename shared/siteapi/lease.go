@@ -48,7 +48,8 @@ type Lease struct {
 	Key       string `json:"key,omitempty"`
 	Signature string `json:"signature,omitempty"`
 
-	Row string `json:"row,omitempty"` // its name in a sweep; only for personal sites
+	Row   string `json:"row,omitempty"`   // its name in a sweep; only for personal sites
+	Sweep string `json:"sweep,omitempty"` // the id of that sweep
 }
 
 // SavedFile is a file or a folder of a checkpoint.

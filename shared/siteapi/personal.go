@@ -4,16 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"consort/shared/ids"
 )
 
 // FeatureSite returns the feature that only one personal site has. Users read it after "it cannot run".
 func FeatureSite(name string) string { return "scripts that use what is at " + name }
 
-// OwnNote begins the notes about what a job has used of its owner's account at a site. Such a job is never reused.
-const OwnNote = "used at its site: "
-
-// IsOwnNote reports whether a note begins with OwnNote.
-func IsOwnNote(note string) bool { return strings.HasPrefix(note, OwnNote) }
+// IsOwnNote reports whether a note begins with ids.OwnNote.
+func IsOwnNote(note string) bool { return strings.HasPrefix(note, ids.OwnNote) }
 
 // SiteFile describes what a path or a pattern names at a personal site, without reading it.
 type SiteFile struct {
@@ -22,7 +21,7 @@ type SiteFile struct {
 	Size     int64     `json:"size"`
 	Modified time.Time `json:"modified,omitzero"` // of the newest; zero: nothing exists
 	Stamp    string    `json:"stamp"`             // changes with each name, size and time
-	Changed  bool      `json:"changed,omitempty"` // while the job waited or ran, as an output does
+	After    string    `json:"after,omitempty"`   // the stamp at the end of the job, if that is another one
 }
 
 // MaxDescribed is how many entries of folders a SiteFile covers.
