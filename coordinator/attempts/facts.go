@@ -15,6 +15,7 @@ import (
 // Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 105 KiB: each
 // change of an attempt writes its whole record, and a command may write 256 KiB. What honest agents report is shorter.
 const (
+	maxStamp     = 32
 	maxText      = siteapi.MaxFactText
 	maxReason    = 1 << 10
 	maxSoftware  = 100
@@ -57,7 +58,7 @@ func facts(f siteapi.Facts) *command.Facts {
 	for _, s := range first(f.SiteFiles, definition.MaxSitePaths) {
 		c.SiteFiles = append(c.SiteFiles, &command.SiteFile{
 			Path: usertext.Clip(s.Path, definition.MaxSitePath), Files: s.Files, Size: s.Size,
-			ModifiedUs: micros(s.Modified), Stamp: usertext.Clip(s.Stamp, maxName), Changed: s.Changed,
+			ModifiedUs: micros(s.Modified), Stamp: usertext.Clip(s.Stamp, maxStamp), After: usertext.Clip(s.After, maxStamp),
 		})
 	}
 	if f.ExitCode != nil {

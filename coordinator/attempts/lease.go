@@ -105,7 +105,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 		Resources:  shape.Resources(spec.ResourcesWith(a.RaisedMemory)),
 	}
 	if ids.IsPersonal(a.Site) {
-		l.Row = j.Row
+		l.Row, l.Sweep = j.Row, j.Sweep
 	}
 	if lost := spec.Retry.GetLost(); lost == "stop" {
 		l.SilenceSeconds = int64(s.cfg.SilenceLimits.For(lost, j.RunLimitSeconds).Seconds())

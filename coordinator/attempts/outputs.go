@@ -121,6 +121,7 @@ func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest
 	if r.CanResend && !isStayUpload(a.Epoch) {
 		seal = s.cfg.Uploads.SealInMemory
 	}
+	s.countSealed(a, files)
 	err := seal(ctx, a.Job, a.Epoch, files)
 	if err == nil {
 		err = s.makeSafe(ctx, files)

@@ -6319,7 +6319,7 @@ type SiteFile struct {
 	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	ModifiedUs    int64                  `protobuf:"varint,4,opt,name=modified_us,json=modifiedUs,proto3" json:"modified_us,omitempty"`
 	Stamp         string                 `protobuf:"bytes,5,opt,name=stamp,proto3" json:"stamp,omitempty"`
-	Changed       bool                   `protobuf:"varint,6,opt,name=changed,proto3" json:"changed,omitempty"`
+	After         string                 `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6389,11 +6389,11 @@ func (x *SiteFile) GetStamp() string {
 	return ""
 }
 
-func (x *SiteFile) GetChanged() bool {
+func (x *SiteFile) GetAfter() string {
 	if x != nil {
-		return x.Changed
+		return x.After
 	}
-	return false
+	return ""
 }
 
 // ReportAttempt reports the state of an open attempt. An earlier state than the stored one is ignored.
@@ -12637,15 +12637,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"site_files\x18\xbc\x05 \x03(\v2\x1c.consort.command.v1.SiteFileB\x04\x80\xb5\x18\fR\tsiteFilesB\f\n" +
 	"\n" +
-	"_exit_code\"\x99\x01\n" +
+	"_exit_code\"\x95\x01\n" +
 	"\bSiteFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x1f\n" +
 	"\vmodified_us\x18\x04 \x01(\x03R\n" +
 	"modifiedUs\x12\x14\n" +
-	"\x05stamp\x18\x05 \x01(\tR\x05stamp\x12\x18\n" +
-	"\achanged\x18\x06 \x01(\bR\achanged\"\x92\x01\n" +
+	"\x05stamp\x18\x05 \x01(\tR\x05stamp\x12\x14\n" +
+	"\x05after\x18\x06 \x01(\tR\x05after\"\x92\x01\n" +
 	"\rReportAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +

@@ -52,6 +52,7 @@ type attemptFolder struct {
 	inStore bool       // all sealed files are in the store; guarded by sealing
 	state   atomic.Int32
 	bytes   atomic.Int64 // sum of the files' sizes
+	entries atomic.Int64 // files and directories that were made
 
 	mu       sync.Mutex
 	root     *os.Root // nil until openOrCreate
@@ -229,6 +230,9 @@ func (a *attemptFolder) openFile(rel string, l Lease, exclusive bool) (*upload, 
 	if l.MaxFiles > 0 && len(a.files) >= l.MaxFiles {
 		return nil, nil, fmt.Errorf("%d files: %w", len(a.files), errLeaseLimit)
 	}
+	if err := a.count(l, a.bytes.Load(), 1); err != nil {
+		return nil, nil, err
+	}
 	f, err := a.root.OpenFile(rel, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, nil, err
@@ -260,7 +264,11 @@ func (a *attemptFolder) mkdir(rel string, l Lease) error {
 	if l.MaxFiles > 0 && a.dirs >= l.MaxFiles {
 		return fmt.Errorf("%d directories: %w", a.dirs, errLeaseLimit)
 	}
+	if err := a.count(l, a.bytes.Load(), 1); err != nil {
+		return err
+	}
 	if err := a.root.Mkdir(rel, 0o700); err != nil {
+		a.entries.Add(-1)
 		return err
 	}
 	a.dirs++
@@ -349,4 +357,17 @@ func (a *attemptFolder) currentRoot() (*os.Root, error) {
 		return nil, ErrNoLease
 	}
 	return a.root, nil
+}
+
+// count calls Lease.Count. An empty file or a directory takes room, too.
+func (a *attemptFolder) count(l Lease, bytes, newEntries int64) error {
+	const block = 4 << 10
+	if l.Count == nil {
+		return nil
+	}
+	if err := l.Count(bytes + block*a.entries.Add(newEntries)); err != nil {
+		a.entries.Add(-newEntries)
+		return fmt.Errorf("%w: %w", errLeaseLimit, err)
+	}
+	return nil
 }

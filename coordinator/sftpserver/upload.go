@@ -122,11 +122,9 @@ func (u *upload) countGrowth(a *attemptFolder, l Lease, end int64) error {
 	if total := a.bytes.Add(more); l.MaxBytes > 0 && total > l.MaxBytes {
 		a.bytes.Add(-more)
 		return fmt.Errorf("all files have %d bytes, the limit is %d: %w", total, l.MaxBytes, errLeaseLimit)
-	} else if l.Count != nil {
-		if err := l.Count(total); err != nil {
-			a.bytes.Add(-more)
-			return fmt.Errorf("%w: %w", errLeaseLimit, err)
-		}
+	} else if err := a.count(l, total, 0); err != nil {
+		a.bytes.Add(-more)
+		return err
 	}
 	u.size.Store(end)
 	return nil

@@ -327,6 +327,10 @@ func (t *tx) returnLease(c *command.ReturnLease) *command.Result {
 		return t.failAttempt(&command.FailAttempt{Job: c.Job, Epoch: c.Epoch, Site: c.Site,
 			Class: string(definition.ClassLost), Message: c.Reason})
 	}
+	if why := t.countReturned(j, a); why != "" {
+		return t.failAttempt(&command.FailAttempt{Job: c.Job, Epoch: c.Epoch, Site: c.Site,
+			Class: string(definition.ClassUser), Message: why})
+	}
 
 	before, after := j, proto.CloneOf(j)
 	ended := AttemptReturned

@@ -22,16 +22,19 @@ func (t *tx) setClosed(c *command.SetClosed) *command.Result {
 		c.Message = ""
 	}
 	if c.Kind == command.SetAccess_SITE {
-		t.drainSite(t.site(name), c)
-		return new(command.Result)
+		return t.drainSite(t.site(name), c)
 	}
 	return t.closeDefinition(name, c)
 }
 
-func (t *tx) drainSite(s *Site, c *command.SetClosed) {
-	if (s.ClosedUs > 0) == c.Closed && s.ClosedMessage == c.Message {
-		return // repeated
+func (t *tx) drainSite(s *Site, c *command.SetClosed) *command.Result {
+	isStop := c.Closed && s.Owner != "" && t.principal != s.Owner
+	if s.ClosedByOperator && t.principal == s.Owner {
+		return refuse(command.Result_STOPPED, "an operator has drained %s, and only an operator can change that", s.Name)
+	} else if (s.ClosedUs > 0) == c.Closed && s.ClosedMessage == c.Message && isStop == s.ClosedByOperator {
+		return new(command.Result) // repeated
 	}
+	s.ClosedByOperator = isStop
 	s.ClosedUs, s.ClosedMessage = t.closedSince(s.ClosedUs, c), c.Message
 	t.saveSite(s)
 	action := "resume"
@@ -39,6 +42,7 @@ func (t *tx) drainSite(s *Site, c *command.SetClosed) {
 		action = "drain"
 	}
 	t.audit(&AuditEntry{Action: action, Kind: "site", Name: s.Name, Details: c.Message})
+	return new(command.Result)
 }
 
 func (t *tx) closeDefinition(name string, c *command.SetClosed) *command.Result {

@@ -38,13 +38,15 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 	}
 
 	r, closed := new(command.Result), map[string]bool{}
+	isBegun := c.Resume && s.Owner == "" // a personal site could only claim that
+	isStopped := s.ClosedUs > 0 || c.Resume && t.batch.meta.PersonalSites == 0
 	for _, l := range c.Leases {
 		j := t.job(l.Job)
 		switch {
 		case j != nil && isLeased(j, l, c.Site): // repeated
-		case j == nil || !t.canLease(j, l) || !c.Resume && (s.ClosedUs > 0 || t.isClosed(j.Definition, closed)):
+		case j == nil || !t.canLease(j, l) || !isBegun && (isStopped || t.isClosed(j.Definition, closed)):
 			r.RefusedJobs = append(r.RefusedJobs, l.Job)
-		case ids.IsSiteOfOther(c.Site, j.Owner), !c.Resume && t.isOwnerDisabled(j), !t.openAttempt(j, l, c, s):
+		case ids.IsSiteOfOther(c.Site, j.Owner), !isBegun && t.isOwnerDisabled(j), !t.openAttempt(j, l, c, s):
 			r.RefusedJobs = append(r.RefusedJobs, l.Job)
 		}
 	}

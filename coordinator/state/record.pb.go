@@ -2925,10 +2925,11 @@ type Site struct {
 	DifferingTests   []string            `protobuf:"bytes,282,rep,name=differing_tests,json=differingTests,proto3" json:"differing_tests,omitempty"`
 	TestsRequestedUs int64               `protobuf:"varint,283,opt,name=tests_requested_us,json=testsRequestedUs,proto3" json:"tests_requested_us,omitempty"`
 	// These are for personal sites, from level 12.
-	Owner         string `protobuf:"bytes,700,opt,name=owner,proto3" json:"owner,omitempty"`
-	Barred        bool   `protobuf:"varint,701,opt,name=barred,proto3" json:"barred,omitempty"` // an operator has revoked it
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Owner            string `protobuf:"bytes,700,opt,name=owner,proto3" json:"owner,omitempty"`
+	Barred           bool   `protobuf:"varint,701,opt,name=barred,proto3" json:"barred,omitempty"` // an operator has revoked it
+	ClosedByOperator bool   `protobuf:"varint,702,opt,name=closed_by_operator,json=closedByOperator,proto3" json:"closed_by_operator,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Site) Reset() {
@@ -3111,6 +3112,13 @@ func (x *Site) GetOwner() string {
 func (x *Site) GetBarred() bool {
 	if x != nil {
 		return x.Barred
+	}
+	return false
+}
+
+func (x *Site) GetClosedByOperator() bool {
+	if x != nil {
+		return x.ClosedByOperator
 	}
 	return false
 }
@@ -5987,7 +5995,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\arunning\x18\x9e\x05 \x03(\v2\x1f.consort.state.v1.RunningBackupR\arunning\"C\n" +
 	"\rRunningBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x19\n" +
-	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"\x8b\x06\n" +
+	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"\xba\x06\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -6017,7 +6025,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x0fdiffering_tests\x18\x9a\x02 \x03(\tR\x0edifferingTests\x12-\n" +
 	"\x12tests_requested_us\x18\x9b\x02 \x01(\x03R\x10testsRequestedUs\x12\x15\n" +
 	"\x05owner\x18\xbc\x05 \x01(\tR\x05owner\x12\x17\n" +
-	"\x06barred\x18\xbd\x05 \x01(\bR\x06barred\"\xea\x01\n" +
+	"\x06barred\x18\xbd\x05 \x01(\bR\x06barred\x12-\n" +
+	"\x12closed_by_operator\x18\xbe\x05 \x01(\bR\x10closedByOperator\"\xea\x01\n" +
 	"\bSiteTest\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1e\n" +
 	"\n" +

@@ -112,7 +112,7 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 	}
 	for _, s := range f.GetSiteFiles() {
 		view.SiteFiles = append(view.SiteFiles, siteapi.SiteFile{
-			Path: s.Path, Files: s.Files, Size: s.Size, Modified: state.Time(s.ModifiedUs), Stamp: s.Stamp, Changed: s.Changed,
+			Path: s.Path, Files: s.Files, Size: s.Size, Modified: state.Time(s.ModifiedUs), Stamp: s.Stamp, After: s.After,
 		})
 	}
 	if a.State == state.AttemptStopped {

@@ -3,6 +3,7 @@ package attemptstest
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -150,15 +151,22 @@ func TestOperatorsLimitPersonalSites(t *testing.T) {
 	if leases := w.den.Poll(1, 1).Leases; len(leases) > 0 {
 		t.Errorf("the site has got %+v, want nothing while personal sites are off", leases)
 	}
+	w.den.Poll(1, 0, siteapi.AttemptInfo{Job: coordtest.JobID(job), Epoch: 1}) // as if it had begun before a restore
 	w.WantReason(job, "personal sites are off")
 	w.send(204, coordtest.Operator, "PUT /personal-sites", `{"limit":1}`)
 	w.den.Complete(job)
+	w.send(204, coordtest.Operator, "PUT /closed", `{"kind":"site","name":"den.alice","closed":true}`)
+	w.send(403, coordtest.Alice, "PUT /closed", `{"kind":"site","name":"den.alice","closed":false}`)
 	w.send(204, coordtest.Operator, "PATCH /users/alice", `{"disabled":true}`)
 	w.WantWords(w.GetAs(w.den.Token(), siteapi.SelfPath).Text(), "revoked")
 }
 
 // push sends the main output of an attempt.
 func (w ownWorld) push(a *coordtest.Attempt, size int) (int, error) {
+	return w.pushAs(a, size, "answer.txt")
+}
+
+func (w ownWorld) pushAs(a *coordtest.Attempt, size int, name string) (int, error) {
 	conn, err := w.den.Dial()
 	if err != nil {
 		w.T.Fatal(err)
@@ -169,7 +177,7 @@ func (w ownWorld) push(a *coordtest.Attempt, size int) (int, error) {
 		w.T.Fatal(err)
 	}
 	defer client.Close()
-	f, err := client.Create(fmt.Sprintf("/%s/%d/answer.txt", a.Job, a.Epoch))
+	f, err := client.Create(fmt.Sprintf("/%s/%d/%s", a.Job, a.Epoch, name))
 	if err != nil {
 		return 0, err
 	}
@@ -206,4 +214,23 @@ func TestPersonalSiteKeepsToQuota(t *testing.T) {
 	commit := all[2].StageOutputs(coordtest.MainOutput(strings.Repeat("y", 100_000)))
 	w.send(204, coordtest.Operator, "PATCH /users/alice", `{"maxBytes":750000}`)
 	w.Want(403, w.den.Post(all[2].Path()+"/commit", commit))
+}
+
+func TestReturnedLeasesCountForQuota(t *testing.T) {
+	w := newOwnWorld(t)
+	w.send(204, coordtest.Operator, "PATCH /users/alice", `{"maxBytes":20000}`)
+	job := w.start(coordtest.Alice)
+	a := w.den.TakeLease()
+	a.StoreLog("stdout", strings.Repeat("x", 13_000))
+	w.Want(200, w.den.Post(a.Path()+"/return", siteapi.ReturnRequest{}))
+
+	a = w.den.TakeLease()
+	_, first := w.pushAs(a, 0, "a")
+	if _, err := w.pushAs(a, 0, "b"); first != nil || err == nil {
+		t.Errorf("empty files got %v and %v, want room for one after the log of the last lease", first, err)
+	}
+	facts := siteapi.Facts{SiteFiles: slices.Repeat([]siteapi.SiteFile{{Path: strings.Repeat("x", 400)}}, 50)}
+	w.Want(200, w.den.Post(a.Path()+"/report", siteapi.Report{State: "staging", Facts: facts}))
+	w.Want(200, w.den.Post(a.Path()+"/return", siteapi.ReturnRequest{}))
+	w.WantPhase(job, "ERROR")
 }

@@ -1,6 +1,7 @@
 package managepage
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -110,7 +111,8 @@ func (h *Handlers) sendEntry(c *fiber.Ctx, f *form, content entryPage, isRemoved
 		return err
 	}
 	rule := rules[content.Name]
-	content.frame, content.Who, content.Message = h.frame(c, f, content.tab, content.Name), whoText(rule), f.get("message")
+	content.frame, content.Message = h.frame(c, f, content.tab, content.Name), f.get("message")
+	content.Who = cmp.Or(content.Who, whoText(rule))
 	content.CanChange = content.CanChange && !isRemoved
 	content.Users = f.or("access", "users", strings.Join(rule.GetUsers(), "\n"))
 	content.Groups = f.or("access", "groups", strings.Join(rule.GetGroups(), ", "))

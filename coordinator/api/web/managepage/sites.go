@@ -1,6 +1,7 @@
 package managepage
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/userapi"
 )
 
@@ -30,7 +32,7 @@ func (h *Handlers) siteEntries(c *fiber.Ctx) (rows []entry, err error) {
 	rules, err := h.rules(c, siteKind)
 	for _, s := range all {
 		rows = append(rows, entry{s.Name, path(c, "sites", s.Name), s.Title, siteState(s, h.Sites.Status(s.Name)),
-			whoText(rules[s.Name])})
+			cmp.Or(ownerText(s), whoText(rules[s.Name]))})
 	}
 	return rows, err
 }
@@ -58,7 +60,8 @@ func (h *Handlers) showSite(c *fiber.Ctx, f *form) error {
 	}
 	s, now := all[i], h.Sites.Status(name)
 	return h.sendEntry(c, f, entryPage{
-		entry: entry{Name: name, Title: s.Title, State: siteState(s, now)}, kind: siteKind, Closed: s.ClosedText(),
+		entry: entry{Name: name, Title: s.Title, State: siteState(s, now), Who: ownerText(s)},
+		kind:  siteKind, Closed: s.ClosedText(),
 		CanRevoke: s.RevokedUs == 0,
 		Facts: [][2]string{{"Jobs there", page.Number(int64(now.OpenAttempts))}, {"Batch system", now.Batch},
 			{"Agent", now.Version}, {"Tags", strings.Join(now.Tags, ", ")}},
@@ -73,7 +76,10 @@ func (h *Handlers) changeSite(c *fiber.Ctx, f *form) error {
 	}
 	switch f.get("do") {
 	case "revoke":
-		const effect = "The site gets no more jobs, and cannot deliver results. To accept it again, invite it again."
+		effect := "The site gets no more jobs, and cannot deliver results. To accept it again, invite it again."
+		if ids.IsPersonal(name) {
+			effect = "The site gets no more jobs, and cannot deliver results. It counts for its owner's limit until you remove it."
+		}
 		return h.ask(c, f, "sites", question{Verb: "Revoke", Name: name, Effect: effect}, func() error {
 			return h.Sites.Revoke(request.Context(c), request.Principal(c), name)
 		})
@@ -81,4 +87,11 @@ func (h *Handlers) changeSite(c *fiber.Ctx, f *form) error {
 		return h.remove(c, f, "sites", userapi.Removal{Kind: "site", Name: name})
 	}
 	return h.changeEntry(c, f, siteKind, name)
+}
+
+func ownerText(s *state.Site) string {
+	if s.Owner == "" {
+		return ""
+	}
+	return "only " + s.Owner + ", whose personal site it is"
 }
