@@ -65,5 +65,5 @@ func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.Fi
 	case time.Since(q.Time).Abs() > questionLife:
 		return siteapi.FileAnswer{ID: q.ID, Problem: "its clock and that of this machine differ by more than an hour"}
 	}
-	return inplace.Answer(ctx, q)
+	return inplace.Answer(ctx, a.cfg.Site, q)
 }

@@ -28,7 +28,7 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 	}
 	var used []string
 	if d.Packages == nil || own.Conda != "" || len(own.Modules) > 0 || d.JobScript() != nil {
-		e, err := login.Read(ctx)
+		e, err := login.Read(ctx, !own.ExportNone)
 		if err != nil {
 			return cmp.Or[error](context.Cause(ctx), failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err))
 		}
@@ -54,21 +54,19 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 	return a.checkResultFolder(own)
 }
 
-var ownTopic = strings.TrimSuffix(siteapi.OwnNote, ": ")
+var ownTopic = strings.TrimSuffix(ids.OwnNote, ": ")
 
-func (a *Attempt) withHome(text string) string {
-	return strings.ReplaceAll(text, definition.SiteHome(a.rt.Site), os.Getenv("HOME"))
-}
+func (a *Attempt) withHome(text string) string { return inplace.WithHome(a.rt.Site, text) }
 
 // describeSiteFiles records the paths that a job uses in place.
 func (a *Attempt) describeSiteFiles(ctx context.Context, own *definition.ScriptSite) (all []siteapi.SiteFile, _ error) {
-	pairs := []string{"{{", "{"}
+	values := map[string]string{}
 	for _, p := range a.lease.Parameters {
-		pairs = append(pairs, "{param."+p.Name+"}", strings.Join(p.Values, ""))
+		values[p.Name] = strings.Join(p.Values, "")
 	}
 	var texts, partly []string
-	for _, p := range own.Paths {
-		f, isWhole := inplace.Describe(ctx, a.withHome(strings.NewReplacer(pairs...).Replace(p)))
+	for _, p := range own.PathsWith(values) {
+		f, isWhole := inplace.Describe(ctx, a.rt.Site, p)
 		if len(f.Path) > definition.MaxSitePath {
 			return nil, failf(definition.ClassDefinition, "the path %.80q… has more than %d bytes", f.Path, definition.MaxSitePath)
 		}
@@ -85,11 +83,14 @@ func (a *Attempt) describeSiteFiles(ctx context.Context, own *definition.ScriptS
 func (a *Attempt) noteSiteFiles(ctx context.Context) {
 	all, changed := slices.Clone(a.facts().SiteFiles), []string{}
 	for i, before := range all {
-		now, _ := inplace.Describe(ctx, before.Path)
+		now, _ := inplace.Describe(ctx, a.rt.Site, before.Path)
 		if ctx.Err() != nil {
 			return
 		}
-		if all[i].Changed = now.Stamp != before.Stamp; all[i].Changed && before.Files > 0 {
+		if now.Stamp == before.Stamp {
+			continue
+		}
+		if all[i].After = now.Stamp; before.Files > 0 {
 			changed = append(changed, strconv.Quote(before.Path))
 		}
 	}
@@ -107,12 +108,16 @@ func (a *Attempt) classOfSite() definition.Class {
 	return definition.ClassSiteTransient
 }
 
-func (a *Attempt) resultFolder(own *definition.ScriptSite) inplace.Folder {
+func (a *Attempt) resultFolder(own *definition.ScriptSite) *inplace.Folder {
 	row := strings.ReplaceAll(a.lease.Row, "/", "_") // it is not signed
 	if strings.HasPrefix(row, ".") {
 		row = "_" + row
 	}
-	return inplace.Folder{Dir: filepath.Join(a.withHome(own.Results), row), Job: a.lease.Job, IsRow: row != ""}
+	to := &inplace.Folder{Dir: filepath.Join(a.withHome(own.Results), row), Job: a.lease.Job}
+	if row != "" {
+		to.Sweep = a.lease.Sweep
+	}
+	return to
 }
 
 func (a *Attempt) checkResultFolder(own *definition.ScriptSite) error {
@@ -132,12 +137,12 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 		return all
 	}
 	to := a.resultFolder(d.OwnSite())
-	moved, err := to.Begin()
-	if moved != "" {
-		a.notef("the outputs of the row's earlier job are now in %s", filepath.Dir(moved))
-	}
+	err := to.Begin()
 	for i := 0; i < len(all) && err == nil; i++ {
 		err = cmp.Or(ctx.Err(), a.leaveFile(to, d.Script.Directory, &all[i]))
+	}
+	if to.Replaced != "" {
+		a.notef("the files that its outputs have replaced are now in %s", to.Replaced)
 	}
 	if err != nil {
 		if ctx.Err() == nil {
@@ -148,7 +153,7 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 	return slices.DeleteFunc(all, func(f sentFile) bool { return f.Output == d.Main().Name })
 }
 
-func (a *Attempt) leaveFile(to inplace.Folder, directory string, f *sentFile) error {
+func (a *Attempt) leaveFile(to *inplace.Folder, directory string, f *sentFile) error {
 	name, _ := filepath.Rel("/"+directory, "/"+f.Path) // both are absolute
 	if !filepath.IsLocal(name) {
 		name = filepath.Join("outside", f.Path)

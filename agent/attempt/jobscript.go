@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"consort/agent/jobfile"
 	"consort/shared/definition"
@@ -19,7 +23,8 @@ import (
 func scriptCommand(shell string, d *definition.Definition, argv []string) []string {
 	switch b := d.JobScript(); {
 	case b != nil:
-		line := `cd "./$1" && export SLURM_SUBMIT_DIR="$PWD" SLURM_JOB_NAME="$2" && shift 2 && exec "$@"`
+		line := `consort_meta=${PWD%/*}/meta && cd "./$1" && export SLURM_SUBMIT_DIR="$PWD" SLURM_JOB_NAME="$2" && shift 2 && ` +
+			linkLog(b.Error, stderrFile, b, argv) + linkLog(b.Output, stdoutFile, b, argv) + `exec "$@"`
 		if b.Output != "" && cmp.Or(b.Error, b.Output) == b.Output {
 			line += " 2>&1"
 		}
@@ -38,53 +43,89 @@ func (a *Attempt) ownArguments(d *definition.Definition, argv []string) error {
 	for i := range argv {
 		argv[i] = a.withHome(argv[i])
 	}
-	if info, err := os.Stat(argv[0]); err == nil && filepath.IsAbs(argv[0]) && info.Size() < maxSearchedInput {
-		if text, _ := os.ReadFile(argv[0]); bytes.Contains(text, []byte("\n#SBATCH")) {
-			return failf(definition.ClassDefinition, "%s has #SBATCH lines, which are read only from a file on your machine", argv[0])
+	for i, word := range argv {
+		info, err := os.Stat(word)
+		if !filepath.IsAbs(word) {
+			info, err = os.Stat(filepath.Join(a.dir.work(), d.Script.Directory, word))
 		}
+		if startsOthers.MatchString(filepath.Base(word)) || i > 0 && (err != nil || !info.Mode().IsRegular()) {
+			continue
+		}
+		if err == nil && filepath.IsAbs(word) && info.Size() < maxSearchedInput {
+			if text, _ := os.ReadFile(word); bytes.Contains(append([]byte("\n"), text...), []byte("\n#SBATCH")) {
+				return failf(definition.ClassDefinition, "%s has #SBATCH lines, which are read only from a file on your machine", word)
+			}
+		}
+		break // that was the script
 	}
 	return nil
 }
 
-// copyLogs writes the files of --output and --error. During the job, the log is where its owner can follow it.
+var startsOthers = regexp.MustCompile(`^([a-z]{0,2}sh|env|nice|time|timeout|python[\d.]*|Rscript|julia|perl)$`)
+
+// logName ends the name of a file in meta, with the path that the job has given to a log.
+const logName = "-name"
+
+// linkLog returns commands that make the file of --output or --error a link to a log, because scripts read it.
+func linkLog(pattern, log string, b *definition.ScriptBatch, argv []string) string {
+	if pattern == "" || sbatch.IsDevice(pattern) || log == stderrFile && pattern == b.Output {
+		return ""
+	}
+	name, _ := sbatch.FileName(pattern, b.JobName, argv) // the client has checked it
+	return fmt.Sprintf(`(n=%s l=$consort_meta/%s; mkdir -p -- "$(dirname -- "$n")" && rm -f -- "$n" && `+
+		`ln -s -- "$l" "$n" && printf %%s "$n" >"$l%s") && `, name, log, logName)
+}
+
+// copyLogs replaces those links by files.
 func (a *Attempt) copyLogs(d *definition.Definition) {
-	b, facts := cmp.Or(d.JobScript(), new(definition.ScriptBatch)), a.facts()
-	for pattern, log := range map[string]string{b.Error: stderrFile, b.Output: stdoutFile} {
-		if pattern == "" || pattern == os.DevNull {
+	if d.JobScript() == nil {
+		return
+	}
+	for _, log := range []string{stdoutFile, stderrFile} {
+		name := string(a.dir.readStart(log+logName, unix.PathMax))
+		if name == "" {
 			continue
 		}
-		name, _ := sbatch.FileName(pattern, facts.BatchID, b.JobName, accountName(), facts.Node) // the client has checked it
-		if err := a.copyLog(log, d, name); err != nil {
-			a.notef("the log could not be written to %s: %v", name, err)
+		dir, err := a.folderOfLog(d, name)
+		if err == nil {
+			err = errors.Join(a.copyLog(log, dir, filepath.Base(name)), dir.Close())
+		}
+		if err != nil {
+			a.notef("the log could not be written to %.200q: %v", name, err)
 		}
 	}
 }
 
-func (a *Attempt) copyLog(log string, d *definition.Definition, name string) error {
-	from, _, err := a.dir.open(a.dir.metaFile(log))
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	var to *os.File
+func (a *Attempt) folderOfLog(d *definition.Definition, name string) (*os.Root, error) {
 	if filepath.IsAbs(name) && d.OwnSite().Name != "" {
-		to, err = os.Create(name)
-	} else {
-		to, err = a.createInWork(filepath.Join(d.Script.Directory, name))
+		return os.OpenRoot(filepath.Dir(name))
 	}
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Close())
-}
-
-func (a *Attempt) createInWork(name string) (*os.File, error) {
 	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
 	if err != nil {
 		return nil, err
 	}
 	defer work.Close()
-	_, _ = work.MkdirAll(filepath.Dir(name), 0o777), work.Remove(name) // the next line reports what matters
-	return work.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	return work.OpenRoot(filepath.Join(d.Script.Directory, filepath.Dir(name)) + "/.") // a named pipe would block
+}
+
+func (a *Attempt) copyLog(log string, dir *os.Root, name string) error {
+	if target, _ := dir.Readlink(name); target == "" { // the script has replaced or removed it
+		return nil
+	}
+	from, _, err := a.dir.open(a.dir.metaFile(log))
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	part := definition.ReservedDir + "-" + a.lease.Job + ".log"
+	_ = dir.Remove(part) // the next line reports what matters
+	to, err := dir.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	if err := cmp.Or(err, to.Close()); err != nil {
+		return errors.Join(err, dir.Remove(part))
+	}
+	return dir.Rename(part, name)
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/shared/config"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/sweep"
 )
@@ -45,34 +46,37 @@ func isFolder(p string) bool {
 	return err == nil && info.IsDir()
 }
 
+// WithHome replaces definition.SiteHome in a text.
+func WithHome(site, text string) string {
+	return strings.ReplaceAll(text, definition.SiteHome(site), os.Getenv("HOME"))
+}
+
 // Describe returns size and time of what a path or a pattern names. isWhole is false if folders have too many files.
-func Describe(ctx context.Context, pattern string) (_ siteapi.SiteFile, isWhole bool) {
-	f, stamp, left := siteapi.SiteFile{Path: pattern}, sha256.New(), siteapi.MaxDescribed
-	found, _ := Expand(pattern) // what cannot be read is absent for the script, too
-	for _, root := range found {
-		if isFolder(root) {
-			root += "/" // it can be a link
+func Describe(ctx context.Context, site, pattern string) (_ siteapi.SiteFile, isWhole bool) {
+	f, stamp, left, seen := siteapi.SiteFile{Path: pattern}, sha256.New(), siteapi.MaxDescribed, map[string]bool{}
+	todo, _ := Expand(WithHome(site, pattern)) // what cannot be read is absent for the script, too
+	for ; len(todo) > 0 && left > 0 && ctx.Err() == nil; todo, left = todo[1:], left-1 {
+		p := todo[0]
+		info, err := currentInfo(p)
+		if err != nil {
+			continue
 		}
-		_ = filepath.WalkDir(root, func(p string, _ fs.DirEntry, _ error) error {
-			if left--; left < 0 || ctx.Err() != nil {
-				return filepath.SkipAll
+		if info.ModTime().After(f.Modified) {
+			f.Modified = info.ModTime().UTC()
+		}
+		if !info.IsDir() {
+			f.Files, f.Size = f.Files+1, f.Size+info.Size()
+			fmt.Fprintf(stamp, "%q %d %d\n", p, info.Size(), info.ModTime().UnixNano())
+		} else if dir, _ := filepath.EvalSymlinks(p); !seen[dir] && len(todo) <= left { // links can form a circle
+			seen[dir] = true
+			entries, _ := os.ReadDir(dir)
+			for _, e := range entries {
+				todo = append(todo, filepath.Join(dir, e.Name()))
 			}
-			info, err := currentInfo(p)
-			if err != nil {
-				return nil
-			}
-			if info.ModTime().After(f.Modified) {
-				f.Modified = info.ModTime().UTC()
-			}
-			if !info.IsDir() {
-				f.Files, f.Size = f.Files+1, f.Size+info.Size()
-				fmt.Fprintf(stamp, "%q %d %d\n", p, info.Size(), info.ModTime().UnixNano())
-			}
-			return nil
-		})
+		}
 	}
 	f.Stamp = hex.EncodeToString(stamp.Sum(nil)[:12])
-	return f, left >= 0
+	return f, len(todo) == 0
 }
 
 // currentInfo asks the file server, which NFS does not for a minute. To open the file could fetch it from a tape.
@@ -82,7 +86,7 @@ func currentInfo(p string) (fs.FileInfo, error) {
 }
 
 // Answer answers a question whose signature has been checked.
-func Answer(ctx context.Context, q siteapi.FileQuestion) siteapi.FileAnswer {
+func Answer(ctx context.Context, site string, q siteapi.FileQuestion) siteapi.FileAnswer {
 	a := siteapi.FileAnswer{ID: q.ID}
 	for _, pattern := range q.Patterns {
 		found, err := Expand(config.ExpandHome(pattern))
@@ -99,7 +103,7 @@ func Answer(ctx context.Context, q siteapi.FileQuestion) siteapi.FileAnswer {
 		a.Matches = append(a.Matches, found)
 	}
 	for _, p := range q.Paths {
-		f, _ := Describe(ctx, p)
+		f, _ := Describe(ctx, site, p)
 		a.Files = append(a.Files, f)
 	}
 	if text, _ := json.Marshal(a); len(text) > siteapi.MaxFileAnswer {

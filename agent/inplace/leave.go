@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -14,48 +14,70 @@ import (
 	"consort/shared/definition"
 )
 
-// rowMark is a file in the folder of a row, with the id of the job whose outputs are there.
-const rowMark = definition.ReservedDir + "-job"
+const (
+	rowMark  = definition.ReservedDir + "-job" // in the folder of a row: the ids of its job and its sweep
+	replaced = definition.ReservedDir + "-replaced"
+)
 
 // Folder is where a job leaves its outputs.
 type Folder struct {
 	Dir, Job string
-	IsRow    bool // it belongs to this job alone
+	Sweep    string // of a row, whose folder belongs to its job alone
+	Replaced string // the folder to which Begin or Put have moved earlier files, or ""
 }
 
 // Check makes the folder, and fails if the job could not leave anything there.
-func (f Folder) Check() error {
+func (f *Folder) Check() error {
 	if err := cmp.Or(os.MkdirAll(f.Dir, 0o777), unix.Access(f.Dir, unix.W_OK)); err != nil {
 		return err
 	}
 	content, err := os.ReadDir(f.Dir)
-	if f.IsRow && len(content) > 0 && f.markedJob() == "" {
-		return errors.New("it exists, and has no results of a row")
+	if f.Sweep != "" && len(content) > 0 && f.markedJob() == "" {
+		return errors.New("it exists, and has no results of this sweep; choose another folder with -d")
 	}
 	return err
 }
 
-func (f Folder) markedJob() string {
-	job, _ := os.ReadFile(filepath.Join(f.Dir, rowMark))
-	return regexp.MustCompile(`^\w*`).FindString(string(job))
+func (f *Folder) markedJob() string {
+	text, _ := os.ReadFile(filepath.Join(f.Dir, rowMark))
+	if job, isOwn := strings.CutSuffix(string(text), " "+f.Sweep+"\n"); isOwn && filepath.IsLocal(job) {
+		return job
+	}
+	return ""
 }
 
-// Begin moves the files of a row's earlier job away, which would pass for results of this one. It returns where to.
-func (f Folder) Begin() (moved string, _ error) {
-	if err := f.Check(); err != nil || !f.IsRow {
-		return "", err
+// Begin moves the files of a row's earlier job away, which would pass for results of this one.
+func (f *Folder) Begin() error {
+	if err := f.Check(); err != nil || f.Sweep == "" {
+		return err
 	}
 	if earlier := f.markedJob(); earlier != "" && earlier != f.Job {
-		moved = filepath.Join(filepath.Dir(f.Dir), definition.ReservedDir+"-replaced", earlier)
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(moved), 0o777), os.Rename(f.Dir, moved), f.Check()); err != nil {
-			return "", err
+		f.Replaced = filepath.Join(filepath.Dir(f.Dir), replaced)
+		if err := cmp.Or(move(f.Dir, filepath.Join(f.Replaced, earlier)), f.Check()); err != nil {
+			return err
 		}
 	}
-	return moved, atomicfile.Write(filepath.Join(f.Dir, rowMark), []byte(f.Job+"\n"), 0o644)
+	return atomicfile.Write(filepath.Join(f.Dir, rowMark), []byte(f.Job+" "+f.Sweep+"\n"), 0o644)
+}
+
+func move(from, to string) error {
+	return cmp.Or(os.MkdirAll(filepath.Dir(to), 0o777), os.Rename(from, to))
+}
+
+// keepEarlier moves away a file that an output is about to replace.
+func (f *Folder) keepEarlier(name string) error {
+	if info, _ := os.Lstat(filepath.Join(f.Dir, name)); info == nil || info.IsDir() || f.Sweep != "" {
+		return nil
+	}
+	f.Replaced = filepath.Join(f.Dir, replaced, f.Job)
+	if _, err := os.Lstat(filepath.Join(f.Replaced, name)); err == nil { // before a restart of the agent
+		return nil
+	}
+	return move(filepath.Join(f.Dir, name), filepath.Join(f.Replaced, name))
 }
 
 // Put makes a file appear in one step. The original stays, so that a restart of the agent can repeat all.
-func (f Folder) Put(from *os.File, original, name string) error {
+func (f *Folder) Put(from *os.File, original, name string) error {
 	to := filepath.Join(f.Dir, name)
 	part := filepath.Join(filepath.Dir(to), definition.ReservedDir+"-"+f.Job+".part")
 	if err := cmp.Or(os.MkdirAll(filepath.Dir(to), 0o777), os.RemoveAll(part)); err != nil {
@@ -66,6 +88,9 @@ func (f Folder) Put(from *os.File, original, name string) error {
 		if err := copyTo(part, from); err != nil {
 			return err
 		}
+	}
+	if err := f.keepEarlier(name); err != nil {
+		return err
 	}
 	return cmp.Or(os.Rename(part, to), atomicfile.SyncDir(filepath.Dir(to)))
 }

@@ -16,15 +16,18 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"consort/agent/batch/program"
 	"consort/agent/policy"
 )
 
 // Environment is what a login shell passes to its commands.
 type Environment struct {
-	Variables map[string]string
-	Functions []string // of bash, such as module; each is its definition
-	Umask     string
+	Variables        map[string]string
+	Functions        []string // of bash, such as module; each is its definition
+	Umask            string
+	Stack, OpenFiles string // as ulimit prints them
 }
 
 const (
@@ -35,30 +38,47 @@ const (
 var last struct {
 	sync.Mutex
 	*Environment
-	read time.Time
+	read          time.Time
+	isInteractive bool
 }
 
-// Read starts the user's shell. The result must not be changed.
-func Read(ctx context.Context) (*Environment, error) {
+// Read starts the user's shell. Many files, such as Debian's .bashrc, end early unless it is interactive. The result must
+// not be changed.
+func Read(ctx context.Context, isInteractive bool) (e *Environment, err error) {
 	last.Lock()
 	defer last.Unlock()
-	if time.Since(last.read) < life {
+	if time.Since(last.read) < life && last.isInteractive == isInteractive {
 		return last.Environment, nil
 	}
-	e, err := ask(ctx, "-i") // many files, such as Debian's .bashrc, end early in other shells
-	if err != nil {          // and some start tmux in those
+	if isInteractive {
+		e, err = ask(ctx, "-i")
+	}
+	if e == nil { // some logins start tmux in an interactive shell
 		e, err = ask(ctx)
 	}
 	if err == nil {
-		last.Environment, last.read = e, time.Now()
+		last.Environment, last.read, last.isInteractive = e, time.Now(), isInteractive
 	}
 	return e, err
+}
+
+// reaperName makes this program become the shell in its arguments. That then inherits the daemons that its login starts,
+// such as ssh-agent, and ends them. Each job would leave some otherwise.
+const reaperName = "consort-login"
+
+func init() {
+	if len(os.Args) > 2 && os.Args[0] == reaperName {
+		_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // a login works without it
+		fmt.Fprintln(os.Stderr, unix.Exec(os.Args[1], os.Args[2:], append(os.Environ(), fmt.Sprint("CONSORT_LOGIN=", os.Getpid()))))
+		os.Exit(1)
+	}
 }
 
 // Each shell reads this command in the same way. With the blank, most do not add it to their history.
 const (
 	mark    = "\x00consort\x00"
-	command = ` exec /bin/bash --norc -c 'printf "\0consort\0%s\0" $(umask); /usr/bin/env -0; printf "\0consort\0"'`
+	command = ` exec /bin/bash --norc -c 'printf "%s\0" "" consort $(umask; ulimit -s; ulimit -n); ` +
+		`/usr/bin/env -0; printf "\0consort\0"; exec pkill -P $CONSORT_LOGIN'`
 )
 
 func ask(ctx context.Context, options ...string) (*Environment, error) {
@@ -69,6 +89,7 @@ func ask(ctx context.Context, options ...string) (*Environment, error) {
 	if strings.HasSuffix(shell, "csh") { // it is a login shell only without arguments
 		cmd.Args = []string{"-" + filepath.Base(shell)}
 	}
+	cmd.Path, cmd.Args = "/proc/self/exe", append([]string{reaperName, cmd.Path}, cmd.Args...)
 	var out, messages strings.Builder
 	cmd.Stdin = strings.NewReader(command + "\n") // also for a shell that the login starts in its place
 	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = &out, &messages, os.Getenv("HOME"), beforeLogin(shell)
@@ -102,8 +123,8 @@ var (
 )
 
 func parse(fields []string) *Environment {
-	e := &Environment{Umask: fields[0], Variables: map[string]string{}}
-	for _, field := range fields[1:] {
+	e := &Environment{Umask: fields[0], Stack: fields[1], OpenFiles: fields[2], Variables: map[string]string{}}
+	for _, field := range fields[3:] {
 		name, value, _ := strings.Cut(field, "=")
 		if m := function.FindStringSubmatch(name); m != nil {
 			e.Functions = append(e.Functions, m[1]+" "+value)
@@ -116,7 +137,7 @@ func parse(fields []string) *Environment {
 
 // Adopt gives this process the variables of a login, such as PATH and proxies. ssh and services start it without them.
 func Adopt(ctx context.Context) error {
-	e, err := Read(ctx)
+	e, err := Read(ctx, true)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -27,24 +28,25 @@ func (s *setup) arrangeRestart(ctx context.Context) (text string, err error) {
 	how := cmp.Or(s.Restart, s.setting(restartFile))
 	if how == "" && lingers(ctx) {
 		how = byService
-	} else if _, noTable := readTable(ctx); how == "" && noTable == nil && cronPlace(ctx) != "" {
+	} else if table, noTable := readTable(ctx); how == "" && noTable == nil && !cronJob.MatchString(table) && cronPlace(ctx) != "" {
 		how = byScrontab // elsewhere, the agent would take a compute node
-	}
-	if how != s.setting(restartFile) {
-		err = s.endRestart(ctx)
 	}
 	switch how {
 	case byService:
-		text, err = "A user service of systemd restarts it.", cmp.Or(err, s.addService(ctx))
+		text, err = "A user service of systemd restarts it; for that, loginctl enable-linger is on.", s.addService(ctx)
 	case byScrontab:
-		text, err = "Your scrontab restarts it within 15 minutes.", cmp.Or(err, s.changeTable(ctx, s.cronEntry(ctx)))
+		text, err = "Your scrontab restarts it within 15 minutes.", s.changeTable(ctx, s.Out, s.cronEntry(ctx))
+	}
+	if err == nil && how != s.setting(restartFile) {
+		s.endRestart(ctx, s.Out)
+		err = s.set(restartFile, how)
 	}
 	if err != nil && s.Restart == "" {
 		fmt.Fprintf(s.Out, "Warning: %s cannot restart the agent: %v\n", how, err)
 		text, err = "", nil
 	}
 	return cmp.Or(text, "Nothing restarts it here. If it is ended, your jobs continue; to get their results"+
-		strings.Replace(userapi.RestartAdvice(s.Site), ";", ",", 1)), cmp.Or(err, s.set(restartFile, how))
+		strings.Replace(userapi.RestartAdvice(s.Site), ";", ",", 1)), err
 }
 
 // name identifies the site among those of all federations.
@@ -87,7 +89,8 @@ WantedBy=default.target
 }
 
 func (f Folder) addService(ctx context.Context) error {
-	if c, _, _ := f.newest(); f.setting(restartFile) == byService && c.host() != host() && c.isAlive(ctx) {
+	unit, _ := os.ReadFile(f.unitFile(""))
+	if c, _, _ := f.newest(); strings.Contains(string(unit), "ConditionHost="+c.host()+"\n") && c.host() != host() && c.isAlive(ctx) {
 		return nil // it is that of the node on which the agent runs
 	}
 	if !lingers(ctx) {
@@ -109,15 +112,18 @@ func (f Folder) startService(ctx context.Context) error {
 	return err
 }
 
-func (f Folder) endRestart(ctx context.Context) error {
+func (f Folder) endRestart(ctx context.Context, out io.Writer) {
+	var err error
 	switch f.setting(restartFile) {
 	case byService:
 		_, _ = output(ctx, "", "systemctl", "--user", "disable", "--now", filepath.Base(f.unitFile(""))) // on its node
-		return errors.Join(os.RemoveAll(f.unitFile("default.target.wants")), os.RemoveAll(f.unitFile("")))
+		err = errors.Join(os.RemoveAll(f.unitFile("default.target.wants")), os.RemoveAll(f.unitFile("")))
 	case byScrontab:
-		return f.changeTable(ctx, "")
+		err = f.changeTable(ctx, out, "")
 	}
-	return nil
+	if err != nil {
+		fmt.Fprintf(out, "Warning: %s may still try to start the agent: %v\n", f.setting(restartFile), err)
+	}
 }
 
 var forCron = regexp.MustCompile(`(?m)^s?cron(tab)?$`)
@@ -152,12 +158,17 @@ func readTable(ctx context.Context) (string, error) {
 	return table + "\n", err
 }
 
-// changeTable replaces the site's entry. It leaves an unchanged table alone, because Slurm would end its running jobs.
-func (f Folder) changeTable(ctx context.Context, entry string) error {
+var cronJob = regexp.MustCompile(`(?m)^\s*[\d*@]`)
+
+// changeTable replaces the site's entry. It leaves an unchanged table alone, because Slurm submits all entries anew.
+func (f Folder) changeTable(ctx context.Context, out io.Writer, entry string) error {
 	before, err := readTable(ctx)
 	if table := withBlock(before, f.name(), entry); err == nil && strings.TrimSpace(table) == "" && before != "" {
 		_, err = output(ctx, "", "scrontab", "-r")
 	} else if err == nil && table != before {
+		if cronJob.MatchString(withBlock(before, f.name(), "")) {
+			fmt.Fprintln(out, "Warning: Slurm submits all entries of your scrontab anew, so one that runs now can start again.")
+		}
 		_, err = output(ctx, table, "scrontab", "-")
 	}
 	return err

@@ -69,6 +69,7 @@ func checkNode(ctx context.Context, cfg agent.Config) error {
 
 // start starts the agent unless one runs, and returns its host when it has reached the server.
 func (f Folder) start(ctx context.Context, state string) (on string, isNew bool, _ error) {
+	before, _ := status.Read(state)
 	old, _, _ := f.newest() // without the folder, no agent has run
 	if old.isAlive(ctx) {
 		return old.host(), false, ctx.Err()
@@ -76,7 +77,6 @@ func (f Folder) start(ctx context.Context, state string) (on string, isNew bool,
 	if old.number > 0 { // so that the new one need not wait again
 		_ = os.WriteFile(old.path(), []byte(released), 0o600)
 	}
-	before, _ := status.Read(state)
 	if f.setting(restartFile) != byService || f.startService(ctx) != nil {
 		cmd := exec.Command(f.program(), "personal", "run")
 		cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Setsid: true}
@@ -95,13 +95,17 @@ func (f Folder) start(ctx context.Context, state string) (on string, isNew bool,
 		}
 	}
 	log, _ := os.ReadFile(f.log())
+	if before != nil {
+		log = fmt.Appendf(log, "The last agent was process %d on %s; if it hangs, kill it.", before.PID, before.Host)
+	}
 	return "", false, fmt.Errorf("the agent has not started; the end of %s:\n%s", f.log(), log[max(0, len(log)-600):])
 }
 
 // Remove ends the agent, and deletes its service and all its files.
 func (f Folder) Remove(ctx context.Context, out io.Writer) error {
 	_ = login.Adopt(ctx) // only scrontab may need its PATH
-	if err := cmp.Or(f.endRestart(ctx), f.Stop(ctx)); err != nil {
+	f.endRestart(ctx, out)
+	if err := f.Stop(ctx); err != nil {
 		return err
 	}
 	if s, err := status.Read(f.file("state")); err == nil {

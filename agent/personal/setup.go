@@ -49,10 +49,13 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 	if err := unreachable(doctor.Network(ctx, cfg)); err != nil {
 		return err
 	}
+	before, _ := os.ReadFile(cfg.Policy) // AllowKey reports an error
 	if err := cmp.Or(s.AllowKey(ctx, cfg, o.Key), f.provideLarge()); err != nil {
 		return err
 	}
-	if err := s.examine(ctx); err != nil {
+	if err := s.examine(ctx); err != nil && s.setting(checkedFile) != "" {
+		return cmp.Or(atomicfile.Write(cfg.Policy, before, 0o600), fmt.Errorf("%w. The site stays as it was", err))
+	} else if err != nil {
 		return err
 	}
 	if o.IsUpgraded || o.Restart != "" && o.Restart != f.setting(restartFile) {
@@ -85,7 +88,7 @@ func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
 	large := s.LargeFolder(s.name(), string(s.Folder))
 	if err == nil && (s.Work != "" && large != s.setting(largeFile) || cmp.Or(s.Batch, cfg.Batch.System) != cfg.Batch.System) {
 		return cfg, errors.New("the site has another --work or --batch; to change that, disconnect it first")
-	} else if s.Token == "" {
+	} else if s.Token == "" || err == nil && isTrusted(ctx, cfg) { // lines that are pasted again have a used token
 		return cfg, err
 	} else if err == nil {
 		large, s.Batch = cmp.Or(s.setting(largeFile), large), cfg.Batch.System
@@ -100,7 +103,6 @@ func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
 			return unreachable(doctor.Network(ctx, agent.Config{Servers: []string{e.Server}, CAFile: e.CAFile}))
 		},
 		s.findBatch,
-		func() error { return s.Stop(ctx) },
 		func() error { return s.prepareFolders(ctx, large) },
 	} {
 		if err := step(); err != nil {
@@ -108,11 +110,31 @@ func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
 		}
 	}
 	e.Batch, e.Work = s.Settings(), filepath.Join(large, "jobs")
-	if _, err := agent.Enrol(ctx, e); err != nil {
+	if err := s.replaceIdentity(ctx, e); err != nil {
 		return cfg, err
 	}
 	fmt.Fprintf(s.Out, "Enrolled %s, with the batch system %s. Jobs and packages are in %s.\n", s.Site, s.Batch, large)
 	return agent.LoadConfig(s.config())
+}
+
+func isTrusted(ctx context.Context, cfg agent.Config) bool {
+	cfg.SFTP = nil
+	return slices.ContainsFunc(doctor.Network(ctx, cfg), func(r doctor.Result) bool { return r.OK && r.Check == "site key" })
+}
+
+// replaceIdentity enrols with a new key. An earlier key and its agent stay unless that succeeds.
+func (s *setup) replaceIdentity(ctx context.Context, e agent.EnrolConfig) error {
+	rename := func(from, to string) {
+		for _, file := range []string{s.config(), s.file("agent.key")} {
+			_ = os.Rename(file+from, file+to) // a new site has none
+		}
+	}
+	rename("", ".old")
+	if _, err := agent.Enrol(ctx, e); err != nil {
+		rename(".old", "")
+		return err
+	}
+	return s.Stop(ctx)
 }
 
 func (s *setup) prepareFolders(ctx context.Context, large string) error {
@@ -126,7 +148,7 @@ func (s *setup) prepareFolders(ctx context.Context, large string) error {
 	if s.Batch == "slurm" {
 		err = cmp.Or(err, s.set(clusterFile, slurmCluster(ctx)))
 	}
-	return errors.Join(err, s.set(largeFile, large), os.RemoveAll(s.config()), os.RemoveAll(s.file("agent.key")))
+	return errors.Join(err, s.set(largeFile, large))
 }
 
 // examine runs the doctor, unless a job has been accepted in the same place before. It fails if none can run.

@@ -9,7 +9,10 @@ import (
 
 // UseAccount gives a script the functions of its owner's login, and the modules and the environment that it asks for.
 func (s *Setup) UseAccount(e *login.Environment, own *definition.ScriptSite) {
-	steps := []string{"umask", e.Umask}
+	steps := []string{"umask", e.Umask, "raise", "s" + e.Stack, "raise", "n" + e.OpenFiles}
+	if own.ExportNone { // for srun
+		steps = append(steps, "set", "SLURM_EXPORT_ENV=NONE")
+	}
 	for _, f := range e.Functions {
 		steps = append(steps, "define", f)
 	}

@@ -38,6 +38,10 @@ consort_conda() {
 
 # The steps for a personal site. A job need not use modules, and a login of csh defines none for bash.
 consort_umask() { umask "$1"; }
+consort_raise() { # the letter of a limit, and its value; a compute node keeps a higher one
+	set -- "${1:0:1}" "${1:1}" "$(ulimit "-S${1:0:1}")"
+	[[ $3 == unlimited || $2 != unlimited && $2 -le $3 ]] || ulimit "-S$1" "$2" 2>/dev/null || ulimit "-S$1" hard
+}
 consort_define() { eval "$1" && export -f "${1%% *}"; }
 consort_offer() {
 	for consort_script in "$1" "$MODULESHOME/init/bash" /etc/profile.d/{z00_lmod,lmod,modules}.sh; do
