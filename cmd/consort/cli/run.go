@@ -40,6 +40,7 @@ type scriptRun struct {
 	script  *ownscript.Script
 	project *solve.Project
 	job     userapi.Submission // its resources and settings
+	again   bool
 }
 
 const runHelp = `Run a script as it is, but at a site. Options of this command come before the script; all after it belongs to the
@@ -113,6 +114,7 @@ func (r *scriptRun) addFlags() {
 	flags.StringArrayVar(&f.columns, "column", nil, "give a column of --rows another name, `NAME=COLUMN`; repeatable")
 	flags.BoolVar(&f.replace, "replace", false, "after an edit: run all rows again")
 	flags.BoolVar(&r.onlyFailed, "only-failed", false, "after an edit: keep the rows that have completed or run")
+	flags.BoolVar(&r.again, "again", false, "as --replace, also without an edit, such as after the change of a module")
 	addLimitFlags(r.cmd)
 }
 
@@ -134,6 +136,7 @@ func (r *scriptRun) withStatus(err error) error {
 
 func (r *scriptRun) checkFlags() error {
 	f, varies := &r.flags, len(r.flags.each) > 0 || r.flags.rows != ""
+	f.replace = f.replace || r.again
 	switch limits := readLimitFlags(r.cmd); {
 	case (len(r.asked.Words) == 0) == (r.attach == ""):
 		return usageError(r.cmd, "give a script with its arguments, or --attach JOB")

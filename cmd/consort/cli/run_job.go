@@ -128,7 +128,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.notify("Its files go to %s.", origin.Results)
+	r.notify("Its files go to %s.", cmp.Or(origin.AtSite, origin.Results))
 	return r.finishJob(ctx, job, &origin)
 }
 

@@ -3,15 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
@@ -20,7 +17,6 @@ import (
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/userkey"
-	"consort/shared/uws"
 )
 
 // This file has what "consort run" does for a personal site.
@@ -89,7 +85,7 @@ func (r *scriptRun) readSiteFlags() (err error) {
 	conda, condaErr := a.MustBePath(a.Conda)
 	a.Conda = cmp.Or(strings.TrimPrefix(conda, a.Name+":"), a.Conda)
 	if a.Results, err = a.MustBePath(r.asked.Results); a.Results != "" {
-		r.notify("The new files stay in %s.", r.asked.Results)
+		r.notify("The new files stay in %s. Later jobs find them there, and not among the results.", r.asked.Results)
 		r.asked.Results = ""
 	}
 	if strings.Contains(a.Results, "{") {
@@ -102,7 +98,7 @@ func (r *scriptRun) readSiteFlags() (err error) {
 func (r *scriptRun) applyScript() {
 	s, settings := r.script, &r.job.Settings
 	if r.account.Name != "" {
-		settings.Sites = []string{r.account.Name}
+		settings.Sites, s.Origin.AtSite = []string{r.account.Name}, r.account.Results
 	}
 	if s.Batch == nil {
 		return
@@ -169,70 +165,6 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 		}
 	})
 	return func() { cancel(); watch.Wait() }
-}
-
-// outdatedRows returns the completed jobs of the sweep whose files at the site have changed since they ran. It fails
-// unless the user has said what to do about them.
-func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
-	const atOnce = 1000
-	if len(r.account.Paths) == 0 || r.cmd.Flags().Changed("only-failed") {
-		return nil, nil
-	}
-	used, err := r.usedSiteFiles(ctx)
-	var changed []string
-	for paths := range slices.Chunk(slices.Sorted(maps.Keys(used)), atOnce) {
-		answer, err := r.account.Ask(siteapi.FileQuestion{Paths: paths})
-		if err != nil {
-			return nil, err
-		}
-		for i, p := range paths {
-			for job, stamp := range used[p] {
-				if stamp != answer.Files[i].Stamp {
-					jobs, changed = append(jobs, job), append(changed, p)
-				}
-			}
-		}
-	}
-	if jobs = slices.Compact(slices.Sorted(slices.Values(jobs))); err != nil || len(jobs) == 0 || r.flags.replace {
-		return jobs, err
-	}
-	return nil, &advice{
-		fmt.Errorf("files at %s have changed since rows of %s have used them: %s", r.account.Name, r.asked.Sweep,
-			ownscript.Some(slices.Compact(changed))),
-		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results.", countRows(len(jobs))),
-	}
-}
-
-// usedSiteFiles returns the stamps by path and job. It leaves out what a job may have written itself.
-func (r *scriptRun) usedSiteFiles(ctx context.Context) (map[string]map[string]string, error) {
-	used := map[string]map[string]string{}
-	var mu sync.Mutex
-	var work errgroup.Group
-	work.SetLimit(parallelCompares)
-	for row, err := range r.c.SweepRows(ctx, r.asked.Sweep, nil) {
-		if err != nil {
-			return nil, errors.Join(err, work.Wait())
-		} else if row.Phase != string(uws.Completed) {
-			continue
-		}
-		work.Go(func() error {
-			job, err := r.c.Job(ctx, row.Job)
-			if err != nil || len(job.Attempts) == 0 {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for _, f := range job.Attempts[len(job.Attempts)-1].SiteFiles {
-				if !f.Changed && used[f.Path] == nil {
-					used[f.Path] = map[string]string{job.ID: f.Stamp}
-				} else if !f.Changed {
-					used[f.Path][job.ID] = f.Stamp
-				}
-			}
-			return nil
-		})
-	}
-	return used, work.Wait()
 }
 
 // warningsOf returns the notes of a job without those that only record what its command has asked for.

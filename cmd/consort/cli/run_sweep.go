@@ -186,6 +186,9 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	}
 	r.warnAll(change.Notes)
 	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))
+	if r.flags.replace && !r.again && change.Jobs() == 0 {
+		r.notify("No change was found. To run the rows anyway, add --again.")
+	}
 	if r.sayGrant(change); r.detach {
 		r.notify("Get its files with the same command without --detach.")
 		return r.printID(change.Sweep.ID, change)

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"debug/elf"
 	"errors"
 	"fmt"
 	"os"
@@ -90,6 +92,10 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 		return err
 	}
 	o.name = cmp.Or(o.name, ids.PersonalSite(o.owner, nameOfHost(o.destination)))
+	if o.hasAgents && !slices.Contains(o.installed, o.name) && !o.upgrade && o.agentFile == "" { // a server can feign that
+		return &advice{errors.New("this account has an agent, but for another site, user or server"),
+			"For a further site, add --upgrade. " + trustsServer + "; --agent FILE does not."}
+	}
 	token, err := o.invite(ctx)
 	if err != nil {
 		return err
@@ -169,7 +175,11 @@ func (o *siteConnect) install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return o.shell.Put(o.file(agentName), program, `chmod 700 "$new" && "$new" personal run --help </dev/null >/dev/null`)
+	if !bytes.HasPrefix(program, []byte(elf.ELFMAG)) {
+		return errors.New("that agent is no program for Linux")
+	}
+	return o.shell.Put(o.file(agentName), program, `chmod 700 "$new" && { "$new" personal run --help </dev/null | `+
+		`grep -q 'consort-agent personal run' || ! echo 'that is no consort-agent with personal sites' >&2; }`)
 }
 
 func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {

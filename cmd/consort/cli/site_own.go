@@ -39,6 +39,7 @@ type ownSite struct {
 	destination string // for ssh
 	shell       *remote.Shell
 	installed   []string // the user's sites that have a program in this home folder
+	hasAgents   bool     // of any site
 }
 
 // ownSiteCommand makes such a command, whose first argument is a site or a destination.
@@ -106,14 +107,16 @@ func (o *ownSite) logIn(ctx context.Context, target string) (err error) {
 	if o.shell, err = remote.Open(ctx, target, o.sshOptions, o.Err); err != nil {
 		return &advice{err, "Name the cluster as you would for ssh, such as USER@HOST."}
 	}
-	found, err := o.shell.Run(`for f in "$HOME"/.consort/`+o.federation+`/*/consort-agent; do echo "$f"; done`, nil)
+	found, err := o.shell.Run(`for f in "$HOME"/.consort/*/*/consort-agent; do [ ! -e "$f" ] || echo "$f"; done`, nil)
 	for line := range strings.SplitSeq(found, "\n") {
-		if name := path.Base(path.Dir(line)); ids.ValidSite(name) && ids.IsSiteOf(name, o.owner) {
+		federation, name := path.Split(path.Dir(line))
+		o.hasAgents = o.hasAgents || path.Base(line) == agentName
+		if path.Base(federation) == o.federation && ids.ValidSite(name) && ids.IsSiteOf(name, o.owner) {
 			o.installed = append(o.installed, name)
 		}
 	}
 	if o.name == "" && len(o.installed) > 1 {
-		return fmt.Errorf("that account has the sites %s; choose one with: consort site connect %s --name NAME",
+		return fmt.Errorf("that account has the sites %s; name one, or first run: consort site connect %s --name NAME",
 			ownscript.Some(o.installed), target)
 	}
 	o.name = cmp.Or(o.name, strings.Join(o.installed, ""))

@@ -12,7 +12,8 @@ func atOwnDev(t *testing.T) *user {
 	t.Parallel()
 	u := newUser(t, "SHELL=/bin/bash")
 	u.ok(`echo 'echo Welcome; . ~/.bashrc' >~/.profile
-		echo '[ -n "$PS1" ] || return; export COLOUR=red; umask 027; greet() { echo hello; }; export -f greet' >~/.bashrc`)
+		echo '[ -n "$PS1" ] || return; export COLOUR=red; umask 027; ulimit -Ss 20000
+		(setsid tail -f /dev/null >/dev/null 2>&1 & echo $! >>~/daemons); greet() { echo hello; }; export -f greet' >~/.bashrc`)
 	if _, err := u.serve("consort dev --batch local --http 127.0.0.1:0 2>~/dev.log").ReadString('\n'); err != nil {
 		t.Fatalf("consort dev has not started: %v\n%s", err, u.ok("cat ~/dev.log"))
 	}
@@ -28,6 +29,13 @@ func TestLoginEnvironment(t *testing.T) {
 	const run = `consort run -o json --reuse bash -c 'echo $(greet) $COLOUR $(umask) $HOME ${TZ-none} | tee -a ~/runs'`
 	u.ok(run+"; "+run+"; [ $(wc -l <~/runs) = 2 ]", "hello red 0027 "+u.home+" none", "!Welcome",
 		"used at its site: its owner's home folder", "!Warning")
+	u.until("! for p in $(cat ~/daemons); do cat /proc/$p/cmdline; done | grep -qa tail")
+	u.ok(`printf '#!/bin/bash\n#SBATCH --export=NONE\necho ${COLOUR-plain}' >job; consort run job`, "plain")
+	u.ok(`j=$(consort run --detach bash -c 'ulimit -s'); consort run --attach $j; consort prov show $j`, "20000", "used at its site")
+	u.want(125, "cp job ~; consort run env A=1 bash local:~/job", "has #SBATCH lines")
+	u.ok(`printf '#!/bin/sh\n#SBATCH -o %s/log%%a\necho $SLURM_ARRAY_TASK_ID' ~ >job
+		consort run --name a --each i=1,2 env SLURM_ARRAY_TASK_ID={i} sh job; [ ! -L ~/log1 ]; grep . ~/log?`, "log1:1", "log2:2")
+	u.want(125, "consort run --name b --each i=1,2 job {i}", "all rows would write to one file")
 	u.want(125, "consort run --conda nothing true", "no conda environment nothing")
 	u.want(125, "consort run --partition gpu true", "has no partitions")
 	u.want(125, "consort run --site rome --module gcc true", "--site names none")
@@ -50,12 +58,29 @@ func TestFilesInPlace(t *testing.T) {
 	runs("2")
 	u.ok("echo 4 >~/raw/d.txt; consort run --replace"+sweep+"; consort run"+sweep+"; ls ~/out/*", "copy3", "copy4", "!copy1")
 	runs("4")
+	u.ok("rm ~/raw/d.txt; consort run --only-failed" + sweep)
+	u.want(125, "consort run ls sweep:all/files", "left their files at local.dev")
+	u.want(125, "consort run --name other -d local:~/out --each n=a echo {n}", "no results of this sweep")
 
 	u.want(3, "consort run -d local:~/one sh -c 'mkdir -p a/empty; echo x >a/b; exit 3'")
 	u.ok("ls ~/one/a/b ~/one/a/empty; [ ! -e a ]")
+	u.ok("consort run -d local:~/one/a touch b; grep . ~/one/a/.consort-replaced/*/b", "have replaced", "\nx")
+	u.want(125, "consort run -d local:out true", "begins with /")
 	u.want(125, "consort run -d local:~/raw/a.txt true", "cannot get the outputs")
 	u.ok(`printf 'f,n\nlocal:~/raw/a.txt,1\n' >~/rows.csv; consort run --name rows --rows ~/rows.csv cp {f} x; cat rows/a/x`, "\n3")
 	u.want(125, "rm -r ~/.config/consort/keys; consort run cat 'local:~/raw/*'", "lacks the key")
+}
+
+// TestChangeInPlace has rows that write into the folder that they read, through a link.
+func TestChangeInPlace(t *testing.T) {
+	u := atOwnDev(t)
+	const sweep = ` --name n --each f='local:~/n/*' --each x=1.50 sh -c 'cat $0/link/raw >out; date >$0/log' {f} {x}`
+	u.ok("mkdir -p ~/n/{a,b/link} ~/real; ln -s ~/real ~/n/a/link; ln -s . ~/real/self; echo old | tee ~/n/{a,b}/link/raw")
+	u.ok("consort run"+sweep+"; consort run --replace"+sweep, "No change was found", "!not compared")
+	u.want(125, "echo new >~/real/raw; consort run"+sweep, "1 row again")
+	u.ok("consort run --replace"+sweep+"; cat n/*/out", "new\nold")
+	u.ok("touch ~/then; consort run --again" + sweep + "; [ ~/n/b/log -nt ~/then ]")
+	u.ok("rm -r ~/n/b; consort run"+sweep, "not compared: b")
 }
 
 func TestJobScriptAtSharedSite(t *testing.T) {
@@ -66,6 +91,8 @@ func TestJobScriptAtSharedSite(t *testing.T) {
 	u.ok(script(`#SBATCH -t 3 --mem=300 -J me\n#SBATCH -o %x.out -e %x.err --no-requeue`)+"job; grep . me.*",
 		"run limit of 3", "me.out:300", "me.err:oh")
 	u.ok(script(`#SBATCH -t 3 --mem=300`)+"--memory 100MiB --duration 7m job", "run limit of 7", "\n100")
+	u.ok(script(`#SBATCH -o me.out\necho new; cp me.out seen; echo more >>me.out; exit`)+"job; grep . seen me.out",
+		"seen:new", "me.out:more", "!:300")
 	for lines, words := range map[string]string{
 		"#SBATCH -p gpu":        "line 2: #SBATCH --partition=gpu: only your own site",
 		`\n#SBATCH --exclusive`: "line 3: #SBATCH --exclusive: only your own site",
@@ -87,6 +114,7 @@ func TestPastedSite(t *testing.T) {
 		eval "$(head -1 ~/lines) cp $(which consort-agent) ."`)
 	u.want(1, `sed 's|--server [^ ]*|--server https://`+node.Addresses().HTTP+`|' ~/lines | bash`, "cannot reach the server")
 	u.ok("bash ~/lines", "desk.alice has started")
+	u.ok("bash ~/lines", "runs already")
 	u.want(3, "cd ~/.consort/*/*; ./consort-agent run")
 
 	u.ok("consort --token " + coordtest.Operator + " user set alice --max-size 1MB")

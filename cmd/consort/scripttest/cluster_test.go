@@ -72,6 +72,11 @@ func TestOwnCluster(t *testing.T) {
 		t.Errorf("three commands have logged in %s times, want once each", logins)
 	}
 
+	// None of these harms the site.
+	u.want(1, connect+"tycho --partition none", "stays as it was")
+	u.want(1, connect+"tycho --upgrade --agent $(which consort)", "no consort-agent")
+	u.want(1, connect+"login1.tycho.example --name other", "add --upgrade", "!Copying")
+
 	t.Run("scripts", func(t *testing.T) {
 		for name, step := range map[string]func(u, ada *user){"fit": fitWithPackages, "sbatch": c.jobScripts, "sweep": sweepInPlace} {
 			t.Run(name, func(t *testing.T) {

@@ -19,9 +19,14 @@ import (
 
 var ofOtherSystems = regexp.MustCompile(`(?m)^#(PBS|OAR|BSUB|\$) +-`)
 
+var submitsJobs = regexp.MustCompile(`(?m)^\s*(\w+=\$\()?sbatch `)
+
 func (s *Script) readDirectives(text string) (err error) {
 	if m := ofOtherSystems.FindStringSubmatch(text); m != nil {
 		s.Notef("Warning: the #%s lines of %s have no effect; give its resources as options of consort run.", m[1], s.main)
+	}
+	if submitsJobs.MatchString(text) {
+		s.Notef("Warning: %s calls sbatch. Its folder is deleted when it ends, so those jobs need --wait or --chdir.", s.main)
 	}
 	if s.directives, err = sbatch.Parse(text); err != nil {
 		return fmt.Errorf("%s, %w", s.main, err)
@@ -76,7 +81,11 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 		s.Batch.JobName, s.Label = o.Value, o.Value
 	case "output", "error":
 		*map[string]*string{"output": &s.Batch.Output, "error": &s.Batch.Error}[o.Name] = o.Value
-		_, unknown := sbatch.FileName(o.Value, "", "", "", "")
+		name, unknown := sbatch.FileName(o.Value, "", s.Words)
+		isOfRow := strings.Contains(name, "SLURM_JOB_ID") || s.Rows.template(name) != escape(name)
+		if s.Rows.columns != nil && path.IsAbs(o.Value) && !sbatch.IsDevice(o.Value) && !isOfRow {
+			return true, "all rows would write to one file; put %j into its name"
+		}
 		isWritable := filepath.IsLocal(o.Value) && !isHidden(o.Value) || path.IsAbs(o.Value) && a.Name != "" || o.Value == "/dev/null"
 		return true, cmp.Or(unless(unknown == "", unknown+" is not known"),
 			unless(isWritable, "the file must be in this folder, or have an absolute path at your own site"))
@@ -87,6 +96,7 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 	case "chdir":
 		return true, unless(path.Clean(o.Value) == ".", "a job starts in a copy of this folder; use cd in the script")
 	case "export", "get-user-env": // with all of these, a job has the environment of a login
+		a.ExportNone = a.ExportNone || strings.EqualFold(o.Value, "NONE")
 		return true, cmp.Or(unless(a.Name != "", onlyAtOwnSite),
 			unless(slices.Contains([]string{"", "ALL", "NONE", "L"}, strings.ToUpper(o.Value)), "set the variables in the script"))
 	case "dependency":
@@ -113,6 +123,9 @@ var replacedBy = map[string][]string{
 // obeyResources passes the other options to the user's own Slurm. For any other site, it translates them.
 func (s *Script) obeyResources(options map[string]sbatch.Option) error {
 	for key, names := range replacedBy {
+		if s.Account.AsWritten && s.Rows.Varies(definition.ResourcePrefix+key) {
+			return fmt.Errorf("the #SBATCH lines of %s hold for all rows, so the %s cannot vary", s.main, key)
+		}
 		text, isGiven := s.Resources[key]
 		if !isGiven {
 			continue

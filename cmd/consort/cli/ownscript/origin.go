@@ -29,6 +29,7 @@ type Origin struct {
 	Named     []string          `json:"named"`               // by the command
 	Fetch     []string          `json:"fetch"`               // patterns
 	AsWritten bool              `json:"asWritten,omitempty"` // see definition.ScriptSite
+	AtSite    string            `json:"atSite,omitempty"`    // the folder there that gets the files
 }
 
 func (o *Origin) local(p string) string {

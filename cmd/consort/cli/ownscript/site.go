@@ -6,11 +6,13 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -84,6 +86,8 @@ func (a *Account) MustBePath(text string) (string, error) {
 	p, err := a.Path(text)
 	if m := atSite.FindStringSubmatch(text); p == "" && err == nil && m != nil {
 		return "", fmt.Errorf("%s: you have no personal site %s; see: consort site ls", text, m[1])
+	} else if site, _, isCut := strings.Cut(text, ":"); m == nil && isCut && FindSite(a.Sites, site) != nil {
+		return "", fmt.Errorf("%s: a path at a site begins with / or ~/", text)
 	}
 	return p, err
 }
@@ -96,6 +100,9 @@ func (a *Account) Expand(pattern string) ([]string, error) {
 		return nil, err
 	}
 	if len(answer.Matches) != 1 || len(answer.Matches[0]) == 0 {
+		if strings.HasPrefix(pattern, config.ExpandHome("~")+"/") {
+			pattern += "; if your shell has replaced a ~, put the argument in quotes"
+		}
 		return nil, fmt.Errorf("nothing at %s matches %s", a.Name, pattern)
 	}
 	found, clean := answer.Matches[0], path.Clean(pattern)
@@ -126,7 +133,7 @@ func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
 		s.Account.Paths = append(s.Account.Paths, recorded)
 	}
 	s.note("Used in place", text)
-	if !strings.ContainsAny(file, "*?") {
+	if !strings.ContainsAny(file, "*?[") {
 		return []string{p}, nil
 	} else if !mayExpand || file != p || s.Rows.template(p) != escape(p) {
 		s.note("The script gets these patterns as they are", text)
@@ -167,3 +174,28 @@ func (s *Script) bindOptions(context.Context) error {
 
 // LooksLikeSitePath reports whether a text has the form SITE:/path.
 func LooksLikeSitePath(text string) bool { return atSite.MatchString(text) }
+
+// SitePaths returns a function for the paths that a row with some cells uses in place. That returns nil for a row that
+// this command does not have, so that a server cannot choose the paths.
+func (s *Script) SitePaths() func(cells map[string]string) []string {
+	columns := slices.DeleteFunc(slices.Clone(s.Rows.columns), func(c *column) bool { return c.kind != ofValues })
+	keyOf := func(cells map[string]string) (key string) {
+		for _, c := range columns {
+			cell := cells[field(c.name)]
+			if x, err := strconv.ParseFloat(cell, 64); err == nil && c.values == definition.Double { // the server writes it anew
+				cell = fmt.Sprint(x)
+			}
+			key += strconv.Quote(cell)
+		}
+		return key
+	}
+	all := map[string][]string{}
+	for row := range s.Rows.Len() {
+		cells := map[string]string{}
+		for _, c := range columns {
+			cells[field(c.name)] = s.Rows.cell(c, row)
+		}
+		all[keyOf(cells)] = s.Account.PathsWith(cells)
+	}
+	return func(cells map[string]string) []string { return all[keyOf(cells)] }
+}
