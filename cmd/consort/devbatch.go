@@ -46,6 +46,9 @@ func (f *serverFlags) prepareForBatch(cmd *cobra.Command) (err error) {
 	if f.token, err = f.remembered(tokenFile, f.token, rand.Text()+rand.Text()); err != nil {
 		return err
 	}
+	if !cmd.Flags().Changed("metrics") { // they need no token
+		f.metrics = ""
+	}
 	if !cmd.Flags().Changed("sftp") {
 		f.sftp = "127.0.0.1:0"
 	}
