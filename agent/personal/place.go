@@ -93,7 +93,8 @@ func (f Folder) checkCluster(ctx context.Context) error {
 		return nil
 	}
 	if _, err := exec.LookPath("sbatch"); err != nil || cmp.Or(slurmCluster(ctx), own) != own {
-		return fmt.Errorf("this site is for the Slurm cluster %s, which %s does not use; for a further site, add --name NAME", own, host())
+		return fmt.Errorf("this site is for the Slurm cluster %s, which %s does not use; for a further site, add --name NAME",
+			own, host())
 	}
 	return nil
 }

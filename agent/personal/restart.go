@@ -90,7 +90,8 @@ WantedBy=default.target
 
 func (f Folder) addService(ctx context.Context) error {
 	unit, _ := os.ReadFile(f.unitFile(""))
-	if c, _, _ := f.newest(); strings.Contains(string(unit), "ConditionHost="+c.host()+"\n") && c.host() != host() && c.isAlive(ctx) {
+	c, _, _ := f.newest()
+	if strings.Contains(string(unit), "ConditionHost="+c.host()+"\n") && c.host() != host() && c.isAlive(ctx) {
 		return nil // it is that of the node on which the agent runs
 	}
 	if !lingers(ctx) {
@@ -147,7 +148,8 @@ func (s *setup) cronEntry(ctx context.Context) (text string) {
 			text += "#SCRON " + option + "\n"
 		}
 	}
-	return text + "*/15 * * * * " + shellword.Join([]string{"env", "SHELL=" + os.Getenv("SHELL"), s.program(), "personal", "run"}) + "\n"
+	return text + "*/15 * * * * " +
+		shellword.Join([]string{"env", "SHELL=" + os.Getenv("SHELL"), s.program(), "personal", "run"}) + "\n"
 }
 
 func readTable(ctx context.Context) (string, error) {

@@ -182,7 +182,8 @@ func (s *Service) readRow(
 	case uws.Phase(j.Phase) == uws.Archived:
 		return nil, "expired", nil
 	case out == nil && j.Definition.OwnSite().Results != "" && name == j.Definition.Main().Name:
-		return nil, "", invalidInput(declared.Name, "the rows have left their files at %s, because of -d; name them as SITE:/path", j.Site)
+		return nil, "", invalidInput(declared.Name,
+			"the rows have left their files at %s, because of -d; name them as SITE:/path", j.Site)
 	case member == "" && j.isAbsent(name, declared):
 		return nil, "", nil
 	case out == nil:

@@ -109,7 +109,9 @@ func IsDevice(pattern string) bool { return path.Dir(pattern) == "/dev" }
 func FileName(pattern, jobName string, command []string) (word, unknown string) {
 	const id = "${SLURM_JOB_ID:-$$}"
 	numbers := map[string]string{"j": id, "J": id, "A": id, "n": "0", "t": "0", "a": "4294967294"} // as outside an array
-	texts := map[string]string{"%": "%", "x": shellword.Quote(jobName), "u": `"$USER"`, "N": `"$(uname -n | cut -d. -f1)"`, "s": "batch"}
+	texts := map[string]string{
+		"%": "%", "x": shellword.Quote(jobName), "u": `"$USER"`, "N": `"$(uname -n | cut -d. -f1)"`, "s": "batch",
+	}
 	for _, argument := range command {
 		if index, isIndex := strings.CutPrefix(argument, "SLURM_ARRAY_TASK_ID="); isIndex {
 			numbers["a"] = shellword.Quote(index)

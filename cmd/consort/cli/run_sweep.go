@@ -142,8 +142,9 @@ const otherTypes = "the kind of values that vary"
 // otherChanges names what differs in two versions of a script, except for their folders.
 func otherChanges(a, b *definition.Definition) (changed []string) {
 	for what, isSame := range map[string]bool{
-		"the command":              a.Script.Line == b.Script.Line && reflect.DeepEqual(a.Run, b.Run),
-		"the packages":             slices.EqualFunc(a.Lock.All(), b.Lock.All(), func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
+		"the command": a.Script.Line == b.Script.Line && reflect.DeepEqual(a.Run, b.Run),
+		"the packages": slices.EqualFunc(a.Lock.All(), b.Lock.All(),
+			func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
 		"the software":             reflect.DeepEqual(a.Software, b.Software),
 		"what it uses at its site": reflect.DeepEqual(a.OwnSite(), b.OwnSite()),
 		"your key":                 a.Key == b.Key,

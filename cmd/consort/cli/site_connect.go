@@ -86,7 +86,8 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 		}
 	}
 	if setting, err := o.c.PersonalSites(ctx); userapi.IsNotFound(err) || err == nil && setting.Limit == 0 && len(o.sites) == 0 {
-		return &advice{errors.New("this server has no personal sites"), "An operator turns them on with: consort site personal --limit 3"}
+		return &advice{errors.New("this server has no personal sites"),
+			"An operator turns them on with: consort site personal --limit 3"}
 	}
 	if err := o.logIn(ctx, args[0]); err != nil {
 		return err
@@ -194,7 +195,8 @@ func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; give the program with --agent FILE", err)
 	}
-	o.notify("Copying the agent of %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not.", o.c.Server(), filelist.Hash(program))
+	o.notify("Copying the agent of %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not.",
+		o.c.Server(), filelist.Hash(program))
 	return program, nil
 }
 
