@@ -109,12 +109,9 @@ func (a *Attempt) classOfSite() definition.Class {
 }
 
 func (a *Attempt) resultFolder(own *definition.ScriptSite) *inplace.Folder {
-	row := strings.ReplaceAll(a.lease.Row, "/", "_") // it is not signed
-	if strings.HasPrefix(row, ".") {
-		row = "_" + row
-	}
-	to := &inplace.Folder{Dir: filepath.Join(a.withHome(own.Results), row), Job: a.lease.Job}
-	if row != "" {
+	here := definition.ScriptSite{Results: a.withHome(own.Results)}
+	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(a.lease.Row)), Job: a.lease.Job}
+	if a.lease.Row != "" {
 		to.Sweep = a.lease.Sweep
 	}
 	return to

@@ -14,10 +14,7 @@ import (
 	"consort/shared/definition"
 )
 
-const (
-	rowMark  = definition.ReservedDir + "-job" // in the folder of a row: the ids of its job and its sweep
-	replaced = definition.ReservedDir + "-replaced"
-)
+const replaced = definition.ReservedDir + "-replaced"
 
 // Folder is where a job leaves its outputs.
 type Folder struct {
@@ -39,7 +36,7 @@ func (f *Folder) Check() error {
 }
 
 func (f *Folder) markedJob() string {
-	text, _ := os.ReadFile(filepath.Join(f.Dir, rowMark))
+	text, _ := os.ReadFile(filepath.Join(f.Dir, definition.RowMark))
 	if job, isOwn := strings.CutSuffix(string(text), " "+f.Sweep+"\n"); isOwn && filepath.IsLocal(job) {
 		return job
 	}
@@ -57,7 +54,7 @@ func (f *Folder) Begin() error {
 			return err
 		}
 	}
-	return atomicfile.Write(filepath.Join(f.Dir, rowMark), []byte(f.Job+" "+f.Sweep+"\n"), 0o644)
+	return atomicfile.Write(filepath.Join(f.Dir, definition.RowMark), []byte(f.Job+" "+f.Sweep+"\n"), 0o644)
 }
 
 func move(from, to string) error {

@@ -49,6 +49,17 @@ func (s *ScriptSite) PathsWith(values map[string]string) (paths []string) {
 	return paths
 }
 
+// RowMark is a file in the folder of a row below Results, with the ids of its job and its sweep.
+const RowMark = ReservedDir + "-job"
+
+// FolderOf returns the folder for the outputs of a row, whose name is not signed. A single job has the name "".
+func (s *ScriptSite) FolderOf(row string) string {
+	if row = strings.ReplaceAll(row, "/", "_"); strings.HasPrefix(row, ".") {
+		row = "_" + row
+	}
+	return s.Results + "/" + row
+}
+
 // SiteHome returns what an agent replaces by the path of its home folder.
 func SiteHome(site string) string { return site + ":~" }
 

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -18,7 +20,7 @@ import (
 // outdatedRows returns the completed jobs of a sweep that are to run again although its script is the same. It fails if
 // files at the site have changed, unless the user has said what to do about that.
 func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
-	if !r.again && (len(r.account.Paths) == 0 || r.cmd.Flags().Changed("only-failed")) {
+	if !r.again && (len(r.account.Paths) == 0 && r.account.Results == "" || r.cmd.Flags().Changed("only-failed")) {
 		return nil, nil
 	}
 	var rows []userapi.SweepRow
@@ -39,7 +41,7 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 	}
 	return nil, &advice{
 		fmt.Errorf("files at %s have changed since rows of %s have used them: %s", r.account.Name, r.asked.Sweep,
-			ownscript.Some(changed)),
+			safeLine(ownscript.Some(changed))),
 		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results.",
 			countRows(len(jobs))),
 	}
@@ -48,7 +50,18 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 // siteUse is what one row has recorded of a path.
 type siteUse struct {
 	siteapi.SiteFile
-	row *userapi.SweepRow
+	row    *userapi.SweepRow
+	isMark bool // of the folder with its outputs, which must only exist
+}
+
+func (u siteUse) hasChanged(now siteapi.SiteFile, isAsLeft bool) bool {
+	switch {
+	case u.isMark:
+		return now.Files == 0
+	case u.After != "":
+		return !isAsLeft
+	}
+	return u.Stamp != now.Stamp
 }
 
 // compareSiteFiles accepts a path that rows have written to if it is as one of them has left it, or while others run.
@@ -61,13 +74,13 @@ func (r *scriptRun) compareSiteFiles(ctx context.Context, rows []userapi.SweepRo
 			return nil, nil, err
 		}
 		for i, p := range paths {
-			now := answer.Files[i].Stamp
+			now := answer.Files[i]
 			isAsLeft := slices.ContainsFunc(used[p], func(u siteUse) bool {
-				return u.After == now || !uws.Phase(u.row.Phase).Final()
+				return u.After == now.Stamp || !uws.Phase(u.row.Phase).Final()
 			})
 			for _, u := range used[p] {
-				if u.row.Phase == string(uws.Completed) && (u.After == "" && u.Stamp != now || u.After != "" && !isAsLeft) {
-					jobs, changed = append(jobs, u.row.Job), append(changed, p)
+				if u.row.Phase == string(uws.Completed) && u.hasChanged(now, isAsLeft) {
+					jobs, changed = append(jobs, u.row.Job), append(changed, strings.TrimSuffix(p, definition.RowMark))
 				}
 			}
 		}
@@ -98,9 +111,13 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			if r.account.Results != "" {
+				mark := r.account.FolderOf(job.Row) + "/" + definition.RowMark
+				used[mark] = append(used[mark], siteUse{row: &row, isMark: true})
+			}
 			for _, f := range job.Attempts[len(job.Attempts)-1].SiteFiles {
 				if slices.Contains(paths, f.Path) {
-					used[f.Path] = append(used[f.Path], siteUse{f, &row})
+					used[f.Path] = append(used[f.Path], siteUse{SiteFile: f, row: &row})
 				}
 			}
 			return nil

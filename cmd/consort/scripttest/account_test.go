@@ -58,6 +58,7 @@ func TestFilesInPlace(t *testing.T) {
 	runs("2")
 	u.ok("echo 4 >~/raw/d.txt; consort run --replace"+sweep+"; consort run"+sweep+"; ls ~/out/*", "copy3", "copy4", "!copy1")
 	runs("4")
+	u.want(125, "rm -r ~/out/d; consort run"+sweep, "~/out/d/", "1 row again")
 	u.ok("rm ~/raw/d.txt; consort run --only-failed" + sweep)
 	u.want(125, "consort run ls sweep:all/files", "left their files at local.dev")
 	u.want(125, "consort run --name other -d local:~/out --each n=a echo {n}", "no results of this sweep")

@@ -195,7 +195,7 @@ func (s *Script) SitePaths() func(cells map[string]string) []string {
 		for _, c := range columns {
 			cells[field(c.name)] = s.Rows.cell(c, row)
 		}
-		all[keyOf(cells)] = s.Account.PathsWith(cells)
+		all[keyOf(cells)] = append([]string{}, s.Account.PathsWith(cells)...)
 	}
 	return func(cells map[string]string) []string { return all[keyOf(cells)] }
 }
