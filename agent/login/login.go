@@ -93,7 +93,7 @@ func ask(ctx context.Context, options ...string) (*Environment, error) {
 	var out, messages strings.Builder
 	cmd.Stdin = strings.NewReader(command + "\n") // also for a shell that the login starts in its place
 	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = &out, &messages, os.Getenv("HOME"), beforeLogin(shell)
-	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setsid: true}, 200*time.Millisecond
+	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setsid: true}, 5*time.Second
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	err := cmd.Run()
 

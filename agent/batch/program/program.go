@@ -82,7 +82,7 @@ func (r Runner) Run(ctx context.Context, c Command) Answer {
 	cmd.Env = slices.Concat([]string{"LC_ALL=C", "TZ=UTC"}, Inherit("PATH", "HOME", "USER"), r.Env, c.Env)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a site may have scripts in place of the commands
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = min(limit, 10*time.Second) // on a busy node, the agent can be late with reading the answer
 
 	var out bytes.Buffer
 	messages := &messages{stopAt: c.StopAt, stop: cancel}
