@@ -188,7 +188,7 @@ func TestSentFieldsAreDocumented(t *testing.T) {
 	structs := structsOf(t, filepath.Join(repository, "shared/siteapi"))
 	sent := map[string]bool{}
 	for name := range structs {
-		others := []string{"Report", "ManifestPart", "FragmentPayload"}
+		others := []string{"Report", "ManifestPart", "FragmentPayload", "FileAnswer"}
 		if strings.HasSuffix(name, "Request") || slices.Contains(others, name) {
 			addFields(structs, name, sent)
 		}
