@@ -57,8 +57,7 @@ func (a *Agent) keepPolling(ctx context.Context) error {
 		answer, err := a.pollOnce(ctx)
 		switch {
 		case ctx.Err() != nil:
-			a.sendLastPoll(ctx)
-			return nil
+			continue
 		case client.IsStale(err):
 			return fmt.Errorf("%w: %w", ErrFenced, err)
 		case err != nil:
@@ -81,6 +80,7 @@ func (a *Agent) keepPolling(ctx context.Context) error {
 			_ = idle.Wait(ctx, 0)
 		}
 	}
+	a.sendLastPoll(ctx)
 	return nil
 }
 
