@@ -318,7 +318,6 @@ func (u user) goSilent(upload string, offset int, part string) {
 }
 
 func TestAnyNodeContinues(t *testing.T) {
-	t.Parallel()
 	nodes := coordtest.NewCluster(t, 3)
 	first, second, third := alice(t, nodes[0]), alice(t, nodes[1]), alice(t, nodes[2])
 	data := string(randomBytes(5 << 20))
@@ -342,7 +341,6 @@ func TestAnyNodeContinues(t *testing.T) {
 }
 
 func TestClientBeginsAgainElsewhere(t *testing.T) {
-	t.Parallel()
 	nodes := coordtest.NewCluster(t, 3)
 	data, u := randomBytes(3<<20), alice(t, nodes[0])
 	nodes[1].Lead()
