@@ -39,7 +39,7 @@ NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/co
 NORACE  += modernc.org/sqlite/lib regexp crypto/internal/fips140/edwards25519/... crypto/internal/fips140/mlkem
 # The race detector watches these packages only in "make soak"; docs/developers/testing.md says why.
 SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
-SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/(author|script)test|shared/prov.*|examples.*|scripts/.*
+SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/(author|script)test|shared/(prov.*|rocrate)|examples.*|scripts/.*
 # Neither these packages nor their tests start a goroutine.
 NO_GOROUTINES := agent/suspect|shared/(config|definition|filelist|inputschema|table|uws|votable)
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(NO_GOROUTINES))$$

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/api/provformat/rocrate"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
@@ -17,6 +16,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
+	"consort/shared/rocrate"
 )
 
 // Crates sends RO-Crates.

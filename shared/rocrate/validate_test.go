@@ -17,7 +17,7 @@ import (
 func runValidators(t *testing.T, dirs ...string) string {
 	t.Helper()
 	node := testenv.Need(t, "node", "/usr/bin/python3")[0]
-	tools, err := filepath.Abs("../../../../scripts/validate")
+	tools, err := filepath.Abs("../../scripts/validate")
 	if err != nil {
 		t.Fatal(err)
 	}
