@@ -26,6 +26,9 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 	if batchSystems[a.cfg.Batch.System].oneNode {
 		c.Nodes, c.GPUs = 1, part.NodeGPUs
 	}
+	if a.rt.CutsNetwork {
+		c.Features = append(c.Features, siteapi.FeatureIsolation)
+	}
 	if len(a.rt.Wrapper.MPI) > 0 {
 		c.Features = append(c.Features, siteapi.FeatureMPI)
 	}

@@ -15,7 +15,7 @@ import (
 
 // ruleName is siteapi.RuleName by the files of a definition, whatever its lease calls it.
 func ruleName(d *definition.Definition) string {
-	if d.Script != nil {
+	if d.IsPrivate() {
 		return siteapi.Scripts
 	}
 	return d.Name
@@ -24,10 +24,10 @@ func ruleName(d *definition.Definition) string {
 // signer returns the key that has signed the job of a lease, or "". The digest of the lease is that of d.
 func (p *policyFile) signer(d *definition.Definition, l *siteapi.Lease) string {
 	message := userkey.OfCode(p.federation, l.Definition.Digest, ids.IsDraft(l.Definition.Version))
-	if d.Script != nil {
+	if d.IsPrivate() {
 		message = userkey.OfRequest(p.federation, l.Owner, l.Definition.Digest, script.Request(d, l.Parameters, l.Inputs))
 	}
-	if !message.IsSigned(l.Key, l.Signature) || d.Script != nil && !hasOnlyItsFiles(d, l) {
+	if !message.IsSigned(l.Key, l.Signature) || d.IsPrivate() && !hasOnlyItsFiles(d, l) {
 		return ""
 	}
 	return l.Key
@@ -35,6 +35,9 @@ func (p *policyFile) signer(d *definition.Definition, l *siteapi.Lease) string {
 
 // hasOnlyItsFiles checks what script.Request leaves out. Another number of results would change the arguments.
 func hasOnlyItsFiles(d *definition.Definition, l *siteapi.Lease) bool {
+	if d.Reproduction != nil {
+		return len(l.Checkpoint) == 0 || d.Checkpoint != nil
+	}
 	counts := map[*definition.Input]int{}
 	for _, in := range l.Inputs {
 		counts[d.Input(in.Name)]++

@@ -23,7 +23,7 @@ import (
 // useAccount adds the owner's login to a Permission, and notes for the record what the job uses.
 func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site *Permission) error {
 	own := d.OwnSite()
-	if d.Script == nil || !ids.IsPersonal(a.rt.Site) {
+	if d.Script == nil || d.Reproduction != nil || !ids.IsPersonal(a.rt.Site) {
 		return nil
 	}
 	var used []string

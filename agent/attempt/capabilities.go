@@ -79,6 +79,8 @@ func MissingCapability(d *definition.Definition, lease *siteapi.Lease, has sitea
 		return describeShortage(short)
 	case has.MaxSeconds > 0 && (lease.RunLimitSeconds == 0 || int64(LeastWallTime(d, lease).Seconds()) > has.MaxSeconds):
 		return fmt.Sprintf("its run limit is longer than the %d s that jobs may run there", has.MaxSeconds)
+	case d.NeedsIsolation() && !slices.Contains(has.Features, siteapi.FeatureIsolation):
+		return "it needs a sandbox without a network"
 	case d.Run.Launcher != "" && !slices.Contains(has.Features, siteapi.FeatureMPI):
 		return "it needs MPI, which the site does not start"
 	}

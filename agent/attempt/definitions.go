@@ -61,7 +61,7 @@ func (b *Definitions) get(
 	d := bundle.Definition
 	version, _ := ids.SplitDraft(lease.Definition.Version)
 	isNamed := d.Name == lease.Definition.Name && d.Version == version
-	if d.Script != nil { // the coordinators count its versions
+	if d.IsPrivate() { // the coordinators count its versions
 		isNamed = ids.ScriptName(lease.Owner, d.Name) == lease.Definition.Name
 	}
 	if bundle.Digest != lease.Definition.Digest || !isNamed {

@@ -13,6 +13,7 @@ import (
 	"consort/shared/redact"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // fetchLimits limits the download of an input by its URL.
@@ -95,6 +96,9 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 		}
 	}
 	in.transfer.SHA256, in.transfer.Bytes, in.sourceName = got.SHA256, got.Size, got.Name
+	if got.Name != in.FileName {
+		in.transfer.FileName = usertext.Clip(got.Name, 255)
+	}
 	return f.placeCached(ctx, in)
 }
 

@@ -50,7 +50,7 @@ func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSe
 		"LANG":              "C.UTF-8",
 		"LC_ALL":            "C.UTF-8",
 		"TZ":                "UTC",
-		"SOURCE_DATE_EPOCH": strconv.FormatInt(a.lease.Created.Unix(), 10),
+		"SOURCE_DATE_EPOCH": strconv.FormatInt(a.jobForCode(d).Created.Unix(), 10),
 		"PYTHONUNBUFFERED":  "1",
 
 		// OpenBLAS, MKL and BLIS follow OMP_NUM_THREADS. Their own variables would defeat a code that changes it.
@@ -99,4 +99,16 @@ func (a *Attempt) environment(
 		list = append(list, name+"="+env[name])
 	}
 	return list, nil
+}
+
+// jobForCode returns the job of the lease, or the job that it reproduces.
+func (a *Attempt) jobForCode(d *definition.Definition) definition.Original {
+	for _, p := range a.lease.Parameters {
+		if d.Reproduction != nil && p.Name == definition.OriginalParameter {
+			if original, ok := definition.ParseOriginal(strings.Join(p.Values, "")); ok {
+				return original
+			}
+		}
+	}
+	return definition.Original{Job: a.lease.Job, Created: a.lease.Created, Label: a.lease.Label}
 }

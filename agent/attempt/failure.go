@@ -112,6 +112,7 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
 	a.noteNetwork()
+	a.noteProcessor()
 	if end.Cause != batch.OutOfMemory && batch.ReadSamples(a.dir.meta()).NodeRanOut {
 		a.notef(siteapi.DoubtNote + "the node ran out of memory, and a process of this job or of another one was killed")
 	}

@@ -123,7 +123,7 @@ func (a *Attempt) signFragment(outcome, manifestHash string, facts siteapi.Facts
 	p := siteapi.FragmentPayload{
 		Site: a.rt.Site, ClusterID: a.rt.ClusterID, Job: a.lease.Job, Epoch: a.lease.Epoch,
 		Digest: a.lease.Definition.Digest, Outcome: outcome, Argv: a.shortArgv(), ManifestHash: manifestHash, Facts: facts,
-		Time: now(),
+		Time: now(), Request: a.lease.RequestHash(),
 	}
 	for _, in := range a.lease.Inputs {
 		if in.URL != "" { // its hash is in the facts

@@ -30,3 +30,8 @@ func (a *Attempt) noteNetwork() {
 		a.notef("%sthe node cannot do it (%s)", networkNote, terminal.Text([]byte(line)))
 	}
 }
+
+// isolates returns batch.Spec.Isolate.
+func (a *Attempt) isolates(d *definition.Definition) bool {
+	return d.NeedsIsolation() || d.WantsIsolation() && a.rt.CutsNetwork
+}

@@ -46,7 +46,7 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 	e := d.Lock.For(site.Offer.Platform)
 	dir, err := a.rt.Environments.Provide(ctx, environment.Request{
 		Folder: folder, Environment: e, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
-		Code: d.Name + "@" + a.lease.Definition.Version, Attempt: string(a.dir), Job: a.installJob(site),
+		Code: d.Name + "@" + a.lease.Definition.Version, Attempt: string(a.dir), Job: a.installJob(d, site),
 		Fetch:       a.fetchPackage,
 		Started:     a.auditInstaller,
 		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.rt.Journal == nil },
@@ -66,14 +66,14 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 }
 
 // installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
-func (a *Attempt) installJob(site *Permission) batch.Spec {
+func (a *Attempt) installJob(d *definition.Definition, site *Permission) batch.Spec {
 	has, asked := a.rt.Capabilities(site.Placement), a.lease.Resources
 	where := site.Placement
 	where.Request, where.AsWritten = nil, false // they can ask for many nodes
 	longest := cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)
 	return batch.Spec{
 		Placement:   where,
-		DataFolders: a.readOnlyFolders(nil, site), CutNetwork: a.rt.CutsNetwork,
+		DataFolders: a.readOnlyFolders(nil, site), CutNetwork: a.rt.CutsNetwork, Isolate: a.isolates(d),
 		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),

@@ -16,6 +16,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
+	"consort/agent/policy"
 	"consort/shared/definition"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
@@ -183,6 +184,9 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	}
 	values.Inputs = in.paths
 	permission.Setup.Mount(in.dataFolders)
+	if bundle.Definition.Reproduction != nil { // its owner's other jobs trust what is in the cache
+		permission.Cache = policy.Cache{}
+	}
 	ownCache := a.provideCache(&permission)
 
 	askedVersions, reports := versionCommands(bundle.Definition, permission.Software)
@@ -213,6 +217,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
+		d.Isolate = a.isolates(bundle.Definition)
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.OwnBatchJob, d.IsBound, d.Facts.SiteFiles = ownBatchJob, own.Name != "", siteFiles
 		d.Facts.Staged, d.InputTime, d.Restored = staged, inputTime, restored
@@ -248,9 +253,9 @@ func (a *Attempt) placeholderValues(
 	for _, in := range a.lease.Inputs {
 		values = values.WithoutText(in.Name)
 	}
-	r := a.lease.Resources
+	r, job := a.lease.Resources, a.jobForCode(d)
 	return definition.ArgvContext{
-		Job:    definition.JobFacts{ID: a.lease.Job, Label: a.lease.Label, RunLimit: a.lease.RunLimitSeconds},
+		Job:    definition.JobFacts{ID: job.Job, Label: job.Label, RunLimit: a.lease.RunLimitSeconds},
 		Values: values,
 		Script: d.Run.Script,
 		Resources: definition.Resources{

@@ -31,6 +31,7 @@ type entryData struct {
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
 	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
 	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
+	Isolate       bool            `json:"isolate,omitempty"`       // see batch.Spec
 	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
 	OwnBatchJob   bool            `json:"ownBatchJob,omitempty"`   // see batch.Spec
 	Failure       *Failure        `json:"failure,omitempty"`

@@ -195,6 +195,7 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
 		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
+		Isolate:  a.data.Isolate,
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
 		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir,
 		NoLane: !slices.Contains(a.lease.RetryClasses, definition.ClassPreempted), // see checkLane

@@ -59,6 +59,8 @@ type Spec struct {
 	CacheDir string
 	// HiddenDir is a folder of which a sandbox shows only the DataFolders in it; absolute and without links, or empty.
 	HiddenDir string `json:",omitempty"`
+	// Isolate demands a sandbox that has only the programs of the machine, and the folders of this Spec.
+	Isolate bool `json:",omitempty"`
 	// CutNetwork asks a sandbox for a network that has only the loopback interface.
 	CutNetwork bool `json:",omitempty"`
 	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get

@@ -82,6 +82,14 @@ announce started
 # A code can use up the quota itself, and its files are removed only after its end is known. So keep room for that.
 printf '%16384s' '' 2>/dev/null >"$dir/room"
 
+# For the provenance. Arm processors have only the number of their part.
+while read -r line && [ -n "$line" ]; do
+	case $line in
+	'model name'*) printf %s "${line#*:}" >"$dir/processor" && break ;;
+	'CPU part'*) printf %s "Arm${line#*:}" >"$dir/processor" && break ;;
+	esac
+done 2>/dev/null </proc/cpuinfo
+
 # write_exit STATUS PROBLEM: writes how the code ended. The times of the files started and exit are those of its start
 # and end, which saves two processes for the command date.
 write_exit() {

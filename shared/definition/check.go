@@ -99,6 +99,9 @@ func (d *Definition) CheckOne(p *Parameter, given []string) ([]string, []Problem
 }
 
 func (d *Definition) checkTyped(p *Parameter, s string) (string, error) {
+	if d.Reproduction != nil { // another server has stored the value
+		return p.checkStored(s)
+	}
 	v, err := p.check(d.Format, s)
 	if p.Verbatim {
 		return v, err

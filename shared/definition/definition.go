@@ -72,7 +72,8 @@ type Definition struct {
 	// Lock is nil without Packages, and before it is made. Parse does not set it.
 	Lock *packages.Lock `toml:"-" json:"-"`
 
-	Script *Script `toml:"-" json:"script,omitempty"`
+	Script       *Script       `toml:"-" json:"script,omitempty"`
+	Reproduction *Reproduction `toml:"-" json:"reproduction,omitempty"`
 	// Key is the public key of a script, or that with which its author has signed a published version. It may be empty.
 	Key string `toml:"-" json:"-"`
 

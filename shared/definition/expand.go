@@ -238,7 +238,7 @@ func (d *Definition) valuesJSON(values Values, secret bool) ([]byte, error) {
 	b.WriteByte('{')
 
 	for _, p := range d.valueParameters() {
-		if p.Secret != secret {
+		if p.Secret != secret || d.Reproduction != nil && p.Name == OriginalParameter {
 			continue
 		}
 		list, set := values.Get(p.Name)

@@ -8,6 +8,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/packages"
+	"consort/shared/userkey"
 )
 
 // withPackages is the document of format 2.
@@ -15,18 +16,20 @@ type withPackages struct {
 	document
 	Table    *packages.Table `toml:"packages"`
 	OfScript *Script         `toml:"script"`
+	Repeats  *Reproduction   `toml:"reproduction"`
 }
 
 // decode keeps "packages" unknown in format 1: the first release has published definitions with unknown tables.
 func decode(file string, text []byte, doc *document) error {
 	var head struct {
-		Format int `toml:"format"`
+		Format  int          `toml:"format"`
+		Repeats Reproduction `toml:"reproduction"`
 	}
-	if _ = config.Decode(file, text, &head); head.Format != 1 {
+	if _ = config.Decode(file, text, &head); head.Format != 1 || userkey.Valid(head.Repeats.Key) {
 		var full withPackages
 		err := config.Decode(file, text, &full)
 		*doc = full.document
-		doc.Packages, doc.Script = full.Table, full.OfScript
+		doc.Packages, doc.Script, doc.Reproduction = full.Table, full.OfScript, full.Repeats
 		return err
 	}
 	err := config.Decode(file, text, doc)

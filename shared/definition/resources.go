@@ -36,7 +36,9 @@ type Limits struct {
 
 // CutsNetwork reports whether sites start the code without a network, where they can. Codes of format 1 keep it,
 // because they were published when the key had no effect.
-func (d *Definition) CutsNetwork() bool { return d.Format >= 2 && d.Limits.NoNetwork }
+func (d *Definition) CutsNetwork() bool {
+	return d.Format >= 2 && d.Limits.NoNetwork || d.WantsIsolation()
+}
 
 // Resources are the resources that one job requests. Cores and GPUs are per task, memory and scratch per node.
 type Resources struct {

@@ -68,6 +68,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkSpellings(d)
 	l.checkOpus(d)
 	l.checkScript(d)
+	l.checkReproduction(d)
 }
 
 func (l *lint) checkIdentity(d *Definition) {

@@ -202,3 +202,15 @@ func (l List) Root() string {
 	}
 	return l.Parent()
 }
+
+// MovedTo returns a folder with the content of the list.
+func (l List) MovedTo(folder string) List {
+	entries, root := List{{Path: folder}}, l.Root()
+	for _, e := range l {
+		if e.Path != root {
+			e.Path = folder + e.Path[len(root):]
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}

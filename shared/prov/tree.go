@@ -55,6 +55,7 @@ type relationIndex struct {
 	memberCounts   map[QName]int          // by collection
 	collections    map[QName]QName        // by member
 	invalidations  map[QName][]*Statement // by entity
+	stepUses       map[QName][]*Statement // by the step that has used another one
 }
 
 func newRelationIndex(g *Graph) *relationIndex {
@@ -62,7 +63,7 @@ func newRelationIndex(g *Graph) *relationIndex {
 		graph: g, generations: map[QName]*Statement{}, usages: map[QName][]*Statement{},
 		derivations:    map[QName][]*Statement{},
 		configurations: map[QName][]*Statement{}, associations: map[QName][]*Statement{}, parts: map[QName][]QName{},
-		software:     map[QName][]QName{},
+		software: map[QName][]QName{}, stepUses: map[QName][]*Statement{},
 		memberCounts: map[QName]int{}, collections: map[QName]QName{}, invalidations: map[QName][]*Statement{},
 	}
 	for st := range g.All() {
@@ -82,6 +83,9 @@ func newRelationIndex(g *Graph) *relationIndex {
 			e.memberCounts[from]++
 			e.collections[to] = from
 		case Communication:
+			if attrText(st, nameInput) != "" {
+				e.stepUses[from] = append(e.stepUses[from], st)
+			}
 			if st.HasType(typePartOf) {
 				e.parts[to] = append(e.parts[to], from)
 			}
@@ -285,10 +289,7 @@ func (t *tree) drawActivity(b branch, label string, id QName, depth int) {
 			children = append(children, func(b branch) { t.drawActivity(b, "reused the results of", q, depth+1) })
 		}
 	}
-	for _, u := range t.relations.usages[id] {
-		children = append(children, func(b branch) { t.drawEntity(b, "used "+attrText(u, nameRole)+":", u.Ref(1), depth+1) })
-	}
-	t.drawChildren(b, children)
+	t.drawChildren(b, slices.Concat(children, t.usageChildren(id, depth), t.stepChildren(st, depth)))
 }
 
 // activityTitle returns the label of the plan of an activity, or else its own label.

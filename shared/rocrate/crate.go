@@ -4,6 +4,8 @@
 //
 // A crate is made in three steps: plan.go chooses an id and a path for each file, zip.go writes the files, and
 // metadata.go and metadata_action.go describe them in ro-crate-metadata.json.
+//
+// The files study*.go write, open and check the crate of all jobs behind a result; see docs/reference/provenance.md.
 package rocrate
 
 import (

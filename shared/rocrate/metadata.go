@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"consort/shared/prov"
+	"consort/shared/study"
 )
 
 // IRIs of the specifications that a crate conforms to.
@@ -39,9 +40,12 @@ func (e entity) put(key, text string) {
 
 // link sets a property to references. A single one is not in a list.
 func (e entity) link(key string, ids ...string) {
-	var refs []entity
+	type ref struct {
+		ID string `json:"@id"`
+	}
+	refs := make([]ref, 0, len(ids))
 	for _, id := range ids {
-		refs = append(refs, entity{"@id": id})
+		refs = append(refs, ref{id})
 	}
 	switch len(refs) {
 	case 0:
@@ -56,15 +60,7 @@ func newEntity(id, typ string) entity { return entity{"@id": id, "@type": typ} }
 
 // writeMetadata writes ro-crate-metadata.json, one entity after the other.
 func (p *plan) writeMetadata(w io.Writer) error {
-	if _, err := fmt.Fprintf(w, "{\"@context\": [%q, %q],\n\"@graph\": [", contextCrate, contextRun); err != nil {
-		return fmt.Errorf("writing the metadata: %w", err)
-	}
-	g := &entityWriter{out: w, ids: map[string]bool{}}
-	descriptor := newEntity("ro-crate-metadata.json", "CreativeWork")
-	descriptor.link("about", "./")
-	descriptor.link("conformsTo", specCrate)
-	g.add(descriptor)
-
+	g := beginMetadata(w)
 	p.addRoot(g)
 	p.addAction(g)
 	p.addDefinition(g)
@@ -86,8 +82,22 @@ func (p *plan) writeMetadata(w io.Writer) error {
 		g.add(e)
 	}
 
+	return g.end()
+}
+
+func beginMetadata(w io.Writer) *entityWriter {
+	g := &entityWriter{out: w, ids: map[string]bool{}}
+	_, g.err = fmt.Fprintf(w, "{\"@context\": [%q, %q],\n\"@graph\": [", contextCrate, contextRun)
+	descriptor := newEntity(metadataFile, "CreativeWork")
+	descriptor.link("about", "./")
+	descriptor.link("conformsTo", specCrate)
+	g.add(descriptor)
+	return g
+}
+
+func (g *entityWriter) end() error {
 	if g.err == nil {
-		_, g.err = io.WriteString(w, "\n]}\n")
+		_, g.err = io.WriteString(g.out, "\n]}\n")
 	}
 	if g.err != nil {
 		return fmt.Errorf("writing the metadata: %w", g.err)
@@ -105,7 +115,16 @@ type entityWriter struct {
 // add writes an entity and returns its id.
 func (g *entityWriter) add(e entity) string {
 	id := e["@id"].(string)
-	if g.err != nil || g.ids[id] {
+	if !g.ids[id] {
+		g.ids[g.write(e)] = true
+	}
+	return id
+}
+
+// write is add for an entity that no other has the id of.
+func (g *entityWriter) write(e entity) string {
+	id := e["@id"].(string)
+	if g.err != nil {
 		return id
 	}
 
@@ -119,7 +138,6 @@ func (g *entityWriter) add(e entity) string {
 	if g.err = j.Encode(e); g.err == nil {
 		_, g.err = g.out.Write(bytes.TrimRight(b.Bytes(), "\n"))
 	}
-	g.ids[id] = true
 	return id
 }
 
@@ -172,9 +190,13 @@ func (p *plan) addRoot(g *entityWriter) {
 		parts = append(parts, f.id)
 	}
 	e.link("hasPart", append(parts, p.resultIDs()...)...)
+	g.addRoot(e, p.Job.Definition.ResultsLicence)
+}
 
-	if d := &p.Job.Definition; d.ResultsLicence != "" {
-		g.addLicence(e, d.ResultsLicence)
+// addRoot adds the root with its licence and its profile.
+func (g *entityWriter) addRoot(e entity, licence string) {
+	if licence != "" {
+		g.addLicence(e, licence)
 	} else {
 		none := newEntity("#no-licence", "CreativeWork")
 		none["name"], none["description"] = "No licence", noLicence
@@ -293,19 +315,9 @@ func (p *plan) addSoftware(g *entityWriter) []string {
 	return ids
 }
 
-// citationURLs has the addresses of citations by their schemes.
-var citationURLs = map[string]string{
-	"doi": "https://doi.org/", "bibcode": "https://ui.adsabs.harvard.edu/abs/", "ascl": "https://ascl.net/",
-}
-
 // addCitation adds a work to cite, such as "doi:10.1000/182", and returns its id.
 func (g *entityWriter) addCitation(cite string) string {
-	scheme, name, _ := strings.Cut(cite, ":")
-	id := "#" + url.PathEscape(cite)
-	if home := citationURLs[scheme]; home != "" {
-		id = home + strings.ReplaceAll(url.PathEscape(name), "%2F", "/")
-	}
-	e := newEntity(id, "ScholarlyArticle")
+	e := newEntity(cmp.Or(study.CitationURL(cite), "#"+url.PathEscape(cite)), "ScholarlyArticle")
 	e["name"] = cite
 	return g.add(e)
 }

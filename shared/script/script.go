@@ -7,7 +7,6 @@ package script
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -88,10 +87,10 @@ func parseLine(words []string) (f File, ok bool) {
 	return f, err == nil && ids.ValidSHA256(f.SHA256) && (size == 0) == (f.SHA256 == ids.EmptySHA256)
 }
 
-// FolderOf returns the folder of a script.
+// FolderOf returns the folder of a script. Other codes have none.
 func FolderOf(b *definition.Bundle) (Folder, error) {
 	if b.Definition.Script == nil {
-		return nil, errors.New("the definition is no script")
+		return nil, nil
 	}
 	text, err := b.File(definition.FolderFile).Bytes()
 	if err != nil {
@@ -102,13 +101,18 @@ func FolderOf(b *definition.Bundle) (Folder, error) {
 
 // Request returns the SHA-256 of all that a job of a script gets in addition to its definition. The files of a row are a
 // list with their paths. Results of other jobs may not exist yet, so only their reference in the definition counts.
+// In a reproduction, all files count, with their names and their order.
 func Request(d *definition.Definition, parameters []siteapi.Parameter, inputs []siteapi.Input) string {
 	var lines []string
 	for _, p := range parameters {
 		lines = append(lines, fmt.Sprintf("value %x %x %t\n", p.Name, p.Values, p.Secret))
 	}
+	counts := map[string]int{}
 	for _, in := range inputs {
-		if declared := d.Input(in.Name); declared == nil || declared.InWorkFolder() || in.URL != "" {
+		if counts[in.Name]++; d.Reproduction != nil {
+			lines = append(lines, fmt.Sprintf("file %x %d %x %x %d %x\n",
+				in.Name, counts[in.Name], in.FileName, in.SHA256, in.ListSize, in.URL))
+		} else if declared := d.Input(in.Name); declared == nil || declared.InWorkFolder() || in.URL != "" {
 			lines = append(lines, fmt.Sprintf("files %x %x %d %x\n", in.Name, in.SHA256, in.ListSize, in.URL))
 		}
 	}

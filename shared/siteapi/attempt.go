@@ -62,6 +62,8 @@ type Facts struct {
 	Notes []string `json:"notes,omitempty"`
 	// SiteFiles are what a script uses in place, as it was when the job was prepared.
 	SiteFiles []SiteFile `json:"siteFiles,omitempty"`
+	// Processor is the model on which the code ran. It is kept only in the Fragment.
+	Processor string `json:"processor,omitempty"`
 }
 
 // InputNote begins each note that can name an input's files. Not every reader of a job may know them.
@@ -103,6 +105,7 @@ type Transfer struct {
 	Start    time.Time `json:"start"`
 	End      time.Time `json:"end"`
 	SHA256   string    `json:"sha256,omitempty"`
+	FileName string    `json:"fileName,omitempty"` // that the server of a URL has given; kept only in the Fragment
 }
 
 // A code can record its own provenance, as PROV-JSON in the file ProvenanceFile in its working directory. It is stored
@@ -287,4 +290,6 @@ type FragmentPayload struct {
 	Time         time.Time `json:"time"`
 	// Series is a random text, new whenever a site counts from 1. It is empty in a chain that an older agent began.
 	Series string `json:"series,omitempty"`
+	// Request is Lease.RequestHash. Older agents have signed only the values that are in Argv.
+	Request string `json:"request,omitempty"`
 }

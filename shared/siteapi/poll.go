@@ -123,6 +123,9 @@ const (
 	FeatureUnpack    = "unpack"    // can unpack inputs
 )
 
+// FeatureIsolation is that of a site that supports definition.Definition.NeedsIsolation.
+const FeatureIsolation = "programs of strangers in a sandbox without a network"
+
 // FeatureLevelPrefix and a number are the feature of an agent that runs definitions of that level; see
 // definition.Definition.Level. Agents of the first level do not name it.
 const FeatureLevelPrefix = "level "

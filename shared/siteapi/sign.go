@@ -113,3 +113,20 @@ func ManifestHash(parts [][]ManifestFile) string {
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }
+
+// RequestHash returns the SHA-256 of what a code learns from a lease, apart from the content of its files: all values
+// but secret ones, the names of the files, the numbers of cores and tasks, and the time of creation. Hashes are stored,
+// so it must stay as it is.
+func (l *Lease) RequestHash() string {
+	h, r := sha256.New(), l.Resources
+	fmt.Fprintln(h, "consort lease 1", l.Created.Unix(), r.Nodes, r.Tasks, r.Cores, r.GPUs)
+	for _, p := range l.Parameters {
+		if fmt.Fprintf(h, "value %x %t\n", p.Name, p.Secret); !p.Secret {
+			fmt.Fprintf(h, "%d %x\n", len(p.Values), p.Values)
+		}
+	}
+	for _, in := range l.Inputs {
+		fmt.Fprintf(h, "file %x %x %t\n", in.Name, in.FileName, in.ListSize > 0)
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}

@@ -92,16 +92,21 @@ type SweepFile struct {
 
 	// Members are the files and folders in a folder, by their paths below it. The path of a folder ends with "/".
 	Members map[string]SweepFile `json:"members,omitempty"`
+	// Collection means that Members have their whole paths, as the files of a collection do.
+	Collection bool `json:"collection,omitempty"`
 }
 
 // List returns the list of a folder with a name.
 func (f SweepFile) List(name string) (filelist.List, error) {
-	entries := []filelist.Entry{{Path: name + "/"}}
+	root, entries := name+"/", []filelist.Entry{{Path: name + "/"}}
+	if f.Collection && len(f.Members) > 0 {
+		root, entries = "", nil
+	}
 	for below, member := range f.Members {
 		if filelist.IsFolder(below) {
 			member = SweepFile{}
 		}
-		entries = append(entries, filelist.Entry{Path: name + "/" + below, SHA256: member.SHA256, Size: member.Size})
+		entries = append(entries, filelist.Entry{Path: root + below, SHA256: member.SHA256, Size: member.Size})
 	}
 	return filelist.New(entries)
 }

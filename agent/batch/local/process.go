@@ -33,6 +33,9 @@ type process struct {
 func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 	// Start the shell, not the script: that can fail with ETXTBSY while another goroutine forks.
 	argv := []string{shell, spec.Wrapper}
+	if spec.Isolate && box == nil {
+		return nil, errNoIsolation
+	}
 	if box != nil {
 		var err error
 		if argv, err = box.wrap(spec, argv...); err != nil {

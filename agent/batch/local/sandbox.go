@@ -166,18 +166,23 @@ type jobView struct {
 	inPlace []string // cannot be renamed, like data
 	data    []string // read-only
 	cache   string
+	root    []string // mounts in place of the whole machine
 }
 
 // command returns the arguments that run a program in the sandbox.
 func (s *Sandbox) command(job jobView, argv ...string) []string {
 	// The user namespace prevents the job from reading the agent's files through /proc/PID/root.
-	all := []string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}
-	all = slices.Concat(all, s.protectingMounts(slices.Concat(job.data, job.inPlace)), job.options,
+	root := job.root
+	if root == nil {
+		root = append([]string{"--dev-bind", "/", "/"}, s.protectingMounts(slices.Concat(job.data, job.inPlace))...)
+		job.data = withoutLinks(job.data)
+	}
+	all := slices.Concat([]string{s.program, "--unshare-user", "--cap-drop", "ALL"}, root, job.options,
 		mounts("--bind", job.folders))
 	for _, dir := range job.hidden {
 		all = append(all, "--tmpfs", dir)
 	}
-	all = append(all, mounts("--ro-bind", withoutLinks(job.data))...)
+	all = append(all, mounts("--ro-bind", job.data)...)
 	if job.cache != "" {
 		caches := filepath.Dir(job.cache)
 		all = append(all, "--tmpfs", caches, "--bind", job.cache, job.cache, "--remount-ro", caches)
@@ -212,7 +217,13 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 	if s.tmp != "" && spec.TmpDir != "" {
 		job.options = []string{"--bind", spec.TmpDir, s.tmp}
 	}
-	if spec.CutNetwork {
+	if spec.Isolate {
+		job.root = s.isolatingMounts(spec.Resources.GPUs > 0)
+		job.folders = outermost(append(job.folders, filepath.Dir(spec.WorkDir), spec.Dir)) // their paths may have links
+		job.data = slices.DeleteFunc(slices.Clone(job.data), func(dir string) bool {
+			return covers(systemFolders, dir) && len(linkFolders(dir)) > 0
+		})
+	} else if spec.CutNetwork {
 		job.options = append(job.options, ownNetwork)
 	}
 	return s.command(job, argv...), nil

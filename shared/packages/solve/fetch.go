@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"consort/shared/packages"
+	"consort/shared/packages/wanted"
 )
 
 // Fetch makes Path valid for some packages of the lock. A lock has no URL, so the solvers look for those that are not
@@ -78,11 +79,15 @@ func (p *Project) fetchConda(ctx context.Context, e *packages.Environment, missi
 
 func (p *Project) fetchWheels(ctx context.Context, e *packages.Environment, missing []packages.Package) error {
 	var problems []error
+	options := []string{"--no-deps"}
+	if p.list.Pip == nil { // see ForLock
+		options = append(options, "--only-binary=:all:")
+	}
 	for _, pkg := range missing {
 		if pkg.Source != "" {
 			continue
 		}
-		found, err := p.solveWheels(ctx, e, []string{pkg.Name + "==" + pkg.Version}, nil, "--no-deps")
+		found, err := p.solveWheels(ctx, e, []string{pkg.Name + "==" + pkg.Version}, nil, options...)
 		for i := range found {
 			err = errors.Join(err, p.getWheel(ctx, e, &found[i]))
 		}
@@ -97,4 +102,11 @@ func (p *Project) fetchWheels(ctx context.Context, e *packages.Environment, miss
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// ForLock prepares Fetch and Keep for the definition of a stranger. Its list is not read, because that could name indexes,
+// variables with tokens, and sources whose build would run on this machine.
+func (p *Project) ForLock() error {
+	p.list, p.paths = new(wanted.List), map[string]string{}
+	return p.chooseCache()
 }

@@ -1,0 +1,131 @@
+package rocrate
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"consort/shared/definition"
+	"consort/shared/script"
+	"consort/shared/userapi"
+)
+
+// StudyFormat is the version of the crate of a study. Check writes the metadata and the page of a crate again and
+// compares them, so a change of either, or of the paths, needs a new format.
+const StudyFormat = 1
+
+// Limits of one line of JSON. Its objects and its other values need more memory than their text.
+const (
+	maxLine    = 128 << 20
+	maxObjects = 1_000_000
+	maxValues  = 2_500_000
+)
+
+// Study is the content of the crate of all jobs behind a result. Its exported fields are the file studyFile.
+type Study struct {
+	Format int `json:"format"`
+	userapi.Study
+	LeftOut []string `json:"leftOut,omitempty"`
+
+	sources map[string]*Source // by name@version
+	lines   func(step int) (io.ReadCloser, error)
+}
+
+// Source is a definition that the crate has.
+type Source struct {
+	*definition.Bundle
+	Folder script.Folder
+}
+
+// FromServer reads what userapi.Client.StudyJobs has written. The Study uses the file until its end.
+func FromServer(f io.ReaderAt) (*Study, error) {
+	s := &Study{Format: StudyFormat, sources: map[string]*Source{}}
+	lines := newLines(io.NewSectionReader(f, 0, 1<<62))
+	if err := decodeLine(lines, &s.Study); err != nil {
+		return nil, err
+	}
+	at := int64(len(lines.Bytes()) + 1)
+	starts := []int64{at}
+	for _, step := range s.Steps {
+		for range step.Jobs {
+			if !lines.Scan() {
+				return nil, cmp.Or(lines.Err(), io.ErrUnexpectedEOF)
+			}
+			at += int64(len(lines.Bytes()) + 1)
+		}
+		starts = append(starts, at)
+	}
+	s.lines = func(step int) (io.ReadCloser, error) {
+		return io.NopCloser(io.NewSectionReader(f, starts[step], starts[step+1]-starts[step])), nil
+	}
+	return s, nil
+}
+
+func newLines(r io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, 32<<10), maxLine)
+	return lines
+}
+
+func decodeLine(lines *bufio.Scanner, into any) error {
+	if !lines.Scan() && !errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return cmp.Or(lines.Err(), errors.New("a record is missing"))
+	}
+	line := lines.Bytes()
+	objects, values := bytes.Count(line, []byte("{")), bytes.Count(line, []byte(","))
+	if lines.Err() != nil || objects > maxObjects || values > maxValues {
+		return cmp.Or(lines.Err(), errors.New("a record is too large"))
+	}
+	return json.Unmarshal(line, into)
+}
+
+// Jobs yields the records of a step.
+func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
+	return func(yield func(*userapi.JobRecord, error) bool) {
+		f, err := s.lines(step)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		defer f.Close()
+		lines, before := newLines(f), new(userapi.JobRecord)
+		for n := range s.Steps[step].Jobs {
+			j := new(userapi.JobRecord)
+			if err := cmp.Or(decodeLine(lines, j), j.TakeInputs(before)); err != nil {
+				yield(nil, fmt.Errorf("line %d of %s: %w", n+1, s.jobsFile(step), err))
+				return
+			}
+			if before = j; !yield(j, nil) {
+				return
+			}
+		}
+		if lines.Scan() || lines.Err() != nil {
+			yield(nil, fmt.Errorf("%s has more jobs than its step, or is damaged", s.jobsFile(step)))
+		}
+	}
+}
+
+// Source returns the definition of name@version, or nil if it is left out.
+func (s *Study) Source(ref string) *Source { return s.sources[ref] }
+
+// AddSource gives a code its files, by their paths.
+func (s *Study) AddSource(code *userapi.StudyCode, files map[string]definition.File) error {
+	b, err := definition.FromSources(files)
+	if err == nil && b.Digest != code.Digest {
+		err = errors.New("its files do not have its digest")
+	}
+	source := &Source{Bundle: b}
+	if err == nil {
+		source.Folder, err = script.FolderOf(b)
+	}
+	if err != nil {
+		return fmt.Errorf("the code %s: %w", code.Ref, err)
+	}
+	s.sources[code.Ref] = source
+	return nil
+}
