@@ -35,6 +35,7 @@ import (
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
+	"consort/coordinator/studies"
 )
 
 // routes returns the routes of all APIs and pages.
@@ -59,10 +60,10 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 	crates := provformat.Crates{Jobs: s.jobs, Provenance: records, Authority: authority}
 	lists := uws.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
-		Guard: guard, BudgetWarnings: s.usage.Warnings,
+		Studies: s.studies(guard), Guard: guard, BudgetWarnings: s.usage.Warnings,
 		SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
 	}
-	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates})
+	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates, Studies: lists.Studies})
 	return []api.RouteGroup{
 		api.RestOfBody(s.jobs.ConsumeUpload),
 		uws.New(lists),
@@ -73,7 +74,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
 			Uploads: s.resumable, SiteStatus: s.siteStatus, Credentials: s.credentials(guard),
-			OwnSite: s.cfg.Auth.OwnSite,
+			OwnSite: s.cfg.Auth.OwnSite, Studies: lists.Studies,
 		}),
 		wheel.Handlers{},
 		provSAP,
@@ -138,7 +139,8 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	job, err := jobpage.New(jobpage.Config{
 		Jobs: s.jobs, Sites: s.sites, Scheduler: s.scheduler, Provenance: s.Provenance, Guard: guard, Feeds: feeds,
-		Sweeps: s.sweeps, LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
+		Studies: s.studies(guard),
+		Sweeps:  s.sweeps, LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a job: %w", err)
@@ -180,4 +182,11 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
 	return []api.RouteGroup{lists, form, job, sweep, sites, use, authors, overview, manage, help}, nil
+}
+
+func (s *Server) studies(guard *auth.Guard) *studies.Service {
+	return &studies.Service{
+		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Jobs: s.jobs, Sweeps: s.sweeps,
+		Definitions: s.definitions, Provenance: s.Provenance, Guard: guard, WallClock: s.cfg.WallClock,
+	}
 }

@@ -70,7 +70,7 @@ var layers = [][]string{
 	{"coordinator/coordtest"},
 	{"coordinator"},
 	{"coordinator/api"},
-	{"coordinator/sweeps/export", "coordinator/testjobs", "coordinator/sitestatus"},
+	{"coordinator/sweeps/export", "coordinator/testjobs", "coordinator/sitestatus", "coordinator/studies"},
 	{"coordinator/scheduler", "coordinator/housekeeping", "coordinator/provenance", "coordinator/sweeps",
 		"coordinator/imports", "coordinator/attention", "coordinator/credentials"},
 	{"coordinator/scheduler/queue"},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"consort/coordinator/command"
@@ -96,14 +95,10 @@ func (s *Service) addSignature(v *state.View, record *state.Definition, l *sitea
 }
 
 func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d *state.Definition) *siteapi.Lease {
-	l := &siteapi.Lease{
-		Job: j.Id, Epoch: j.Epoch, WorkFolderID: a.WorkFolderId, Owner: j.Owner, Label: j.Label,
-		Definition: siteapi.Definition{Name: d.Name, Version: d.Version, Digest: d.Digest},
-		MaxFiles:   MaxFiles,
-		MaxBytes:   MaxBytes,
-		Created:    time.UnixMicro(j.CreatedUs).UTC(),
-		Resources:  shape.Resources(spec.ResourcesWith(a.RaisedMemory)),
-	}
+	l := shape.Request(j, spec, d)
+	l.Job, l.Epoch, l.WorkFolderID, l.Owner, l.Label = j.Id, j.Epoch, a.WorkFolderId, j.Owner, j.Label
+	l.Definition = siteapi.Definition{Name: d.Name, Version: d.Version, Digest: d.Digest}
+	l.MaxFiles, l.MaxBytes, l.Resources = MaxFiles, MaxBytes, shape.Resources(spec.ResourcesWith(a.RaisedMemory))
 	if ids.IsPersonal(a.Site) {
 		l.Row, l.Sweep = j.Row, j.Sweep
 	}
@@ -117,13 +112,6 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	}
 	for _, f := range d.Files {
 		l.Definition.Files = append(l.Definition.Files, siteapi.File{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
-	}
-	l.Parameters, l.Inputs = shape.Parameters(spec.Parameters), shape.Inputs(spec.Inputs)
-	for _, p := range d.Defaults { // an agent would read more digits of them than the job shows
-		isGiven := func(given *command.Parameter) bool { return given.Name == p.Name }
-		if !d.ExactNumbers && !slices.ContainsFunc(spec.Parameters, isGiven) {
-			l.Parameters = append(l.Parameters, siteapi.Parameter{Name: p.Name, Values: p.Values})
-		}
 	}
 	return l
 }

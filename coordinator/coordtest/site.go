@@ -271,7 +271,7 @@ func (a *Attempt) SignFragment(outcome, manifestHash string, facts siteapi.Facts
 	p := siteapi.FragmentPayload{
 		Site: s.Site, ClusterID: s.ClusterID, Number: s.number + 1, Previous: s.last, Job: a.Job, Epoch: a.Epoch,
 		Digest: a.Definition.Digest, Outcome: outcome, ManifestHash: manifestHash, Facts: facts, Time: time.Now(),
-		Series: s.Series,
+		Series: s.Series, Request: a.RequestHash(),
 	}
 	for _, in := range a.Inputs {
 		p.Inputs = append(p.Inputs, siteapi.File{Path: in.Name, SHA256: in.SHA256, Size: in.Size})

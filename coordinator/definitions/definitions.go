@@ -391,7 +391,7 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	}
 	d.Name, d.Version, d.Key = record.Name, record.Version, record.Key // as a draft or a script is stored
 	s.mu.Lock()
-	if d.Script != nil {
+	if d.IsPrivate() {
 		s.makeRoomFor(record)
 	}
 	s.parsed[record.Ref()] = d

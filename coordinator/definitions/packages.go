@@ -116,13 +116,13 @@ func (s *Service) holdPackages(ctx context.Context, c *command.Command, b *defin
 	if err := s.log.WaitRead(ctx); err != nil { // another node may have taken the uploads
 		return err
 	}
-	if old, err := s.Get(d.Name + "@" + d.Version); err == nil && !body.Draft && d.Script == nil && old.Record.Name == d.Name &&
+	if old, err := s.Get(d.Name + "@" + d.Version); err == nil && !body.Draft && !d.IsPrivate() && old.Record.Name == d.Name &&
 		(!old.Record.LacksPackages() || c.Principal == command.PrincipalLeader) {
 		return nil // it is repeated, or refused
 	}
 
 	all, name := d.Lock.All(), d.Name
-	if body.Claim || d.Script != nil {
+	if body.Claim || d.IsPrivate() {
 		name = ""
 	}
 	missing, _, err := s.missingPackages(c.Principal, name, all)

@@ -30,7 +30,7 @@ func (s *Service) AllowScripts(p auth.Principal) error {
 
 // Unsaved returns the version that a script of p would be, for a check before its upload.
 func Unsaved(p auth.Principal, d *definition.Definition) (*Published, error) {
-	if d.Script == nil {
+	if !d.IsPrivate() {
 		return nil, fmt.Errorf("%w: the definition has no table [script]", command.ErrInvalid)
 	}
 	d.Name = ids.ScriptName(p.Owner(), d.Name)
@@ -85,8 +85,10 @@ func (s *Service) scriptWithDigest(ctx context.Context, b *definition.Bundle) (f
 
 // holdFolder makes p hold the files of a script. After an edit, most parts are held already.
 func (s *Service) holdFolder(ctx context.Context, p auth.Principal, b *definition.Bundle) ([]*command.FolderPart, error) {
-	if err := meter.From(ctx).Take(2 * int(filelist.Memory(b.File(definition.FolderFile).Size))); err != nil {
-		return nil, err
+	if b.Definition.Script != nil {
+		if err := meter.From(ctx).Take(2 * int(filelist.Memory(b.File(definition.FolderFile).Size))); err != nil {
+			return nil, err
+		}
 	}
 	folder, err := script.FolderOf(b)
 	if err != nil {
@@ -162,10 +164,10 @@ func (s *Service) federation() (id string) {
 // addSignature gives a command the key of a script, or the signature of an author if the cluster can store it.
 func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bundle) error {
 	switch d := b.Definition; {
-	case d.Script != nil && len(body.Folder) == 0:
-		return fmt.Errorf("%w: [script] is only for consort run; to publish a script, use: "+
+	case d.IsPrivate() && len(body.Folder) == 0:
+		return fmt.Errorf("%w: [script] and [reproduction] are never published; to publish a script, use: "+
 			"consort definition init NAME --from SCRIPT", ErrRefused)
-	case d.Script != nil:
+	case d.IsPrivate():
 		body.Key = d.Key
 	case d.Key == "" || s.state.Level() < command.LevelThirdRelease:
 	case !userkey.OfCode(s.federation(), b.Digest, body.Draft).IsSigned(d.Key, b.Signature):
@@ -180,7 +182,7 @@ func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bu
 func (s *Service) makeRoomFor(record *state.Definition) {
 	const each, perByte, most = 4 << 10, 4, 64 << 20
 	if s.scriptBytes > most {
-		maps.DeleteFunc(s.parsed, func(_ string, d *definition.Definition) bool { return d.Script != nil })
+		maps.DeleteFunc(s.parsed, func(_ string, d *definition.Definition) bool { return d.IsPrivate() })
 		s.scriptBytes = 0
 	}
 	for _, f := range record.Files {

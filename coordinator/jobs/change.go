@@ -161,7 +161,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err != nil {
 		return nil, err
 	}
-	if j.Definition.Script != nil && len(checked.parameters)+len(checked.namedInputs(r)) > 0 {
+	if j.Definition.IsPrivate() && len(checked.parameters)+len(checked.namedInputs(r)) > 0 {
 		return nil, errUnsigned
 	}
 	for _, set := range checked.parameters { // UpdateJob cannot remove a file, and the code would get it

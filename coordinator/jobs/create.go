@@ -167,7 +167,7 @@ func (s *Service) prepare(
 		return nil, nil, err
 	}
 	d := entry.Definition
-	if d.Script != nil && !strings.Contains(r.Definition, "@") {
+	if d.IsPrivate() && !strings.Contains(r.Definition, "@") {
 		return nil, nil, fmt.Errorf("%w: each version of a script is another command, so name one, as in %s",
 			command.ErrInvalid, entry.Record.Ref())
 	}

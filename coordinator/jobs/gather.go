@@ -247,7 +247,7 @@ func folderOfRows(
 			if f.Folder == nil {
 				entries = append(entries, filelist.Entry{Path: at, SHA256: f.Sha256, Size: f.Size})
 			} else {
-				entries = append(entries, moveList(lists[f.Sha256], at+"/")...)
+				entries = append(entries, lists[f.Sha256].MovedTo(at+"/")...)
 			}
 			f.FileName, f.Upload, folder.Stayed = "", folder.Upload, folder.Stayed || f.Stayed
 			results = append(results, f)
@@ -258,18 +258,6 @@ func folderOfRows(
 	}
 	list, err = filelist.New(entries)
 	return list, results, err
-}
-
-// moveList returns a folder with the content of a list.
-func moveList(list filelist.List, folder string) []filelist.Entry {
-	entries, root := []filelist.Entry{{Path: folder}}, list.Root()
-	for _, e := range list {
-		if e.Path != root {
-			e.Path = folder + e.Path[len(root):]
-			entries = append(entries, e)
-		}
-	}
-	return entries
 }
 
 // gatheredAgain returns the GATHERED input that in repeats, with its results.

@@ -34,6 +34,9 @@ func (j *Job) takeKeys() {
 	}
 }
 
+// HasKey reports whether a key was removed from the URL of the i-th of j.Spec.Inputs.
+func (j *Job) HasKey(i int) bool { return j.keyedURLs[i] != "" }
+
 // InputURL returns the URL of one of j.Spec.Inputs, for a new job of p that has it as the input declared. If p may not use
 // its key, the URL lacks it, and the error says what p can do.
 func (s *Service) InputURL(p auth.Principal, j *Job, in *command.Input, declared *definition.Input) (string, error) {

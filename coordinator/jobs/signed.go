@@ -20,7 +20,7 @@ var errUnsigned = fmt.Errorf("%w: a script runs only with the values and files t
 // checkSigned refuses a job of a script that no site would run. A version that is not stored yet has no signatures.
 func (s *Service) checkSigned(ctx context.Context, published *definitions.Published, r Request, c *checked) error {
 	d := published.Definition
-	if d.Script == nil || published.Record.Digest == "" {
+	if !d.IsPrivate() || published.Record.Digest == "" {
 		return nil
 	}
 	if len(published.Record.Folder) == 0 {
@@ -32,7 +32,8 @@ func (s *Service) checkSigned(ctx context.Context, published *definitions.Publis
 			_, repeated, _, _ := ref.JobResult()
 			return ref.Ref != in.Default && repeated != in.Name
 		}
-		if isOfRow := in.Default == "" && r.Late; !isOfRow && !in.InWorkFolder() && slices.ContainsFunc(given, isOther) {
+		if isOfRow := in.Default == "" && r.Late; d.Reproduction == nil && !isOfRow && !in.InWorkFolder() &&
+			slices.ContainsFunc(given, isOther) {
 			return errUnsigned
 		}
 	}

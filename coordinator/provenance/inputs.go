@@ -16,6 +16,7 @@ type jobInput struct {
 	info        FileInfo
 	hidden      bool // the caller may not know the file; it has no info
 	isMember    bool // it is the result of a row, in an input that has gathered a sweep
+	isOfSweep   bool // it has gathered a sweep, or one of its rows
 }
 
 // readableInputs is readInputs for a caller who may read the job.
@@ -66,7 +67,9 @@ func readInputs(v *state.View, job *state.Job) ([]jobInput, error) {
 			}
 		}
 		inputsOfRole[in.Name]++
-		inputs = append(inputs, jobInput{local: inputEntity(in, sha), role: in.Name, info: inputInfo(in, sha, size)})
+		inputs = append(inputs, jobInput{
+			local: inputEntity(in, sha), role: in.Name, info: inputInfo(in, sha, size), isOfSweep: in.Gathering != nil,
+		})
 	}
 
 	for _, x := range spec.Externals {

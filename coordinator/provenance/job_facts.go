@@ -148,6 +148,9 @@ func addInputs(facts *prov.Job, j *jobs.Job) {
 
 // addGathered adds the results of rows to the inputs that have gathered them, if the caller may know them.
 func (s *Service) addGathered(facts *prov.Job, v *state.View, stored *storedJob) error {
+	if stored.withoutRows {
+		return nil
+	}
 	j := stored.job
 	gathered, err := v.Gathered(j.Id, j.Spec)
 	if err != nil {

@@ -14,11 +14,20 @@ import (
 // collected from the state and the content store (collectFacts). Then prov.FromJob makes the graph from them. It
 // waits for memory, and has the errors of the meter.
 func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
+	return s.jobGraph(ctx, p, list, id, false)
+}
+
+// JobGraphWithoutRows is JobGraph with Query.WithoutRows.
+func (s *Service) JobGraphWithoutRows(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
+	return s.jobGraph(ctx, p, list, id, true)
+}
+
+func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id string, withoutRows bool) (*Answer, error) {
 	job, attempts, err := s.cfg.Jobs.GetWithAttempts(ctx, p, list, id)
 	if err != nil {
 		return nil, err
 	}
-	stored := &storedJob{job, attempts, p}
+	stored := &storedJob{job, attempts, p, withoutRows}
 
 	internalBytes, _ := stored.internalSize()
 	release, err := reserve(ctx, stored.estimateMemory(allFacts.maxMembers)+internalFactor*internalBytes, stored)
@@ -26,6 +35,9 @@ func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id strin
 		return nil, err
 	}
 	answer := &Answer{Job: job, Focus: []prov.QName{prov.JobID(id)}, release: release}
+	if withoutRows {
+		answer.Gathered = GatheredBy(job)
+	}
 	if answer.Facts, answer.Graph, err = s.makeJobGraph(ctx, stored); err != nil {
 		release()
 		return nil, err

@@ -17,6 +17,8 @@ type LineageQuery struct {
 	Limit     int // maximum number of jobs; 0 means MaxLineage
 	Cursor    string
 	Same      bool
+
+	WithoutRows bool
 }
 
 // MaxLineage is the largest number of jobs in one Lineage.
@@ -114,7 +116,7 @@ func (s *Service) Lineage(ctx context.Context, p auth.Principal, q LineageQuery)
 		answer.Focus = start.qname().String()
 		t := s.newTraversal(v, p, traversalOptions{
 			direction: q.Direction, depth: q.Depth, limit: limitOrMax(q.Limit, MaxLineage), sameContent: q.Same,
-			withFailed: true, from: from,
+			withFailed: true, from: from, withoutRows: q.WithoutRows,
 		})
 		if err := t.run([]node{start.node}); err != nil {
 			return err

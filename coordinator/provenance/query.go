@@ -56,6 +56,8 @@ type Query struct {
 	Failed bool
 	// Site excludes the jobs of other sites, unless it is empty.
 	Site string
+	// WithoutRows leaves out the rows of the sweeps that jobs have gathered; see Answer.Gathered.
+	WithoutRows bool
 }
 
 // MaxJobs is the largest number of jobs in one answer.
@@ -79,11 +81,18 @@ type Answer struct {
 	// Focus are the start nodes.
 	Focus []prov.QName
 
+	// Gathered has the inputs whose rows are left out.
+	Gathered []Gathered
+
 	release func()
 }
 
 // Release frees the memory of the graph. It may be called again.
-func (a *Answer) Release() { a.release() }
+func (a *Answer) Release() {
+	if a.release != nil {
+		a.release()
+	}
+}
 
 // maxStarts is the largest number of start nodes of one query.
 const maxStarts = 100
@@ -117,7 +126,7 @@ func (s *Service) Query(ctx context.Context, p auth.Principal, q Query) (*Answer
 		b.lineage = s.newTraversal(v, p, traversalOptions{
 			direction: q.Direction, depth: q.Depth, limit: limitOrMax(q.MaxRecords, MaxJobs), from: from,
 			sameContent: q.Same, followAgents: q.FollowAgents,
-			withFailed: q.Failed, since: q.Since, until: q.Until, site: q.Site,
+			withFailed: q.Failed, since: q.Since, until: q.Until, site: q.Site, withoutRows: q.WithoutRows,
 		})
 		if err := b.lineage.run(starts); err != nil {
 			return err
@@ -128,6 +137,11 @@ func (s *Service) Query(ctx context.Context, p auth.Principal, q Query) (*Answer
 	})
 	if err != nil {
 		return nil, err
+	}
+	for _, stored := range b.pageJobs {
+		if q.WithoutRows {
+			answer.Gathered = append(answer.Gathered, stored.leaveOutRows()...)
+		}
 	}
 	return b.build(ctx, answer, b.makeGraph)
 }

@@ -6,6 +6,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
 
@@ -14,6 +15,8 @@ type storedJob struct {
 	job      *jobs.Job
 	attempts []*state.Attempt
 	caller   auth.Principal
+
+	withoutRows bool
 }
 
 // readStoredJob reads a job. The caller must have checked that p may read it.
@@ -37,7 +40,7 @@ func (j *storedJob) storedBytes() int64 {
 
 // gathered returns how many results of rows the inputs of a job have. The job may be nil.
 func (j *storedJob) gathered() (n int64) {
-	if j == nil {
+	if j == nil || j.withoutRows {
 		return 0
 	}
 	for _, in := range j.job.Spec.GetInputs() {
@@ -73,4 +76,29 @@ func (j *storedJob) internalSize() (size int64, exists bool) {
 		}
 	}
 	return 0, false
+}
+
+// Gathered is an input of a job that comes from the rows of a sweep.
+type Gathered struct {
+	Entity     prov.QName
+	Job, Sweep string
+}
+
+// GatheredBy returns those of a job.
+func GatheredBy(j *jobs.Job) (all []Gathered) {
+	for _, in := range j.Spec.Inputs {
+		if in.Gathering != nil && !in.IsAwaited() {
+			all = append(all, Gathered{node{fileNode, inputEntity(in, in.Sha256)}.qname(), j.Id, in.Gathering.Sweep})
+		}
+	}
+	return all
+}
+
+// leaveOutRows does that for the graph of a job, which may be nil.
+func (j *storedJob) leaveOutRows() []Gathered {
+	if j == nil {
+		return nil
+	}
+	j.withoutRows = true
+	return GatheredBy(j.job)
 }

@@ -25,6 +25,7 @@ type traversalOptions struct {
 	since, until              time.Time
 	site                      string
 	from                      position // the first job of the page
+	withoutRows               bool
 }
 
 // seenJob is a job that a traversal visited.

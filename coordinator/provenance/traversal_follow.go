@@ -64,6 +64,9 @@ func (t *traversal) followInputs(s step, j *seenJob) error {
 		return err
 	}
 	for _, in := range inputs {
+		if in.isMember && t.options.withoutRows {
+			continue
+		}
 		f := t.addFile(in.local, in.info)
 		if err := t.showFile(j, in.local, in.info); err != nil {
 			return err
@@ -71,7 +74,9 @@ func (t *traversal) followInputs(s step, j *seenJob) error {
 		f.isNearStart = f.isNearStart || s.depth == 0
 		n := node{fileNode, in.local}
 		t.addEdge(s.node, n, Used, in.role)
-		t.enqueue(step{n, Back, s.depth + 1})
+		if !in.isOfSweep || !t.options.withoutRows {
+			t.enqueue(step{n, Back, s.depth + 1})
+		}
 	}
 	return nil
 }

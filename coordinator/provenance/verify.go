@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/meter"
 	"consort/shared/prov"
@@ -48,6 +49,7 @@ type evidence struct {
 	fragments   []*siteFragment
 	retractions []retractionNote
 	hidden      map[string]bool // the entities of the inputs that the caller may not know
+	request     string          // see siteapi.Lease.RequestHash
 }
 
 // retractionNote is a remark about a retracted file.
@@ -144,6 +146,11 @@ func (s *Service) readEvidence(v *state.View, p auth.Principal, id string) (*evi
 	}
 	e := &evidence{storedJob: stored, hidden: map[string]bool{}}
 	e.cluster, _ = v.Cluster()
+	code, err := v.Definition(stored.job.Job.Definition, stored.job.DefinitionVersion)
+	if err != nil {
+		return nil, err
+	}
+	e.request = shape.Request(stored.job.Job, stored.job.Spec, code).RequestHash()
 	for _, in := range inputs {
 		if in.hidden {
 			e.hidden[in.local] = true

@@ -89,6 +89,9 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 	if hadLease {
 		check("definition", p.Digest == e.job.Digest, p.Digest, e.job.Digest)
 	}
+	if p.Request != "" && a.State == state.AttemptCommitted {
+		r.add(what+": values", p.Request == e.request, choose(p.Request == e.request, "as signed", "the site signed other values"))
+	}
 	check("outcome", isOutcomeOf(p.Outcome, a), p.Outcome, a.State)
 
 	if a.Epoch == e.job.ResultsEpoch {

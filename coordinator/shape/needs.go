@@ -9,6 +9,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 	"unique"
 
 	"consort/coordinator/command"
@@ -153,6 +154,21 @@ func Resources(r *command.Resources) siteapi.Resources {
 	}
 }
 
+// Request returns the part of a job's leases that siteapi.Lease.RequestHash covers.
+func Request(j *state.Job, spec *state.Spec, d *state.Definition) *siteapi.Lease {
+	l := &siteapi.Lease{
+		Created: time.UnixMicro(j.CreatedUs).UTC(), Resources: Resources(spec.ResourcesWith(j.RaisedMemory)),
+		Parameters: Parameters(spec.Parameters), Inputs: Inputs(spec.Inputs),
+	}
+	for _, p := range d.Defaults { // an agent would read more digits of them than the job shows
+		isGiven := func(given *command.Parameter) bool { return given.Name == p.Name }
+		if !d.ExactNumbers && !slices.ContainsFunc(spec.Parameters, isGiven) {
+			l.Parameters = append(l.Parameters, siteapi.Parameter{Name: p.Name, Values: p.Values})
+		}
+	}
+	return l
+}
+
 // Parameters is Resources for the values of a job.
 func Parameters(all []*command.Parameter) (sent []siteapi.Parameter) {
 	for _, p := range all {
@@ -188,6 +204,9 @@ func Features(d *definition.Definition, values definition.Values) []string {
 	if slices.ContainsFunc(d.Inputs, func(in definition.Input) bool { return in.Unpack }) {
 		all = append(all, siteapi.FeatureUnpack)
 	}
+	if d.NeedsIsolation() {
+		all = append(all, siteapi.FeatureIsolation)
+	}
 	if name := d.OwnSite().Name; name != "" {
 		all = append(all, siteapi.FeatureSite(name))
 	}
@@ -195,7 +214,7 @@ func Features(d *definition.Definition, values definition.Values) []string {
 		all = append(all, siteapi.FeaturePlatform(d.Script.Platform))
 	}
 	for _, s := range d.Software {
-		if d.Script != nil && s.Name != "python" { // no administrator has looked whether the site has it
+		if d.IsPrivate() && s.Name != "python" { // no administrator has looked whether the site has it
 			all = append(all, siteapi.FeatureSoftware(s.Name))
 		}
 		if s.Image != "" {

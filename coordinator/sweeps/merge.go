@@ -205,7 +205,7 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 			}
 		}
 		switch {
-		case !isSame && origin < 0 && m.definition.Script != nil && state.isUnstarted():
+		case !isSame && origin < 0 && m.definition.IsPrivate() && state.isUnstarted():
 			return fmt.Errorf("%w: rows such as %s have not started, and this command does not sign them for the changed "+
 				"script; give all rows, or abort the sweep first. Nothing was changed", ErrDiffers, r.Name)
 		case !isSame && m.leaves(state, origin >= 0):
@@ -240,7 +240,7 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 // leaves reports whether a row of a script keeps its job although it differs. Rows that a submit does not have are not
 // signed for its version.
 func (m *merger) leaves(state *Row, isAsked bool) bool {
-	return m.definition.Script != nil && (!isAsked || m.onlyFailed && !state.HasFailed() && !state.isUnstarted())
+	return m.definition.IsPrivate() && (!isAsked || m.onlyFailed && !state.HasFailed() && !state.isUnstarted())
 }
 
 // hasVersion reports whether an old row has the version of the request. Rows that a retry has left at their version

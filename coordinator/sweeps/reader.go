@@ -2,6 +2,7 @@ package sweeps
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -232,7 +233,7 @@ func (r *reader) input(place, text string) item {
 	case !isKnown:
 		err = fmt.Errorf("this file did not come with the request")
 	case f.SHA256 == "":
-		it, err = r.folder(it.Text, f.Members)
+		it, err = r.folder(it.Text, f)
 	default:
 		err = checkFile(f)
 	}
@@ -253,8 +254,11 @@ func checkFile(f userapi.SweepFile) error {
 	return nil
 }
 
-func (r *reader) folder(name string, members map[string]userapi.SweepFile) (item, error) {
-	for below, f := range members {
+func (r *reader) folder(name string, folder userapi.SweepFile) (item, error) {
+	if folder.Collection && r.definition.Reproduction == nil {
+		return item{}, errors.New("only a reproduction takes a collection by its list")
+	}
+	for below, f := range folder.Members {
 		if !r.take(itemMemory + 4*(len(name)+len(below))) { // the JSON of the plan has the path, too
 			return item{}, r.stopped
 		}
@@ -262,7 +266,7 @@ func (r *reader) folder(name string, members map[string]userapi.SweepFile) (item
 			return item{}, err
 		}
 	}
-	list, err := userapi.SweepFile{Members: members}.List(name)
+	list, err := folder.List(name)
 	if err != nil {
 		return item{}, err
 	}

@@ -13,7 +13,7 @@ import (
 // takeOldNumbers replaces the numbers of a range by those of the sweep that differ only by rounding. NumPy computes
 // 0.30000000000000004 where lin: has 0.3, and the user means the same row.
 func (e *expansion) takeOldNumbers() {
-	if e.old == nil || e.definition.Script != nil { // its numbers are signed
+	if e.old == nil || e.definition.IsPrivate() { // its numbers are signed
 		return
 	}
 	for _, a := range e.axes {

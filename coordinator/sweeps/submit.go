@@ -162,7 +162,7 @@ func (s *Service) newExpansion(ctx context.Context, p auth.Principal, old *Sheet
 
 // mergeRequest makes the next plan of the sweep.
 func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, byLeader bool) (*merger, error) {
-	if r.OnlyFailed && e.definition.Script == nil {
+	if r.OnlyFailed && !e.definition.IsPrivate() {
 		return nil, fmt.Errorf("%w: onlyFailed is for scripts; retry the sweep with another version", command.ErrInvalid)
 	}
 	asked, err := e.expand(ctx, r)

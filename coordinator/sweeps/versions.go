@@ -45,6 +45,14 @@ func (s *Sheet) countVersions() {
 	slices.SortFunc(s.versions, func(a, b *definition.Definition) int { return sweep.CompareNames(a.Version, b.Version) })
 }
 
+// Versions returns those that the rows have, the oldest first.
+func (s *Sheet) Versions() (all []string) {
+	for _, d := range s.versions {
+		all = append(all, d.Version)
+	}
+	return all
+}
+
 // Outputs returns the outputs of all versions that the rows have.
 func (s *Sheet) Outputs() []definition.Output {
 	all := slices.Clip(s.Definition.Outputs)

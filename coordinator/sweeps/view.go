@@ -90,6 +90,11 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 	return slices.DeleteFunc(all, func(p userapi.Parameter) bool { return s.isOfSomeVersions(p.Name) })
 }
 
+// SameInAllRows returns the fixed values that no retry has changed.
+func (s *Sheet) SameInAllRows() []userapi.Parameter {
+	return slices.DeleteFunc(s.fixedValues(), func(p userapi.Parameter) bool { return slices.Contains(s.changed, p.Name) })
+}
+
 // measurePace returns the seconds from the end of one row to that of the next, since the first job of this run of the
 // sweep started. It is 0 until some rows have ended.
 func (s *Sheet) measurePace() float64 {

@@ -29,6 +29,7 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
+	"consort/coordinator/studies"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
@@ -68,6 +69,7 @@ type Config struct {
 	Program     *downloads.Finder // the program consort-agent
 	// Cluster returns the id and the authority of the cluster.
 	Cluster func() (id, authority string)
+	Studies *studies.Service
 }
 
 // Handlers answers the requests.

@@ -30,6 +30,7 @@ func (h *Handlers) provenanceRoutes() []*route.Route {
 		route.New("GET /jobs/:id/provenance", "getProvenance", h.getProvenance, "Download the provenance of a job").
 			With(route.Text("format", "one of "+strings.Join(names, ", ")), route.Text("model", "IVOA or W3C"),
 				route.Text("gd", "direction of a picture: LR, RL, TB or BT"),
+				route.Flag("sweeps", "one activity for each gathered sweep, in place of its rows; default for pictures"),
 				route.Flag("attributes", "show attributes in a picture"), route.Flag("data", "put the files into an RO-Crate")).
 			GivesFile(types...),
 		route.New("GET /provenance/lineage", "getLineage", h.getLineage, "Follow what a job or file came from, or led to").
@@ -90,7 +91,7 @@ func (h *Handlers) getProvenance(c *fiber.Ctx) error {
 	}
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	answer, err := h.Provenance.JobGraph(ctx, request.Principal(c), "", id)
+	answer, err := h.Studies.JobGraph(ctx, request.Principal(c), "", id, c.QueryBool("sweeps", format.IsPicture()))
 	if err != nil {
 		return httperror.HideForbidden(err)
 	}

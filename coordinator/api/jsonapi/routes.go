@@ -23,7 +23,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Definitions", Routes: h.definitionRoutes()},
 		{Title: "Scripts", Routes: h.scriptRoutes()},
 		{Title: "Uploads", Routes: h.uploadRoutes()}, // after POST /uploads/check, which is no upload
-		{Title: "Provenance", Routes: h.provenanceRoutes()},
+		{Title: "Provenance", Routes: append(h.provenanceRoutes(), h.studyRoutes()...)},
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Credentials for archives", Routes: h.credentialRoutes()},
 		{Title: "Use and budgets", Routes: h.sumRoutes()},

@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/provenance"
+	"consort/coordinator/studies"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -30,6 +31,7 @@ import (
 type Config struct {
 	Provenance *provenance.Service
 	Crates     provformat.Crates
+	Studies    *studies.Service
 }
 
 // Handlers answers the requests.
@@ -76,7 +78,8 @@ func (h *Handlers) Answer(c *fiber.Ctx, form *request.Form, address string) erro
 	}
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	answer, err := h.Provenance.Query(ctx, request.Principal(c), q.Query)
+	q.WithoutRows = q.format.IsPicture() && !q.Members
+	answer, err := h.Studies.Query(ctx, request.Principal(c), q.Query)
 	if err != nil {
 		return explainNotFound(err)
 	}

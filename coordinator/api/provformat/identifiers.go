@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"strings"
 
+	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/uws"
 )
@@ -16,6 +17,9 @@ const StandardProvSAP = "ivo://ivoa.net/std/ProvSAP"
 
 // NodeURL returns the address of the provenance of a node. Without a format, the Accept header of the client decides.
 func NodeURL(base string, node prov.QName, form string) string {
+	if node.Prefix == "job" && ids.ValidSweep(node.Local) { // its page leads to each row
+		return base + "/sweeps/" + node.Local
+	}
 	values := url.Values{"ID": {node.String()}}
 	if form != "" {
 		values.Set("RESPONSEFORMAT", form)

@@ -184,3 +184,6 @@ func drawingError(err error) error {
 
 // ShortName returns the ResultID without "prov": json, svg … and rocrate.
 func (f Format) ShortName() string { return strings.TrimPrefix(f.ResultID, "prov") }
+
+// IsPicture reports whether the format is for people, who see a sweep as one step.
+func (f Format) IsPicture() bool { return f.Name == SVG || f.Name == PNG }

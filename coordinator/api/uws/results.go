@@ -215,7 +215,7 @@ func (h *Handlers) sendProvenance(c *fiber.Ctx, format provformat.Format) error 
 
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	answer, err := h.Provenance.JobGraph(ctx, t.Principal, t.list, t.id)
+	answer, err := h.Studies.JobGraph(ctx, t.Principal, t.list, t.id, format.IsPicture())
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/state"
+	"consort/coordinator/studies"
 	"consort/shared/ids"
 	"consort/shared/uws"
 )
@@ -46,6 +47,7 @@ type Config struct {
 	Started time.Time
 	// Dialect is for AddListRoutes. Default: that of /rest.
 	Dialect Dialect
+	Studies *studies.Service
 }
 
 // Handlers answers the requests.

@@ -37,6 +37,7 @@ type Table struct {
 	notes []string
 
 	memory int // bytes that the second pass needs
+	origin []fact
 }
 
 // Choose leaves only some columns, in their order. A column with different units keeps the column of these.

@@ -131,6 +131,15 @@ func (f *File) tableHeader() (h *header, width int) {
 	h.text("EXTNAME", f.table.name)
 	h.text("LONGSTRN", "OGIP 1.0")
 	h.cards.WriteString(columns.cards.String())
+	for _, fact := range f.table.origin {
+		for i, text := range fact.texts {
+			if fact.isList {
+				h.text(fmt.Sprint(fact.keyword, i+1), text)
+			} else {
+				h.text(fact.keyword, text)
+			}
+		}
+	}
 	for _, note := range f.Notes {
 		h.comment(note)
 	}

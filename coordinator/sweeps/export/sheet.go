@@ -30,7 +30,7 @@ type sheetTable struct {
 func OfSweep(
 	ctx context.Context, sheet *sweeps.Sheet, rows []int, link func(job, result string) string,
 ) (*Table, error) {
-	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows))}, sheet: sheet}
+	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows)), origin: originOf(sheet)}, sheet: sheet}
 	t.notes = append(sheet.Doubts(), sheet.Notes()...)
 	t.add(rowColumn(), sheet.Name)
 	t.addValues()

@@ -102,7 +102,7 @@ func Stack(
 		return nil, err
 	}
 	s := newStack(ctx, service, result)
-	s.notes = append(sheet.Doubts(), notes...)
+	s.notes, s.origin = append(sheet.Doubts(), notes...), originOf(sheet)
 	if err := meter.From(ctx).Take(partMemory * len(rows)); err != nil {
 		return nil, err
 	}

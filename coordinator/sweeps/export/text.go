@@ -105,6 +105,16 @@ func writeECSVHeader(f *File, w *bufio.Writer) {
 	}
 
 	fmt.Fprintf(w, "# meta:\n#   name: %+q\n", f.table.name)
+	for _, fact := range f.table.origin {
+		separator := " "
+		if fmt.Fprintf(w, "#   %s:", fact.name); fact.isList {
+			separator = "\n#   - "
+		}
+		for _, text := range fact.texts {
+			fmt.Fprintf(w, "%s%+q", separator, text)
+		}
+		w.WriteString("\n")
+	}
 	if len(f.Notes) > 0 {
 		w.WriteString("#   comments:\n")
 	}

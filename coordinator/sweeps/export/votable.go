@@ -24,6 +24,11 @@ func votableMeta(f *File) votable.Meta {
 	for _, note := range f.Notes {
 		meta.Infos = append(meta.Infos, votable.Info{Name: "note", Value: note})
 	}
+	for _, fact := range f.table.origin {
+		for _, text := range fact.texts {
+			meta.Infos = append(meta.Infos, votable.Info{Name: fact.name, Value: text})
+		}
+	}
 	for _, c := range f.columns {
 		field := votable.Field{
 			Name: c.name, Datatype: votableTypes[c.kind()], Unit: c.unit, UCD: c.ucd, Description: c.description,

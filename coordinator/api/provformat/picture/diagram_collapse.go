@@ -146,7 +146,7 @@ func (d *diagram) groupNodes(grouping *grouping) {
 	var keys []groupKey
 	for _, n := range d.nodes {
 		by := grouping.groupOf(n)
-		if by == nil || n.isFocus || n.mergedInto != nil {
+		if by == nil || n.isFocus || n.mergedInto != nil || n.statement.Summary() != nil {
 			continue
 		}
 		k := groupKey{by, n.kind, n.kind == prov.Activity && len(n.problems) > 0}

@@ -187,7 +187,16 @@ func (n *node) attributeLines(maxLines, maxValue int) []string {
 	if n.statement == nil {
 		return nil
 	}
-	var lines []string
+	lines := n.statement.Summary()
+	for i, line := range lines {
+		if i == maxTooltipLines {
+			return append(lines[:i], "and "+strconv.Itoa(len(lines)-i)+" more")
+		}
+		lines[i] = cleanText(usertext.ShortenBytes(line, maxTooltipValue))
+	}
+	if lines != nil {
+		return lines
+	}
 	add := func(name, value string) {
 		lines = append(lines, name+" = "+cleanText(usertext.ShortenBytes(value, maxValue)))
 	}

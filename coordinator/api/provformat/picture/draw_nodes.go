@@ -117,7 +117,7 @@ func (d *diagram) newFigure(n *node, attributes bool) *figure {
 		w, h = max(w, f.captions[i].width()), h+f.captions[i].height()
 	}
 	f.w, f.h = f.shape.sizeAround(max(w, 24), h)
-	if attributes {
+	if attributes || n.statement.Summary() != nil {
 		f.addNote()
 	}
 	return f

@@ -124,7 +124,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		p.Inputs[len(p.Inputs)-1].MaxSize = int64(f.Jobs.UploadLimit(in))
 	}
 	p.Ref, p.CheckURL = f.ref, f.path("api", "v1", "uploads", "check")
-	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample() || f.code.Script == nil && besidesExample(f.code) == ""
+	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample() || !f.code.IsPrivate() && besidesExample(f.code) == ""
 	if newer := f.Definitions.Newer(f.user, f.code.Name, f.code.Version); newer != "" {
 		p.Newer = &link{f.path("codes", f.code.Name+"@"+newer), newer}
 	}

@@ -41,6 +41,7 @@ type jobView struct {
 
 	resultsOf string // what results was made from
 	results   string // they never change, and their previews need most of the time
+	steps     []stepView
 }
 
 // jobPage is the page of a job. The parts are complete elements.

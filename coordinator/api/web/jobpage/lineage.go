@@ -39,6 +39,8 @@ type lineagePicture struct {
 	Path          string // all edges
 	Nodes         []lineageNode
 	RecordURL     string
+	CiteURL       string
+	Steps         []stepView
 }
 
 // lineageNode is a file or a job. Its position is that of its box.
@@ -56,7 +58,7 @@ type lineageNode struct {
 // lineage draws the neighbours of a job. It is nil if there are none. Inputs that no job made link to their files.
 func (v *jobView) lineage(ctx context.Context, d *jobData, inputs []inputFact) (*lineagePicture, error) {
 	back, err := v.Provenance.Lineage(ctx, v.user, provenance.LineageQuery{
-		ID: prov.JobID(d.Id).String(), Direction: provenance.Back, Depth: 2, Limit: 50,
+		ID: prov.JobID(d.Id).String(), Direction: provenance.Back, Depth: 2, Limit: 50, WithoutRows: true,
 	})
 	if err != nil {
 		return nil, err
@@ -71,12 +73,16 @@ func (v *jobView) lineage(ctx context.Context, d *jobData, inputs []inputFact) (
 		return nil, nil
 	}
 
-	p := &lineagePicture{RecordURL: v.path("rest", d.Job.Job.Definition, d.Id, "provsvg")}
+	p := &lineagePicture{RecordURL: v.path("rest", d.Job.Job.Definition, d.Id, "provsvg"), CiteURL: v.path("cite", d.Id)}
+	if p.Steps, err = v.earlierSteps(ctx, d); err != nil {
+		return nil, err
+	}
 	drawing := lineageDrawing{view: v, focus: back.Focus, known: map[string]int{}, inputs: map[string]string{}}
 	for _, in := range inputs {
 		drawing.inputs[in.id] = in.URL
 	}
 	drawing.add(back, columnInputs, columnMakers)
+	drawing.addSweeps(provenance.GatheredBy(d.Job), p.Steps)
 	drawing.add(forth, columnResults, columnUsers)
 	drawing.layOut(p)
 	return p, nil
@@ -123,6 +129,20 @@ func (g *lineageDrawing) add(l *provenance.Lineage, files, jobs int) {
 		if e.Relation == provenance.Used || e.Relation == provenance.GeneratedBy {
 			g.edges = append(g.edges, [2]string{e.To, e.From})
 		}
+	}
+}
+
+// addSweeps adds each sweep as the one maker of the inputs that have gathered it.
+func (g *lineageDrawing) addSweeps(inputs []provenance.Gathered, steps []stepView) {
+	for _, in := range inputs {
+		i := slices.IndexFunc(steps, func(s stepView) bool { return s.id == in.Sweep })
+		if _, known := g.known[in.Sweep]; !known && i >= 0 {
+			g.known[in.Sweep] = columnMakers
+			g.nodes[columnMakers] = append(g.nodes[columnMakers], lineageNode{
+				id: in.Sweep, Class: "job", Title: steps[i].Title, Label: usertext.Shorten(steps[i].Title, maxLabel), URL: steps[i].URL,
+			})
+		}
+		g.edges = append(g.edges, [2]string{in.Sweep, in.Entity.String()})
 	}
 }
 

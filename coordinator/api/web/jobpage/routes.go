@@ -14,6 +14,7 @@
 //	share.go     who else can read the job; sharedresults.go has the addresses for programs
 //	facts.go     parameters, inputs and numbers
 //	lineage.go   what the inputs came from, and who used the results
+//	cite.go       the steps behind it, and the page to cite and keep them
 //
 // jobpage.go joins them and keeps them up to date.
 package jobpage
@@ -32,6 +33,7 @@ import (
 	"consort/coordinator/provenance"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/studies"
 	"consort/coordinator/sweeps"
 )
 
@@ -49,6 +51,7 @@ type Config struct {
 	Feeds      *live.Feeds
 	LinkKey    []byte // signs links to results; the same on all nodes
 	Logger     *slog.Logger
+	Studies    *studies.Service
 }
 
 // Handlers answers the requests.
@@ -77,6 +80,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/jobs/:id/view", h.getDocument)
 	r.Get("/jobs/:id/link", h.getLink)
 	r.Get("/jobs/:id/results.zip", h.getResultsZip)
+	r.Get("/cite/:id", h.cite)
+	r.Post("/cite/:id", h.cite)
 	r.Get("/open/:name", h.openLink)
 	r.Get(request.SharedPrefix+":id/:key/:result", h.getSharedZip)
 	r.Get(request.SharedPrefix+":id/:key/:result/*", h.getSharedFile)

@@ -33,6 +33,7 @@ type selection struct {
 	Problem         string
 	Downloads       []link
 	ZipURL, LinkURL string
+	CiteURL         string
 	FileName        string
 	AllColumnsURL   string // "" if a phone has all columns
 	Position        string
@@ -101,6 +102,7 @@ func (v *sweepView) addDownloads(s *selection) {
 		query.Set("format", format.Value)
 		s.Downloads = append(s.Downloads, link{api + "/table?" + query.Encode(), format.Name})
 	}
+	s.CiteURL = v.path("cite", "sweep:"+v.Record.Id)
 	s.ZipURL, s.LinkURL = api+"/results?"+where.Encode(), v.below("link")+"?"+where.Encode()
 }
 

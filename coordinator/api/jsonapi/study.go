@@ -1,0 +1,103 @@
+package jsonapi
+
+import (
+	"bufio"
+	"cmp"
+	"io"
+	"strconv"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/provformat"
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/response"
+	"consort/coordinator/api/route"
+	"consort/coordinator/studies"
+	"consort/shared/userapi"
+)
+
+const linesType = "application/x-ndjson"
+
+func (h *Handlers) studyRoutes() []*route.Route {
+	id := route.Text("id", "identifier of a job or result, or sweep:NAME").Required()
+	return []*route.Route{
+		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps behind a result").
+			With(id).Gives(userapi.Study{}),
+		route.New("GET /provenance/study/jobs", "getStudyJobs", h.getStudyJobs, "Download the records of these jobs").
+			With(id).GivesFile(linesType),
+		route.New("POST /provenance/study/files", "getStudyFiles", h.getStudyFiles, "Download files that records name").
+			With(route.Integer("offset", "bytes to leave out")).Takes(userapi.StudyFiles{}).GivesFile(fiber.MIMEOctetStream),
+		route.New("POST /provenance/study/keep", "keepStudy", h.keepStudy, "Keep all files behind a result longer").
+			Takes(userapi.KeepStudy{}).Gives(userapi.KeptStudy{}),
+	}
+}
+
+func (h *Handlers) openStudy(c *fiber.Ctx) (*studies.Study, error) {
+	l, err := readListParameters(c, true)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := request.ClientContext(c)
+	defer stop()
+	return h.Studies.Open(ctx, request.Principal(c), l.id)
+}
+
+func (h *Handlers) getStudy(c *fiber.Ctx) error {
+	s, err := h.openStudy(c)
+	if err != nil {
+		return hideForbiddenNode(err)
+	}
+	return c.JSON(&s.Study)
+}
+
+func (h *Handlers) getStudyJobs(c *fiber.Ctx) error {
+	s, err := h.openStudy(c)
+	if err != nil {
+		return hideForbiddenNode(err)
+	}
+	return streamBuffered(c, linesType, min(s.Memory()+response.ZipMemory(s.MostFiles), response.ZipMemory(maxZipFiles)), s.WriteJobs)
+}
+
+func (h *Handlers) getStudyFiles(c *fiber.Ctx) error {
+	var asked userapi.StudyFiles
+	text, err := queryValue(c, "offset")
+	if err := cmp.Or(err, request.JSON(c, maxBody, &asked)); err != nil {
+		return err
+	}
+	offset, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 63)
+	if err != nil {
+		return httperror.BadRequest("offset must be a whole number from 0")
+	}
+	if err := h.Studies.AllowFiles(request.Context(c), request.Principal(c), asked.Files); err != nil {
+		return err
+	}
+	return streamBuffered(c, fiber.MIMEOctetStream, response.ZipMemory(0), func(w io.Writer) error {
+		return h.Studies.WriteFiles(w, asked.Files, int64(offset))
+	})
+}
+
+// streamBuffered is for an answer of many small pieces.
+func streamBuffered(c *fiber.Ctx, contentType string, memory int64, write func(io.Writer) error) error {
+	held, err := response.ReserveZipMemory(c, memory)
+	if err != nil {
+		return err
+	}
+	return held.StreamWhole(c, contentType, func(w io.Writer) error {
+		out := bufio.NewWriterSize(w, 64<<10)
+		return cmp.Or(write(out), out.Flush())
+	})
+}
+
+func (h *Handlers) keepStudy(c *fiber.Ctx) error {
+	var k userapi.KeepStudy
+	if err := request.JSON(c, maxBody, &k); err != nil {
+		return err
+	}
+	k.ID = provformat.IDFromURL(request.Base(c), k.ID)
+	kept, err := h.Studies.Keep(request.Context(c), request.Principal(c), k)
+	if err != nil {
+		return hideUnknownNode(err)
+	}
+	return c.JSON(kept)
+}

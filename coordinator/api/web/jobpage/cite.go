@@ -1,0 +1,104 @@
+package jobpage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
+	"consort/coordinator/provenance"
+	"consort/shared/meter"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+// stepView is a userapi.Step on a page.
+type stepView struct {
+	Title, URL string
+	Lines      []study.Line
+
+	id string
+}
+
+func stepViews(root string, s *userapi.Study) (all []stepView) {
+	titles := map[string]string{}
+	for _, step := range s.Steps {
+		view := stepView{study.Title(&step), root + request.EscapePath("jobs", step.ID), study.Lines(s, &step), step.ID}
+		if titles[step.ID] = view.Title; step.Sweep != "" {
+			view.URL = root + request.EscapePath("sweeps", step.ID)
+		}
+		for _, use := range step.Uses {
+			view.Lines = append(view.Lines, study.Line{Topic: "input", Text: use.Input + " from the " + cmp.Or(titles[use.Step], "sweep below")})
+		}
+		all = append(all, view)
+	}
+	return all
+}
+
+// earlierSteps returns the steps behind a job that has gathered a sweep. They are read once for each view.
+func (v *jobView) earlierSteps(ctx context.Context, d *jobData) ([]stepView, error) {
+	if v.steps != nil || provenance.GatheredBy(d.Job) == nil {
+		return v.steps, nil
+	}
+	s, err := v.Studies.Open(ctx, v.user, d.Id)
+	if meter.Stopped(err) { // the page for citing says why
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	v.steps = stepViews(v.root, &s.Study)[:max(0, len(s.Steps)-1)]
+	return v.steps, nil
+}
+
+type citePage struct {
+	*userapi.Study
+	ID, Root, Cost string
+	StepViews      []stepView
+	MayKeep        bool
+	Kept           *userapi.KeptStudy
+}
+
+// cite shows how to cite a job or sweep:NAME. A POST keeps its files longer first.
+func (h *Handlers) cite(c *fiber.Ctx) error {
+	id, err := request.Param(c, "id")
+	if err != nil {
+		return err
+	}
+	user, p := request.Principal(c), &citePage{ID: id, Root: page.Root(c)}
+	if c.Method() == fiber.MethodPost {
+		if p.Kept, err = h.keep(c, id); err != nil {
+			return httperror.HideForbidden(err)
+		}
+	}
+	ctx, stop := request.ClientContext(c)
+	defer stop()
+	s, err := h.Studies.Open(ctx, user, id)
+	if err != nil {
+		return httperror.HideForbidden(err)
+	}
+	if p.Kept != nil {
+		s.Warnings = p.Kept.Warnings
+	}
+	p.Study, p.StepViews, p.Cost = &s.Study, stepViews(p.Root, &s.Study), study.CostText(s.Bytes, h.Studies.Quota(user))
+	p.MayKeep = s.Bytes > 0
+	return h.pages.Send(c, "cite", page.Page{Title: "Cite and keep", Section: "jobs", Content: p})
+}
+
+func (h *Handlers) keep(c *fiber.Ctx, id string) (*userapi.KeptStudy, error) {
+	form, err := request.ParseForm(c, request.Limits{Form: 4 << 10, Value: 1 << 10}, nil)
+	if err != nil {
+		return nil, err
+	}
+	text, _, err := form.Take("days")
+	days, numberErr := strconv.ParseUint(text, 10, 16)
+	if errors.Join(err, numberErr) != nil || days == 0 {
+		return nil, httperror.BadRequest("days must be a whole number from 1")
+	}
+	until := h.Studies.WallClock().AddDate(0, 0, int(days))
+	return h.Studies.Keep(request.Context(c), request.Principal(c), userapi.KeepStudy{ID: id, Until: until})
+}

@@ -1,0 +1,99 @@
+// Package studies describes all jobs behind a result, with each sweep as one step. It knows nothing of HTTP.
+//
+//	walk.go    finds the jobs and the steps
+//	record.go  what a crate has of one job
+//	files.go   the content of the files that records name
+//	keep.go    keeps these files longer
+//	graph.go   the steps in pictures and trees
+package studies
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/coordinator/provenance"
+	"consort/coordinator/state"
+	"consort/coordinator/sweeps"
+	"consort/shared/definition"
+	"consort/shared/uws"
+)
+
+// Service is safe for concurrent use. Its methods take sweep:NAME, or an id of a job or result as provenance.Query has.
+type Service struct {
+	Log         command.Log
+	State       provenance.State
+	Accounts    *state.Accounts
+	Files       provenance.Files
+	Jobs        *jobs.Service
+	Sweeps      *sweeps.Service
+	Definitions *definitions.Service
+	Provenance  *provenance.Service
+	Guard       *auth.Guard
+	WallClock   func() time.Time
+}
+
+// Open finds all that is behind a job or a sweep, as far as p may read it.
+func (s *Service) Open(ctx context.Context, p auth.Principal, id string) (*Study, error) {
+	w := s.newStudy(p)
+	if name, isSweep := strings.CutPrefix(id, definition.SweepScheme); isSweep {
+		name, _, _ = strings.Cut(name, "/")
+		sheet, err := s.Sweeps.Open(ctx, p, name)
+		if err != nil {
+			return nil, err
+		}
+		w.stepOf(sheet.Record.Id).Sweep = sheet.Record.Name
+		for i := range sheet.Len() {
+			if row := sheet.Row(i); row.Phase == uws.Completed && row.Job != "" {
+				w.enqueue(row.Job)
+			}
+		}
+		return w, w.walk(ctx)
+	}
+
+	found, err := s.Provenance.Resolve(ctx, p, id)
+	if err != nil {
+		return nil, err
+	}
+	if found.Job == "" || !strings.HasPrefix(found.Node.Local, found.Job) {
+		return nil, fmt.Errorf("%w: no job that you may read has made that; name a job, a result or sweep:NAME",
+			command.ErrInvalid)
+	}
+	w.enqueue(found.Job)
+	return w, w.walk(ctx)
+}
+
+// WriteJobs writes the lines that userapi.JobRecord describes.
+func (w *Study) WriteJobs(to io.Writer) error {
+	lines := json.NewEncoder(to)
+	lines.SetEscapeHTML(false)
+	if err := lines.Encode(&w.Study); err != nil {
+		return err
+	}
+	for _, step := range w.Steps {
+		before := new(record)
+		for _, m := range w.steps[step.ID].members {
+			err := w.State.View(func(v *state.View) error {
+				r, err := w.read(v, w.caller, m.id)
+				if err == nil {
+					before, err = r, r.complete(v, before)
+				}
+				return err
+			})
+			if err == nil {
+				err = lines.Encode(&before.JobRecord)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

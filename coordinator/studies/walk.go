@@ -1,0 +1,321 @@
+package studies
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/coordinator/usage"
+	"consort/shared/ids"
+	"consort/shared/meter"
+	"consort/shared/study"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+const (
+	jobMemory  = 400 // bytes that a Study keeps of a job, without its values
+	stepMemory = 4 << 10
+	maxMissing = 5 // rows that a step names
+)
+
+// Study is a userapi.Study with the ids of its jobs.
+type Study struct {
+	userapi.Study
+	// MostFiles is the number of files in the largest record.
+	MostFiles int64
+
+	*Service
+	caller auth.Principal
+	queue  []string
+	stepBy map[string]*step // by job; nil until it is read
+	steps  map[string]*step
+	found  []*step
+	codes  map[string]userapi.StudyCode
+	use    usage.Footprint
+
+	addresses, hidden, counted map[string]bool // counted has jobs whose use is summed, and hashes of inputs
+	expired, imported, staying int
+}
+
+type step struct {
+	userapi.Step
+	summary  study.Summary
+	members  []member
+	sources  map[userapi.StepUse]bool // with jobs in place of steps
+	isPlaced bool
+}
+
+type member struct {
+	id  string
+	row uint32
+}
+
+func (s *Service) newStudy(p auth.Principal) *Study {
+	return &Study{
+		Study:   userapi.Study{Codes: []userapi.StudyCode{}},
+		Service: s, caller: p, stepBy: map[string]*step{}, steps: map[string]*step{}, codes: map[string]userapi.StudyCode{},
+		addresses: map[string]bool{}, hidden: map[string]bool{}, counted: map[string]bool{},
+	}
+}
+
+// Memory returns about how many bytes the Study holds.
+func (w *Study) Memory() int64 { return int64(jobMemory*len(w.queue) + stepMemory*len(w.steps)) }
+
+func (w *Study) enqueue(job string) {
+	if _, isKnown := w.stepBy[job]; !isKnown {
+		w.stepBy[job], w.queue = nil, append(w.queue, job)
+	}
+}
+
+func (w *Study) stepOf(id string) *step {
+	if w.steps[id] == nil {
+		w.steps[id] = &step{Step: userapi.Step{ID: id}, sources: map[userapi.StepUse]bool{}}
+		w.found = append(w.found, w.steps[id])
+	}
+	return w.steps[id]
+}
+
+func (w *Study) walk(ctx context.Context) error {
+	for next := 0; next < len(w.queue); next++ {
+		if len(w.queue) > study.MaxJobs || len(w.steps) > study.MaxSteps {
+			return meter.Limitf("more than %d jobs or %d steps are behind it; name an earlier step", study.MaxJobs, study.MaxSteps)
+		}
+		memory := 0
+		err := w.State.View(func(v *state.View) error {
+			r, err := w.read(v, w.caller, w.queue[next])
+			if errors.Is(err, command.ErrNotFound) {
+				w.hidden[w.queue[next]] = true
+				return nil
+			} else if err != nil {
+				return err
+			}
+			memory = jobMemory + 20*len(r.Values) + 100*len(r.Inputs)
+			return cmp.Or(w.add(v, r), w.addCode(r), w.addUse(v, r))
+		})
+		if err := cmp.Or(err, ctx.Err(), meter.From(ctx).Take(memory)); err != nil {
+			return err
+		}
+	}
+	for _, s := range w.found {
+		if err := w.place(ctx, s); err != nil {
+			return err
+		}
+	}
+	w.Addresses, w.Footprint = slices.Sorted(maps.Keys(w.addresses)), *w.use.View()
+	w.Methods, w.BibTeX = study.Methods(&w.Study), study.BibTeX(&w.Study)
+	return w.State.View(w.addWarnings)
+}
+
+func (w *Study) add(v *state.View, r *record) error {
+	s := w.steps[r.job.Sweep]
+	if s == nil && r.job.Sweep != "" {
+		if sweep, err := v.Sweep(r.job.Sweep); err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		} else if sweep.IsVisible() && w.Guard.Allow(w.caller, auth.ReadJob, auth.Sweep(sweep)) == nil {
+			s = w.stepOf(sweep.Id)
+			s.Sweep = sweep.Name
+		}
+	}
+	if s == nil {
+		s = w.stepOf(r.ID)
+	}
+	w.stepBy[r.ID], s.members = s, append(s.members, member{r.ID, r.job.RowIndex})
+	s.summary.Add(&r.JobRecord)
+	for _, in := range r.Inputs {
+		if in.URL != "" {
+			w.addresses[in.URL] = true
+		}
+		for _, from := range in.From {
+			w.enqueue(from.Job)
+			s.sources[userapi.StepUse{Input: in.Name, Step: from.Job}] = true
+		}
+	}
+	for _, id := range r.hidden {
+		w.hidden[id] = true
+	}
+	if r.Unfinished {
+		w.warn("job %s has not completed", r.ID)
+	}
+	w.addFiles(r)
+	return nil
+}
+
+// addFiles notes how large the files of a job are, and when they expire.
+func (w *Study) addFiles(r *record) {
+	var files, bytes int64
+	ends := []int64{r.job.DestructionUs}
+	for _, o := range r.job.Results.GetOutputs() {
+		if files += o.Files; o.Stay.IsGone() && !r.Expired {
+			w.expired++
+		} else if o.Stay.IsUnsent() && !r.Expired {
+			w.staying, ends = w.staying+1, append(ends, o.Stay.UntilUs)
+		}
+	}
+	isCharged := !r.Expired && r.Owner == w.caller.Owner()
+	for _, in := range r.job.Spec.Inputs {
+		if files += in.Folder.GetFiles(); isCharged && !in.Stayed && !w.counted[in.Sha256] {
+			bytes, w.counted[in.Sha256] = bytes+in.Size+in.Folder.GetListSize(), true
+		}
+	}
+	if w.MostFiles = max(w.MostFiles, files); isCharged {
+		w.Bytes += bytes + r.job.ResultBytes
+	}
+	if end := state.Time(slices.Min(ends)); r.Expired {
+		w.expired++
+	} else if !end.IsZero() && (w.Expires.IsZero() || end.Before(w.Expires)) {
+		w.Expires = end
+	}
+}
+
+func (w *Study) addUse(v *state.View, r *record) error {
+	if r.ran.RanElsewhere() {
+		w.imported++
+	}
+	if w.counted[r.ran.Id] {
+		return nil
+	}
+	w.counted[r.ran.Id] = true
+	if r.ran.Epoch == 1 { // most jobs; their attempt is read already
+		w.use.Add([]*state.Attempt{r.ran.Attempt})
+		return nil
+	}
+	attempts, err := v.Attempts(r.ran.Id)
+	w.use.Add(attempts)
+	return err
+}
+
+func (w *Study) addCode(r *record) error {
+	if _, isKnown := w.codes[r.Code]; isKnown {
+		return nil
+	}
+	d := r.code
+	rule := w.Accounts.Access(state.Restricted{Kind: command.SetAccess_DEFINITION, Name: d.Name})
+	isOwn := ids.IsScriptOf(d.Name, w.caller.Owner())
+	c := userapi.StudyCode{Ref: r.Code, Digest: d.Digest, Credit: study.CreditOf(r.job.Definition), Job: r.ID}
+	if w.Guard.MayReadVersion(w.caller, d.Name, d.Version) {
+		c.Restricted = rule.IsRestricted() || d.IsDraft() || ids.IsScript(d.Name) && !isOwn
+		c.NoPackages, c.NoFolder = d.LacksPackages(), r.job.Definition.Script != nil && len(d.Folder) == 0
+		for _, f := range d.Files {
+			c.Files = append(c.Files, userapi.DefinitionFile{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+		}
+	}
+	if w.codes[r.Code] = c; d.Notice() != "" {
+		w.warn("%s", d.Notice())
+	}
+	if !isOwn {
+		return nil
+	}
+	files, err := w.filesOfCode(d, r.job.Definition)
+	for _, f := range files {
+		if !w.counted[f.SHA256] {
+			w.Bytes, w.counted[f.SHA256] = w.Bytes+f.Size, true
+		}
+	}
+	return err
+}
+
+// place adds a step after those that it uses.
+func (w *Study) place(ctx context.Context, s *step) error {
+	if s.isPlaced {
+		return nil
+	}
+	uses := map[userapi.StepUse]bool{}
+	for use := range s.sources {
+		if from := w.stepBy[use.Step]; from != nil {
+			uses[userapi.StepUse{Input: use.Input, Step: from.ID}] = true
+		}
+	}
+	s.isPlaced, s.StepFacts, s.summary, s.sources = true, s.summary.Facts(), study.Summary{}, nil
+	s.Uses = slices.SortedFunc(maps.Keys(uses), func(a, b userapi.StepUse) int {
+		return cmp.Or(cmp.Compare(a.Step[1:], b.Step[1:]), cmp.Compare(a.Input, b.Input)) // the time follows the first letter
+	})
+	for _, use := range s.Uses {
+		if err := w.place(ctx, w.steps[use.Step]); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(s.members, func(a, b member) int { return cmp.Or(cmp.Compare(a.row, b.row), cmp.Compare(a.id, b.id)) })
+	for _, ref := range slices.Sorted(maps.Keys(s.Codes)) {
+		if c, isNew := w.codes[ref]; isNew {
+			w.Codes = append(w.Codes, c)
+			delete(w.codes, ref)
+		}
+	}
+	err := w.findMissing(ctx, s)
+	w.Steps = append(w.Steps, s.Step)
+	return err
+}
+
+// findMissing names the rows of a sweep that the study lacks, those that have not completed first.
+func (w *Study) findMissing(ctx context.Context, s *step) error {
+	if s.Sweep == "" {
+		return nil
+	}
+	defer meter.From(ctx).Scope()()
+	sheet, err := w.Sweeps.Open(ctx, w.caller, s.ID)
+	if err != nil {
+		return err
+	}
+	var failed, others []string
+	replaced := 0
+	for i := range sheet.Len() {
+		_, isUsed := slices.BinarySearchFunc(s.members, uint32(i), func(m member, row uint32) int { return cmp.Compare(m.row, row) })
+		switch row := sheet.Row(i); {
+		case isUsed && w.stepBy[row.Job] == nil:
+			replaced++
+		case isUsed:
+		case row.Phase != uws.Completed:
+			failed = append(failed, fmt.Sprintf("%s (%s)", sheet.Name(i), row.Phase))
+		case row.Job == "":
+			failed = append(failed, sheet.Name(i)+" (deleted)")
+		default:
+			others = append(others, sheet.Name(i)+" (not used)")
+		}
+	}
+	s.Rows, s.Unused = sheet.Len(), len(failed)+len(others)
+	if s.Missing = slices.Clone(append(failed, others...)[:min(s.Unused, maxMissing)]); replaced > 0 {
+		w.warn("sweep %s has got newer jobs for %s; this record has the earlier ones", s.Sweep, study.Count(replaced, "row"))
+	}
+	return nil
+}
+
+func (w *Study) warn(format string, args ...any) {
+	const most = 50
+	if len(w.Warnings) < most {
+		w.Warnings = append(w.Warnings, fmt.Sprintf(format, args...))
+	} else if len(w.Warnings) == most {
+		w.Warnings = append(w.Warnings, "further warnings are left out")
+	}
+}
+
+func (w *Study) addWarnings(v *state.View) error {
+	w.ClusterID, w.Authority = v.Cluster()
+	if len(w.hidden) > 0 {
+		w.warn("jobs or sweeps that are deleted, or that you may not read, are left out with all behind them: %d", len(w.hidden))
+	}
+	if w.expired > 0 {
+		w.warn("files of %s have expired", study.Count(w.expired, "job"))
+	}
+	if w.imported > 0 {
+		w.warn("imported jobs have no signature and no core hours: %d", w.imported)
+	}
+	for cursor := []byte(nil); ; {
+		found, next, err := v.Retractions(cursor, 1000)
+		for _, r := range found {
+			if job, result, _ := strings.Cut(r.Entity, ".r."); w.stepBy[job] != nil && r.WithdrawnUs == 0 {
+				w.warn("result %s of job %s is retracted: %s", result, job, r.Reason)
+			}
+		}
+		if cursor = next; err != nil || next == nil {
+			return err
+		}
+	}
+}
