@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 )
@@ -21,16 +22,17 @@ func (a *App) provCommand() *cobra.Command {
 		`The provenance of jobs and results: see where a result comes from and what was made from it, export this as a
 document or a picture, compare jobs, check their records, run them again.`,
 		a.provShowCommand(), a.provLineageCommand(), a.provGraphCommand(), a.provExportCommand(), a.provDiffCommand(),
-		a.provFootprintCommand(),
+		a.provFootprintCommand(), a.provCiteCommand(), a.provKeepCommand(),
 		a.provVerifyCommand(), a.provRerunCommand(), a.provRetractCommand())
 }
 
 func (a *App) provShowCommand() *cobra.Command {
 	var format, result string
 	var ascii bool
-	cmd := command("show JOB", "Show what a result was made from",
+	cmd := command("show JOB|sweep:NAME", "Show what a result was made from",
 		`Show what the main result of a job was made from: the job with its parameters and site, and its inputs with their
-SHA-256. If an input is a result of another job, that job follows, and so on back to the first inputs.
+SHA-256. If an input is a result of another job, that job follows, and so on back to the first inputs. A sweep
+that a job has gathered is one step.
 
 With --format json or n, print the provenance document of this one job instead, as PROV-JSON or PROV-N.`,
 		`  consort prov show j01ke5nz
@@ -48,6 +50,9 @@ With --format json or n, print the provenance document of this one job instead, 
 				return err
 			}
 			defer c.Close()
+			if namesSweep(args[0]) && result == "" {
+				return a.showSweep(cmd.Context(), c, args[0], format, ascii)
+			}
 			job, err := a.findJob(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
@@ -106,14 +111,20 @@ func (a *App) printTree(ctx context.Context, c *userapi.Client, job *userapi.Job
 // earlierJob is a job whose results another one used; given says how.
 type earlierJob struct{ job, given string }
 
-// earlierJobs lists the jobs whose results j used.
-func earlierJobs(j *userapi.Job) []earlierJob {
+// earlierJobs lists the jobs whose results j used, except rows that the graph has as one step.
+func earlierJobs(j *userapi.Job, graph *prov.Graph) []earlierJob {
 	var from []earlierJob
 	if j.ReusedFrom != "" {
 		from = append(from, earlierJob{j.ReusedFrom, "results were reused"})
 	}
+	isOfSweep := map[prov.QName]bool{}
+	for made := range graph.Statements(prov.Generation) {
+		if ids.ValidSweep(made.Ref(1).Local) {
+			isOfSweep[made.Ref(0)] = true
+		}
+	}
 	for _, input := range j.Inputs {
-		if input.FromJob != "" {
+		if input.FromJob != "" && !isOfSweep[prov.ResultID(input.FromJob, input.FromResult)] {
 			from = append(from, earlierJob{input.FromJob, "result was used as " + input.Name})
 		}
 	}
@@ -132,7 +143,7 @@ func (a *App) readEarlierJobs(ctx context.Context, c *userapi.Client, job *usera
 	for len(queue) > 0 {
 		from := queue[0]
 		queue = queue[1:]
-		for _, source := range earlierJobs(from) {
+		for _, source := range earlierJobs(from, graph) {
 			if seen[source.job] {
 				continue
 			}
@@ -168,10 +179,14 @@ func (a *App) mergeJob(ctx context.Context, c *userapi.Client, graph *prov.Graph
 }
 
 func (a *App) readGraph(ctx context.Context, c *userapi.Client, id string) (*prov.Graph, error) {
-	doc, err := c.Provenance(ctx, id, userapi.ProvJSON)
+	doc, err := c.ProvenanceBySteps(ctx, id)
 	if err != nil {
 		return nil, err
 	}
+	return parseGraph(doc)
+}
+
+func parseGraph(doc []byte) (*prov.Graph, error) {
 	limits := prov.DefaultLimits()
 	limits.Bytes, limits.Statements = int64(len(doc)), 1_000_000 // the document is from our server, and collections are large
 	return prov.ReadJSON(bytes.NewReader(doc), limits)

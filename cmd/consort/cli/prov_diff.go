@@ -229,7 +229,7 @@ func listMembers(ctx context.Context, c *userapi.Client, job, result string) (ma
 }
 
 func (a *App) provVerifyCommand() *cobra.Command {
-	cmd := command("verify JOB", "Check that the files and the record of a job were not changed",
+	cmd := command("verify JOB|sweep:NAME", "Check that the files and the record of a job were not changed",
 		`Ask the server to check a job. It computes the SHA-256 of the stored results, logs and inputs again, checks the
 signatures of the sites that ran the job, and compares what they signed with the record.
 
@@ -242,6 +242,9 @@ Exit status: 0 all checks passed, 1 a check failed.`,
 				return err
 			}
 			defer c.Close()
+			if namesSweep(args[0]) {
+				return a.verifySweep(cmd.Context(), c, args[0])
+			}
 			job, err := a.findJob(cmd.Context(), c, args[0])
 			if err != nil {
 				return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/definition"
 	"consort/shared/userapi"
 )
 
@@ -59,11 +61,12 @@ func (s *exportScope) flags(cmd *cobra.Command) {
 	must(cmd.MarkFlagFilename("to"))
 }
 
-// refuseForCrate refuses flags that have no effect on an RO-Crate, which always contains the whole record of one job.
+// refuseForCrate refuses flags that have no effect on an RO-Crate.
 func (s *exportScope) refuseForCrate(cmd *cobra.Command) error {
 	for _, name := range []string{"depth", "back", "forth", "descriptions", "model"} {
-		if cmd.Flags().Changed(name) {
-			return usageError(cmd, "--%s cannot be used with --format rocrate: an RO-Crate always describes one whole job", name)
+		if cmd.Flags().Changed(name) && (name != "depth" || !strings.EqualFold(s.depth, "all")) {
+			return usageError(cmd, "--%s cannot be used with --format rocrate: an RO-Crate describes one whole job, "+
+				"or with --depth all everything behind it", name)
 		}
 	}
 	return nil
@@ -76,6 +79,9 @@ func (s *exportScope) parameters(cmd *cobra.Command, ids []string, form string) 
 	}
 	if s.model != "w3c" && s.model != "ivoa" {
 		return nil, usageError(cmd, "--model %s: unknown model; use w3c or ivoa", s.model)
+	}
+	if s.forth && namesSweep(ids[0]) {
+		return nil, usageError(cmd, "--forth is for a job or a file; of a sweep, you get all steps behind it")
 	}
 	values := url.Values{
 		"ID": ids, "RESPONSEFORMAT": {form}, "DEPTH": {strings.ToUpper(s.depth)}, "DIRECTION": {"BACK"},
@@ -96,7 +102,7 @@ func (s *exportScope) parameters(cmd *cobra.Command, ids []string, form string) 
 func (a *App) provGraphCommand() *cobra.Command {
 	var s exportScope
 	var attributes bool
-	cmd := command("graph JOB|JOB/RESULT|FILE", "Draw the provenance of a job as a picture",
+	cmd := command("graph JOB|JOB/RESULT|FILE|sweep:NAME", "Draw the provenance of a job as a picture",
 		`Draw what a job used and made, or where a result or a file on your disk comes from. Files are recognised by their
 SHA-256, whatever their name.
 
@@ -138,9 +144,9 @@ func (a *App) provExportCommand() *cobra.Command {
 	var (
 		s      exportScope
 		format string
-		data   bool
+		crate  crateFlags
 	)
-	cmd := command("export JOB|JOB/RESULT|FILE", "Write the provenance of a job as a document",
+	cmd := command("export JOB|JOB/RESULT|FILE|sweep:NAME", "Write the provenance of a job as a document",
 		`Write the provenance of a job, a result or a file on your disk as a document for other tools, to standard output or
 to the file given with --to.
 
@@ -150,13 +156,18 @@ Formats:
   svg, png                   a picture with all attributes ("consort prov graph" draws a simpler one)
   rocrate                    RO-Crate: a zip file for repositories such as Zenodo; with --data it contains the results
 
---depth, --back and --forth choose how many jobs the document covers. An RO-Crate always describes one whole job.`,
+--depth, --back and --forth choose how many jobs the document covers. An RO-Crate describes one whole job.
+
+With --depth all, or for a sweep, the RO-Crate has everything behind it, so that "consort reproduce" can run it again: the
+codes with their locks, all values, the tables of sweeps, and the signatures of the sites. The command says first how
+large it will be, and what is left out.`,
 		`  consort prov export j01ke5nz --format ttl
   consort prov export j01ke5nz --format xml --depth all --to lineage.xml
   consort prov export j01ke5nz --format json --model ivoa --descriptions
-  consort prov export j01ke5nz --format rocrate --data`,
+  consort prov export j01ke5nz --format rocrate --data
+  consort prov export ./figure3.pdf --format rocrate --depth all --data --packages --to figure3.crate.zip`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			if data && format != "rocrate" {
+			if crate.Data && format != "rocrate" {
 				return usageError(cmd, "--data can only be used with --format rocrate")
 			}
 			if format == "rocrate" {
@@ -164,11 +175,16 @@ Formats:
 					return err
 				}
 			}
+			if isStudy, err := crate.isStudy(cmd, format, args[0], &s); err != nil {
+				return err
+			} else if isStudy {
+				return a.exportStudy(cmd.Context(), args[0], &s, &crate)
+			}
 			if s.file == "" && format != "rocrate" && format != "png" {
 				s.file = "-"
 			}
 			extra := url.Values{}
-			if data {
+			if crate.Data {
 				extra.Set("DATA", "1")
 			}
 			return a.export(cmd, args[0], format, &s, extra)
@@ -176,7 +192,7 @@ Formats:
 	s.flags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&format, "format", "json", strings.Join(formatNames(), ", "))
-	flags.BoolVar(&data, "data", false, "include the results in the RO-Crate")
+	crate.add(cmd)
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords(formatNames()...)))
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
@@ -212,27 +228,31 @@ func (a *App) export(cmd *cobra.Command, text, format string, s *exportScope, ex
 		parameters[name] = values
 	}
 
-	if s.file == "-" {
+	write := func(w io.Writer) error { return a.writeDocument(ctx, c, parameters, w) }
+	return adviseNotFound(a.saveDocument(cmp.Or(s.file, fileNameFor(text, roots[0])+"."+extension), form, s.replace, write), text)
+}
+
+// saveDocument writes to standard output for "-". Otherwise it writes a file, and prints its name.
+func (a *App) saveDocument(name, form string, replace bool, write func(io.Writer) error) error {
+	if name == "-" {
 		out, closeOut := a.rawOutput()
-		err := a.writeDocument(ctx, c, parameters, out)
-		return errors.Join(adviseNotFound(err, text), closeOut())
+		return errors.Join(write(out), closeOut())
 	}
-	name := s.file
-	if name == "" {
-		name = fileNameFor(text, roots[0]) + "." + extension
-	}
-	if err := a.writeDocumentFile(ctx, c, parameters, name, s.replace); err != nil {
-		return adviseNotFound(err, text)
+	if err := writeDocumentFile(name, replace, write); err != nil {
+		return err
 	}
 	if a.output == jsonFormat {
 		return a.printJSON(map[string]string{"path": name, "format": form})
 	}
-	_, err = fmt.Fprintln(a.Out, name)
+	_, err := fmt.Fprintln(a.Out, name)
 	return err
 }
 
 // fileNameFor returns the name for a document without --to, from the job, the job and its result, or the file on disk.
 func fileNameFor(text, node string) string {
+	if namesSweep(text) {
+		node = strings.TrimPrefix(text, definition.SweepScheme)
+	}
 	if strings.HasPrefix(node, "ent:") && text != node {
 		return filepath.Base(text)
 	}
@@ -249,9 +269,7 @@ func (a *App) writeDocument(ctx context.Context, c *userapi.Client, parameters u
 }
 
 // writeDocumentFile writes a document to a file. The file gets its name when it is complete.
-func (a *App) writeDocumentFile(
-	ctx context.Context, c *userapi.Client, parameters url.Values, name string, replace bool,
-) error {
+func writeDocumentFile(name string, replace bool, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil && !replace {
 		return &advice{fmt.Errorf("%s already exists", name), "Name another file with --to, or overwrite it with --replace."}
 	}
@@ -260,7 +278,7 @@ func (a *App) writeDocumentFile(
 		return err
 	}
 	defer os.Remove(f.Name())
-	err = a.writeDocument(ctx, c, parameters, f)
+	err = write(f)
 	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err != nil {
 		return err
 	}

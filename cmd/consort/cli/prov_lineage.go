@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/definition"
 	"consort/shared/flagvalue"
 	"consort/shared/ids"
 	"consort/shared/prov"
@@ -91,6 +92,9 @@ func (f *lineageFlags) direction() string {
 }
 
 func (a *App) printLineage(ctx context.Context, c *userapi.Client, text string, depth int, f *lineageFlags) error {
+	if namesSweep(text) {
+		return &advice{errors.New("this command lists single jobs and files"), "See the steps with: consort prov show " + text}
+	}
 	roots, err := a.findNodes(ctx, c, text)
 	if err != nil {
 		return err
@@ -147,6 +151,10 @@ func (a *App) addLineage(
 // findNodes returns the provenance identifiers for what the user named: a job, a result, a file on disk, or such an
 // identifier. A file on disk can have several, as others may have the same content.
 func (a *App) findNodes(ctx context.Context, c *userapi.Client, text string) ([]string, error) {
+	if namesSweep(text) {
+		id, err := findSweep(ctx, c, text)
+		return []string{definition.SweepScheme + id}, err
+	}
 	if info, err := os.Stat(text); err == nil && !ids.ValidJob(text) {
 		if info.IsDir() {
 			return nil, fmt.Errorf("%s is a folder: name one file", text)

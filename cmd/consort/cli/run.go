@@ -17,7 +17,6 @@ import (
 	"consort/shared/ids"
 	"consort/shared/packages/solve"
 	"consort/shared/userapi"
-	"consort/shared/userkey"
 )
 
 // exitNotRun is the status of "consort run" if it has none of the script.
@@ -25,9 +24,8 @@ const exitNotRun = 125
 
 // scriptRun is one "consort run".
 type scriptRun struct {
-	*App
+	scriptServer
 	cmd *cobra.Command
-	c   *userapi.Client
 
 	account                                 ownscript.Account
 	constraint                              string
@@ -36,7 +34,6 @@ type scriptRun struct {
 	attach                                  string
 	detach, yes, onlyFailed, update, resend bool
 
-	key     *userkey.Key
 	script  *ownscript.Script
 	project *solve.Project
 	job     userapi.Submission // its resources and settings
@@ -64,7 +61,7 @@ The exit status is that of the script, or 128 + n after signal n; of a sweep, th
 125 if the script did not run to its end, whatever the cause.`
 
 func (a *App) scriptCommand() *cobra.Command {
-	r := &scriptRun{App: a}
+	r := &scriptRun{scriptServer: scriptServer{App: a}}
 	r.cmd = command("run [OPTIONS] SCRIPT [ARGUMENT...]", "Run your own script at a site", runHelp,
 		`  consort run fit.py --steps 1000 data.fits
   consort run --cores 8 --memory 16GiB --duration 4h ./model.sh input.par
@@ -255,7 +252,7 @@ func (r *scriptRun) canAsk() bool {
 	return isTerminal(in)
 }
 
-func (r *scriptRun) agrees(ctx context.Context, question string) bool {
+func (r *scriptServer) agrees(ctx context.Context, question string) bool {
 	answer, _ := r.ask(ctx, safeText(question)+" [y/N] ")
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
 }

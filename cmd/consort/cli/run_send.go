@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -15,10 +14,8 @@ import (
 	"consort/shared/ids"
 	"consort/shared/packages/solve"
 	"consort/shared/retry"
-	"consort/shared/shellword"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
-	"consort/shared/userkey"
 )
 
 // The user is asked before more than this is sent.
@@ -46,14 +43,8 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 		return err
 	}
 
-	stored, err := r.c.UploadScript(ctx, b)
-	if userapi.IsPackagesMissing(err) {
-		if err = r.sendPackages(ctx, r.c, r.project); err == nil {
-			stored, err = r.c.UploadScript(ctx, b)
-		}
-	}
-	if r.job.Definition = stored.Name + "@" + stored.Version; err == nil {
-		err = r.sign(ctx, requests)
+	if r.job.Definition, err = r.Store(ctx, r.project); err == nil {
+		err = r.Sign(ctx, r.job.Definition, b.Digest, requests)
 	}
 	if err == nil {
 		err = submit()
@@ -64,23 +55,6 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 		r.notify("What was sent is kept for a day. To free its space sooner: consort upload rm %s", holder)
 	}
 	return err
-}
-
-func (r *scriptRun) sign(ctx context.Context, requests []string) error {
-	server, err := r.c.Version(ctx)
-	account, accountErr := r.c.Account(ctx, "")
-	if err := cmp.Or(err, accountErr); err != nil {
-		return err
-	}
-	if account.Anonymous {
-		account.Name = ""
-	}
-	signed := make([]userapi.SignedRequest, len(requests))
-	for i, request := range requests {
-		message := userkey.OfRequest(server.ClusterID, account.Name, r.project.Bundle.Digest, request)
-		signed[i] = userapi.SignedRequest{SHA256: request, Signature: r.key.Sign(message)}
-	}
-	return r.c.SignScript(ctx, r.job.Definition, signed)
 }
 
 // sendFolder sends what the server lacks.
@@ -108,15 +82,10 @@ func (r *scriptRun) sendFolder(ctx context.Context, holder string) (hasSent bool
 		return false, err
 	}
 
-	options, endBar, err := r.uploadOptions()
-	if err != nil {
-		return false, err
-	}
-	defer endBar()
 	held := userapi.HeldFiles{Holder: holder, Title: r.script.Name(), Open: func(e filelist.Entry) (filelist.File, error) {
 		return os.Open(contents[e.SHA256].Path)
 	}}
-	if err := r.c.SendFiles(ctx, held, missing, 0, options); err != nil {
+	if err := r.Send(ctx, held, missing); err != nil {
 		return true, &advice{err, "The same command continues within a day. To free what has arrived: consort upload rm " + holder}
 	}
 	return true, nil
@@ -150,19 +119,18 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 	return nil
 }
 
-// checkSites fails if the job could wait for ever. A site needs a moment to report a new policy, so it asks several times.
+// checkSites fails if the job could wait for ever.
 func (r *scriptRun) checkSites(ctx context.Context) error {
-	const patience, gap = 3 * time.Second, 500 * time.Millisecond
 	trial := r.job
 	trial.Fields = slices.Concat(trial.Fields, r.script.Rows.FirstResources())
 	mayRun := func(s userapi.SiteAnswer) bool {
 		return s.Accepts || slices.Contains([]string{"problem", "drain", "downtime"}, s.Rule)
 	}
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(sitePatience); ; {
 		answers, err := r.c.CheckScript(ctx, r.project.Bundle, trial)
 		switch {
 		case userapi.IsNotFound(err):
-			return errors.New("the server is too old to run scripts; ask its operator for an upgrade")
+			return errNoScripts
 		case err != nil:
 			return err
 		case r.flags.dryRun && r.output == jsonFormat:
@@ -171,7 +139,7 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 			return cmp.Or(r.printSiteAnswers(answers, ""), noSiteError(answers))
 		case len(answers.Sites) == 0 || slices.ContainsFunc(r.account.Sites, r.isAwaited) || slices.ContainsFunc(answers.Sites, mayRun):
 			return nil
-		case r.detach || time.Now().After(end) || retry.Sleep(ctx, gap) != nil:
+		case r.detach || time.Now().After(end) || retry.Sleep(ctx, siteGap) != nil:
 			return r.explainRefusals(ctx, answers)
 		}
 	}
@@ -191,11 +159,7 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 		}
 	}
 	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" && !ids.IsPersonal(s.Site) }) {
-		allow := "consort-agent allow --scripts --key " + r.key.Public()
-		if account, err := r.c.Account(ctx, ""); err == nil && !account.Anonymous {
-			allow += " --owners " + shellword.Quote(account.Name)
-		}
-		lines = append(lines, "The administrator of a site allows your scripts with: "+allow)
+		lines = append(lines, "The administrator of a site allows your scripts with: "+r.allowCommand(ctx))
 	}
 	text := strings.Join(append(lines, answers.Advice...), "\n")
 	isBuiltForOthers := func(s userapi.SiteAnswer) bool { return strings.HasPrefix(s.Needs, siteapi.FeaturePlatform("")) }

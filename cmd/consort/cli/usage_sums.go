@@ -94,20 +94,16 @@ func useCells(u *userapi.Use) []string {
 
 func (a *App) provFootprintCommand() *cobra.Command {
 	var alone bool
-	cmd := command("footprint JOB|JOB/RESULT|FILE", "Show the core hours, energy and CO2e behind a result",
+	cmd := command("footprint JOB|JOB/RESULT|FILE|sweep:NAME", "Show the core hours, energy and CO2e behind a result",
 		`Sum the core hours of all jobs from which a job, a result or a file on your disk was made, with their failed attempts.
 Each job counts once, and in full. Energy and CO2e are estimated from the factors that the sites stated.`,
 		"  consort prov footprint ./figure.png\n  consort prov footprint j01ke5nz --alone -o json",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			nodes, err := a.findNodes(ctx, c, args[0])
+			node, err := a.findStudy(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
-			node := nodes[max(0, slices.IndexFunc(nodes, func(id string) bool { return strings.HasPrefix(id, "ent:j") }))]
-			if len(nodes) > 1 {
-				a.notify("%d files have this content. This is the footprint of %s.", len(nodes), node)
-			}
-			f, err := c.Footprint(ctx, node, alone)
+			f, err := footprintOf(ctx, c, node, alone)
 			if err != nil {
 				return adviseNotFound(err, args[0])
 			}

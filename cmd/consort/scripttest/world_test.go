@@ -110,11 +110,15 @@ func newFederation(t *testing.T) *federation {
 	node := coordtest.New(t)
 	as := func(token string) *user { return newUser(t, "CONSORT_SERVER="+node.URL, "CONSORT_TOKEN="+token) }
 	f := &federation{node, as(coordtest.Alice), as(coordtest.Bob), as(coordtest.Operator), as("")}
-	f.operator.ok(`consort -q site add -o json rome | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
-		consort-agent enroll --server $CONSORT_SERVER --token-file - --batch local --dir ~/site`)
-	f.operator.serve("consort-agent run --config ~/site/agent.toml")
-	f.operator.until("consort site ls | grep -q online")
+	f.addSite("rome", "~/site")
 	return f
+}
+
+func (f *federation) addSite(name, dir string) {
+	f.operator.ok(`consort -q site add -o json ` + name + ` | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
+		consort-agent enroll --server $CONSORT_SERVER --token-file - --batch local --dir ` + dir)
+	f.operator.serve("consort-agent run --config " + dir + "/agent.toml")
+	f.operator.until("consort site ls | grep -q '" + name + ".*online'")
 }
 
 func (f *federation) allow(flags string) {

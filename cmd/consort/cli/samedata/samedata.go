@@ -127,6 +127,10 @@ func compareContents(x, y *source) (Result, error) {
 	switch {
 	case format != y.format():
 		return different("the files are of different kinds"), nil
+	case x.beginsWith(pngStart):
+		return comparePNG(x, y)
+	case x.isSVG():
+		return compareSVG(x, y)
 	case format == table.FITS:
 		return compareFITS(x, y)
 	case format == table.VOTable:

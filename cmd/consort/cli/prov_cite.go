@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/definition"
+	"consort/shared/flagvalue"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+func namesSweep(text string) bool { return strings.HasPrefix(text, definition.SweepScheme) }
+
+// findStudy returns the identifier of the job, result or sweep that the user has named. For a file on disk, it is that
+// of a result with its content.
+func (a *App) findStudy(ctx context.Context, c *userapi.Client, text string) (string, error) {
+	nodes, err := a.findNodes(ctx, c, text)
+	if err != nil {
+		return "", err
+	}
+	node := nodes[max(0, slices.IndexFunc(nodes, func(id string) bool { return strings.HasPrefix(id, "ent:j") }))]
+	if len(nodes) > 1 {
+		a.notify("%d files have this content. This is about %s.", len(nodes), node)
+	}
+	return node, nil
+}
+
+func (a *App) provCiteCommand() *cobra.Command {
+	var bibtex bool
+	cmd := command("cite JOB|FILE|sweep:NAME", "Print a paragraph and references for a paper",
+		`Print a paragraph for the methods of a paper: every code behind a result with its version and what its author asks you
+to cite, the addresses of inputs, the sites, the core hours, and the footprint where it is known.
+
+With --bibtex, print the entries instead. An entry has only what the definition states, so a paper has only its DOI or
+bibcode; ADS has the rest.`,
+		"  consort prov cite ./figure3.pdf\n  consort prov cite sweep:scan --bibtex >>software.bib",
+		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+			id, err := a.findStudy(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			s, err := c.Study(ctx, id)
+			if err != nil {
+				return err
+			}
+			if a.warnAll(s.Warnings); !s.Expires.IsZero() {
+				a.notify("Warning: the first files behind it expire on %s UTC. Keep all longer with: consort prov keep %s",
+					timeText(s.Expires), a.system.quote(args[0]))
+			}
+			text := s.Methods + "\n"
+			if a.output == jsonFormat {
+				return a.printJSON(s)
+			} else if bibtex {
+				text = s.BibTeX
+			}
+			_, err = io.WriteString(a.Out, safeText(text))
+			return err
+		}))
+	cmd.Flags().BoolVar(&bibtex, "bibtex", false, "print entries of BibTeX")
+	cmd.ValidArgsFunction = a.completeJobs()
+	return cmd
+}
+
+func (a *App) provKeepCommand() *cobra.Command {
+	var days int
+	var k userapi.KeepStudy
+	var cmd *cobra.Command
+	cmd = command("keep JOB|FILE|sweep:NAME", "Keep all files behind a result longer",
+		`Keep the inputs and results of a job, and of all jobs behind it, for some days from now, or as long as their codes
+allow. Say what they use of your quota. Files that are kept longer already stay so.`,
+		"  consort prov keep ./figure3.pdf\n  consort prov keep j01ke5nz --days 90 --dry-run",
+		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) (err error) {
+			if k.Until = time.Now().AddDate(0, 0, days); days < 1 || days > maxKeepDays {
+				return usageError(cmd, "--days must be 1 to %d", maxKeepDays)
+			}
+			if k.ID, err = a.findStudy(ctx, c, args[0]); err != nil {
+				return err
+			}
+			kept, err := c.KeepStudy(ctx, k)
+			if err != nil {
+				return err
+			}
+			if a.warnAll(kept.Warnings); a.output == jsonFormat {
+				return a.printJSON(kept)
+			}
+			text := "Changed " + study.Count(kept.Changed, "job") + "."
+			if k.DryRun {
+				text = "It would change " + study.Count(kept.Changed, "job") + "."
+			}
+			if !kept.Expires.IsZero() {
+				text += " The first files expire on " + timeText(kept.Expires) + " UTC."
+			}
+			_, err = fmt.Fprintf(a.Out, "%s\n%s\n", text, study.CostText(kept.Bytes, kept.LimitBytes))
+			return err
+		}))
+	cmd.Flags().Var(flagvalue.Whole(&days, 365), "days", "`number` of days from now")
+	cmd.Flags().BoolVar(&k.DryRun, "dry-run", false, "only say what it would cost")
+	cmd.ValidArgsFunction = a.completeJobs()
+	return cmd
+}

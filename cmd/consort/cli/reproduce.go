@@ -1,0 +1,280 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/flagvalue"
+	"consort/shared/ids"
+	"consort/shared/rocrate"
+	"consort/shared/study"
+	"consort/shared/usagetext"
+	"consort/shared/usertext"
+)
+
+// exitIncomplete is the status of "consort reproduce" if nothing is wrong, but not all could be tried.
+const exitIncomplete = 3
+
+const reproduceHelp = `Run the steps of a crate again, and compare their results with the recorded ones. The crate is a zip file or its folder,
+as "consort prov export JOB --format rocrate --depth all --data" has written it.
+
+The command checks the crate, shows what would run where, and asks. The steps run as sweeps of your own scripts, each with
+the new results of those before it. After an interruption, the same command continues. The new results of the last step
+come into a folder.
+
+A crate is a stranger's program. So it runs only in a sandbox that has no network and none of your files, as that of
+"consort dev". Any other site needs --site, and runs it like any of your scripts: read its codes first.
+
+--check needs no server. It shows that the crate is consistent, not who has made it.
+
+Exit status: 0 nothing differs; 1 a step differs, or the crate is not consistent; 3 nothing differs, but some jobs could
+not run, or with --check have no signature.`
+
+// reproduction is one "consort reproduce".
+type reproduction struct {
+	scriptServer
+	cmd        *cobra.Command
+	run        reproduce.Run
+	inputs     []string
+	dir        string
+	duration   string
+	check, yes bool
+}
+
+func (a *App) reproduceCommand() *cobra.Command {
+	r := &reproduction{scriptServer: scriptServer{App: a}}
+	r.cmd = command("reproduce CRATE", "Make the results of a crate again", reproduceHelp,
+		"  consort reproduce figure3.crate.zip\n  consort reproduce figure3.crate.zip --rows 3 --yes\n"+
+			"  consort reproduce --check figure3.crate.zip",
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error { return r.start(cmd.Context(), args[0]) })
+	flags := r.cmd.Flags()
+	flags.BoolVar(&r.check, "check", false, "only check the crate, and print the keys of its sites")
+	flags.BoolVarP(&r.yes, "yes", "y", false, "do not ask")
+	flags.Var(flagvalue.Whole(&r.run.Rows, 0), "rows", "run only this `number` of rows of each sweep")
+	flags.StringSliceVar(&r.run.Settings.Sites, "site", nil, "trust the crate, and run it at this `site`, even if that has no sandbox")
+	flags.BoolVar(&r.run.As.Unconfined, "unconfined", false, "with --site: no isolation, and the codes keep the network")
+	flags.StringArrayVar(&r.inputs, "input", nil, "take files that the crate lacks from this file or `folder`; repeatable")
+	flags.StringVarP(&r.dir, "dir", "d", "", "`folder` for the results of the last step (default CRATE-reproduced)")
+	flags.StringVar(&r.run.Name, "name", "", "`name` with which those of the sweeps begin; another one begins anew")
+	flags.String("cores", "", "`number` of cores for each task, in place of the recorded one")
+	flags.String("memory", "", "likewise the `size` of the memory")
+	flags.String("scratch", "", "likewise the `size` of the free disk space")
+	flags.StringVar(&r.duration, "duration", "", "likewise the run limit, a `time` such as 4h")
+	return r.cmd
+}
+
+func (r *reproduction) readFlags() error {
+	const maxName = 30
+	run := &r.run
+	switch run.As.Trusted = len(run.Settings.Sites) > 0; {
+	case r.cmd.Flags().Changed("rows") && run.Rows < 1:
+		return usageError(r.cmd, "--rows must be 1 or more")
+	case run.As.Unconfined && !run.As.Trusted:
+		return usageError(r.cmd, "--unconfined needs --site")
+	case r.cmd.Flags().Changed("site") && (!run.As.Trusted || slices.Contains(run.Settings.Sites, "")):
+		return usageError(r.cmd, "--site needs the name of a site")
+	case run.Name != "" && (!ids.ValidSweepName(run.Name) || len(run.Name) > maxName):
+		return usageError(r.cmd, `--name must have at most %d letters, digits or "._+-"`, maxName)
+	}
+	run.Resources = map[string]string{}
+	for _, key := range []string{"cores", "memory", "scratch"} {
+		run.Resources[definition.ResourcePrefix+key] = r.cmd.Flag(key).Value.String()
+	}
+	var limit time.Duration
+	err := flagDuration(r.cmd, "duration", r.duration, &limit)
+	if limit > 0 {
+		run.Settings.RunLimit = new(max(1, int64(limit.Seconds())))
+	}
+	return err
+}
+
+func (r *reproduction) start(ctx context.Context, name string) (err error) {
+	if err := r.readFlags(); err != nil {
+		return err
+	}
+	if r.run.Crate, err = rocrate.Open(name); err != nil {
+		return errors.New(ofStranger(err.Error()))
+	}
+	defer r.run.Crate.Close()
+	report, err := r.run.Crate.Check(ctx)
+	if err != nil {
+		return cmp.Or(ctx.Err(), fmt.Errorf("%s is not consistent: %s", name, ofStranger(err.Error())))
+	}
+	if r.sayCheck(name, report); r.check {
+		return r.endCheck(report)
+	}
+	if r.c, err = r.client(); err != nil {
+		return err
+	}
+	defer r.c.Close()
+	if r.key, _, err = r.OpenKey(); err != nil {
+		return err
+	}
+	run := &r.run
+	if run.Files, err = reproduce.NewFiles(ctx, r.inputs); err != nil {
+		return err
+	}
+	defer run.Files.Close()
+	run.Client, run.Server, run.Notef, run.As.Key = r.c, &r.scriptServer, r.notifyLine, r.key.Public()
+	run.Name = cmp.Or(run.Name, "re-"+filelist.Hash(fmt.Append(nil, report.SHA256, run.As, run.Settings.Sites, run.Resources["resource_cores"]))[:10])
+	whole, _ := filepath.Abs(name) // it was opened
+	r.dir = cmp.Or(r.dir, strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")+"-reproduced")
+	if err := run.Plan(ctx); err != nil {
+		return err
+	}
+	if err := r.agree(ctx); err != nil {
+		return err
+	}
+	return r.runSteps(ctx)
+}
+
+// ofStranger makes one line of limited length of a text from a crate.
+func ofStranger(text string) string { return safeLine(usertext.Shorten(text, 1000)) }
+
+// say prints a line of the report. With JSON, it is a message.
+func (r *reproduction) say(format string, args ...any) {
+	to := r.Out
+	if r.output == jsonFormat {
+		to = r.Err
+	}
+	fmt.Fprintln(to, ofStranger(fmt.Sprintf(format, args...)))
+}
+
+func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
+	const most = 100
+	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
+	r.say("%s is consistent: %s, %s, %s. That does not show who has made it.", name,
+		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
+	for _, key := range keys {
+		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
+	}
+	for _, text := range crate.LeftOut[:min(len(crate.LeftOut), most)] {
+		r.say("Its maker has left out: %s", text)
+	}
+	for _, text := range crate.Warnings[:min(len(crate.Warnings), most)] {
+		r.say("Its maker was warned: %s", text)
+	}
+	if report.Foreign != nil {
+		r.say("Warning: these files are no part of it, and are not checked: %s", ownscript.Some(report.Foreign))
+	}
+	if report.ByOld > 0 {
+		r.say("Warning: for %s, an older agent has signed only the values in the command.", study.Count(report.ByOld, "job"))
+	}
+	if report.Unsigned > 0 {
+		r.say("Warning: it has no signature for %s, whose values and results anybody can have changed.", study.Count(report.Unsigned, "job"))
+	}
+}
+
+func (r *reproduction) endCheck(report *rocrate.Report) (err error) {
+	if r.output == jsonFormat {
+		err = r.printJSON(report)
+	}
+	if err == nil && report.Unsigned > 0 {
+		return &statusError{status: exitIncomplete}
+	}
+	return err
+}
+
+// agree shows the plan, and asks.
+func (r *reproduction) agree(ctx context.Context) error {
+	account, err := r.c.Account(ctx, "")
+	if err != nil {
+		return err
+	}
+	crate, planned, sites := r.run.Crate, 0, []string{}
+	r.say("")
+	for _, code := range crate.Codes {
+		r.say("Code %s (%.12s): %s", study.CodeName(code.Ref), code.Digest, cmp.Or(code.Command, code.Title))
+		r.say("  software: %s", r.run.Software(code.Ref))
+	}
+	for i, step := range r.run.Steps {
+		planned, sites = planned+step.Planned, append(sites, step.Sites...)
+		r.say("Step %d, %s: %d of %s can run.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
+		for _, text := range step.Obstacles {
+			r.say("  cannot run: %s", text)
+		}
+	}
+	if r.lacksIsolation {
+		r.say(`"consort dev" has such a sandbox if bubblewrap is installed. If you trust the crate, name a site with --site.`)
+	}
+	if r.lacksKey {
+		r.say("The administrator of a site allows your scripts with: %s", r.allowCommand(ctx))
+	}
+	if planned == 0 {
+		return &statusError{status: exitIncomplete, message: "no job can run; nothing was started"}
+	}
+	how := "in a sandbox, without a network and without your files"
+	if slices.ContainsFunc(sites, ids.IsPersonal) {
+		how = "under YOUR OWN ACCOUNT there, where they can read and change all your files"
+	} else if r.run.As.Unconfined {
+		how = "under the account of the site's agent, WITHOUT ISOLATION"
+	} else if r.run.As.Trusted {
+		how = "under the account of the site's agent, and WITHOUT ISOLATION unless that site has a sandbox"
+	}
+	r.say("By the crate, all its jobs took %s core hours.", usagetext.Hours(crate.Footprint.Total.CoreHours))
+	r.say("They would run as scripts of %s at %s, %s.", cmp.Or(account.Name, "anonymous"),
+		strings.Join(slices.Compact(slices.Sorted(slices.Values(sites))), ", "), how)
+	if !r.yes && !r.agrees(ctx, "Run "+study.Count(planned, "job")+"?") {
+		return cmp.Or[error](ctx.Err(), &advice{errors.New("not confirmed; nothing was started"), "In a script, use --yes."})
+	}
+	return r.run.FetchPackages(ctx)
+}
+
+func (r *reproduction) runSteps(ctx context.Context) error {
+	for i := range r.run.Steps {
+		if err := r.run.RunStep(ctx, i); err != nil {
+			r.sayVerdicts(r.run.Steps[:i])
+			return &advice{fmt.Errorf("step %d: %w", i+1, err), "The same command continues. The names of its sweeps begin with " + r.run.Name + "."}
+		}
+	}
+	status := r.sayVerdicts(r.run.Steps)
+	saved, err := r.run.Save(ctx, r.dir)
+	if err == nil && saved > 0 {
+		r.say("The last step has made %s: see %s", study.Count(saved, "file"), r.dir)
+	}
+	if r.output == jsonFormat {
+		err = errors.Join(err, r.printJSON(map[string]any{"same": status == nil, "steps": r.run.Steps}))
+	}
+	return cmp.Or(err, status)
+}
+
+func (r *reproduction) sayVerdicts(steps []*reproduce.Step) error {
+	var differs, incomplete error
+	r.say("")
+	for i, s := range steps {
+		counts := fmt.Sprintf("%d of %s ran", s.Identical+s.SameData+s.Different, study.Count(s.Jobs, "job"))
+		if s.Jobs > 1 && s.SameData+s.Different > 0 {
+			counts += fmt.Sprintf(": %d identical, %d the same data, %d different", s.Identical, s.SameData, s.Different)
+		}
+		if r.say("Step %d, %s: %s (%s)", i+1, s.Title, s.Word, counts); s.Example != "" {
+			r.say("  %s", s.Example)
+		}
+		if s.Largest != "" {
+			r.say("  largest difference of numbers: %s", s.Largest)
+		}
+		for _, text := range s.Obstacles {
+			incomplete = &statusError{status: exitIncomplete, message: "nothing differs, but not all jobs could run"}
+			r.say("  not run: %s", text)
+		}
+		if s.Different > 0 && differs == nil {
+			differs = fmt.Errorf("the first step that differs is %d, the %s", i+1, ofStranger(s.Title))
+			for _, text := range s.Circumstances {
+				r.say("  %s", text)
+			}
+		}
+	}
+	return cmp.Or(differs, incomplete)
+}

@@ -1,0 +1,326 @@
+package reproduce
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"consort/shared/definition"
+	"consort/shared/packages"
+	"consort/shared/packages/solve"
+	"consort/shared/rocrate"
+	"consort/shared/setting"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+// Server is what the command line does alike for "consort run".
+type Server interface {
+	// Sites returns those that would run a job, or else why none would.
+	Sites(context.Context, *definition.Bundle, userapi.Submission) (names []string, whyNone string, _ error)
+	// Store sends a script with its packages, and returns name@version.
+	Store(context.Context, *solve.Project) (string, error)
+	Sign(ctx context.Context, ref, digest string, requests []string) error
+	Send(context.Context, userapi.HeldFiles, []userapi.SweepFile) error
+	Wait(ctx context.Context, sweep string) error
+}
+
+// Run is one reproduction of a crate that has passed its check.
+type Run struct {
+	Crate     *rocrate.Archive
+	Files     *Files
+	Client    *userapi.Client
+	Server    Server
+	Notef     func(string, ...any)
+	As        definition.Reproduction
+	Name      string            // with which the names of its sweeps begin
+	Rows      int               // of each sweep; 0: all
+	Resources map[string]string // in place of the recorded ones, by their fields
+	Settings  setting.Values
+
+	Steps []*Step
+
+	codes    map[string]*code
+	willRun  map[string]bool // by job
+	willMake map[string]bool // by SHA-256
+	results  study.Results   // the new ones, by the recorded jobs
+	returned map[string][]study.Cell
+	makers   map[string]string // the jobs of the new results that the crate lacks, by SHA-256
+	last     []lastFile
+}
+
+// code is a definition of the crate as a script of the user.
+type code struct {
+	project  *solve.Project
+	obstacle string
+	sites    map[string]siteChoice // by the request for resources
+}
+
+type siteChoice struct {
+	names   []string
+	whyNone string
+}
+
+// Step is the plan for a step of the crate, and later its verdict.
+type Step struct {
+	Title     string   `json:"step"`
+	Jobs      int      `json:"jobs"`
+	Planned   int      `json:"planned"`
+	Sites     []string `json:"sites,omitempty"`
+	Obstacles []string `json:"obstacles,omitempty"` // why jobs cannot run
+	Sweeps    []string `json:"sweeps,omitempty"`
+	Verdict
+}
+
+// Plan sets Steps, and says what a user must know about the codes. It changes nothing at the server.
+func (r *Run) Plan(ctx context.Context) error {
+	r.codes, r.willRun, r.willMake = map[string]*code{}, map[string]bool{}, map[string]bool{}
+	r.results, r.returned, r.makers = study.Results{}, map[string][]study.Cell{}, map[string]string{}
+	for _, c := range r.Crate.Codes {
+		r.codes[c.Ref] = r.newCode(c.Ref)
+	}
+	sample, err := r.sample()
+	for i := 0; i < len(r.Crate.Steps) && err == nil; i++ {
+		err = r.planStep(ctx, i, sample)
+	}
+	return err
+}
+
+func (r *Run) has(sha string) bool { return r.Crate.Has(sha) || r.Files.paths[sha] != "" }
+
+func (r *Run) newCode(ref string) *code {
+	source, name := r.Crate.Source(ref), study.CodeName(ref)
+	if source == nil {
+		return &code{obstacle: "the crate lacks the source of " + name}
+	}
+	if used := whatOfSite(source.Definition); used != "" {
+		return &code{obstacle: name + " has used what only its owner's site has (" + used + ")"}
+	}
+	for _, f := range source.Folder.Contents() {
+		if !r.has(f.SHA256) {
+			return &code{obstacle: "the crate lacks files of the folder of " + name + ", such as " + f.Path + " (--input)"}
+		}
+	}
+	b, err := ownBundle(source.Bundle, r.As)
+	if err != nil {
+		return &code{obstacle: fmt.Sprintf("%s cannot become a script: %.300s", name, err)}
+	}
+	project := &solve.Project{Dir: r.Files.dir, Bundle: b, Note: func(text string) { r.Notef("%s", text) }}
+	return &code{project: project, sites: map[string]siteChoice{}}
+}
+
+// Software says from where a code gets its programs.
+func (r *Run) Software(ref string) string {
+	if r.Crate.Source(ref) == nil {
+		return "not known"
+	}
+	d, texts := r.Crate.Source(ref).Definition, []string{}
+	switch missing := slices.DeleteFunc(d.Lock.All(), func(p packages.Package) bool { return r.has(p.SHA256) }); {
+	case d.Lock == nil:
+		texts = append(texts, "no packages, so it gets the programs that the site has")
+	case len(missing) > 0:
+		texts = append(texts, packages.Count(missing)+" from your channels")
+	default:
+		texts = append(texts, packages.Count(d.Lock.All())+" from the crate")
+	}
+	for _, s := range d.Software {
+		texts = append(texts, strings.TrimSpace("the site's own "+s.Name+" "+s.Version))
+	}
+	if d.Limits.Network && !r.As.Unconfined {
+		texts = append(texts, "it asks for a network, and gets none without --site and --unconfined")
+	}
+	return strings.Join(texts, "; ")
+}
+
+// sample chooses Rows jobs of each step: first those that the chosen rows of later sweeps use, then one of each version,
+// and then others at equal distances. It returns nil for all.
+func (r *Run) sample() (map[string]bool, error) {
+	if r.Rows == 0 {
+		return nil, nil
+	}
+	chosen, used := map[string]bool{}, map[string]bool{}
+	for step, about := range slices.Backward(r.Crate.Steps) {
+		var all, first, ofVersions []string
+		sources, versions := map[string][]string{}, map[string]bool{}
+		for j, err := range r.Crate.Jobs(step) {
+			if err != nil {
+				return nil, err
+			}
+			if all = append(all, j.ID); used[j.ID] {
+				first = append(first, j.ID)
+			} else if !versions[j.Code] {
+				ofVersions = append(ofVersions, j.ID)
+			}
+			versions[j.Code] = true
+			for _, in := range j.Inputs {
+				if about.Sweep != "" && len(in.From) == 1 {
+					sources[j.ID] = append(sources[j.ID], in.From[0].Job)
+				}
+			}
+		}
+		left := min(r.Rows, len(all))
+		first = append(first, ofVersions...)
+		for i := range left {
+			first = append(first, all[i*(len(all)-1)/max(1, left-1)])
+		}
+		for _, id := range first {
+			if left > 0 && !chosen[id] {
+				chosen[id], left = true, left-1
+				for _, source := range sources[id] {
+					used[source] = true
+				}
+			}
+		}
+	}
+	return chosen, nil
+}
+
+func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error {
+	about := &r.Crate.Steps[i]
+	step, sites := &Step{Title: study.Title(about), Jobs: about.Jobs, Verdict: Verdict{Word: notRun}}, map[string]bool{}
+	var obstacles tally
+	var made []string
+	for j, err := range r.Crate.Jobs(i) {
+		if err != nil {
+			return err
+		} else if sample != nil && !sample[j.ID] {
+			continue
+		}
+		choice := siteChoice{whyNone: cmp.Or(r.codes[j.Code].obstacle, r.obstacle(j))}
+		if choice.whyNone == "" {
+			if choice, err = r.chooseSites(ctx, j); err != nil {
+				return err
+			}
+		}
+		if choice.whyNone != "" {
+			obstacles.add(choice.whyNone, rowText(about, j))
+			continue
+		}
+		r.willRun[j.ID], step.Planned = true, step.Planned+1
+		for _, name := range choice.names {
+			sites[name] = true
+		}
+		for _, f := range study.Manifest(j) {
+			made = append(made, f.SHA256)
+		}
+	}
+	for _, sha := range made {
+		if !r.has(sha) {
+			r.willMake[sha] = true
+		}
+	}
+	step.Sites, step.Obstacles, r.Steps = slices.Sorted(maps.Keys(sites)), obstacles.lines(), append(r.Steps, step)
+	return nil
+}
+
+func rowText(step *userapi.Step, j *userapi.JobRecord) string {
+	if step.Sweep == "" {
+		return ""
+	}
+	return "row " + j.Row
+}
+
+// obstacle returns why the values or the inputs of a job do not let it run again, or "".
+func (r *Run) obstacle(j *userapi.JobRecord) string {
+	source := r.Crate.Source(j.Code)
+	if source == nil || j.Redacted {
+		return "a value had a key in a URL"
+	}
+	for _, p := range slices.Concat(j.Values, j.Defaults) {
+		in := source.Definition.Input(p.Name)
+		isFile := func(text string) bool {
+			return in != nil && (!in.IsText(in.ParseReference(text)) || strings.HasPrefix(text, "@"))
+		}
+		if p.Secret {
+			return "it needs the secret " + p.Name
+		} else if source.Definition.ParameterOfValue(p.Name) == nil || slices.ContainsFunc(p.Values, isFile) {
+			return "its code cannot take the value of " + p.Name
+		}
+	}
+	for _, in := range j.Inputs {
+		if source.Definition.Input(in.Name) == nil {
+			return "its code has no input " + in.Name
+		} else if in.Sweep == "" && len(in.From) > 0 && r.willRun[in.From[0].Job] {
+			continue
+		}
+		files, err := study.Results(nil).Input(&in)
+		if err != nil {
+			return err.Error()
+		}
+		for _, f := range files {
+			if f.SHA256 != "" && !r.has(f.SHA256) && !r.willMake[f.SHA256] {
+				return "the crate lacks its input " + strings.TrimSpace(in.Name+" "+in.URL) + " (--input)"
+			}
+		}
+	}
+	return ""
+}
+
+// request returns the resources and settings of a job.
+func (r *Run) request(j *userapi.JobRecord) userapi.Submission {
+	s, had := userapi.Submission{Settings: r.Settings}, j.Resources
+	amounts := definition.Resources{
+		Nodes: max(1, had.Nodes), Tasks: had.TotalTasks(), Cores: max(1, had.Cores), GPUs: had.GPUs,
+		MemoryBytes: max(1<<20, had.MemoryBytes), ScratchBytes: had.ScratchBytes,
+	}
+	for _, kind := range definition.ResourceKinds {
+		isImplied := kind.Key == "tasks" && amounts.Tasks > r.codes[j.Code].project.Bundle.Definition.Limits.Tasks.Max
+		if !isImplied {
+			s.Fields = append(s.Fields, userapi.Field{Name: kind.Field(), Value: cmp.Or(r.Resources[kind.Field()], kind.Text(amounts))})
+		}
+	}
+	s.Settings.RunLimit = cmp.Or(r.Settings.RunLimit, &j.RunLimit)
+	return s
+}
+
+func (r *Run) chooseSites(ctx context.Context, j *userapi.JobRecord) (_ siteChoice, err error) {
+	c, asked := r.codes[j.Code], r.request(j)
+	key := fmt.Sprint(asked.Fields, *asked.Settings.RunLimit)
+	choice, isKnown := c.sites[key]
+	if !isKnown {
+		choice.names, choice.whyNone, err = r.Server.Sites(ctx, c.project.Bundle, asked)
+		c.sites[key] = choice
+	}
+	return choice, err
+}
+
+// FetchPackages brings those that the server lacks to this machine, so that no step fails for them later.
+func (r *Run) FetchPackages(ctx context.Context) error {
+	for _, about := range r.Crate.Codes {
+		c := r.codes[about.Ref]
+		isUsed := slices.ContainsFunc(slices.Collect(maps.Values(c.sites)), func(s siteChoice) bool { return s.names != nil })
+		if !isUsed || c.project.Bundle.Definition.Lock == nil {
+			continue
+		}
+		missing, err := r.Client.MissingPackages(ctx, c.project.Bundle.Definition)
+		err = cmp.Or(err, c.project.ForLock())
+		for i := 0; i < len(missing) && err == nil; i++ {
+			err = r.keepPackage(c.project, missing[i])
+		}
+		if err == nil {
+			err = c.project.Fetch(ctx, missing, nil)
+		}
+		if err != nil {
+			text, _, _ := strings.Cut(err.Error(), "; to use what is available")
+			return cmp.Or(ctx.Err(), fmt.Errorf("the packages of %s: %s\nNothing was started. A crate that was written with "+
+				"--packages needs no channel", study.CodeName(about.Ref), text))
+		}
+	}
+	return nil
+}
+
+func (r *Run) keepPackage(project *solve.Project, p packages.Package) error {
+	if !r.has(p.SHA256) {
+		return nil
+	}
+	f, err := r.open(p.SHA256)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return project.Keep(&p, io.NewSectionReader(f, 0, p.Size))
+}

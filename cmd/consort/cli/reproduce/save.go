@@ -1,0 +1,85 @@
+package reproduce
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"consort/shared/userapi"
+)
+
+// lastFile is a result of the last step.
+type lastFile struct {
+	userapi.StudyFile
+	place string
+}
+
+// Save writes the new results of the last step into a folder, and returns their number. A stranger has chosen their
+// names, so they replace no file, and none is hidden or executable.
+func (r *Run) Save(ctx context.Context, dir string) (int, error) {
+	if len(r.last) == 0 {
+		return 0, nil
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return 0, err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return 0, err
+	}
+	defer root.Close()
+	var asked []userapi.StudyFile
+	var names []string
+	var renamed tally
+	for _, f := range r.last {
+		usual := path.Clean(f.place)
+		name := strings.ReplaceAll("/"+usual, "/.", "/~.")[1:]
+		if sum, exists := hashIn(root, name); exists && sum != f.SHA256 {
+			name = strings.TrimSuffix(name, path.Ext(name)) + "." + f.Job + path.Ext(name)
+		}
+		if name != usual {
+			renamed.add("Saved under another name, because its own is taken or hidden", name)
+		}
+		if sum, _ := hashIn(root, name); sum != f.SHA256 {
+			asked, names = append(asked, f.StudyFile), append(names, name)
+		}
+	}
+	for _, line := range renamed.lines() {
+		r.Notef("%s", line)
+	}
+	return len(r.last), readFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
+		return saveFile(root, names[i], asked[i].SHA256, from)
+	})
+}
+
+func hashIn(root *os.Root, name string) (sha string, exists bool) {
+	sum := sha256.New()
+	if info, err := root.Lstat(name); err != nil || !info.Mode().IsRegular() {
+		return "", !errors.Is(err, fs.ErrNotExist)
+	}
+	_ = copyFrom(sum, func() (io.ReadCloser, error) { return root.Open(name) }) // then it counts as another file
+	return fmt.Sprintf("%x", sum.Sum(nil)), true
+}
+
+func saveFile(root *os.Root, name, sha string, from io.Reader) error {
+	if err := root.MkdirAll(path.Dir(name), 0o777); err != nil {
+		return err
+	}
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	_, err = io.Copy(io.MultiWriter(f, sum), from)
+	if err = cmp.Or(err, f.Close()); err != nil || fmt.Sprintf("%x", sum.Sum(nil)) != sha {
+		return errors.Join(cmp.Or(err, errors.New(name+" was damaged on its way from the server")), root.Remove(name))
+	}
+	return nil
+}

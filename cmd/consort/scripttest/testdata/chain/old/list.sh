@@ -1,0 +1,2 @@
+#!/bin/sh
+grep -r . rows | sort >list

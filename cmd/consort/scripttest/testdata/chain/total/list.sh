@@ -1,0 +1,2 @@
+#!/bin/sh
+(find in && grep -r . in) | sort >list
