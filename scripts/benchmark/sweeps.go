@@ -113,15 +113,21 @@ func measureSweeps(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 
-	sizes := fmt.Sprintf(", %s rows; against %s", count(many.rows), count(few.rows))
-	for _, name := range many.times.names {
-		addMultiple(&b.table, name+sizes, many.times.median(name), few.times.median(name), ms)
-	}
-	for _, name := range many.bytes.names {
-		addMultiple(&b.table, name+sizes, many.bytes.median(name), few.bytes.median(name), mib)
-	}
+	sizes := many.compareWith(few)
 	addMultiple(&b.table, "page of a sweep"+sizes, many.pages.quantile(0.5), few.pages.quantile(0.5), ms)
 	return nil
+}
+
+// compareWith adds all figures, and returns the text that names both sizes.
+func (s *sweepBench) compareWith(few *sweepBench) string {
+	sizes := fmt.Sprintf(", %s rows; against %s", count(s.rows), count(few.rows))
+	for _, name := range s.times.names {
+		addMultiple(&s.bench.table, name+sizes, s.times.median(name), few.times.median(name), ms)
+	}
+	for _, name := range s.bytes.names {
+		addMultiple(&s.bench.table, name+sizes, s.bytes.median(name), few.bytes.median(name), mib)
+	}
+	return sizes
 }
 
 func (s *sweepBench) start() error {

@@ -94,10 +94,13 @@ func (c *contract) useProvenance(first userapi.Job) {
 	for _, path := range []string{
 		"lineage?direction=both&id=" + file, "users?id=" + file, "content/" + first.Results[0].SHA256, "jobs?definition=trial",
 		"computed?job=" + second, "diff?a=" + first.ID + "&b=" + second, "verify/" + second, "impact?id=" + file,
-		"retractions",
+		"retractions", "study?id=" + second, "study/jobs?id=" + second,
 	} {
 		c.call(200, "GET /provenance/"+path, "")
 	}
+	c.call(200, "POST /provenance/study/keep", `{"id":"`+second+`","until":"2100-01-01T00:00:00Z"}`)
+	c.call(200, "POST /provenance/study/files",
+		fmt.Sprintf(`{"files":[{"job":%q,"sha256":%q,"size":%d}]}`, first.ID, first.Results[0].SHA256, first.Results[0].Size))
 	for _, format := range []string{"json", "xml", "n", "ttl", "jsonld", "svg", "rocrate"} {
 		c.call(200, "GET /jobs/"+second+"/provenance?format="+format, "")
 	}
