@@ -628,8 +628,11 @@ func TestMissingCapabilities(t *testing.T) {
 			t.Errorf("%s: got %s: %s", what, j.Class, j.Message)
 		}
 	}
-	if s := w.c.Polls()[0].Capabilities; s.Nodes != 1 || s.GPUs != 0 || s.ScratchBytes <= 0 ||
-		!slices.Equal(s.Features, []string{"level 2", "level 3", "level 4", "level 5", "level 6", "level 7",
+	s := w.c.Polls()[0].Capabilities
+	// Whether jobs can be isolated depends on the machine.
+	features := slices.DeleteFunc(slices.Clone(s.Features), func(f string) bool { return f == siteapi.FeatureIsolation })
+	if s.Nodes != 1 || s.GPUs != 0 || s.ScratchBytes <= 0 ||
+		!slices.Equal(features, []string{"level 2", "level 3", "level 4", "level 5", "level 6", "level 7",
 			"level 8", "level 9", "level 10", siteapi.FeatureUnpack}) {
 		t.Errorf("the site says that it serves %+v", s)
 	}

@@ -26,7 +26,7 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 	if batchSystems[a.cfg.Batch.System].oneNode {
 		c.Nodes, c.GPUs = 1, part.NodeGPUs
 	}
-	if a.rt.CutsNetwork {
+	if a.rt.Isolates {
 		c.Features = append(c.Features, siteapi.FeatureIsolation)
 	}
 	if len(a.rt.Wrapper.MPI) > 0 {

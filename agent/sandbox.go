@@ -27,7 +27,7 @@ func (a *Agent) sandbox() *local.Sandbox {
 		a.logger.Warn(fmt.Sprintf("running jobs can read %s when it is replaced, because jobs need access to its folder; "+
 			"move it to a folder of its own", file))
 	}
-	a.rt.Sandboxed, a.rt.CutsNetwork = true, box.CutsNetwork()
+	a.rt.Sandboxed, a.rt.CutsNetwork, a.rt.Isolates = true, box.CutsNetwork(), box.Isolates()
 	return box
 }
 

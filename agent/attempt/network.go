@@ -33,5 +33,5 @@ func (a *Attempt) noteNetwork() {
 
 // isolates returns batch.Spec.Isolate.
 func (a *Attempt) isolates(d *definition.Definition) bool {
-	return d.NeedsIsolation() || d.WantsIsolation() && a.rt.CutsNetwork
+	return d.NeedsIsolation() || d.WantsIsolation() && a.rt.Isolates
 }

@@ -3,6 +3,7 @@ package local
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -14,12 +15,22 @@ var systemFolders = []string{
 	"/var/lib/texmf",
 }
 
+// ownProcesses makes the wrapper the first of all processes that a job sees. It stays the child of bubblewrap.
+var ownProcesses = []string{"--unshare-ipc", "--unshare-pid", "--as-pid-1", "--proc", "/proc"}
+
+// Isolates reports whether the sandbox supports batch.Spec.Isolate. Containers can forbid a new /proc.
+func (s *Sandbox) Isolates() bool { return s.isolates }
+
 // isolatingMounts replaces protectingMounts for the program of a stranger. Its root folder begins empty, so it has no
-// files of users, and no sockets of other programs.
-func (s *Sandbox) isolatingMounts(hasGPUs bool) []string {
-	all := []string{"--unshare-ipc", ownNetwork, "--ro-bind", "/proc", "/proc", "--dev", "/dev", "--dir", "/var/tmp"}
+// files of users, and no sockets of other programs. All temporary files are in tmp, so that none needs memory.
+func (s *Sandbox) isolatingMounts(tmp string, hasGPUs bool) []string {
+	all := slices.Concat(ownProcesses, []string{ownNetwork, "--dev", "/dev"})
 	if hasGPUs {
-		all = append(all, "--dev-bind", "/dev", "/dev", "--tmpfs", "/dev/shm", "--tmpfs", "/dev/pts")
+		devices, _ := filepath.Glob("/dev/nvidia*")
+		all = append(all, mounts("--dev-bind-try", append(devices, "/dev/dri", "/dev/kfd"))...)
+	}
+	for _, dir := range []string{"/tmp", "/var/tmp", "/dev/shm"} {
+		all = append(all, "--bind", tmp, dir)
 	}
 	for _, dir := range systemFolders {
 		if target, err := os.Readlink(dir); err == nil {

@@ -27,7 +27,7 @@ type Sandbox struct {
 	tmp     string   // folder that is private to each job; empty: none
 	exposed []string // secret files whose folder cannot be hidden
 
-	cutsNetwork bool
+	cutsNetwork, isolates bool
 }
 
 // CutsNetwork reports whether the sandbox supports batch.Spec.CutNetwork. Some machines forbid network namespaces.
@@ -59,7 +59,8 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 	if err := s.choosePaths(protected); err != nil {
 		return nil, err
 	}
-	if s.cutsNetwork = s.probe(ctx, protected, ownNetwork) == nil; s.cutsNetwork {
+	s.isolates = s.probe(ctx, protected, append([]string{ownNetwork}, ownProcesses...)...) == nil
+	if s.cutsNetwork = s.isolates || s.probe(ctx, protected, ownNetwork) == nil; s.cutsNetwork {
 		return s, nil
 	}
 	if err := s.probe(ctx, protected); err != nil {
@@ -190,6 +191,9 @@ func (s *Sandbox) command(job jobView, argv ...string) []string {
 	for _, dir := range slices.Concat(s.hidden, job.hidden) { // a file that is written there would vanish with the job
 		all = append(all, "--remount-ro", dir)
 	}
+	if job.root != nil {
+		all = append(all, "--remount-ro", "/dev", "--remount-ro", "/")
+	}
 	return slices.Concat(all, []string{"--"}, argv)
 }
 
@@ -218,7 +222,7 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 		job.options = []string{"--bind", spec.TmpDir, s.tmp}
 	}
 	if spec.Isolate {
-		job.root = s.isolatingMounts(spec.Resources.GPUs > 0)
+		job.root, job.options = s.isolatingMounts(spec.TmpDir, spec.Resources.GPUs > 0), nil
 		job.folders = outermost(append(job.folders, filepath.Dir(spec.WorkDir), spec.Dir)) // their paths may have links
 		job.data = slices.DeleteFunc(slices.Clone(job.data), func(dir string) bool {
 			return covers(systemFolders, dir) && len(linkFolders(dir)) > 0
