@@ -147,6 +147,9 @@ func (p Package) isValid() bool {
 			return false
 		}
 	}
+	if strings.Contains(p.Name+p.Version+p.Build, "/") || strings.Contains(p.Channel, "..") { // a solver would take a path
+		return false
+	}
 	return p.Name != "" && fileNames[p.Kind] != nil && fileNames[p.Kind].MatchString(p.File) &&
 		ids.ValidSHA256(p.SHA256) && p.Size > 0 && p.Size <= maxSize
 }
