@@ -214,7 +214,7 @@ func Features(d *definition.Definition, values definition.Values) []string {
 		all = append(all, siteapi.FeaturePlatform(d.Script.Platform))
 	}
 	for _, s := range d.Software {
-		if d.IsPrivate() && s.Name != "python" { // no administrator has looked whether the site has it
+		if (d.Script != nil || d.NeedsIsolation()) && s.Name != "python" { // no administrator has looked whether the site has it
 			all = append(all, siteapi.FeatureSoftware(s.Name))
 		}
 		if s.Image != "" {

@@ -39,7 +39,7 @@ func (s *Service) Keep(ctx context.Context, p auth.Principal, k userapi.KeepStud
 		return nil, err
 	}
 	if foreign > 0 {
-		w.warn("jobs that expire earlier, and that only their owners can keep: %d", foreign)
+		w.warn("jobs that expire earlier, and that you or your token may not change: %d", foreign)
 	}
 	if w.staying > 0 {
 		w.warn("results that are only at their sites, which delete them unless you download them: %d", w.staying)

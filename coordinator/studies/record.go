@@ -60,7 +60,7 @@ func (s *Service) read(v *state.View, p auth.Principal, id string) (*record, err
 		return nil, err
 	}
 	r := &record{service: s, caller: p, job: j, ran: j, JobRecord: userapi.JobRecord{
-		ID: j.Id, Row: j.Row, Owner: j.Owner, Code: j.Job.Definition + "@" + j.DefinitionVersion,
+		ID: j.Id, Row: study.WithoutKeys(j.Row), Owner: j.Owner, Code: j.Job.Definition + "@" + j.DefinitionVersion,
 		Unfinished: j.Results == nil || j.Incomplete, Expired: uws.Phase(j.Phase) == uws.Archived,
 	}}
 	for r.ran.ReusedFrom != "" && r.mayRead(v, r.ran.ReusedFrom) {
@@ -130,8 +130,11 @@ func (r *record) readInputs(v *state.View) error {
 		if in.Source == command.Input_URL {
 			r.addFetched(&made, n)
 		}
+		if study.HasKeys(made.FileName) {
+			made.FileName, r.Redacted = study.WithoutKeys(made.FileName), true
+		}
 		var places []int
-		for place, from := range r.sourcesOf(in, gathered) {
+		for place, from := range r.sourcesOf(&made, in, gathered) {
 			if r.mayRead(v, from.Job) {
 				made.From, places = append(made.From, from), append(places, place)
 			}
@@ -156,7 +159,7 @@ func (r *record) addFetched(in *userapi.RecordInput, n int) {
 	in.Private = in.Private || r.ran.HasKey(n)
 }
 
-func (r *record) sourcesOf(in *command.Input, gathered []*command.Input) (all []userapi.RecordSource) {
+func (r *record) sourcesOf(made *userapi.RecordInput, in *command.Input, gathered []*command.Input) (all []userapi.RecordSource) {
 	if in.FromJob != "" {
 		return []userapi.RecordSource{{Job: in.FromJob, Result: in.FromResult}}
 	}
@@ -164,7 +167,7 @@ func (r *record) sourcesOf(in *command.Input, gathered []*command.Input) (all []
 		return nil
 	}
 	if in.Folder == nil && !r.Expired {
-		if all, err := r.rowsOfTable(in); err == nil {
+		if all, err := r.rowsOfTable(made); err == nil {
 			return all
 		}
 	}
@@ -177,13 +180,14 @@ func (r *record) sourcesOf(in *command.Input, gathered []*command.Input) (all []
 }
 
 // rowsOfTable reads a table, because the state knows only those of its rows that had a file with values.
-func (r *record) rowsOfTable(in *command.Input) (all []userapi.RecordSource, _ error) {
-	f, err := r.service.Files.Open(in.Sha256)
+func (r *record) rowsOfTable(in *userapi.RecordInput) (all []userapi.RecordSource, _ error) {
+	f, err := r.service.Files.Open(in.SHA256)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	err = study.EditTable(io.Discard, f, func(row study.Row) error {
+		in.Private = in.Private || row.HasKeys()
 		if job := row.Cell("job"); row.Cell("phase") == string(uws.Completed) && ids.ValidJob(job) {
 			all = append(all, userapi.RecordSource{Job: strings.Clone(job)})
 		}
@@ -244,6 +248,9 @@ func (s *Service) listOf(j *jobs.Job, in *command.Input) (filelist.List, error) 
 func (r *record) addList(i int) error {
 	in := &r.Inputs[i]
 	list, err := r.service.listOf(r.job, r.inputs[i])
+	if slices.ContainsFunc(list, func(e filelist.Entry) bool { return study.HasKeys(e.Path) }) {
+		return nil
+	}
 	for _, e := range list {
 		in.Files = append(in.Files, userapi.RecordFile{Path: e.Path, SHA256: e.SHA256, Size: e.Size})
 	}
@@ -273,7 +280,7 @@ func (r *record) addSignature(v *state.View) error {
 		return nil // it has the command
 	}
 	f := fragments[i].Fragment
-	if text := strings.ReplaceAll(string(f.Payload), `\u0026`, "&"); study.WithoutKeys(text) != text {
+	if study.HasKeys(strings.ReplaceAll(string(f.Payload), `\u0026`, "&")) {
 		return nil
 	}
 	site, err := v.Site(fragments[i].Site)

@@ -1,6 +1,7 @@
 // Package studies describes all jobs behind a result, with each sweep as one step. It knows nothing of HTTP.
 //
 //	walk.go    finds the jobs and the steps
+//	copies.go  where the record ends at results that were sent again
 //	record.go  what a crate has of one job
 //	files.go   the content of the files that records name
 //	keep.go    keeps these files longer

@@ -39,6 +39,7 @@ type Study struct {
 	steps  map[string]*step
 	found  []*step
 	codes  map[string]userapi.StudyCode
+	sent   map[string]sentFile // by SHA-256
 	use    usage.Footprint
 
 	addresses, hidden, counted map[string]bool // counted has jobs whose use is summed, and hashes of inputs
@@ -62,7 +63,7 @@ func (s *Service) newStudy(p auth.Principal) *Study {
 	return &Study{
 		Study:   userapi.Study{Codes: []userapi.StudyCode{}},
 		Service: s, caller: p, stepBy: map[string]*step{}, steps: map[string]*step{}, codes: map[string]userapi.StudyCode{},
-		addresses: map[string]bool{}, hidden: map[string]bool{}, counted: map[string]bool{},
+		addresses: map[string]bool{}, hidden: map[string]bool{}, counted: map[string]bool{}, sent: map[string]sentFile{},
 	}
 }
 
@@ -98,7 +99,7 @@ func (w *Study) walk(ctx context.Context) error {
 				return err
 			}
 			memory = jobMemory + 20*len(r.Values) + 100*len(r.Inputs)
-			return cmp.Or(w.add(v, r), w.addCode(r), w.addUse(v, r))
+			return cmp.Or(w.add(v, r), w.addCode(r), w.addUse(v, r), w.noteUploads(r))
 		})
 		if err := cmp.Or(err, ctx.Err(), meter.From(ctx).Take(memory)); err != nil {
 			return err
@@ -111,7 +112,7 @@ func (w *Study) walk(ctx context.Context) error {
 	}
 	w.Addresses, w.Footprint = slices.Sorted(maps.Keys(w.addresses)), *w.use.View()
 	w.Methods, w.BibTeX = study.Methods(&w.Study), study.BibTeX(&w.Study)
-	return w.State.View(w.addWarnings)
+	return cmp.Or(w.State.View(w.addWarnings), w.State.View(w.warnOfCopies))
 }
 
 func (w *Study) add(v *state.View, r *record) error {
@@ -214,6 +215,7 @@ func (w *Study) addCode(r *record) error {
 		return nil
 	}
 	files, err := w.filesOfCode(d, r.job.Definition)
+	w.noteSent(r, files...)
 	for _, f := range files {
 		if !w.counted[f.SHA256] {
 			w.Bytes, w.counted[f.SHA256] = w.Bytes+f.Size, true
@@ -273,11 +275,11 @@ func (w *Study) findMissing(ctx context.Context, s *step) error {
 			replaced++
 		case isUsed:
 		case row.Phase != uws.Completed:
-			failed = append(failed, fmt.Sprintf("%s (%s)", sheet.Name(i), row.Phase))
+			failed = append(failed, fmt.Sprintf("%s (%s)", study.WithoutKeys(sheet.Name(i)), row.Phase))
 		case row.Job == "":
-			failed = append(failed, sheet.Name(i)+" (deleted)")
+			failed = append(failed, study.WithoutKeys(sheet.Name(i))+" (deleted)")
 		default:
-			others = append(others, sheet.Name(i)+" (not used)")
+			others = append(others, study.WithoutKeys(sheet.Name(i))+" (not used)")
 		}
 	}
 	s.Rows, s.Unused = sheet.Len(), len(failed)+len(others)
@@ -290,7 +292,7 @@ func (w *Study) findMissing(ctx context.Context, s *step) error {
 func (w *Study) warn(format string, args ...any) {
 	const most = 50
 	if len(w.Warnings) < most {
-		w.Warnings = append(w.Warnings, fmt.Sprintf(format, args...))
+		w.Warnings = append(w.Warnings, study.WithoutKeys(fmt.Sprintf(format, args...)))
 	} else if len(w.Warnings) == most {
 		w.Warnings = append(w.Warnings, "further warnings are left out")
 	}

@@ -64,7 +64,4 @@ func (l *lint) checkReproduction(d *Definition) {
 	if len(d.Aliases) > 0 || d.OwnSite().Name != "" || r.Unconfined && !r.Trusted {
 		l.add("reproduction", "cannot be used with aliases or script.site, and unconfined needs trusted")
 	}
-	if r.Trusted && d.Checkpoint != nil {
-		l.add("reproduction.trusted", "cannot be used with checkpoint, whose files are not signed")
-	}
 }

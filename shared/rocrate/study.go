@@ -12,6 +12,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/script"
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
@@ -19,11 +20,12 @@ import (
 // compares them, so a change of either, or of the paths, needs a new format.
 const StudyFormat = 1
 
-// Limits of one line of JSON. Its objects and its other values need more memory than their text.
+// Limits of one line of JSON. Its values need more memory than their text.
 const (
-	maxLine    = 128 << 20
-	maxObjects = 1_000_000
-	maxValues  = 2_500_000
+	maxLine      = 128 << 20
+	maxStudyLine = 16 << 20
+	maxItems     = 700_000 // in all its lists
+	maxMembers   = 5 * maxItems
 )
 
 // Study is the content of the crate of all jobs behind a result. Its exported fields are the file studyFile.
@@ -77,11 +79,40 @@ func decodeLine(lines *bufio.Scanner, into any) error {
 		return cmp.Or(lines.Err(), errors.New("a record is missing"))
 	}
 	line := lines.Bytes()
-	objects, values := bytes.Count(line, []byte("{")), bytes.Count(line, []byte(","))
-	if lines.Err() != nil || objects > maxObjects || values > maxValues {
-		return cmp.Or(lines.Err(), errors.New("a record is too large"))
+	if lines.Err() != nil || bytes.Count(line, []byte(",")) > study.MaxSteps && hasTooMany(line) {
+		return errors.New("a record is too large")
 	}
 	return json.Unmarshal(line, into)
+}
+
+// hasTooMany counts the items of lists and objects. Those of the record itself, such as steps and inputs, are large.
+func hasTooMany(line []byte) bool {
+	var open []byte
+	counts, own, isText := map[byte]int{}, 0, false
+	for i := 0; i < len(line); i++ {
+		switch c := line[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			isText = !isText
+		case isText:
+		case c == '[' || c == '{':
+			if open = append(open, c); len(open) == 2 && bytes.HasSuffix(line[:i], []byte(`"addresses":`)) {
+				open[1] = 'a'
+			}
+		case len(open) == 0:
+		case c == ']' || c == '}':
+			open = open[:len(open)-1]
+		case c == ',':
+			if counts[open[len(open)-1]]++; len(open) == 2 && open[1] != 'a' {
+				own++
+			}
+		}
+		if len(open) > 20 || own > 4*study.MaxSteps {
+			return true
+		}
+	}
+	return counts['[']+counts['a'] > maxItems || counts['{'] > maxMembers
 }
 
 // Jobs yields the records of a step.

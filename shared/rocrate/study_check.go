@@ -154,7 +154,7 @@ func (c *checker) checkStep(ctx context.Context, step int) error {
 	if err == nil && !sameJSON(summary.Facts(), c.Steps[step].StepFacts) {
 		return fmt.Errorf("%s describes the %s otherwise than the records of its jobs", studyFile, title)
 	}
-	return cmp.Or(err, c.checkTable(c.TableFile(step)))
+	return cmp.Or(err, c.checkTable(c.TableFile(step), true))
 }
 
 func (c *checker) checkJob(j JobItems) error {
@@ -195,7 +195,7 @@ func (c *checker) checkInput(in *userapi.RecordInput) error {
 		}
 	}
 	if in.IsTable() {
-		return c.checkTable(c.byHash[in.SHA256])
+		return c.checkTable(c.byHash[in.SHA256], false)
 	}
 	return nil
 }
@@ -234,7 +234,8 @@ func (c *checker) checkReturned(d *definition.Definition, j JobItems) error {
 	return nil
 }
 
-func (c *checker) checkTable(place string) error {
+// checkTable compares the numbers of a table with the records. An input can also have jobs that the crate lacks.
+func (c *checker) checkTable(place string, isOfStep bool) error {
 	if !c.hasPlace(place) {
 		return nil
 	}
@@ -244,8 +245,16 @@ func (c *checker) checkTable(place string) error {
 	}
 	defer f.Close()
 	err = study.EditTable(io.Discard, f, func(row study.Row) error {
-		for _, cell := range c.cells[row.Cell("job")] {
-			if text := row.Cell(row.ColumnOf(cell)); study.AreOtherNumbers(text, cell.Text) {
+		cells, isKnown := c.cells[row.Cell("job")]
+		if !isKnown && isOfStep && row.Cell("phase") == "COMPLETED" {
+			return fmt.Errorf("row %s has no record", row.Cell("row"))
+		}
+		for _, cell := range cells {
+			text := row.Cell(row.ColumnOf(cell))
+			if !cell.IsReturned {
+				text = cmp.Or(row.Fixed[cell.Name], text)
+			}
+			if study.AreOtherNumbers(text, cell.Text) {
 				return fmt.Errorf("row %s has %s = %s, and its job has %s", row.Cell("row"), cell.Name, text, cell.Text)
 			}
 		}

@@ -141,7 +141,9 @@ func (a *Archive) readStudy() error {
 		return errNoStudy
 	}
 	defer f.Close()
-	switch err = decodeLine(newLines(f), a.Study); {
+	lines := newLines(f)
+	lines.Buffer(nil, maxStudyLine)
+	switch err = decodeLine(lines, a.Study); {
 	case a.Format > StudyFormat:
 		return fmt.Errorf("it has format %d, which needs a newer consort", a.Format)
 	case err != nil:

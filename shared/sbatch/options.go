@@ -131,3 +131,18 @@ func FileName(pattern, jobName string, command []string) (word, unknown string) 
 	})
 	return word, unknown
 }
+
+// IsFileOf reports whether a pattern of --output or --error can give a file its name.
+func IsFileOf(pattern, name string) bool {
+	form := inFileName.ReplaceAllStringFunc(pattern, func(part string) string {
+		switch {
+		case part[0] != '%':
+			return regexp.QuoteMeta(part)
+		case strings.ContainsAny(part, "jJAant"):
+			return "[0-9]+"
+		}
+		return "[^/]+"
+	})
+	is, _ := regexp.MatchString("^"+form+"$", name)
+	return is
+}

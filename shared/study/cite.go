@@ -21,6 +21,14 @@ func CreditOf(d *definition.Definition) userapi.Credit {
 		Title: WithoutKeys(d.Title), Command: WithoutKeys(d.CommandLine()), Doc: WithoutKeys(d.Doc), Cite: d.Cite,
 		CodeLicence: d.Licence.Code, ResultsLicence: d.Licence.Results,
 	}
+	if c.Units = map[string]string{}; c.Command != "" {
+		c.Title = "" // it is only the start of the command
+	}
+	for _, p := range d.Parameters {
+		if p.Unit != "" {
+			c.Units[p.Name] = p.Unit
+		}
+	}
 	for _, p := range d.People {
 		if p.Role == "" || p.Role == "Author" || p.Role == "Creator" {
 			c.Authors = append(c.Authors, p.Name)
@@ -53,7 +61,8 @@ func Methods(s *userapi.Study) string {
 	for _, c := range s.Codes {
 		name, about := CodeName(c.Ref), append([]string{Count(runs[c.Ref], "job")}, c.Cite...)
 		if ids.IsScript(c.Ref) && c.Command != "" {
-			name, about = `the script "`+c.Title+`"`, append(about, fmt.Sprintf("digest %.12s", c.Digest))
+			script, version := SplitRef(c.Ref)
+			name, about = "the script "+script+" in version "+version, append(about, fmt.Sprintf("digest %.12s", c.Digest))
 		}
 		codes = append(codes, name+" ("+strings.Join(about, "; ")+")")
 	}

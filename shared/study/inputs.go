@@ -46,7 +46,7 @@ func (r Results) Input(in *userapi.RecordInput) (filelist.List, error) {
 	case !in.IsList:
 		return filelist.List{{Path: in.FileName, SHA256: in.SHA256, Size: in.Size}}, nil
 	case in.Files == nil:
-		return nil, fmt.Errorf("the list of the files of its input %s had expired", in.Name)
+		return nil, fmt.Errorf("the list of the files of its input %s had expired, or showed keys", in.Name)
 	}
 
 	entries, isReplaced := make([]filelist.Entry, 0, len(in.Files)), map[string]bool{}

@@ -3,6 +3,7 @@
 //	summary.go  the jobs of a step in a few lines
 //	cite.go     a paragraph and BibTeX entries for a paper
 //	inputs.go   how the results of jobs become the inputs of others
+//	keys.go     what must not be published
 //	table.go    the table of a sweep as such an input
 package study
 
@@ -12,13 +13,11 @@ import (
 	"hash/maphash"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/shared/ids"
-	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 )
@@ -175,8 +174,10 @@ func Lines(study *userapi.Study, s *userapi.Step) (lines []Line) {
 			}
 		}
 	}
+	units := map[string]string{}
 	for _, code := range study.Codes {
 		if rows := s.Codes[code.Ref]; rows > 0 {
+			maps.Copy(units, code.Units)
 			text := CodeName(code.Ref)
 			if len(s.Codes) > 1 {
 				text += " in " + Count(rows, "row")
@@ -193,18 +194,14 @@ func Lines(study *userapi.Study, s *userapi.Step) (lines []Line) {
 		}
 		add("missing", missing)
 	}
-	add("varied", s.Varied...)
-	add("fixed", s.Fixed...)
+	for i, texts := range [][]string{s.Varied, s.Fixed} {
+		for _, text := range texts {
+			if name, _, _ := strings.Cut(text, " = "); units[name] != "" {
+				text += " [" + units[name] + "]"
+			}
+			add([]string{"varied", "fixed"}[i], text)
+		}
+	}
 	add("sites", strings.Join(s.Sites, ", "))
 	return lines
-}
-
-var urls = regexp.MustCompile(`(?i)(https?|s?ftp|s3)://[^\s"'<>\\]*[?@#][^\s"'<>\\]*`)
-
-// WithoutKeys removes passwords and keys from all URLs in a text.
-func WithoutKeys(text string) string {
-	if !strings.Contains(text, "://") {
-		return text
-	}
-	return urls.ReplaceAllStringFunc(text, prov.PublicURL)
 }

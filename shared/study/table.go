@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,18 +16,42 @@ import (
 // Row is a line of the table of a sweep in ECSV.
 type Row struct {
 	columns map[string]int
-	cells   []string // with their quotes
+	cells   []string          // with their quotes
+	renamed map[string]string // columns by the names that they could not have
+	Fixed   map[string]string // the first word of each value in the metadata
+}
+
+// ErrSkipRow makes EditTable leave a row out.
+var ErrSkipRow = errors.New("skip this row")
+
+var (
+	renamedColumn = regexp.MustCompile(`^# - \{name: ("(?:[^"\\]|\\.)*"),.*[{ ]original_name: ("(?:[^"\\]|\\.)*")\}\}$`)
+	fixedNumber   = regexp.MustCompile(`^#   - "(\w+) = ([^ "]+)`)
+)
+
+func (r Row) readComment(line string) {
+	const most = 10_000
+	if len(r.renamed)+len(r.Fixed) > most {
+		return
+	}
+	if m := renamedColumn.FindStringSubmatch(line); m != nil {
+		original, _ := strconv.Unquote(m[2])
+		r.renamed[original], _ = strconv.Unquote(m[1])
+	} else if m := fixedNumber.FindStringSubmatch(line); m != nil {
+		r.Fixed[m[1]] = m[2]
+	}
 }
 
 // EditTable calls edit for each row of a table that a coordinator has written. All that it does not change is copied
-// byte for byte, which package table cannot do.
+// byte for byte and line by line, which package table cannot do.
 func EditTable(to io.Writer, from io.Reader, edit func(Row) error) error {
-	lines, out := bufio.NewScanner(from), bufio.NewWriter(to)
+	lines := bufio.NewScanner(from)
 	lines.Buffer(nil, 16<<20)
-	for row, width := (Row{}), 0; lines.Scan(); {
+	for row, width := (Row{renamed: map[string]string{}, Fixed: map[string]string{}}), 0; lines.Scan(); {
 		line := lines.Text()
 		switch row.cells = splitCells(line); {
 		case strings.HasPrefix(line, "#"):
+			row.readComment(line)
 		case row.columns == nil:
 			row.columns, width = map[string]int{}, len(row.cells)
 			for i, name := range slices.Backward(row.cells) {
@@ -35,14 +60,18 @@ func EditTable(to io.Writer, from io.Reader, edit func(Row) error) error {
 		case len(row.cells) != width:
 			return errors.New("a line of the table has a wrong number of cells")
 		default:
-			if err := edit(row); err != nil {
+			if err := edit(row); err == ErrSkipRow {
+				continue
+			} else if err != nil {
 				return err
 			}
 			line = strings.Join(row.cells, " ")
 		}
-		out.WriteString(line + "\n")
+		if _, err := io.WriteString(to, line+"\n"); err != nil {
+			return err
+		}
 	}
-	return errors.Join(lines.Err(), out.Flush())
+	return lines.Err()
 }
 
 func splitCells(line string) (cells []string) {
@@ -84,7 +113,8 @@ const returnedPrefix = "returned_"
 // Cells returns the short values that a job was given, and those that it has returned.
 func Cells(j *userapi.JobRecord) (all []Cell) {
 	for _, p := range slices.Concat(j.Values, j.Defaults) {
-		if _, isTaken := j.Returned[p.Name]; len(p.Values) == 1 && len(p.Values[0]) < 50 && !isTaken {
+		if _, isTaken := j.Returned[p.Name]; len(p.Values) == 1 && len(p.Values[0]) < 50 && !isTaken &&
+			p.Name != "row" && p.Name != "core_seconds" { // the table has these of its own
 			all = append(all, Cell{Name: p.Name, Text: p.Values[0]})
 		}
 	}
@@ -95,22 +125,18 @@ func Cells(j *userapi.JobRecord) (all []Cell) {
 	return all
 }
 
-// ColumnOf returns the column of a value, or "" if it has none, or one with a number in its name.
+// ColumnOf returns the column of a value, or "" if it has none.
 func (r Row) ColumnOf(c Cell) string {
-	name := strings.Map(func(r rune) rune {
-		if r > '~' {
-			return '_'
+	names := []string{returnedPrefix + c.Name, c.Name}
+	if !c.mayHavePrefix {
+		names = names[1:]
+	}
+	for _, name := range names {
+		if _, has := r.columns[cmp.Or(r.renamed[name], name)]; has {
+			return cmp.Or(r.renamed[name], name)
 		}
-		return r
-	}, c.Name)
-	if _, has := r.columns[returnedPrefix+name]; has && c.mayHavePrefix {
-		return returnedPrefix + name
 	}
-	_, hasTwin := r.columns[name+"_2"]
-	if _, has := r.columns[name]; !has || hasTwin && name != c.Name {
-		return ""
-	}
-	return name
+	return ""
 }
 
 // AreOtherNumbers reports whether two texts are numbers, and differ as such.
@@ -120,14 +146,8 @@ func AreOtherNumbers(a, b string) bool {
 	return errX == nil && errY == nil && cmp.Compare(x, y) != 0
 }
 
-// RemoveKeys is WithoutKeys for all cells. A row that had one loses its name, which is made of its values.
-func (r Row) RemoveKeys() {
-	for i, cell := range r.cells {
-		if r.cells[i] = WithoutKeys(cell); r.cells[i] != cell {
-			r.Set("row", "hidden")
-		}
-	}
-}
+// HasKeys reports whether a cell has some.
+func (r Row) HasKeys() bool { return slices.ContainsFunc(r.cells, HasKeys) }
 
 // Set gives a column that exists a returned value.
 func (r Row) Set(column, text string) {
@@ -139,6 +159,11 @@ func (r Row) Set(column, text string) {
 	case notNumber == nil:
 		*cell = text
 	default:
-		*cell = `"` + strings.NewReplacer(`"`, `""`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
+		*cell = Quote(text)
 	}
 }
+
+var inQuotes = strings.NewReplacer(`"`, `""`, "\n", `\n`, "\r", `\r`)
+
+// Quote returns the cell with a text.
+func Quote(text string) string { return `"` + inQuotes.Replace(text) + `"` }

@@ -74,6 +74,8 @@ type Credit struct {
 	Authors        []string `json:"authors,omitempty"`
 	CodeLicence    string   `json:"codeLicence,omitempty"`
 	ResultsLicence string   `json:"resultsLicence,omitempty"`
+
+	Units map[string]string `json:"units,omitempty"` // of its parameters
 }
 
 // JobRecord has all that is needed to check a job and to run it again. GET /api/v1/provenance/study/jobs gives a line
@@ -149,7 +151,7 @@ type RecordInput struct {
 	SHA256   string `json:"sha256,omitempty"` // empty if it is hidden or unknown
 	Size     int64  `json:"size"`
 	URL      string `json:"url,omitempty"`
-	Private  bool   `json:"private,omitempty"` // the URL needs a credential or a key
+	Private  bool   `json:"private,omitempty"` // its URL needs a credential or a key, or the table has a key
 	Stayed   bool   `json:"stayed,omitempty"`  // the coordinators may not have it
 
 	Again bool `json:"again,omitempty"` // the line before has this input at the same place, and all its other fields

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,7 @@ document or a picture, compare jobs, check their records, run them again.`,
 func (a *App) provShowCommand() *cobra.Command {
 	var format, result string
 	var ascii bool
-	cmd := command("show JOB|sweep:NAME", "Show what a result was made from",
+	cmd := command("show JOB|FILE|sweep:NAME", "Show what a result was made from",
 		`Show what the main result of a job was made from: the job with its parameters and site, and its inputs with their
 SHA-256. If an input is a result of another job, that job follows, and so on back to the first inputs. A sweep
 that a job has gathered is one step.
@@ -52,6 +53,11 @@ With --format json or n, print the provenance document of this one job instead, 
 			defer c.Close()
 			if namesSweep(args[0]) && result == "" {
 				return a.showSweep(cmd.Context(), c, args[0], format, ascii)
+			}
+			if info, err := os.Stat(args[0]); err == nil && info.Mode().IsRegular() && !ids.ValidJob(args[0]) {
+				if args[0], result, err = a.findMaker(cmd.Context(), c, args[0]); err != nil {
+					return err
+				}
 			}
 			job, err := a.findJob(cmd.Context(), c, args[0])
 			if err != nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -12,6 +13,8 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/flagvalue"
+	"consort/shared/ids"
+	"consort/shared/prov"
 	"consort/shared/study"
 	"consort/shared/userapi"
 )
@@ -30,6 +33,17 @@ func (a *App) findStudy(ctx context.Context, c *userapi.Client, text string) (st
 		a.notify("%d files have this content. This is about %s.", len(nodes), node)
 	}
 	return node, nil
+}
+
+// findMaker returns the job and the result that have the content of a file on disk.
+func (a *App) findMaker(ctx context.Context, c *userapi.Client, file string) (job, result string, err error) {
+	node, err := a.findStudy(ctx, c, file)
+	job, result, _ = strings.Cut(strings.TrimPrefix(node, "ent:"), ".r.")
+	if err != nil || !ids.ValidJob(job) {
+		return "", "", cmp.Or(err, fmt.Errorf("jobs have used %s, but none that you may read has made it", file))
+	}
+	result, err = prov.Unescape(result)
+	return job, result, err
 }
 
 func (a *App) provCiteCommand() *cobra.Command {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/shared/prov"
 	"consort/shared/userapi"
 )
 
@@ -311,7 +312,7 @@ func (w *world) copyOf(id, as string) *userapi.Job {
 // TestEarlierJobs: "prov show" follows inputs and reused results to the jobs that made them.
 func TestEarlierJobs(t *testing.T) {
 	got := earlierJobs(&userapi.Job{ReusedFrom: series,
-		Inputs: []userapi.Input{{Name: "raw"}, {Name: "data", FromJob: fold}}})
+		Inputs: []userapi.Input{{Name: "raw"}, {Name: "data", FromJob: fold}}}, &prov.Graph{})
 	if want := []earlierJob{{series, "results were reused"}, {fold, "result was used as data"}}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

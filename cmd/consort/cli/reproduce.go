@@ -202,13 +202,16 @@ func (r *reproduction) agree(ctx context.Context) error {
 	}
 	for i, step := range r.run.Steps {
 		planned, sites = planned+step.Planned, append(sites, step.Sites...)
-		r.say("Step %d, %s: %d of %s can run.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
+		r.say("Step %d, %s: it would run %d of %s.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
 		for _, text := range step.Obstacles {
 			r.say("  cannot run: %s", text)
 		}
 	}
 	if r.lacksIsolation {
 		r.say(`"consort dev" has such a sandbox if bubblewrap is installed. If you trust the crate, name a site with --site.`)
+	}
+	if r.lacksSoftware {
+		r.say("A site names its software in its policy. If one has it installed for all, try it with --site NAME.")
 	}
 	if r.lacksKey {
 		r.say("The administrator of a site allows your scripts with: %s", r.allowCommand(ctx))

@@ -27,8 +27,8 @@ type scriptServer struct {
 	c   *userapi.Client
 	key *userkey.Key
 
-	firstAsked               time.Time
-	lacksKey, lacksIsolation bool // why sites have refused
+	firstAsked                              time.Time
+	lacksKey, lacksIsolation, lacksSoftware bool // why sites have refused
 }
 
 func (r *scriptServer) Store(ctx context.Context, own *solve.Project) (string, error) {
@@ -97,6 +97,7 @@ func (r *scriptServer) Sites(
 	var texts []string
 	for _, s := range answers.Sites {
 		texts = append(texts, s.Site+": "+s.Text)
+		r.lacksSoftware = r.lacksSoftware || strings.HasPrefix(s.Needs, siteapi.FeatureSoftware(""))
 		r.lacksKey, r.lacksIsolation = r.lacksKey || s.Rule == "policy", r.lacksIsolation || s.Needs == siteapi.FeatureIsolation
 	}
 	return nil, "no site accepts it (" + cmp.Or(strings.Join(texts, "; "), "none is online") + ")", nil

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"strconv"
 	"testing"
 
 	"consort/coordinator/coordtest"
@@ -54,16 +56,22 @@ func TestEveryWayRunsAgain(t *testing.T) {
 	f.bob.ok(again+" --rows 1 --yes", "sweep s: identical (1 of 3 jobs ran)", "job of total: identical", "!the same data")
 	f.bob.ok("echo mine >s-reproduced/list; echo y | "+again+"; cat s-reproduced/list", "continues with 1 row", "mine",
 		"sweep each: identical (3 of 3 jobs ran)", "job of old: identical", "another name", "!the same data")
+	f.bob.want(1, `consort job submit -p x=9 --like $(consort job ls | grep -m1 re-square | cut -d' ' -f1)`, "has signed")
 	f.bob.ok(export+"s-reproduced/list.j*; consort reproduce --site rome -y ~/s.crate.zip", "identical")
 }
 
 func TestVerdictNamesTheClock(t *testing.T) {
 	u := atDev(t)
-	u.ok(`consort run --name first --each n=1,2 sh -c 'echo $0 >n' {n}
-		consort run --name clock --each f=sweep:first/files sh -c 'date "+{\"t\": 1%N}" >values.json' {f}
+	u.ok(`printf '#!/bin/sh\n#SBATCH -o run-%%j.out\necho $1' >first.sh; chmod +x first.sh
+		consort run --name first --each core_seconds=3,4 ./first.sh {core_seconds}
+		consort run --name clock --each f=sweep:first/files sh -c 'date "+{\"α\": 1%N, \"δ\": 1}" >values.json' {f}
 		consort run cp sweep:clock figure; ` + export + "figure")
 	u.want(1, "consort reproduce --site local -y ~/s.crate.zip", "sweep first: identical", "sweep clock: different",
 		"largest difference of numbers", "may use the clock", "job of cp: different", "first step that differs is 2, the sweep clock")
+
+	u.ok(`consort run --name clock --replace --each f=sweep:first/files sh -c true {f}; `+export+`figure
+		consort reproduce --check ~/s.crate.zip; consort prov show figure`, "newer jobs for 2 rows", "made by  sweep clock")
+	u.ok(`consort run sort -o sorted first/*/run*; consort prov cite sorted`, "the record ends at copies", "sweep:first/RESULT")
 }
 
 func TestWhatACrateLeavesOut(t *testing.T) {
@@ -89,6 +97,11 @@ func TestWhatACrateLeavesOut(t *testing.T) {
 	u.want(3, "echo /closed >own; "+export+"$(cat ~/last) --restricted --input own; "+again,
 		"Step 2, job of old: identical", "Step 4, job of total: identical")
 
+	u.ok(`printf 'x,bands\n1,https://a.example/a\n0,https://a.example/b?token=hush\n2,https://me:hush@a.example/\n' >rows.csv
+		consort sweep submit square --name keys --rows rows.csv
+		`+export+`$(consort job submit total -f one=sweep:keys -f many=sweep:keys/y --partial --wait)
+		python3 -m zipfile -e ~/s.crate.zip ~/keys; ! grep -r hush ~/keys --exclude-dir results`, "tables that have keys")
+
 	u.ok("consort job share $(cat ~/last) --user bob")
 	f.bob.want(3, export+u.ok("cat ~/last")+"; consort reproduce --check ~/s.crate.zip", "1 step", "may not read", "no signature")
 }
@@ -96,11 +109,14 @@ func TestWhatACrateLeavesOut(t *testing.T) {
 func TestStrangerSeesNothing(t *testing.T) {
 	testenv.Need(t, "bwrap")
 	u := atDev(t)
-	u.ok(`consort run sh -c "(ls -d /var/log /run /home; touch /usr/x; grep -c : /proc/net/dev) >seen 2>/dev/null"; cat seen`, "/var/log")
+	u.ok(`consort run sh -c "(ls -d /var/log /run /home; ls -d /proc/`+strconv.Itoa(os.Getpid())+`; test -w / && echo /; grep -c : /proc/net/dev) >seen 2>/dev/null"; cat seen`, "/var/log")
 	u.want(1, export+"seen; consort reproduce -y ~/s.crate.zip", "in a sandbox")
 	if seen := u.ok("cat s-reproduced/seen"); seen != "1" {
-		t.Errorf("it has seen %q; want no folder, and 1 network interface", seen)
+		t.Errorf("it has seen %q; want no folder or process, and 1 network interface", seen)
 	}
+
+	u.ok(`consort run sh -c 'test -d /var/log || exec tail -f /dev/null; echo slow >slow'; ` + export + "slow")
+	u.want(1, "consort reproduce -y --duration 1s ~/s.crate.zip", "has failed", "run limit")
 }
 
 // TestFigureRunsAgain takes a study from two sites to a machine without a network and without its software.

@@ -17,7 +17,7 @@ import (
 	"consort/shared/userapi"
 )
 
-const linesType = "application/x-ndjson"
+const linesType = "application/jsonl"
 
 func (h *Handlers) studyRoutes() []*route.Route {
 	id := route.Text("id", "identifier of a job or result, or sweep:NAME").Required()

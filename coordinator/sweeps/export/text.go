@@ -95,11 +95,18 @@ func writeECSVHeader(f *File, w *bufio.Writer) {
 	}
 	var names []string
 	w.WriteString("# %ECSV 1.0\n# ---\n# datatype:\n")
-	for _, c := range f.columns {
+	for i, c := range f.columns {
 		fmt.Fprintf(w, "# - {name: %+q, datatype: %s", c.name, ecsvTypes[c.kind()])
 		optional(", unit: %+q", c.unit)
 		optional(", description: %+q", c.description)
-		optional(", meta: {ucd: %+q}", c.ucd)
+		var meta []string
+		if c.ucd != "" {
+			meta = append(meta, fmt.Sprintf("ucd: %+q", c.ucd))
+		}
+		if i < len(f.table.columns) && f.table.columns[i].name != c.name && f.table.columns[i].result == nil {
+			meta = append(meta, fmt.Sprintf("original_name: %+q", f.table.columns[i].name))
+		}
+		optional(", meta: {%s}", strings.Join(meta, ", "))
 		w.WriteString("}\n")
 		names = append(names, string(appendQuoted(nil, c.name)))
 	}

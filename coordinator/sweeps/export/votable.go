@@ -2,6 +2,7 @@ package export
 
 import (
 	"bufio"
+	"strings"
 
 	"consort/coordinator/datalink"
 	"consort/shared/returned"
@@ -25,6 +26,7 @@ func votableMeta(f *File) votable.Meta {
 		meta.Infos = append(meta.Infos, votable.Info{Name: "note", Value: note})
 	}
 	for _, fact := range f.table.origin {
+		meta.Description += fact.name + ": " + strings.Join(fact.texts, "; ") + ". " // astropy's tables have no INFO
 		for _, text := range fact.texts {
 			meta.Infos = append(meta.Infos, votable.Info{Name: fact.name, Value: text})
 		}

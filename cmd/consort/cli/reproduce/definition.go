@@ -32,9 +32,6 @@ func ownBundle(b *definition.Bundle, r definition.Reproduction) (*definition.Bun
 	for _, unknown := range d.Ignored {
 		delete(doc, strings.ToLower(unknown.Key))
 	}
-	if r.Trusted {
-		delete(doc, "checkpoint")
-	}
 	inputs, parameters := tables(doc["input"]), tables(doc["parameter"])
 	if len(inputs) != len(d.Inputs) || len(parameters) != len(d.Parameters) {
 		return nil, errors.New("its inputs or parameters are not one list of tables")

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"consort/shared/config"
@@ -29,17 +31,21 @@ type Export struct {
 
 	study   *rocrate.Study
 	leftOut tally
-	isKnown map[string]bool // contents that the crate has, or that are too large
-	hasKeys map[string]bool // steps whose tables would show keys
+	isKnown map[string]bool   // contents that the crate has, or that are too large
+	expired map[string]string // paths by SHA-256
 }
 
 // Write says what the crate will have. It then calls save with its size, and a function that writes it.
 func (e *Export) Write(ctx context.Context, id string, save func(size int64, write func(io.Writer) error) error) error {
 	return e.Files.readStudy(ctx, e.Client, id, func(s *rocrate.Study) error {
-		if e.study, e.hasKeys = s, map[string]bool{}; len(s.Steps) == 0 || s.Steps[len(s.Steps)-1].Jobs == 0 {
+		if e.study = s; len(s.Steps) == 0 || s.Steps[len(s.Steps)-1].Jobs == 0 {
 			return errors.New("no job of it has completed")
 		}
 		s.Expires, s.Bytes = time.Time{}, 0 // they are about the server
+		if most := 100; len(s.Addresses) > most {
+			s.Addresses = s.Addresses[:most]
+			s.BibTeX = study.BibTeX(&s.Study) + "\n% The records of the jobs have further addresses.\n"
+		}
 		for i := range s.Codes {
 			if err := e.readSource(ctx, &s.Codes[i]); err != nil {
 				return err
@@ -62,7 +68,7 @@ func (e *Export) readSource(ctx context.Context, code *userapi.StudyCode) error 
 		files[code.Files[i].Path], err = io.ReadAll(r)
 		return err
 	})
-	hasKey := func(path string) bool { return study.WithoutKeys(string(files[path])) != string(files[path]) }
+	hasKey := func(path string) bool { return study.HasKeys(string(files[path])) }
 	switch {
 	case err != nil:
 		return err
@@ -108,6 +114,11 @@ func (e *Export) announce() (size int64, _ error) {
 	for _, warning := range e.study.Warnings {
 		e.Notef("Warning: %s", warning)
 	}
+	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {
+		if !e.isKnown[sha] {
+			e.leftOut.add(expired, e.expired[sha])
+		}
+	}
 	e.report(&e.leftOut)
 	return size, nil
 }
@@ -121,14 +132,16 @@ func (e *Export) report(leftOut *tally) {
 
 // choose calls take for each item of the crate, with the job through which the server has it.
 func (e *Export) choose(take func(item rocrate.Item, job string) error) error {
-	e.isKnown = map[string]bool{}
+	e.isKnown, e.expired = map[string]bool{}, map[string]string{}
 	decide := func(item rocrate.Item, job, whyNot string) error {
 		const small = 64 << 10
 		isRepeated := item.Kind == rocrate.OfResult || item.Kind == rocrate.OfSource || item.Kind == rocrate.OfFolder && item.Size < small
 		switch {
 		case e.isKnown[item.SHA256] && !isRepeated:
+		case whyNot == expired && e.Files.paths[item.SHA256] == "": // a later job may still have it
+			e.expired[item.SHA256] = item.Path
 		case whyNot != "" && (e.Files.paths[item.SHA256] == "" || whyNot == withKeys):
-			e.isKnown[item.SHA256] = e.isKnown[item.SHA256] || whyNot != expired
+			e.isKnown[item.SHA256] = true
 			e.leftOut.add(whyNot, item.Path)
 		default:
 			e.isKnown[item.SHA256] = true
@@ -180,7 +193,7 @@ func (e *Export) whyNotOfCode(code *userapi.StudyCode, item rocrate.Item) string
 func (e *Export) whyNotOfJob(j *userapi.JobRecord, item rocrate.Item, isLarge func(rocrate.Item) bool) string {
 	in := cmp.Or(item.Input, new(userapi.RecordInput))
 	switch isAtSite, stays := j.Stays[item.Output]; {
-	case in.IsTable() && e.hasKeys[in.Sweep]:
+	case in.IsTable() && in.Private:
 		return withKeys
 	case !e.Data:
 		return noData
@@ -222,12 +235,11 @@ func (e *Export) noteJob(j rocrate.JobItems) error {
 	}
 	for _, in := range j.Inputs {
 		if in.SHA256 == "" || in.IsList && in.Files == nil {
-			e.leftOut.add("inputs that are hidden or have expired", in.Name+where)
+			e.leftOut.add("inputs that are hidden, have expired, or have keys in their names", in.Name+where)
 		}
 	}
 	if j.Redacted {
-		e.hasKeys[step.ID], step.Missing = true, nil
-		e.leftOut.add("keys in URLs, and the tables with them; results and names of rows may still show them", "values"+where)
+		e.leftOut.add("keys in URLs, unless a code has written them into its results", "values"+where)
 	}
 	if j.Signed == "" {
 		e.leftOut.add("signatures that do not exist, or that would show what is left out", "job "+j.ID)
@@ -261,8 +273,8 @@ func (e *Export) write(ctx context.Context, w *rocrate.StudyWriter) error {
 	}
 	e.isKnown = nil
 	for i := 0; i < len(w.Steps) && err == nil; i++ {
-		if step := &w.Steps[i]; step.Sweep != "" && !e.hasKeys[step.ID] {
-			err = w.AddDocument(w.TableFile(i), func(to io.Writer) error { return e.writeTable(ctx, step.ID, to) })
+		if w.Steps[i].Sweep != "" {
+			err = w.AddDocument(w.TableFile(i), func(to io.Writer) error { return e.writeTable(ctx, i, to) })
 		}
 	}
 	if e.report(&failed); err != nil {
@@ -288,20 +300,4 @@ func (e *Export) addOwn(ctx context.Context, w *rocrate.StudyWriter, item rocrat
 	}
 	defer f.Close()
 	return w.Add(item, f.reader())
-}
-
-// writeTable removes keys, which rows outside the study can have.
-func (e *Export) writeTable(ctx context.Context, sweep string, to io.Writer) error {
-	f, err := e.Files.write(func(to io.Writer) error {
-		_, err := e.Client.SweepTable(ctx, sweep, userapi.TableQuery{Format: "ecsv"}, to)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return study.EditTable(to, f.reader(), func(row study.Row) error {
-		row.RemoveKeys()
-		return nil
-	})
 }

@@ -1,6 +1,7 @@
 // Package reproduce writes the crate of a study, and runs such a crate again.
 //
 //	export.go      what goes into a crate, and from where
+//	table.go       its tables
 //	plan.go        which jobs of a crate can run, and at which sites
 //	definition.go  a code of the crate as a script of the user
 //	sweeps.go      the jobs of a step as sweeps, with the new results of earlier steps

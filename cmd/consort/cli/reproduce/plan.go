@@ -123,12 +123,17 @@ func (r *Run) Software(ref string) string {
 	case d.Lock == nil:
 		texts = append(texts, "no packages, so it gets the programs that the site has")
 	case len(missing) > 0:
-		texts = append(texts, packages.Count(missing)+" from your channels")
+		channels := map[string]bool{}
+		for _, p := range missing {
+			channels[cmp.Or(p.Channel, "an index of wheels")] = true
+		}
+		texts = append(texts, packages.Count(missing)+" from your channels, or else from "+
+			strings.Join(slices.Sorted(maps.Keys(channels)), ", "))
 	default:
 		texts = append(texts, packages.Count(d.Lock.All())+" from the crate")
 	}
 	for _, s := range d.Software {
-		texts = append(texts, strings.TrimSpace("the site's own "+s.Name+" "+s.Version))
+		texts = append(texts, strings.TrimSpace("the site must have "+s.Name+" "+s.Version))
 	}
 	if d.Limits.Network && !r.As.Unconfined {
 		texts = append(texts, "it asks for a network, and gets none without --site and --unconfined")

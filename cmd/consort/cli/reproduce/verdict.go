@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
 	"consort/shared/rocrate"
+	"consort/shared/sbatch"
 	"consort/shared/siteapi"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -117,7 +119,8 @@ func (r *Run) noteResults(step int, old *row, j *userapi.JobRecord) {
 	}
 }
 
-// byName returns the files of a job. The only file of an output is found whatever its name, which can have a date.
+// byName returns the files of a job. The only file of an output is found whatever its name, which can have a date. So are
+// the logs of a job script, which have the number of the batch job.
 func byName(j *userapi.JobRecord, d *definition.Definition) map[string]userapi.RecordFile {
 	all, files, counts := study.Manifest(j), map[string]userapi.RecordFile{}, map[string]int{}
 	for _, f := range all {
@@ -126,11 +129,24 @@ func byName(j *userapi.JobRecord, d *definition.Definition) map[string]userapi.R
 	for _, f := range all {
 		if o := d.Output(f.Output); counts[f.Output] == 1 && o != nil && !o.IsCollection() {
 			files[f.Output] = f
+		} else if log := logPattern(d, f.Path); log != "" && files[log].Path == "" {
+			files[log] = f
 		} else {
 			files[f.Output+"/"+f.Path] = f
 		}
 	}
 	return files
+}
+
+func logPattern(d *definition.Definition, file string) string {
+	if b := d.JobScript(); b != nil {
+		for _, pattern := range []string{b.Output, b.Error} {
+			if strings.Contains(pattern, "%") && sbatch.IsFileOf(path.Join(d.Script.Directory, pattern), file) {
+				return pattern
+			}
+		}
+	}
+	return ""
 }
 
 // compareJobs returns the worst verdict on the files of two jobs.

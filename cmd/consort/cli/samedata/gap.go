@@ -102,7 +102,7 @@ func inText(text string, yield func(number) bool) bool {
 }
 
 func ofText(s *source, yield func(number) bool) {
-	if format := s.format(); format != table.Text && format != table.ECSV || s.isSVG() || s.beginsWith("%PDF") {
+	if format := s.format(); format != table.Text && format != table.ECSV || s.isSVG() || s.isNotebook() || s.beginsWith("%PDF") {
 		return
 	}
 	lines := bufio.NewScanner(s)

@@ -50,11 +50,15 @@ func TestLargestGap(t *testing.T) {
 	}
 }
 
-func TestPictures(t *testing.T) {
+func TestPicturesAndNotebooks(t *testing.T) {
 	picture := func(level png.CompressionLevel, pixels ...byte) string {
 		var file bytes.Buffer
 		_ = (&png.Encoder{CompressionLevel: level}).Encode(&file, &image.Gray{Pix: pixels, Stride: 2, Rect: image.Rect(0, 0, 2, 1)})
 		return file.String()
+	}
+	notebook := func(id, text string) string {
+		return `{"cells": [{"cell_type": "code", "id": "` + id + `", "metadata": {"execution": {"a": "` + id + `"}},
+			"outputs": [{"name": "stdout", "text": [` + text + `]}]}]}`
 	}
 	svg := func(a, b, used, x int) string {
 		return fmt.Sprintf("<svg>\n<path id=\"m%010x\"/><path id=\"m%010x\"/>\n<use href=\"#m%010x\" x=\"%d\"/></svg>", a, b, used, x)
@@ -62,6 +66,8 @@ func TestPictures(t *testing.T) {
 	for _, c := range [][3]string{
 		{picture(png.NoCompression, 1, 2), picture(png.BestCompression, 1, 2), "identical data"},
 		{picture(0, 1, 2), picture(0, 1, 3), "different: 1 of 2 pixels"},
+		{notebook("a", `"12"`), notebook("b", `"1"]}, {"name": "stdout", "text": ["2"`), "identical data"},
+		{notebook("a", `"12"`), notebook("a", `"13"`), "different: cell 1"},
 		{svg(1, 2, 1, 0), svg(7, 8, 7, 0), "identical data"},
 		{svg(1, 2, 1, 0), svg(7, 8, 8, 0), "different"},
 		{svg(1, 2, 1, 0), svg(7, 8, 7, 1), "different"},

@@ -129,6 +129,8 @@ func compareContents(x, y *source) (Result, error) {
 		return different("the files are of different kinds"), nil
 	case x.beginsWith(pngStart):
 		return comparePNG(x, y)
+	case x.isNotebook():
+		return compareNotebooks(x, y), nil
 	case x.isSVG():
 		return compareSVG(x, y)
 	case format == table.FITS:

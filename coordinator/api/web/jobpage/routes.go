@@ -37,7 +37,7 @@ import (
 	"consort/coordinator/sweeps"
 )
 
-//go:embed templates
+//go:embed all:templates
 var templates embed.FS
 
 // Config has the services that the page uses.

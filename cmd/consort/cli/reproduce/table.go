@@ -1,0 +1,95 @@
+package reproduce
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/shared/study"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// writeTable writes the table of a sweep, with the rows of the study and those that have not completed.
+func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
+	isUsed, found := map[string]bool{}, 0
+	for j, err := range e.study.Jobs(step) {
+		if err != nil {
+			return err
+		}
+		isUsed[j.ID] = true
+	}
+	f, err := e.Files.write(func(to io.Writer) error {
+		_, err := e.Client.SweepTable(ctx, e.study.Steps[step].ID, userapi.TableQuery{Format: "ecsv"}, to)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	choose := func(row study.Row) error {
+		if isUsed[row.Cell("job")] {
+			found++
+		} else if row.Cell("phase") == string(uws.Completed) {
+			return study.ErrSkipRow
+		}
+		return nil
+	}
+	if err := study.EditTable(io.Discard, f.reader(), choose); err != nil {
+		return err
+	} else if found < len(isUsed) {
+		return e.writeRecordedTable(step, to)
+	}
+	return study.EditTable(keyFilter{to}, f.reader(), choose)
+}
+
+// keyFilter gets whole lines.
+type keyFilter struct{ io.Writer }
+
+func (f keyFilter) Write(line []byte) (int, error) {
+	_, err := io.WriteString(f.Writer, study.WithoutKeys(string(line)))
+	return len(line), err
+}
+
+// writeRecordedTable is for a sweep whose own table has newer jobs than the study.
+func (e *Export) writeRecordedTable(step int, to io.Writer) error {
+	var rows []map[string]string
+	isText := map[string]bool{"row": true, "job": true}
+	for j, err := range e.study.Jobs(step) {
+		if err != nil {
+			return err
+		}
+		row := map[string]string{"row": j.Row, "job": j.ID}
+		for _, cell := range study.Cells(j) {
+			for _, isTaken := row[cell.Name]; isTaken; _, isTaken = row[cell.Name] {
+				cell.Name = "returned_" + cell.Name
+			}
+			_, notNumber := strconv.ParseFloat(cmp.Or(cell.Text, "0"), 64)
+			isLongID := len(cell.Text) > 15 && !strings.ContainsAny(cell.Text, ".eE")
+			row[cell.Name], isText[cell.Name] = cell.Text, isText[cell.Name] || notNumber != nil || isLongID
+		}
+		rows = append(rows, row)
+	}
+	names, heading := slices.Sorted(maps.Keys(isText)), map[string]string{}
+	io.WriteString(to, "# %ECSV 1.0\n# ---\n# datatype:\n")
+	for _, name := range names {
+		heading[name] = name
+		fmt.Fprintf(to, "# - {name: %+q, datatype: %s}\n", name, map[bool]string{true: "string", false: "float64"}[isText[name]])
+	}
+	io.WriteString(to, "# meta: {comments: [\"made from the records, because the sweep has got newer jobs since\"]}\n")
+	for _, row := range slices.Insert(rows, 0, heading) {
+		var cells []string
+		for _, name := range names {
+			cells = append(cells, study.Quote(row[name]))
+		}
+		if _, err := fmt.Fprintln(to, strings.Join(cells, " ")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
