@@ -39,11 +39,15 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 	if err != nil || len(jobs) == 0 || r.flags.replace {
 		return jobs, err
 	}
+	replaced := len(jobs)
+	if r.onlyFailed { // whole numbers were refined, which makes a new version
+		replaced = len(rows)
+	}
 	return nil, &advice{
 		fmt.Errorf("files at %s have changed since rows of %s have used them: %s", r.account.Name, r.asked.Sweep,
 			safeLine(ownscript.Some(changed))),
 		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results.",
-			countRows(len(jobs))),
+			countRows(replaced)),
 	}
 }
 

@@ -160,7 +160,7 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 func (r *scriptRun) runSweep(ctx context.Context) error {
 	isKnown, err := r.compareWithSweep(ctx)
 	var outdated []string
-	if isKnown {
+	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); isKnown || isRefined {
 		outdated, err = r.outdatedRows(ctx)
 	}
 	if err == nil && (!isKnown || r.flags.dryRun) { // to fetch results needs no site

@@ -82,6 +82,10 @@ func TestChangeInPlace(t *testing.T) {
 	u.ok("consort run --replace"+sweep+"; cat n/*/out", "new\nold")
 	u.ok("touch ~/then; consort run --again" + sweep + "; [ ~/n/b/log -nt ~/then ]")
 	u.ok("rm -r ~/n/b; consort run"+sweep, "not compared: b")
+
+	const refine = "consort run --name r --each x=$X sh -c 'cat $0 >out' 'local:~/real/raw' {x}"
+	u.ok("X=1; " + refine)
+	u.want(125, "echo newer >~/real/raw; X=1,1.5; "+refine, "have changed since", "real/raw")
 }
 
 func TestJobScriptAtSharedSite(t *testing.T) {
