@@ -76,7 +76,7 @@ func TestOnlySignedRowsAndOwnFiles(t *testing.T) {
 	if _, err := bob.UploadScript(t.Context(), copied); err == nil || !strings.Contains(err.Error(), `"data" was not sent`) {
 		t.Errorf("a script with the hash of another user's file gives %v, want a refusal", err)
 	}
-	f.operator.want(1, "consort definition publish "+f.alice.home+"/copy", "only for consort run")
+	f.operator.want(1, "consort definition publish "+f.alice.home+"/copy", "never published")
 }
 
 func TestTrustedAuthor(t *testing.T) {
