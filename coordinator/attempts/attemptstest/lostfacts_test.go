@@ -45,6 +45,14 @@ func checkFacts(t *testing.T, w *world, booleans bool) {
 	a.Commit(facts, coordtest.MainOutput("x"))
 	seen += w.Get("/api/v1/jobs/"+a.Job).Text() + w.Get(job+"/provjson").Text()
 	delete(values, ".Accepted") // users see the stages, which begin in cluster time
+
+	// Only a reproduction needs these. It reads them from what the site has signed.
+	signed := w.Get("/api/v1/provenance/study/jobs?id=" + a.Job).Text()
+	for _, field := range []string{".Processor", ".Transfers.FileName"} {
+		if strings.Contains(signed, values[field]) {
+			delete(values, field)
+		}
+	}
 	for field, value := range values {
 		if !strings.Contains(strings.ReplaceAll(seen, `": "`, `":"`), value) {
 			t.Errorf("%s (%s) does not reach the user", field, value)
