@@ -42,7 +42,7 @@ type Runtime struct {
 	IsLocal      bool               // the batch system is local: it takes each job at once, and uses its name as the id
 	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
 	CutsNetwork  bool               // the batch system supports batch.Spec.CutNetwork
-	Isolates     bool               // likewise Isolate
+	Isolates     bool               // the batch system supports batch.Spec.Isolate
 	Private      []string           // files and folders that no data folder may overlap
 
 	Journal     *journal.Journal

@@ -60,8 +60,8 @@ type StudyCode struct {
 
 	Files      []DefinitionFile `json:"files,omitempty"`      // absent if the caller may not read it
 	Restricted bool             `json:"restricted,omitempty"` // it is a draft, or not all users may read it
-	NoPackages bool             `json:"noPackages,omitempty"` // the server no longer has them
-	NoFolder   bool             `json:"noFolder,omitempty"`   // likewise, of a script
+	NoPackages bool             `json:"noPackages,omitempty"` // its packages are not on the server
+	NoFolder   bool             `json:"noFolder,omitempty"`   // the folder of the script is not on the server
 	Job        string           `json:"job"`                  // that has run it
 }
 

@@ -14,7 +14,7 @@
 //	share.go     who else can read the job; sharedresults.go has the addresses for programs
 //	facts.go     parameters, inputs and numbers
 //	lineage.go   what the inputs came from, and who used the results
-//	cite.go       the steps behind it, and the page to cite and keep them
+//	cite.go      the steps behind it, and the page to cite and keep them
 //
 // jobpage.go joins them and keeps them up to date.
 package jobpage
