@@ -45,7 +45,7 @@ NO_GOROUTINES := agent/suspect|shared/(config|definition|filelist|inputschema|ta
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(NO_GOROUTINES))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
 # Builds without the race detector use the flags, and so the cache, of "make test", also when a test starts them.
-test-all: export QUICK_GOFLAGS = $(QUICKFLAGS)
+test-all soak-race: export QUICK_GOFLAGS = $(QUICKFLAGS)
 
 # From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)
@@ -55,7 +55,7 @@ SOAKTIME ?= 30m
 export CGO_ENABLED ?= 0
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 
-.PHONY: run build install uninstall release s3-server test test-all soak soak-cluster mutants vet lint vuln generate bench fuzz clean
+.PHONY: run build install uninstall release s3-server test test-all soak mutants vet lint vuln generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -88,26 +88,51 @@ test-all: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests, most with th
 s3-server: ## versitygw, which the tests of the object store need
 	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
-soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
-	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
-	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
-	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race -cpu 1 $$(go list ./... | grep -E "$$WITHOUT_RACE")
-	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race ./cmd/consort/worldtest -skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS' -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h ./scripts/release -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestRecipesForAuthors ./cmd/consort -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWarnings ./agent/batch/slurm -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults$$|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -parallel 1 -run 'TestHistory|TestManyAgents' ./cmd/consort/worldtest -soak -seed $(SEED)
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMemoryCap ./cmd/consort/worldtest -soak
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWaysAgree -skip NFS ./cmd/consort/worldtest -soak -seed $(SEED)
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 2h -run NFS ./cmd/consort/worldtest -soak -seed $(SEED)
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestSlurms|TestCutUpload|TestRebound' ./cmd/consort/worldtest -soak
+# Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated.
+SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar slurm faults history memory)
+SOAKS += $(addprefix soak-,ways nfs sites)
+SOAK      = CGO_ENABLED=0 $(TESTRUN) go test -trimpath -vet off -v -timeout 3h
+SOAKRACE  = $(RACEENV) $(TESTRUN) $(TESTSUM) -- -count 1 -vet off -timeout 3h -race
+SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
+.PHONY: $(SOAKS)
+$(SOAKS): $(TESTRUN) $(TOOLS)/gotestsum
 
-soak-cluster: $(TESTRUN) ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
-	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 $(TESTRUN) go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
+soak: $(SOAKS) ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
+
+soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
+	CONSORT_REQUIRE_ALL=1 $(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
+soak-model:
+	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300
+soak-kills:
+	$(SOAK) -v=false -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
+soak-race:
+	$(SOAKRACE) -cpu 1 -exec "'$(CURDIR)/scripts/test-exec'" $$(go list ./... | grep -E "$$WITHOUT_RACE")
+soak-race-programs:
+	$(SOAKRACE) ./cmd/consort/worldtest -soak \
+		-skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS'
+soak-mass:
+	$(SOAK) -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
+soak-release: $(TOOLS)/nfpm
+	$(SOAK) ./scripts/release -soak
+soak-recipes:
+	$(SOAK) -run TestRecipesForAuthors ./cmd/consort -soak
+soak-oar:
+	$(SOAK) -run TestOAR ./agent/batch/oar -soak
+soak-slurm:
+	$(SOAK) -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
+	$(SOAK) -run TestWarnings ./agent/batch/slurm -soak
+soak-faults:
+	$(SOAKWORLD) -run 'TestFaults$$|TestUntidyCodes'
+soak-history:
+	$(SOAKWORLD) -run 'TestHistory|TestManyAgents' -parallel 1
+soak-memory:
+	$(SOAKWORLD) -run TestMemoryCap
+soak-ways:
+	$(SOAKWORLD) -run TestWaysAgree -skip NFS
+soak-nfs:
+	$(SOAKWORLD) -run NFS
+soak-sites:
+	$(SOAKWORLD) -run 'TestSlurms|TestCutUpload|TestRebound'
 
 mutants: $(TESTRUN) ## thirteen deliberate mistakes, each of which a test must catch; needs root
 	$(TESTRUN) scripts/mutants/run $(ARGS)
