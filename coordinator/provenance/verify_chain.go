@@ -74,15 +74,11 @@ func (f *siteFragment) readNumber(v *state.View, number uint64) (found []*siteFr
 		if name.Number != number {
 			break
 		}
-		records, err := v.Fragments(name.Job)
+		record, err := v.Fragment(name.Job, name.Epoch)
 		if err != nil {
 			return nil, err
 		}
-		other := &siteFragment{keys: f.keys}
-		if i := slices.IndexFunc(records, func(r *state.FragmentRecord) bool { return r.Epoch == name.Epoch }); i >= 0 {
-			other.record = records[i]
-		}
-		found = append(found, other)
+		found = append(found, &siteFragment{keys: f.keys, record: record})
 	}
 	return found, nil
 }

@@ -229,6 +229,15 @@ func (v *View) UsedResults(id string, limit int) (map[string]ResultUses, error) 
 	return used, nil
 }
 
+// Fragment returns the provenance fragment of an attempt, or nil if it has none.
+func (v *View) Fragment(id string, epoch uint64) (*FragmentRecord, error) {
+	f, err := readOne(v, keyFragment(id, epoch), new(FragmentRecord))
+	if errors.Is(err, ErrNotFound) {
+		return nil, nil
+	}
+	return f, err
+}
+
 // Fragments returns the provenance fragments of a job's attempts, by epoch.
 func (v *View) Fragments(id string) ([]*FragmentRecord, error) {
 	return readAll[FragmentRecord](v, newKey(tagFragment).raw(id))

@@ -271,19 +271,18 @@ func (r *record) addList(i int) error {
 }
 
 func (r *record) addSignature(v *state.View) error {
-	fragments, err := v.Fragments(r.ran.Id)
-	i := slices.IndexFunc(fragments, func(f *state.FragmentRecord) bool { return f.Epoch == r.ran.ResultsEpoch })
-	if err != nil || i < 0 || r.Redacted || len(r.ran.Hidden.Inputs)+len(r.job.Hidden.Inputs) > 0 {
+	stored, err := v.Fragment(r.ran.Id, r.ran.ResultsEpoch)
+	if err != nil || stored == nil || r.Redacted || len(r.ran.Hidden.Inputs)+len(r.job.Hidden.Inputs) > 0 {
 		return err
 	}
 	if !ids.IsScript(r.Code) && !r.service.Guard.MayReadVersion(r.caller, r.code.Name, r.code.Version) {
 		return nil // it has the command
 	}
-	f := fragments[i].Fragment
+	f := stored.Fragment
 	if study.HasKeys(strings.ReplaceAll(string(f.Payload), `\u0026`, "&")) {
 		return nil
 	}
-	site, err := v.Site(fragments[i].Site)
+	site, err := v.Site(stored.Site)
 	for _, key := range append([][]byte{site.GetPublicKey()}, site.GetFormerKeys()...) {
 		if len(key) == ed25519.PublicKeySize && (site.FormerKeys == nil || ed25519.Verify(key, f.Payload, f.Signature)) {
 			r.Signed, r.Signature, r.SiteKey = string(f.Payload), f.Signature, key

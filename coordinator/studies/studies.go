@@ -46,14 +46,14 @@ func (s *Service) Open(ctx context.Context, p auth.Principal, id string) (*Study
 	w := s.newStudy(p)
 	if name, isSweep := strings.CutPrefix(id, definition.SweepScheme); isSweep {
 		name, _, _ = strings.Cut(name, "/")
-		sheet, err := s.Sweeps.Open(ctx, p, name)
+		rows, err := s.Sweeps.OpenRoster(ctx, p, name)
 		if err != nil {
 			return nil, err
 		}
-		w.stepOf(sheet.Record.Id).Sweep = sheet.Record.Name
-		for i := range sheet.Len() {
-			if row := sheet.Row(i); row.Phase == uws.Completed && row.Job != "" {
-				w.enqueue(row.Job)
+		w.stepOf(rows.Record.Id).Sweep = rows.Record.Name
+		for i := range rows.Len() {
+			if job, phase := rows.Job(i); phase == uws.Completed && job != "" {
+				w.enqueue(job)
 			}
 		}
 		return w, w.walk(ctx)

@@ -262,27 +262,27 @@ func (w *Study) findMissing(ctx context.Context, s *step) error {
 		return nil
 	}
 	defer meter.From(ctx).Scope()()
-	sheet, err := w.Sweeps.Open(ctx, w.caller, s.ID)
+	rows, err := w.Sweeps.OpenRoster(ctx, w.caller, s.ID)
 	if err != nil {
 		return err
 	}
 	var failed, others []string
 	replaced := 0
-	for i := range sheet.Len() {
+	for i := range rows.Len() {
 		_, isUsed := slices.BinarySearchFunc(s.members, uint32(i), func(m member, row uint32) int { return cmp.Compare(m.row, row) })
-		switch row := sheet.Row(i); {
-		case isUsed && w.stepBy[row.Job] == nil:
+		switch job, phase := rows.Job(i); {
+		case isUsed && w.stepBy[job] == nil:
 			replaced++
 		case isUsed:
-		case row.Phase != uws.Completed:
-			failed = append(failed, fmt.Sprintf("%s (%s)", study.WithoutKeys(sheet.Name(i)), row.Phase))
-		case row.Job == "":
-			failed = append(failed, study.WithoutKeys(sheet.Name(i))+" (deleted)")
+		case phase != uws.Completed:
+			failed = append(failed, fmt.Sprintf("%s (%s)", study.WithoutKeys(rows.Name(i)), phase))
+		case job == "":
+			failed = append(failed, study.WithoutKeys(rows.Name(i))+" (deleted)")
 		default:
-			others = append(others, study.WithoutKeys(sheet.Name(i))+" (not used)")
+			others = append(others, study.WithoutKeys(rows.Name(i))+" (not used)")
 		}
 	}
-	s.Rows, s.Unused = sheet.Len(), len(failed)+len(others)
+	s.Rows, s.Unused = rows.Len(), len(failed)+len(others)
 	if s.Missing = slices.Clone(append(failed, others...)[:min(s.Unused, maxMissing)]); replaced > 0 {
 		w.warn("sweep %s has got newer jobs for %s; this record has the earlier ones", s.Sweep, study.Count(replaced, "row"))
 	}

@@ -8,7 +8,6 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
-	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/userapi"
@@ -17,8 +16,7 @@ import (
 
 // Sheet is an outline with what the jobs of its rows say. It does not change, and callers must not change it.
 type Sheet struct {
-	*outline
-	veil *jobs.Veil // of its reader
+	Roster
 
 	hasMoreValues bool     // the rows have returned more than maxReturned different names
 	changed       []string // names that do not vary, but that retries have changed
@@ -92,7 +90,7 @@ func (s *Sheet) Row(i int) *Row {
 
 // refreshed returns the sheet of a newer outline. It reads only the jobs of rows that have changed.
 func (s *Sheet) refreshed(v *state.View, o *outline, codes *definitions.Service) (*Sheet, error) {
-	next := &Sheet{outline: o, rows: make([]*Row, o.Len())}
+	next := &Sheet{Roster: Roster{outline: o}, rows: make([]*Row, o.Len())}
 	if s != nil && s.Record.Digest != o.Record.Digest { // the columns of returned values begin anew
 		s = nil
 	}

@@ -286,7 +286,8 @@ func (m *merger) preview() (rows []userapi.SweepRow) {
 	}
 	shown.Kept, shown.HasVersions = nil, false // clients make a job from the cells
 	n := min(len(shown.Rows), previewRows)
-	sheet := &Sheet{outline: &outline{Definition: m.definition, plan: &shown, stored: make([]*state.SweepRow, n)}}
+	sheet := new(Sheet)
+	sheet.outline = &outline{Definition: m.definition, plan: &shown, stored: make([]*state.SweepRow, n)}
 	for i := range n {
 		row := sheet.RowView(i, sheet.Columns())
 		rows = append(rows, userapi.SweepRow{Name: row.Name, Cells: row.Cells})

@@ -5,7 +5,8 @@
 //	                   merge.go compares them with the stored ones
 //	split.go           rows that are known only when a job has ended
 //	outline.go         the plan, and the job and phase of each row, in memory
-//	sheet.go, …        an outline with the values, results and failures of its jobs, for all that reads
+//	roster.go          an outline as one reader may know it
+//	sheet.go, …        a roster with the values, results and failures of its jobs
 //	settle.go          takes outdated jobs out of their rows
 //	feed.go            on the leader: gives rows their jobs
 //

@@ -18,9 +18,6 @@ func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 	return &veiled
 }
 
-// Name returns the name of a row.
-func (s *Sheet) Name(i int) string { return s.veil.Text(s.outline.Name(i)) }
-
 // texts returns the values of a parameter, input or resource as the reader may know them.
 func (s *Sheet) texts(name string, items []item) []string {
 	texts := itemTexts(items)
