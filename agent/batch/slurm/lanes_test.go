@@ -322,6 +322,9 @@ func killsInCgroups2(t *testing.T, site *sitetest.Site) {
 			want = batch.OutOfMemory
 		}
 		s.besideStep(script, want, func(j batchtest.Tracked) { s.Log(j.Output("\n")) })
+		if want == batch.Exited {
+			return // it would find the groups of root's runners that Slurm has killed, on a node of the same name
+		}
 		testenv.WaitFor(s.T, "the runners have removed their control groups", func() bool {
 			return site.For(s).Run("sh", "-c", "find /sys/fs/cgroup -path '*/"+s.node+"_*' -name 'consort-*' 2>&-; true") == ""
 		})
