@@ -35,8 +35,7 @@ func TestWarnings(t *testing.T) {
 			{"CANCEL", "", 0}, {"REQUEUE", userSignal, 0}, {"CANCEL", all, 600}, {"CANCEL", all, 0},
 		} {
 			t.Run(fmt.Sprint(suite, ",", c.mode, ",", c.grace, ",", filepath.Base(c.line)), func(t *testing.T) {
-				t.Setenv("SUITE", suite)
-				cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Cores: 8, Lines: []string{
+				cluster := slurmtest.Start(t, slurmtest.Options{Suite: suite, NoAccounting: true, Nodes: 1, Cores: 8, Lines: []string{
 					"PreemptType=preempt/partition_prio", "PreemptMode=" + c.mode, "KillWait=100", c.line,
 					fmt.Sprint("PartitionName=weak Nodes=ALL PriorityTier=1 GraceTime=", c.grace),
 					"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
