@@ -89,10 +89,10 @@ s3-server: ## versitygw, which the tests of the object store need
 	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 # Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated.
-SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar slurm faults history memory)
-SOAKS += $(addprefix soak-,ways nfs sites)
+SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar lanes warnings faults)
+SOAKS += $(addprefix soak-,history memory ways nfs sites)
 SOAK      = CGO_ENABLED=0 $(TESTRUN) go test -trimpath -vet off -v -timeout 3h
-SOAKRACE  = $(RACEENV) $(TESTRUN) $(TESTSUM) -- -count 1 -vet off -timeout 3h -race
+SOAKRACE  = $(RACEENV) $(TESTRUN) $(TESTSUM) --jsonfile .cache/$@.json -- -count 1 -vet off -timeout 3h -race
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
 .PHONY: $(SOAKS)
 $(SOAKS): $(TESTRUN) $(TOOLS)/gotestsum
@@ -118,8 +118,9 @@ soak-recipes:
 	$(SOAK) -run TestRecipesForAuthors ./cmd/consort -soak
 soak-oar:
 	$(SOAK) -run TestOAR ./agent/batch/oar -soak
-soak-slurm:
+soak-lanes:
 	$(SOAK) -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
+soak-warnings:
 	$(SOAK) -run TestWarnings ./agent/batch/slurm -soak
 soak-faults:
 	$(SOAKWORLD) -run 'TestFaults$$|TestUntidyCodes'
