@@ -53,6 +53,7 @@ SEED    ?= $(shell date +%s)
 SOAKTIME ?= 30m
 
 export CGO_ENABLED ?= 0
+export CONSORT_CONDA_PREFIX ?= $(wildcard $(HOME)/.cache/consort/erfa)
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 
 .PHONY: run build install uninstall release s3-server test test-all soak mutants vet lint vuln generate bench fuzz clean
