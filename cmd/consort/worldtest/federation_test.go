@@ -200,6 +200,18 @@ func (site *batchSite) endedByCrash(a userapi.Attempt) bool {
 		a.Leased.Before(site.crashed) && a.Closed.After(site.crashed)
 }
 
+// isOrphanedShadow reports whether a process is HTCondor's own remnant of a killed schedd. It runs no code of a job, and
+// the test's pool has no condor_master that would end it.
+func isOrphanedShadow(pid string) bool {
+	stat, _ := os.ReadFile(filepath.Join("/proc", pid, "stat"))
+	fields := strings.Fields(string(stat))
+	if len(fields) < 4 || fields[1] != "(condor_shadow)" {
+		return false
+	}
+	parent, _ := os.ReadFile(filepath.Join("/proc", fields[3], "comm"))
+	return string(parent) != "condor_schedd\n"
+}
+
 // checkNothingLeft returns an error if a site has open attempts, batch jobs, files of attempts, or processes of jobs.
 func (s *federation) checkNothingLeft(t *testing.T, site *batchSite) error {
 	t.Helper()
@@ -222,7 +234,7 @@ func (s *federation) checkNothingLeft(t *testing.T, site *batchSite) error {
 	daemons := strings.Fields("consort-agent " + site.daemons)
 	for pid := range strings.FieldsSeq(s.hosts.Run("pids", fmt.Sprint(site.host))) {
 		name, err := os.ReadFile(filepath.Join("/proc", pid, "comm"))
-		if err == nil && !slices.Contains(daemons, strings.TrimSpace(string(name))) {
+		if err == nil && !slices.Contains(daemons, strings.TrimSpace(string(name))) && !isOrphanedShadow(pid) {
 			return fmt.Errorf("process %s at %s: %s", pid, site.name, name)
 		}
 	}
