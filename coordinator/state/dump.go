@@ -65,15 +65,26 @@ func Dump(ctx context.Context, dir string, w io.Writer) error {
 	if err := badgerfiles.Copy(ctx, filepath.Join(dir, name), filepath.Join(temp, name)); err != nil {
 		return fmt.Errorf("copy the state to %s: %w", temp, err)
 	}
-	db, err := openDatabase(Config{Dir: temp, Logger: slog.New(slog.DiscardHandler)}, name, false)
+	db, err := openRecovered(ctx, temp, name)
 	if err != nil {
 		return err
 	}
-	if err = db.check.wait(ctx); err == nil {
-		err = errors.Join(os.RemoveAll(temp), db.View(func(txn *badger.Txn) error { return dumpRecords(ctx, txn, w) }))
-	}
-	_ = db.Close() // it cannot write its files any more
+	err = errors.Join(os.RemoveAll(temp), db.View(func(txn *badger.Txn) error { return dumpRecords(ctx, txn, w) }))
+	_ = db.Close() // its files are gone
 	return err
+}
+
+// openRecovered checks a database, and opens it for reading. After a kill, Badger writes a table in the background, and
+// tries that without end if its folder is gone. So the database is closed once, which waits for this table.
+func openRecovered(ctx context.Context, dir, name string) (*badger.DB, error) {
+	db, err := openDatabase(Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)}, name, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(db.check.wait(ctx), db.Close()); err != nil {
+		return nil, err
+	}
+	return badger.Open(badgerOptions(filepath.Join(dir, name), nil).WithReadOnly(true))
 }
 
 func dumpRecords(ctx context.Context, txn *badger.Txn, w io.Writer) error {

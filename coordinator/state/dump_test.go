@@ -3,9 +3,12 @@ package state
 import (
 	"bufio"
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -91,4 +94,28 @@ func readTree(t *testing.T, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	return files
+}
+
+// TestDumpAfterManyWrites dumps a killed store whose last writes take Badger longer to recover than the check takes.
+// That is sure only if the temporary folder is in memory, as scripts/test-exec has it.
+func TestDumpAfterManyWrites(t *testing.T) {
+	testenv.Slow(t)
+	dir, killed := t.TempDir(), t.TempDir()
+	db, err := openCurrent(Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	batch := db.NewWriteBatch()
+	for n := range 100_000 {
+		err = errors.Join(err, batch.Set(fmt.Append([]byte{0}, n), []byte(rand.Text())))
+	}
+	if err := errors.Join(err, batch.Flush(), os.CopyFS(killed, os.DirFS(dir)), db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- Dump(t.Context(), killed, io.Discard) }()
+	testenv.WaitFor(t, "the dump has ended", func() bool { return len(ended) > 0 })
+	if err := <-ended; err != nil {
+		t.Errorf("got %v, want a dump", err)
+	}
 }
