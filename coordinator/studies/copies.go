@@ -46,7 +46,7 @@ func (w *Study) noteUploads(r *record) error {
 	return nil
 }
 
-// makerOf returns an earlier job of another code that has made a content, unless the study has one. It may be nil.
+// makerOf returns the first job of another code that has made a content, unless the study has one. It may be nil.
 func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 	const most = 20
 	found, _, err := v.Occurrences(sha, nil, most)
@@ -61,7 +61,7 @@ func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 		case j.Definition == f.code || j.EndedUs > f.createdUs:
 		case w.stepBy[j.Id] != nil:
 			return nil, nil
-		default:
+		case maker == nil || j.EndedUs < maker.EndedUs:
 			maker = j
 		}
 	}
