@@ -47,6 +47,7 @@ func (w *Study) noteUploads(r *record) error {
 }
 
 // makerOf returns the first job of another code that has made a content, unless the study has one. It may be nil.
+// Of a content that occurs often, it compares only some of the jobs.
 func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 	const most = 20
 	found, _, err := v.Occurrences(sha, nil, most)
