@@ -21,9 +21,10 @@ const (
 	LevelFirstRelease  = 2
 	LevelSecondRelease = 11
 	LevelThirdRelease  = 12
+	LevelFourthRelease = 13
 
-	lastReleasedLevel = LevelSecondRelease
-	newestLevel       = LevelThirdRelease
+	lastReleasedLevel = LevelThirdRelease
+	newestLevel       = LevelFourthRelease
 )
 
 // NeededLevel returns the level from which a command may be in the log.

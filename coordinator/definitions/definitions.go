@@ -128,6 +128,7 @@ var clusterLevels = map[int]uint32{
 	definition.LevelFirstRelease:  command.LevelFirst,
 	definition.LevelSecondRelease: command.LevelSecondRelease,
 	definition.LevelThirdRelease:  command.LevelThirdRelease,
+	definition.LevelFourthRelease: command.LevelFourthRelease,
 }
 
 // checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.

@@ -13,9 +13,10 @@ const (
 	LevelFirstRelease  int = 1
 	LevelSecondRelease int = 9
 	LevelThirdRelease  int = 10
+	LevelFourthRelease int = 11
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelThirdRelease
+	KnownLevel = LevelFourthRelease
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
