@@ -251,6 +251,12 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 			at.Forget()
 		}
 	}
+	for _, ref := range answer.Recall {
+		if at := a.findAttempt(ref); at != nil {
+			news = true
+			at.Recall()
+		}
+	}
 	for _, ref := range answer.Repeat {
 		if at := a.findAttempt(ref); at != nil {
 			news = true

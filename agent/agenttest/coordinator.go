@@ -55,6 +55,7 @@ type Job struct {
 	Confirmed   bool                // the agent may run the attempt
 	KeepAttempt bool                // the agent must not forget the attempt yet
 	TakenBack   bool                // the lease will not be confirmed
+	Recalled    bool                // the agent is asked to return the lease
 	Secrets     []siteapi.Parameter // with their values
 
 	Facts    siteapi.Facts
@@ -475,6 +476,8 @@ func (c *Coordinator) compareJobs(req *siteapi.PollRequest) (resp *siteapi.PollR
 			resp.Repeat = append(resp.Repeat, ref)
 		case j.Phase == "ABORTED" && !i.Cancelling:
 			resp.Cancel = append(resp.Cancel, ref)
+		case j.Recalled && i.Recallable:
+			resp.Recall = append(resp.Recall, ref)
 		case j.Watched && !i.Watching:
 			resp.Watch = append(resp.Watch, ref)
 		}
@@ -499,7 +502,7 @@ func (c *Coordinator) compareJobs(req *siteapi.PollRequest) (resp *siteapi.PollR
 		}
 		resp.Leases = append(resp.Leases, lease)
 	}
-	return resp, len(resp.Leases)+len(resp.Cancel)+len(resp.Forget)+len(resp.Repeat)+len(resp.Watch) > 0
+	return resp, len(resp.Leases)+len(resp.Cancel)+len(resp.Forget)+len(resp.Repeat)+len(resp.Watch)+len(resp.Recall) > 0
 }
 
 func (c *Coordinator) confirm(w http.ResponseWriter, r *http.Request) {

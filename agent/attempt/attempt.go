@@ -17,6 +17,7 @@
 //   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
 //   - outputs.go, upload.go: find the outputs, compare them with the limits, upload and seal them
 //   - finish.go, cancel.go: the last message about the attempt
+//   - recall.go: the coordinators want the attempt back, unless its code has started
 //   - contact.go, stall.go: no coordinator answers, or none accepts the outputs
 //   - waiting.go, refusal.go: errors that last become the job's reason; what is refused for good is left out
 //   - lostjournal.go: an agent without its journal finds its jobs again
@@ -79,6 +80,8 @@ type Attempt struct {
 	slot     slot
 	noSpace  bool // see WaitsForDisk
 	isStuck  bool // see noteStuck
+
+	isRecalled bool // this process has received a recall; guarded by mu
 
 	waits          waits
 	awaitedServers atomic.Int32 // see WaitsForServer
@@ -183,7 +186,7 @@ func (a *Attempt) Info() siteapi.AttemptInfo {
 	info := siteapi.AttemptInfo{
 		Job: a.lease.Job, Epoch: a.lease.Epoch, Stage: string(a.entry.Stage),
 		Cancelling: a.order != orderNone || a.entry.Stage == journal.Cancelling, Watching: a.watching,
-		Done: isReported(a.entry.Stage),
+		Done: isReported(a.entry.Stage), Recallable: a.isRecallable(),
 	}
 
 	if a.job != nil && a.data.Facts.Ended.IsZero() {
@@ -305,9 +308,10 @@ func (a *Attempt) isResending() bool {
 	return a.resends > 0 && (stage == journal.Sealed || stage == journal.Committing)
 }
 
-// waitForRetry waits before a step is repeated. A new order ends the wait.
+// waitForRetry waits before a step is repeated. A new order or a recall ends the wait.
 func (a *Attempt) waitForRetry(ctx context.Context, pause *retry.Backoff) error {
 	before := a.currentOrder()
+	wasRecalling := a.isRecalling()
 	timer := time.NewTimer(pause.Next())
 	defer timer.Stop()
 	for {
@@ -317,14 +321,14 @@ func (a *Attempt) waitForRetry(ctx context.Context, pause *retry.Backoff) error 
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-a.wake:
-			if a.currentOrder() != before {
+			if a.currentOrder() != before || a.isRecalling() != wasRecalling {
 				return nil
 			}
 		}
 	}
 }
 
-// step does the work of a stage and moves the attempt to the next one. A new order ends it.
+// step does the work of a stage and moves the attempt to the next one. A new order or a recall ends it.
 func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -342,6 +346,20 @@ func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	if pending != orderNone {
 		return errEndRequested
 	}
+
+	err := a.advance(ctx, stage)
+	if errors.Is(context.Cause(ctx), errRecalled) && !errors.Is(err, wal.ErrBroken) {
+		return nil // the interruption is no failure; if the attempt stays, the step is repeated
+	}
+	return err
+}
+
+// advance does the next step of an attempt that the coordinators have not ended.
+func (a *Attempt) advance(ctx context.Context, stage journal.Stage) error {
+	if a.isRecalling() {
+		return a.continueRecall(ctx)
+	}
+
 	switch stage {
 	case journal.Leased:
 		defer a.expectSubmit()()

@@ -20,7 +20,7 @@ func (a *Attempt) stopJob(ctx context.Context) error {
 	for {
 		if end := job.Verdict().Record; end.Ended {
 			a.auditEnd(end)
-			return a.save(journal.Cancelling, a.rt.Journal.PutUnsynced, a.ending(end))
+			return a.save(a.stage(), a.rt.Journal.PutUnsynced, a.ending(end))
 		}
 		select {
 		case <-a.wake:

@@ -126,6 +126,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	id := cmp.Or(a.batchJob().Ref().ID, entry.BatchID)
 	a.logger.Info("found an attempt that was missing in the journal", "batch", id)
 	a.setBatchID(id)
+	isHeld := batch.IsHeld(a.dir.meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
 		var before entryData
 		if json.Unmarshal(entry.Data, &before) == nil {
@@ -133,6 +134,9 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 		}
 		d.Facts.BatchID = id
 		d.MayRun, d.Adopted = true, true
+		if isHeld { // by a recall or a preparation that was interrupted; the code cannot start any more
+			d.Recall = recallBegun
+		}
 	})
 }
 

@@ -50,6 +50,7 @@ type entryData struct {
 	Packages      string            `json:"packages,omitempty"`  // the folder of their installation
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
 	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
+	Recall        recallState       `json:"recall,omitempty"`
 }
 
 func (a *Attempt) stage() journal.Stage {

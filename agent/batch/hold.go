@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"consort/agent/jobfile"
+	"consort/shared/atomicfile"
 )
 
 // holdTarget is the target of the link that HoldStart puts in place of the file started. A link appears in one step
@@ -29,6 +30,29 @@ func HoldStart(dir string) (isStarted bool, err error) {
 		return false, fmt.Errorf("keep earlier batch jobs from starting: %w", err)
 	}
 	return false, nil
+}
+
+// BlockStart is HoldStart for an attempt that the site gives back. It reports whether it is certain that the code has
+// not started, and that no batch job can start it, even after a power cut. Otherwise the attempt can continue.
+func BlockStart(dir string) (isBlocked bool, err error) {
+	_, _ = jobfile.Refresh(dir) // the next calls have the error
+
+	// A code can delete the file started, so a missing file proves nothing in a damaged folder.
+	if !IsHeld(dir) && (HasEnded(dir) || !hasFile(dir, WrapperFile)) {
+		return false, nil
+	}
+
+	isStarted, err := HoldStart(dir)
+	if isStarted {
+		return false, nil
+	}
+	if err == nil {
+		err = atomicfile.SyncDir(dir)
+	}
+	if err != nil {
+		return false, errors.Join(err, ReleaseStart(dir))
+	}
+	return true, nil
 }
 
 // ReleaseStart ends the effect of HoldStart, also that of an earlier process.

@@ -46,6 +46,7 @@ func TestSlurm(t *testing.T) {
 		"refused":                    w.testRefused,
 		"arrays":                     w.testArrays,
 		"packing":                    w.testPacking,
+		"recall":                     w.testRecall,
 	})
 	s.checkCalls(t, 7)
 	t.Run("frozen controller", s.testFrozenController)

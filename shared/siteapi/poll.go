@@ -207,6 +207,10 @@ type AttemptInfo struct {
 	Cancelling bool `json:"cancelling,omitempty"` // the attempt is being stopped, or has been
 	Watching   bool `json:"watching,omitempty"`   // the agent sends its growing logs
 
+	// Recallable is set if the agent would act on a recall: it has seen neither a start of the code nor an earlier recall.
+	// Older agents never set it, and so get no recalls.
+	Recallable bool `json:"recallable,omitempty"`
+
 	Done bool `json:"done,omitempty"` // the agent has reported the end, and waits until it may forget the attempt
 
 	// RunSeconds is how long the code has been running, without the time in which it was suspended. It is 0 before the
@@ -226,6 +230,9 @@ type PollResponse struct {
 	SFTP   []SFTP       `json:"sftp,omitempty"`  // the servers of all coordinators, first that of the one that answers
 	Time   time.Time    `json:"time"`
 
+	// Recall lists attempts that the coordinators want back. The agent blocks the start of the code, cancels the batch
+	// job, and then sends a ReturnRequest. If the code may have started, the attempt continues instead.
+	Recall []AttemptRef `json:"recall,omitempty"`
 	// Stays is set if results stay at the site; see StaysPath. Only the answer to a poll that does not wait has it.
 	Stays bool `json:"stays,omitempty"`
 	// Downtime is the start of the site's next planned downtime, or of the current one. Jobs with checkpoints stop

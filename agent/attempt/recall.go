@@ -1,0 +1,122 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+
+	"consort/agent/batch"
+	"consort/agent/journal"
+	"consort/shared/failpoint"
+	"consort/shared/siteapi"
+)
+
+// A recall asks the site to give an attempt back, unless its code has started. The agent and the wrapper race to create
+// the file started, and only one of them can win; see batch.HoldStart. The attempt keeps its stage during a recall, so
+// it simply continues if the wrapper has won.
+
+// errRecalled interrupts a step for a recall.
+var errRecalled = errors.New("the coordinators recalled the attempt")
+
+// recallState is how far a recall has got. The journal stores it.
+type recallState string
+
+const (
+	recallNone    recallState = ""
+	recallBegun   recallState = "begun"   // the start may be blocked already
+	recallBlocked recallState = "blocked" // the code has not started, and the lease will be returned
+	recallRefused recallState = "refused" // the code may have started, so the attempt stays
+)
+
+// Recall makes the attempt return its lease, unless its code may have started.
+func (a *Attempt) Recall() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.isRecallable() {
+		return
+	}
+
+	a.isRecalled = true
+	if a.endStep != nil && isBeforeStart(a.entry.Stage) {
+		a.endStep(errRecalled)
+	}
+	a.wakeUp()
+}
+
+// isBeforeStart reports whether an attempt in this stage is on its way to the start of its code.
+func isBeforeStart(stage journal.Stage) bool {
+	return stage == journal.Leased || stage == journal.Submitting || stage == journal.Submitted
+}
+
+// isRecallable reports whether a recall would be new, and could succeed. The caller holds mu.
+func (a *Attempt) isRecallable() bool {
+	if a.isRecalled || a.data.Recall != recallNone {
+		return false
+	}
+	return isBeforeStart(a.entry.Stage) || a.entry.Stage == journal.Adopting
+}
+
+// isRecalling reports whether the next step belongs to a recall, in place of the work of the attempt's stage.
+func (a *Attempt) isRecalling() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !isBeforeStart(a.entry.Stage) || a.data.Recall == recallRefused {
+		return false
+	}
+	return a.isRecalled || a.data.Recall != recallNone
+}
+
+// continueRecall does the next step of a recall.
+func (a *Attempt) continueRecall(ctx context.Context) error {
+	switch a.data.Recall {
+	case recallNone:
+		return a.saveRecall(recallBegun)
+	case recallBegun:
+		failpoint.Here("agent-recall-before-block")
+		if !a.blockStart() {
+			return a.saveRecall(recallRefused)
+		}
+		failpoint.Here("agent-recall-after-block")
+		return a.saveRecall(recallBlocked)
+	}
+	return a.cancelAndReturn(ctx)
+}
+
+func (a *Attempt) saveRecall(state recallState) error {
+	return a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) { d.Recall = state })
+}
+
+// blockStart reports whether it is certain that the code has not started, and never will.
+func (a *Attempt) blockStart() bool {
+	if !a.mayRun() {
+		return true
+	}
+
+	isBlocked, err := batch.BlockStart(a.dir.meta())
+	if err != nil {
+		a.logger.Warn("cannot block the start of a recalled job; the job stays at this site", "error", err)
+	}
+	return isBlocked
+}
+
+// cancelAndReturn returns the lease when the batch job is gone, so that a job is never in two batch queues.
+func (a *Attempt) cancelAndReturn(ctx context.Context) error {
+	if err := a.stopJob(ctx); err != nil {
+		return err
+	}
+
+	select {
+	case <-a.confirmed: // nothing is reported before
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+
+	failpoint.Here("agent-recall-before-return")
+	request := siteapi.ReturnRequest{Reason: "the job was recalled before its code started"}
+	if _, err := a.rt.Client.Return(ctx, a.Ref(), request); err != nil {
+		return err
+	}
+
+	failpoint.Here("agent-recall-after-return")
+	a.logger.Info("returned a recalled job")
+	return a.saveCancelling(true)
+}
