@@ -379,7 +379,7 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 	s.sweeps = sweeps.New(sweeps.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Jobs: s.jobs, Guard: guard, Hub: s.hub,
 		Definitions: s.definitions, Logger: s.cfg.Logger.With("part", "sweeps"), WallClock: s.cfg.WallClock,
-		HasOtherSite: s.scheduler.HasOtherSite,
+		HasOtherSite: s.scheduler.HasOtherSite, SiteStatus: s.presence.Status,
 	})
 }
 

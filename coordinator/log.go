@@ -150,7 +150,7 @@ func (s *Server) publish(events []state.Event) {
 	s.chains.Add(events)
 	out := make([]watch.Event, len(events))
 	for i, e := range events {
-		out[i] = watch.Event{Job: e.Job, Site: e.Site, Draft: e.IsNewDraft()}
+		out[i] = watch.Event{Job: e.Job, Site: e.Site, Draft: e.IsNewDraft(), Recalls: e.Recalls}
 		if e.Kind == state.StayEvent {
 			s.stayChanges.Add(e.Site, e.Job)
 			out[i] = watch.Event{Site: state.StayTopic(e.Site)}

@@ -3,6 +3,7 @@ package attempts
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"consort/coordinator/command"
@@ -15,7 +16,7 @@ import (
 )
 
 // Poll compares the attempts that a site has with those that it should have, and answers with the difference: leases
-// that it does not have, attempts to cancel, attempts to forget. If there is none, the site's free room becomes an
+// that it does not have, attempts to cancel, recall or forget. If there is none, the site's free room becomes an
 // offer to the scheduler, and the poll waits for news, at most as long as the request allows.
 func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) (*siteapi.PollResponse, error) {
 	ctx, cancel := s.cfg.Hub.UntilClosed(ctx)
@@ -43,7 +44,11 @@ type sitePoll struct {
 
 func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollResponse, error) {
 	site, r := p.Site, p.Request
-	sub := s.cfg.Hub.Subscribe(watch.Site(site))
+	topics := []watch.Topic{watch.Site(site)}
+	if slices.ContainsFunc(r.Attempts, func(a siteapi.AttemptInfo) bool { return a.Recallable }) {
+		topics = append(topics, watch.Recalls)
+	}
+	sub := s.cfg.Hub.Subscribe(topics...)
 	defer sub.Close()
 	if err := s.cfg.Presence.StorePoll(site, r, p.Arrived.Time); err != nil {
 		return nil, err
@@ -93,7 +98,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 
 // hasNews reports whether the answer contains anything that the agent is not doing already.
 func hasNews(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
-	if len(answer.Leases)+len(answer.Forget)+len(answer.Repeat)+len(answer.Questions) > 0 {
+	if len(answer.Leases)+len(answer.Forget)+len(answer.Repeat)+len(answer.Recall)+len(answer.Questions) > 0 {
 		return true
 	}
 	listed := listedAttempts(r)
@@ -130,8 +135,14 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 		return nil, err
 	}
 
+	open := s.cfg.State.OpenAttempts(site)
+	recalled, err := s.recalledJobs(open, listed)
+	if err != nil {
+		return nil, err
+	}
+
 	listBytes := 0
-	for _, a := range s.cfg.State.OpenAttempts(site) {
+	for _, a := range open {
 		ref := siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}
 		info, isListed := listed[ref]
 		delete(listed, ref)
@@ -140,6 +151,10 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 			answer.Repeat = append(answer.Repeat, ref)
 		case a.Cancelling:
 			answer.Cancel = append(answer.Cancel, ref)
+		case recalled[a.Job] && info.Recallable:
+			answer.Recall = append(answer.Recall, ref)
+		case recalled[a.Job] && s.isUnconfirmed(ref):
+			s.recallUnconfirmed(ctx, ref)
 		case !isListed && listBytes > maxListBytes: // the site polls again at once
 		case !isListed:
 			if lease := s.leaseFor(ctx, site, ref, r.WorkFolderID); lease != nil {

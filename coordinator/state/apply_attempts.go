@@ -251,6 +251,7 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	t.endAttempt(after, a, ended)
 	t.queuePurge(after, a)
 	t.saveJob(before, after)
+	t.holdBackAfterAttempt(after)
 	return jobResult(after)
 }
 
@@ -346,6 +347,7 @@ func (t *tx) returnLease(c *command.ReturnLease) *command.Result {
 	t.endAttempt(after, a, ended)
 	t.queuePurge(after, a)
 	t.saveJob(before, after)
+	t.holdBackAfterAttempt(after)
 	return jobResult(after)
 }
 

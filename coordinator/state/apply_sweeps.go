@@ -51,7 +51,9 @@ func (t *tx) saveSweep(after *Sweep) {
 	if len(scriptKeysOf(after)) < len(scriptKeysOf(before)) || after.Digest != before.GetDigest() {
 		t.reviewScript(before.GetDefinition(), before.GetDefinitionVersion())
 	}
-	t.events = append(t.events, Event{Kind: SweepEvent, Job: after.Id, Owner: after.Owner})
+
+	recalls := before != nil && after.HasSurplus() && after.queueLimit() < before.queueLimit()
+	t.events = append(t.events, Event{Kind: SweepEvent, Job: after.Id, Owner: after.Owner, Recalls: recalls})
 }
 
 func (t *tx) resumeSweep(s *Sweep) {

@@ -40,9 +40,10 @@ type OpenAttempt struct {
 	Job             string
 	Epoch           uint64
 	Site            string
-	Cancelling      bool  // the job has ended; the attempt waits to be closed
-	Waiting         bool  // the site has not reported yet that the code runs
-	RunLimitSeconds int64 // 0: unlimited
+	Sweep           string // of its job, while Waiting
+	Cancelling      bool   // the job has ended; the attempt waits to be closed
+	Waiting         bool   // the site has not reported yet that the code runs
+	RunLimitSeconds int64  // 0: unlimited
 }
 
 // jobIndex indexes the jobs that have not ended, in memory. It is built when a database is opened.
@@ -215,6 +216,9 @@ func (x *jobIndex) setOpenAttempt(j *Job) {
 	}
 	atSite[j.Id] = &OpenAttempt{Job: j.Id, Epoch: j.Epoch, Site: j.Site, Cancelling: isFinal(j),
 		Waiting: phase(j) == uws.Queued, RunLimitSeconds: j.RunLimitSeconds}
+	if atSite[j.Id].Waiting {
+		atSite[j.Id].Sweep = j.Sweep
+	}
 }
 
 // list returns the jobs that match the query, are in a phase, and were created before a time, newest first. With a

@@ -73,6 +73,11 @@ func (s *Service) retry(
 	rows = slices.DeleteFunc(rows, func(i int) bool {
 		return old.plan.Rows[i].IsSurplus || !old.Row(i).HasFailed() && (!waitersChange || !old.Row(i).isUnstarted())
 	})
+	if waitersChange {
+		if rows, err = s.retryRowsAtSites(old, rows, isNewVersion, change); err != nil {
+			return nil, err
+		}
+	}
 	if len(changes)+len(r.Settings) == 0 && !isNewVersion {
 		if rows, err = s.withoutFailedInputs(p, old, rows, change); err != nil {
 			return nil, err
@@ -97,6 +102,25 @@ func (s *Service) retry(
 	}
 	change.Notes = append(change.Notes, doubts...)
 	return change, s.save(ctx, p, n, change)
+}
+
+// retryRowsAtSites decides about the waiting rows that sites have, and may have started. They keep their jobs unless the
+// user asks for another version. It returns the rows that get new jobs.
+func (s *Service) retryRowsAtSites(
+	sheet *Sheet, rows []int, isNewVersion bool, change *userapi.SweepChange,
+) ([]int, error) {
+	atSites, _, err := s.rowsAwaitingStart(sheet.outline)
+	if err != nil || len(atSites) == 0 {
+		return rows, err
+	}
+
+	note := fmt.Sprintf("sites have %s without a reported start; ", count(len(atSites), "row"))
+	if isNewVersion {
+		change.Notes = append(change.Notes, note+"such rows start again with the new version, even if their code has begun")
+		return rows, nil
+	}
+	change.Notes = append(change.Notes, note+"the retry leaves such rows unchanged, because their code may have begun")
+	return slices.DeleteFunc(rows, func(i int) bool { return slices.Contains(atSites, i) }), nil
 }
 
 // changeRows makes the plan in which some rows get new jobs.
@@ -263,6 +287,10 @@ func (s *Service) change(
 	if err != nil {
 		return err
 	}
+	if err := s.checkPassBelowLevel13(record, body); err != nil {
+		return err
+	}
+
 	body.Id = record.Id
 	if _, err := command.Do(ctx, s.cfg.Log, p.Command(body)); err != nil {
 		return err

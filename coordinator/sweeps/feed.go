@@ -115,7 +115,11 @@ func problemOf(err error, lasted time.Duration) string {
 }
 
 func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
-	if r.Pass != nil {
+	passMustWait, err := f.holdBackBelowLevel13(ctx, r)
+	if err != nil {
+		return err
+	}
+	if r.Pass != nil && !passMustWait {
 		if _, err := f.do(ctx, &command.PassSweep{Id: r.Id}); err != nil || r.Deleted || r.Aborting {
 			return err
 		}

@@ -3,15 +3,20 @@ package sweeps
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/definition"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
-// Pause stops new rows from starting. Running rows continue.
+// Pause stops new rows from starting. Running rows continue. Rows that wait at sites are recalled.
 func (s *Service) Pause(ctx context.Context, p auth.Principal, name string) error {
 	if err := s.checkLevel(command.LevelThirdRelease, "pauses of sweeps"); err != nil {
 		return err
@@ -71,4 +76,69 @@ func whyHeldBack(r *state.Sweep) string {
 		return "it is paused; no further row starts until it is resumed"
 	}
 	return ""
+}
+
+// recallNotes says for each site what happens to the rows there that the sweep wants to hold back.
+func (s *Service) recallNotes(r *state.Sweep) ([]string, error) {
+	if !r.HasSurplus() {
+		return nil, nil
+	}
+
+	rowsAt := map[string]int{}
+	err := s.cfg.State.View(func(v *state.View) error {
+		surplus, err := v.SurplusAtSites(r.Id)
+		for _, j := range surplus {
+			if j.AttemptOpen {
+				rowsAt[j.Site]++
+			}
+		}
+		return err
+	})
+
+	var notes []string
+	for _, site := range slices.Sorted(maps.Keys(rowsAt)) {
+		format := "recalling %s from site %s; any row that has already started there will finish"
+		switch status := s.cfg.SiteStatus(site); {
+		case status.Level > 0 && status.Level < definition.LevelFourthRelease:
+			format = "%s at site %s will still run, because the site's consort-agent is too old to give jobs back"
+		case !status.Online:
+			format = "%s at site %s may still run, because the site is offline and cannot give jobs back"
+		}
+		notes = append(notes, fmt.Sprintf(format, count(rowsAt[site], "row"), site))
+	}
+	return notes, err
+}
+
+// rowsAwaitingStart returns the rows whose jobs have no reported start. Only their sites know whether the rows in
+// atSites have started. The other rows certainly have not.
+func (s *Service) rowsAwaitingStart(o *outline) (atSites, others []int, err error) {
+	err = s.cfg.State.View(func(v *state.View) error {
+		for i, row := range o.stored {
+			if row.GetPhase() != string(uws.Queued) {
+				continue
+			}
+			j, err := v.Job(row.Job)
+			if errors.Is(err, state.ErrNotFound) { // it was deleted just now
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			if !j.AwaitsStart() {
+				continue
+			}
+
+			isAtSite, err := v.MayBeAtSite(j)
+			if err != nil {
+				return err
+			}
+			if isAtSite {
+				atSites = append(atSites, i)
+			} else {
+				others = append(others, i)
+			}
+		}
+		return nil
+	})
+	return atSites, others, err
 }

@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/shape"
+	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 )
@@ -46,6 +47,8 @@ type Config struct {
 
 	// HasOtherSite is the method of the scheduler.
 	HasOtherSite func(needs *shape.Needs, failed string, mayWait bool) bool
+	// SiteStatus is sites.Presence.Status.
+	SiteStatus func(name string) sites.Status
 }
 
 // Service is safe for concurrent use. Its methods take the name of one of the caller's sweeps, OWNER:NAME, or an id.

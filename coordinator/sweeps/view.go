@@ -142,6 +142,12 @@ func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 	s.describeVersions(p, sheet, &view)
 	s.OfferOtherSites(sheet, &view)
 	view.Notes = append(view.Notes, s.staleNotes(sheet)...)
+	recalls, err := s.recallNotes(r)
+	if err != nil {
+		return view, err
+	}
+	view.Notes = append(view.Notes, recalls...)
+
 	sources, _, err := s.Chain(p, r)
 	for _, source := range sources {
 		view.Sources = append(view.Sources, source.Name)

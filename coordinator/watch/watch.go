@@ -19,9 +19,11 @@ type Event struct {
 	Owner Topic  // Owner of the job; the zero topic if only its log grew
 	Site  string // name of the site
 	Draft bool   // the job is new, and does not run yet
+
+	Recalls bool // sites may have to give attempts back
 }
 
-// Topic selects the events of a subscription. Use Job, Owner, Site, Work or All.
+// Topic selects the events of a subscription. Use Job, Owner, Site, Work, Recalls or All.
 type Topic struct {
 	kind byte
 	key  string
@@ -32,6 +34,9 @@ var All = Topic{kind: 'a'}
 
 // Work is the topic of every event that can let a job start: all except the creation of a draft.
 var Work = Topic{kind: 'w'}
+
+// Recalls is the topic of the events after which any site may have to give attempts back.
+var Recalls = Topic{kind: 'r'}
 
 // Job is the topic of one job.
 func Job(id string) Topic { return Topic{'j', id} }
@@ -68,6 +73,9 @@ func (h *Hub) Publish(events []Event) {
 		}
 		if e.Job != "" {
 			h.wake(Job(e.Job))
+		}
+		if e.Recalls {
+			h.wake(Recalls)
 		}
 		h.wake(e.Owner)
 		if e.Site != "" {

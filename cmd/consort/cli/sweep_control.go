@@ -35,13 +35,17 @@ func readLimitFlags(cmd *cobra.Command) userapi.SweepLimits {
 
 func (a *App) sweepPauseCommand() *cobra.Command {
 	return a.sweepAction("pause NAME", "Start no further rows",
-		`Let the running rows of a sweep finish, and start no others until "consort sweep resume". Jobs that have not started
-are aborted, and their rows get new ones then.`,
+		`Let the running rows of a sweep finish, and start no others until "consort sweep resume". Sites give back the jobs
+that have not started. Those jobs are aborted, and their rows get new jobs when you resume. Rows at a site that is
+offline or has an older agent can still start; the command names these sites.`,
 		"  consort sweep pause scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.PauseSweep(ctx, args[0]); err != nil {
 				return err
 			}
-			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string { return "paused; " + countsText(s.Counts) })
+			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string {
+				a.warnAll(s.Notes)
+				return "paused; " + countsText(s.Counts)
+			})
 		})
 }
 
@@ -56,6 +60,7 @@ func (a *App) sweepResumeCommand() *cobra.Command {
 				return err
 			}
 			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string {
+				a.warnAll(s.Notes)
 				for _, v := range s.Versions {
 					if v.Notice != "" {
 						a.notify("Warning: %s", v.Notice)

@@ -92,7 +92,10 @@ class Sweep(Task):
         return self._renewed()
 
     def pause(self) -> None:
-        """Let the running rows finish, and start no others."""
+        """Let the running rows finish, and start no others.
+
+        Rows at a site that is offline or has an older agent can still start. info["notes"] names these sites.
+        """
         self._connection.send("POST", self._path("pause"), read_body)
         self._refresh()
 
