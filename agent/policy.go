@@ -236,7 +236,9 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		permission.StayRoom = stay.Room{} // the coordinators would refuse such results
 	}
 	if own := d.OwnSite(); own.Name != "" { // its refusals say nothing about the rule
-		err = cmp.Or(err, p.placeScript(own, &permission.Placement))
+		if err == nil {
+			err = p.placeScript(own, &permission.Placement)
+		}
 		return permission, err
 	}
 	p.refusals.allowed(d, permission.Placement)

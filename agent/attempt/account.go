@@ -136,7 +136,10 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 	to := a.resultFolder(d.OwnSite())
 	err := to.Begin()
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = cmp.Or(ctx.Err(), a.leaveFile(to, d.Script.Directory, &all[i]))
+		err = ctx.Err()
+		if err == nil {
+			err = a.leaveFile(to, d.Script.Directory, &all[i])
+		}
 	}
 	if to.Replaced != "" {
 		a.notef("the files that its outputs have replaced are now in %s", to.Replaced)

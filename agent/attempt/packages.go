@@ -52,7 +52,10 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.rt.Journal == nil },
 	})
 	if err != nil {
-		return "", cmp.Or(context.Cause(ctx), a.installFailure(err))
+		if err := context.Cause(ctx); err != nil {
+			return "", err
+		}
+		return "", a.installFailure(err)
 	}
 
 	site.Software = slices.Insert(site.Software, 0, siteapi.Software{Name: packages.AsSoftware, Version: e.ID})

@@ -164,7 +164,10 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 
 	own := bundle.Definition.OwnSite()
 	siteFiles, err := a.describeSiteFiles(ctx, own)
-	if err := cmp.Or(err, a.useAccount(ctx, bundle.Definition, &permission)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := a.useAccount(ctx, bundle.Definition, &permission); err != nil {
 		return nil, err
 	}
 

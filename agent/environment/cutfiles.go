@@ -3,7 +3,6 @@ package environment
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -56,8 +55,12 @@ func (r *Request) checkWhole(ctx context.Context, in *Installation) error {
 			return cut(name)
 		}
 		for _, file := range record.Data.Paths {
-			if isCut, err := r.isCut(ctx, dir, p, file); err != nil || isCut {
-				return cmp.Or(err, cut(file.Path))
+			isCut, err := r.isCut(ctx, dir, p, file)
+			if err != nil {
+				return err
+			}
+			if isCut {
+				return cut(file.Path)
 			}
 		}
 	}

@@ -145,7 +145,8 @@ func Adopt(ctx context.Context) error {
 		if name == "PATH" {
 			value += ":" + cmp.Or(os.Getenv(name), policy.DefaultPath)
 		}
-		err = cmp.Or(err, os.Setenv(name, value))
+		setErr := os.Setenv(name, value) // one bad variable does not stop the others
+		err = cmp.Or(err, setErr)
 	}
 	return err
 }

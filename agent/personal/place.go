@@ -125,7 +125,13 @@ func (p *Place) LargeFolder(name, fallback string) string {
 // provideLarge puts the cache into the large folder, because home folders are small. A centre may have purged it.
 func (f Folder) provideLarge() error {
 	cache, link := filepath.Join(cmp.Or(f.setting(largeFile), string(f)), "cache"), f.file("state/cache")
-	if err := cmp.Or(MakePrivate(filepath.Dir(cache)), os.MkdirAll(cache, 0o700), os.MkdirAll(f.file("state"), 0o700)); err != nil {
+	if err := MakePrivate(filepath.Dir(cache)); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(cache, 0o700); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(f.file("state"), 0o700); err != nil {
 		return err
 	}
 	if err := os.Symlink(cache, link); !errors.Is(err, fs.ErrExist) {
@@ -137,9 +143,13 @@ func (f Folder) provideLarge() error {
 // MakePrivate makes a folder, and refuses one that another user of the machine has prepared.
 func MakePrivate(dir string) error {
 	var info unix.Stat_t
-	if err := cmp.Or(os.MkdirAll(dir, 0o700), unix.Lstat(dir, &info)); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
-	} else if int(info.Uid) != os.Getuid() {
+	}
+	if err := unix.Lstat(dir, &info); err != nil {
+		return err
+	}
+	if int(info.Uid) != os.Getuid() {
 		return fmt.Errorf("%s belongs to another user", dir)
 	}
 	return os.Chmod(dir, 0o700)

@@ -98,7 +98,10 @@ func (f Folder) addService(ctx context.Context) error {
 		return errors.New("this centre ends the services of users at their logout")
 	}
 	path := f.unitFile("")
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(f.unit()), 0o644)); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	if err := os.WriteFile(path, []byte(f.unit()), 0o644); err != nil {
 		return err
 	}
 	_, err := output(ctx, "", "systemctl", "--user", "enable", filepath.Base(path))

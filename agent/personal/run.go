@@ -1,7 +1,6 @@
 package personal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +47,16 @@ func (f Folder) Run(ctx context.Context, version string) error {
 		logger := slog.New(slog.NewTextHandler(logFile(f.log()), nil)).With("host", host())
 		cfg, err := agent.LoadConfig(f.config())
 		cfg.Version, cfg.Logger = version, logger
-		if err = cmp.Or(err, login.Adopt(ctx), f.checkCluster(ctx), f.provideLarge()); err == nil {
+		if err == nil {
+			err = login.Adopt(ctx)
+		}
+		if err == nil {
+			err = f.checkCluster(ctx)
+		}
+		if err == nil {
+			err = f.provideLarge()
+		}
+		if err == nil {
 			err = checkNode(ctx, cfg)
 		}
 		if err == nil {

@@ -39,7 +39,10 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 		return fmt.Errorf("--restart must be %s, %s or %s", byService, byScrontab, byHand)
 	}
 	s := &setup{f, o}
-	if err := cmp.Or(login.Adopt(ctx), f.checkCluster(ctx)); err != nil {
+	if err := login.Adopt(ctx); err != nil {
+		return err
+	}
+	if err := f.checkCluster(ctx); err != nil {
 		return err
 	}
 	cfg, err := s.enrol(ctx)
@@ -50,7 +53,10 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 		return err
 	}
 	before, _ := os.ReadFile(cfg.Policy) // AllowKey reports an error
-	if err := cmp.Or(s.AllowKey(ctx, cfg, o.Key), f.provideLarge()); err != nil {
+	if err := s.AllowKey(ctx, cfg, o.Key); err != nil {
+		return err
+	}
+	if err := f.provideLarge(); err != nil {
 		return err
 	}
 	if err := s.examine(ctx); err != nil && s.setting(checkedFile) != "" {
@@ -142,13 +148,16 @@ func (s *setup) prepareFolders(ctx context.Context, large string) error {
 		return fmt.Errorf("%w; choose another folder with --work", err)
 	}
 	err := atomicfile.Create(s.file("policy.toml"), []byte(FirstPolicy(large)), 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		err = nil
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
 	}
+
 	if s.Batch == "slurm" {
-		err = cmp.Or(err, s.set(clusterFile, slurmCluster(ctx)))
+		if err := s.set(clusterFile, slurmCluster(ctx)); err != nil {
+			return err
+		}
 	}
-	return errors.Join(err, s.set(largeFile, large))
+	return s.set(largeFile, large)
 }
 
 // examine runs the doctor, unless a job has been accepted in the same place before. It fails if none can run.
@@ -175,5 +184,8 @@ func (s *setup) examine(ctx context.Context) error {
 			return errors.New("no job can run like this; repeat the command with --account, --partition or --qos")
 		}
 	}
-	return cmp.Or(ctx.Err(), s.set(checkedFile, place))
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return s.set(checkedFile, place)
 }

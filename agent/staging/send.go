@@ -57,7 +57,8 @@ func (p *push) send(ctx context.Context, f File, state *fileState) error {
 		p.setArrived(state, local.mark())
 		err = s.writeAll(ctx)
 	}
-	if err := cmp.Or(err, s.awaitWrites(0), s.closeAll()); err != nil {
+	writeErr := s.awaitWrites(0) // also after an error, so that no write is left behind
+	if err := cmp.Or(err, writeErr, s.closeAll()); err != nil {
 		return fmt.Errorf("send %q: %w", f.Remote, fromServer(err))
 	}
 	if state.done, err = local.checkUnchanged(f.Remote); err == nil {
@@ -93,7 +94,10 @@ func (s *sending) open(ctx context.Context) error {
 		if continues, err := s.resume(ctx); err != nil || continues {
 			return err
 		}
-		if err := cmp.Or(s.closeAll(), s.local.seek(mark{})); err != nil {
+		if err := s.closeAll(); err != nil {
+			return err
+		}
+		if err := s.local.seek(mark{}); err != nil {
 			return err
 		}
 	}

@@ -166,8 +166,13 @@ func (s *Store) keepFile(ctx context.Context, work *os.Root, dir string, f File)
 		return "", err
 	}
 	sum = hex.EncodeToString(hash.Sum(nil))
+
+	err = kept.Sync()
+	if err == nil {
+		err = work.Rename(arriving, filepath.Join(dir, sum))
+	}
 	// If both names are links to one file, the rename leaves the old name.
-	return sum, errors.Join(kept.Sync(), work.Rename(arriving, filepath.Join(dir, sum)), work.RemoveAll(arriving))
+	return sum, errors.Join(err, work.RemoveAll(arriving))
 }
 
 // link makes a hard link, and reports whether it leads to the file that was opened.

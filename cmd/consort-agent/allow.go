@@ -88,7 +88,10 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 		return err
 	}
 	site.Version = version
-	if err := cmp.Or(flags.parseLimits(), placeLikeScripts(cmd.Context(), site, &flags.rule)); err != nil {
+	if err := flags.parseLimits(); err != nil {
+		return err
+	}
+	if err := placeLikeScripts(cmd.Context(), site, &flags.rule); err != nil {
 		return err
 	}
 

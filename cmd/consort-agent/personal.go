@@ -48,7 +48,10 @@ this program. "consort site connect" runs these commands for you.`,
 	o := personal.Options{Version: version}
 	flags := add("setup", "Enrol and check the site, and start its agent", func(f personal.Folder, cmd *cobra.Command) error {
 		o.Token, o.In, o.Out = os.Getenv(tokenVariable), cmd.InOrStdin(), cmd.OutOrStdout()
-		return cmp.Or(os.Unsetenv(tokenVariable), f.Setup(cmd.Context(), o))
+		if err := os.Unsetenv(tokenVariable); err != nil {
+			return err
+		}
+		return f.Setup(cmd.Context(), o)
 	}).Flags()
 	flags.StringVar(&o.Server, "server", "", "base `URL` of a coordinator; the token is in $"+tokenVariable)
 	flags.StringVar(&o.Site, "site", "", "whole `NAME` of the site")
@@ -68,7 +71,11 @@ func placeLikeScripts(ctx context.Context, site agent.Config, rule *policy.Rule)
 		return nil
 	}
 	own, err := personal.OwnRule(site.Policy)
+	if err != nil {
+		return err
+	}
+
 	rule.Account, rule.Partition = cmp.Or(rule.Account, own.Account), cmp.Or(rule.Partition, own.Partition)
 	rule.QOS = cmp.Or(rule.QOS, own.QOS)
-	return cmp.Or(err, login.Adopt(ctx))
+	return login.Adopt(ctx)
 }

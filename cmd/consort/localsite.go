@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,7 +130,10 @@ func (s *localSite) enrol(ctx context.Context, client *userapi.Client, base stri
 		}
 	}
 	invitation, err := client.AddSite(ctx, userapi.AddSite{Name: siteName, Title: "this machine", Personal: s.place.Batch != ""})
-	if err := cmp.Or(err, s.writePolicy(first)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.writePolicy(first); err != nil {
 		return err
 	}
 	e.Token = invitation.Token

@@ -1,7 +1,6 @@
 package attempts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -71,7 +70,10 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 			return err
 		}
 		s.addEmptyLogs(v, lease)
-		return cmp.Or(s.addSignature(v, d, lease), addCheckpoint(v, j, lease))
+		if err := s.addSignature(v, d, lease); err != nil {
+			return err
+		}
+		return addCheckpoint(v, j, lease)
 	})
 	return lease, err
 }

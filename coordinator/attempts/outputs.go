@@ -1,7 +1,6 @@
 package attempts
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
 	"errors"
@@ -170,7 +169,10 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		}
 		body.Files = append(body.Files, file)
 	}
-	if err := cmp.Or(checks.Wait(), s.arrivalsOf(a.Site, j).add(a, proto.Size(body))); err != nil {
+	if err := checks.Wait(); err != nil {
+		return siteapi.Answer{}, err
+	}
+	if err := s.arrivalsOf(a.Site, j).add(a, proto.Size(body)); err != nil {
 		return siteapi.Answer{}, err
 	}
 	answer, err := s.propose(ctx, a, body)

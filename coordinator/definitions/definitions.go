@@ -94,7 +94,10 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	}
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
-	if err := cmp.Or(s.checkLevel(ctx, d), s.addSignature(body, bundle)); err != nil {
+	if err := s.checkLevel(ctx, d); err != nil {
+		return err
+	}
+	if err := s.addSignature(body, bundle); err != nil {
 		return err
 	}
 	if err := checkSchemas(ctx, bundle); err != nil {

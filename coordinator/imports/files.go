@@ -79,7 +79,8 @@ func (s *Service) StoreFiles(ctx context.Context, p auth.Principal, archive io.R
 	for i, f := range stored.files {
 		sums[i] = f.SHA256
 	}
-	if err = cmp.Or(err, s.cfg.Disk.SyncFolders(sums)); err != nil {
+	syncErr := s.cfg.Disk.SyncFolders(sums) // also after an error: the files that have arrived are not sent again
+	if err = cmp.Or(err, syncErr); err != nil {
 		return err
 	}
 

@@ -83,7 +83,13 @@ func (s *Service) prepare(
 		CreatedUs: given.Created.UnixMicro(), StartedUs: micros(given.Started), EndedUs: micros(given.Ended),
 		Message: j.message(), BatchId: given.BatchID,
 	}
-	return j, cmp.Or(j.addInputs(), j.addLogs(), j.addResults())
+	if err := j.addInputs(); err != nil {
+		return j, err
+	}
+	if err := j.addLogs(); err != nil {
+		return j, err
+	}
+	return j, j.addResults()
 }
 
 func micros(t time.Time) int64 {

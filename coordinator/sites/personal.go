@@ -35,7 +35,10 @@ func (s *Service) isRefused(site *state.Site) bool {
 
 // PersonalLimit returns how many sites each user may have.
 func (s *Service) PersonalLimit(ctx context.Context, p auth.Principal) (limit int32, err error) {
-	if err := cmp.Or(s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster), s.cfg.Log.WaitRead(ctx)); err != nil {
+	if err := s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster); err != nil {
+		return 0, err
+	}
+	if err := s.cfg.Log.WaitRead(ctx); err != nil {
 		return 0, err
 	}
 	err = s.cfg.State.View(func(v *state.View) error {

@@ -71,7 +71,10 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 	if count >= maxVersions {
 		return refuse(command.Result_REFUSED, "a definition has at most %d versions, and as many drafts", maxVersions)
 	}
-	if refusal := cmp.Or(t.checkAliases(c), t.checkStops(c, others), t.countVersion(d, others)); refusal != nil {
+	if refusal := cmp.Or(t.checkAliases(c), t.checkStops(c, others)); refusal != nil {
+		return refusal
+	}
+	if refusal := t.countVersion(d, others); refusal != nil {
 		return refusal
 	}
 	if refusal := t.takePackages(d, c); refusal != nil {

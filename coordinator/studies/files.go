@@ -33,7 +33,10 @@ func (s *Service) AllowFiles(ctx context.Context, p auth.Principal, files []user
 	if len(files) > userapi.MaxStudyFiles {
 		return fmt.Errorf("%w: ask for at most %d files", command.ErrInvalid, userapi.MaxStudyFiles)
 	}
-	if err := cmp.Or(s.Guard.Allow(p, auth.ListJobs, auth.Cluster), s.Log.WaitRead(ctx)); err != nil {
+	if err := s.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
+		return err
+	}
+	if err := s.Log.WaitRead(ctx); err != nil {
 		return err
 	}
 	byJob := map[string]wantedFiles{}

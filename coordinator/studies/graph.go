@@ -66,7 +66,10 @@ func (s *Service) withSteps(ctx context.Context, p auth.Principal, a *provenance
 	for _, g := range gathered {
 		if step := w.steps[g.Sweep]; err == nil && step != nil {
 			made := prov.Statement{Kind: prov.Generation, Refs: []prov.QName{g.Entity, prov.JobID(step.ID)}}
-			err = cmp.Or(w.draw(a.Graph, step), a.Graph.Add(made))
+			err = w.draw(a.Graph, step)
+			if err == nil {
+				err = a.Graph.Add(made)
+			}
 		}
 	}
 	if err != nil {
@@ -87,7 +90,12 @@ func (w *Study) draw(g *prov.Graph, s *step) error {
 	}
 	err := g.AddStep(s.ID, study.Title(&s.Step), lines)
 	for _, use := range s.Uses {
-		err = cmp.Or(err, w.draw(g, w.steps[use.Step]), g.AddStepUse(s.ID, use.Input, use.Step))
+		if err == nil {
+			err = w.draw(g, w.steps[use.Step])
+		}
+		if err == nil {
+			err = g.AddStepUse(s.ID, use.Input, use.Step)
+		}
 	}
 	return err
 }

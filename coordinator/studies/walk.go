@@ -99,9 +99,21 @@ func (w *Study) walk(ctx context.Context) error {
 				return err
 			}
 			memory = jobMemory + 20*len(r.Values) + 100*len(r.Inputs)
-			return cmp.Or(w.add(v, r), w.addCode(r), w.addUse(v, r), w.noteUploads(r))
+			if err := w.add(v, r); err != nil {
+				return err
+			}
+			if err := w.addCode(r); err != nil {
+				return err
+			}
+			if err := w.addUse(v, r); err != nil {
+				return err
+			}
+			return w.noteUploads(r)
 		})
-		if err := cmp.Or(err, ctx.Err(), meter.From(ctx).Take(memory)); err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		if err := meter.From(ctx).Take(memory); err != nil {
 			return err
 		}
 	}
@@ -112,7 +124,10 @@ func (w *Study) walk(ctx context.Context) error {
 	}
 	w.Addresses, w.Footprint = slices.Sorted(maps.Keys(w.addresses)), *w.use.View()
 	w.Methods, w.BibTeX = study.Methods(&w.Study), study.BibTeX(&w.Study)
-	return cmp.Or(w.State.View(w.addWarnings), w.State.View(w.warnOfCopies))
+	if err := w.State.View(w.addWarnings); err != nil {
+		return err
+	}
+	return w.State.View(w.warnOfCopies)
 }
 
 func (w *Study) add(v *state.View, r *record) error {

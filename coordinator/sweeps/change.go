@@ -84,7 +84,10 @@ func (s *Service) retry(
 		}
 	}
 	if change.Again, change.Kept = len(rows), change.Kept-len(rows); len(rows) == 0 && !isNewVersion {
-		return change, cmp.Or(s.changeLimits(ctx, p, record, r.SweepLimits), s.describe(ctx, p, record.Id, change))
+		if err := s.changeLimits(ctx, p, record, r.SweepLimits); err != nil {
+			return change, err
+		}
+		return change, s.describe(ctx, p, record.Id, change)
 	}
 
 	if err := counted.Take(old.Len() * oldRowMemory); err != nil {

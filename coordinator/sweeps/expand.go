@@ -45,7 +45,10 @@ func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, 
 		e.readChosen(r)
 	}
 	for _, each := range r.Each {
-		if err := cmp.Or(e.stopped, e.meter.Err(), e.readEach(ctx, each)); err != nil {
+		if err := cmp.Or(e.stopped, e.meter.Err()); err != nil {
+			return nil, err
+		}
+		if err := e.readEach(ctx, each); err != nil {
 			return nil, err
 		}
 	}

@@ -55,7 +55,10 @@ func (m *merger) merge(mayReplace bool) error {
 		if m.asked.Split.isPending() {
 			return m.mergePending(mayReplace)
 		}
-		if err := cmp.Or(m.alignColumns(), m.alignKept()); err != nil {
+		if err := m.alignColumns(); err != nil {
+			return err
+		}
+		if err := m.alignKept(); err != nil {
 			return err
 		}
 		next.HasVersions, next.Former = m.old.plan.HasVersions, m.old.formerValues(m.definition)

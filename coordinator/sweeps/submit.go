@@ -139,7 +139,10 @@ func (s *Service) submit(
 		return change, s.checkQuota(ctx, p, n)
 	}
 	if old != nil && change.Jobs() == 0 && !old.Record.HasWork() && old.Record.WithoutJob() == 0 && !m.hasNewKept {
-		return change, cmp.Or(s.changeLimits(ctx, p, old.Record, r.SweepLimits), s.describe(ctx, p, old.Record.Id, change))
+		if err := s.changeLimits(ctx, p, old.Record, r.SweepLimits); err != nil {
+			return change, err
+		}
+		return change, s.describe(ctx, p, old.Record.Id, change)
 	}
 	return change, s.save(ctx, p, n, change)
 }

@@ -215,8 +215,12 @@ func (c shortCluster) measure(ctx context.Context, work func() (shortRun, error)
 		if err == nil && alive == 0 {
 			break
 		}
-		if _, cancelErr := c.run(ctx, "scancel", "--me"); cmp.Or(err, cancelErr, retry.Sleep(ctx, time.Second)) != nil {
-			return shortRun{}, cmp.Or(err, cancelErr, ctx.Err())
+		_, cancelErr := c.run(ctx, "scancel", "--me")
+		if err := cmp.Or(err, cancelErr); err != nil {
+			return shortRun{}, err
+		}
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return shortRun{}, err
 		}
 	}
 	_, err := look("all")

@@ -8,7 +8,6 @@ package returned
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -130,7 +129,9 @@ func parse(d *definition.Definition, data []byte, hold *meter.Hold) (*Set, error
 	if err == nil && len(data) <= maxFile {
 		data, err = io.ReadAll(io.LimitReader(in, maxFile+1))
 	}
-	err = cmp.Or(err, hold.Add(20*len(data)))
+	if err == nil {
+		err = hold.Add(20 * len(data))
+	}
 	switch text := strings.TrimSpace(usertext.Decode(data)); {
 	case err != nil:
 		return nil, err

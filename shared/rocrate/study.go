@@ -127,7 +127,11 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 		lines, before := newLines(f), new(userapi.JobRecord)
 		for n := range s.Steps[step].Jobs {
 			j := new(userapi.JobRecord)
-			if err := cmp.Or(decodeLine(lines, j), j.TakeInputs(before)); err != nil {
+			err := decodeLine(lines, j)
+			if err == nil {
+				err = j.TakeInputs(before)
+			}
+			if err != nil {
 				yield(nil, fmt.Errorf("line %d of %s: %w", n+1, s.jobsFile(step), err))
 				return
 			}

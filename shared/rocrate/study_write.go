@@ -3,7 +3,6 @@ package rocrate
 import (
 	"archive/zip"
 	"bufio"
-	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -79,7 +78,10 @@ func (w *StudyWriter) AddDocument(place string, write func(io.Writer) error) err
 func describeDocument(place string, to io.Writer, write func(io.Writer) error) (file, error) {
 	c := &hashingWriter{out: to, sum: sha256.New()}
 	out := bufio.NewWriter(c)
-	err := cmp.Or(write(out), out.Flush())
+	err := write(out)
+	if err == nil {
+		err = out.Flush()
+	}
 	return file{id: relative(place), name: place, sha256: c.sha256(), size: &c.size}, err
 }
 
@@ -102,9 +104,14 @@ func (w *StudyWriter) Close() error {
 			return err
 		}
 	}
-	return cmp.Or(
-		w.AddDocument(studyFile, func(to io.Writer) error { return json.NewEncoder(to).Encode(w.Study) }),
-		w.AddDocument(metadataFile, func(to io.Writer) error { return w.writeMetadata(to, &w.contents) }),
-		w.AddDocument(pageFile, func(to io.Writer) error { return w.writePage(to, &w.contents) }),
-		w.zip.Close())
+	if err := w.AddDocument(studyFile, func(to io.Writer) error { return json.NewEncoder(to).Encode(w.Study) }); err != nil {
+		return err
+	}
+	if err := w.AddDocument(metadataFile, func(to io.Writer) error { return w.writeMetadata(to, &w.contents) }); err != nil {
+		return err
+	}
+	if err := w.AddDocument(pageFile, func(to io.Writer) error { return w.writePage(to, &w.contents) }); err != nil {
+		return err
+	}
+	return w.zip.Close()
 }

@@ -1,7 +1,6 @@
 package userapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,7 +26,10 @@ func (c *Client) StudyJobs(ctx context.Context, id string, to *os.File) error {
 		stallAfter: 10 * time.Minute,
 		consume: func(resp *http.Response) error {
 			size, err := io.Copy(io.NewOffsetWriter(to, 0), resp.Body)
-			return cmp.Or(err, to.Truncate(size))
+			if err != nil {
+				return err
+			}
+			return to.Truncate(size)
 		},
 	})
 }

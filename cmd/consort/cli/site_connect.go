@@ -103,7 +103,10 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 	}
 	setup, err := o.setupArguments()
 	if err == nil {
-		err = cmp.Or(o.saveNote(), o.install(ctx))
+		err = o.saveNote()
+	}
+	if err == nil {
+		err = o.install(ctx)
 	}
 	if o.upgrade {
 		setup = append(setup, "--upgraded")

@@ -91,7 +91,10 @@ func (o *ownSite) noteFile(site string) string {
 
 func (o *ownSite) saveNote() error {
 	text, _ := json.Marshal(append([]string{o.destination}, o.sshOptions...)) // they are texts
-	return cmp.Or(os.MkdirAll(filepath.Dir(o.noteFile(o.name)), 0o700), atomicfile.Write(o.noteFile(o.name), text, 0o600))
+	if err := os.MkdirAll(filepath.Dir(o.noteFile(o.name)), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(o.noteFile(o.name), text, 0o600)
 }
 
 // logIn takes the name of a site or a destination. Unless name is set, it sets it to the site that is there.

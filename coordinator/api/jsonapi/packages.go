@@ -1,8 +1,6 @@
 package jsonapi
 
 import (
-	"cmp"
-
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
@@ -17,8 +15,12 @@ import (
 
 func (h *Handlers) checkPackages(c *fiber.Ctx) error {
 	name, err := request.Param(c, "name")
+	if err != nil {
+		return err
+	}
+
 	var list userapi.PackageList
-	if err := cmp.Or(err, request.JSON(c, maxUploadCheck, &list)); err != nil {
+	if err := request.JSON(c, maxUploadCheck, &list); err != nil {
 		return err
 	}
 	var all []packages.Package

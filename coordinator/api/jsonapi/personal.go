@@ -1,8 +1,6 @@
 package jsonapi
 
 import (
-	"cmp"
-
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
@@ -28,8 +26,12 @@ func (h *Handlers) limitPersonalSites(c *fiber.Ctx) error {
 
 func (h *Handlers) askSite(c *fiber.Ctx) error {
 	name, err := request.Param(c, "name")
+	if err != nil {
+		return err
+	}
+
 	var q siteapi.FileQuestion
-	if err := cmp.Or(err, request.JSON(c, maxBody, &q)); err != nil {
+	if err := request.JSON(c, maxBody, &q); err != nil {
 		return err
 	}
 	answer, err := h.Sites.Ask(request.Context(c), request.Principal(c), name, q)

@@ -1,7 +1,6 @@
 package jsonapi
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/gofiber/fiber/v2"
@@ -76,8 +75,12 @@ func (h *Handlers) uploadScript(c *fiber.Ctx) error {
 
 func (h *Handlers) signScript(c *fiber.Ctx) error {
 	ref, err := request.Param(c, "name")
+	if err != nil {
+		return err
+	}
+
 	var signed userapi.SignedRequests
-	if err := cmp.Or(err, request.JSON(c, maxBody, &signed)); err != nil {
+	if err := request.JSON(c, maxBody, &signed); err != nil {
 		return err
 	}
 	return sendSaved(c, false, h.Definitions.SignScript(request.Context(c), request.Principal(c), ref, signed.Requests))

@@ -62,7 +62,10 @@ func (h *Handlers) getStudyJobs(c *fiber.Ctx) error {
 func (h *Handlers) getStudyFiles(c *fiber.Ctx) error {
 	var asked userapi.StudyFiles
 	text, err := queryValue(c, "offset")
-	if err := cmp.Or(err, request.JSON(c, maxBody, &asked)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := request.JSON(c, maxBody, &asked); err != nil {
 		return err
 	}
 	offset, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 63)
@@ -85,7 +88,10 @@ func streamBuffered(c *fiber.Ctx, contentType string, memory int64, write func(i
 	}
 	return held.StreamWhole(c, contentType, func(w io.Writer) error {
 		out := bufio.NewWriterSize(w, 64<<10)
-		return cmp.Or(write(out), out.Flush())
+		if err := write(out); err != nil {
+			return err
+		}
+		return out.Flush()
 	})
 }
 

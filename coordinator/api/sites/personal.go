@@ -1,7 +1,6 @@
 package sites
 
 import (
-	"cmp"
 	"sync/atomic"
 
 	"github.com/gofiber/fiber/v2"
@@ -49,5 +48,8 @@ func (h *Handlers) answerQuestion(c *fiber.Ctx) error {
 	if err := request.JSON(c, siteapi.MaxFileAnswer, &answer); err != nil {
 		return err
 	}
-	return cmp.Or(h.Sites.Answer(request.Context(c), site, answer), c.JSON(struct{}{}))
+	if err := h.Sites.Answer(request.Context(c), site, answer); err != nil {
+		return err
+	}
+	return c.JSON(struct{}{})
 }

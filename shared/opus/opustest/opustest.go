@@ -2,7 +2,6 @@
 package opustest
 
 import (
-	"cmp"
 	"crypto/sha1"
 	"database/sql"
 	"errors"
@@ -74,7 +73,12 @@ func (in *Installation) Exec(query string, args ...any) {
 // Write writes a file below the folder.
 func (in *Installation) Write(name, text string) {
 	name = filepath.Join(in.Folder, name)
-	in.err = cmp.Or(in.err, os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644))
+	if in.err == nil {
+		in.err = os.MkdirAll(filepath.Dir(name), 0o755)
+	}
+	if in.err == nil {
+		in.err = os.WriteFile(name, []byte(text), 0o644)
+	}
 }
 
 // Code is a description with its script. Its lists have entries of the form NAME=DEFAULT.

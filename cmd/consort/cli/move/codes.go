@@ -1,7 +1,6 @@
 package move
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -94,7 +93,10 @@ func (m *mover) storedVersions(ctx context.Context, name string) (have []stored,
 		}
 		var content struct{ Opus *definition.Opus }
 		text, err := json.Marshal(d.Content)
-		if err := cmp.Or(err, json.Unmarshal(text, &content)); err != nil {
+		if err != nil {
+			return nil, false, err
+		}
+		if err := json.Unmarshal(text, &content); err != nil {
 			return nil, false, err
 		}
 		s := stored{DefinitionVersion: v}

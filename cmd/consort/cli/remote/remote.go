@@ -41,7 +41,10 @@ func Open(ctx context.Context, destination string, options []string, messages io
 	s.ssh.Stderr, s.ssh.WaitDelay = messages, time.Second
 	out, outErr := s.ssh.StdoutPipe()
 	in, inErr := s.ssh.StdinPipe()
-	if err := cmp.Or(outErr, inErr, s.ssh.Start()); err != nil {
+	if err := cmp.Or(outErr, inErr); err != nil {
+		return nil, err
+	}
+	if err := s.ssh.Start(); err != nil {
 		return nil, err
 	}
 	s.in, s.out = in, bufio.NewReader(out)

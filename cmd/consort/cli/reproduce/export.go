@@ -260,7 +260,10 @@ func (e *Export) write(ctx context.Context, w *rocrate.StudyWriter) error {
 	var failed tally
 	err := e.choose(func(item rocrate.Item, job string) error {
 		if e.Files.paths[item.SHA256] != "" || item.Input != nil && item.Input.URL != "" {
-			return cmp.Or(flush(), e.addOwn(ctx, w, item, &failed))
+			if err := flush(); err != nil {
+				return err
+			}
+			return e.addOwn(ctx, w, item, &failed)
 		}
 		items, asked = append(items, item), append(asked, userapi.StudyFile{Job: job, SHA256: item.SHA256, Size: item.Size})
 		if len(items) < userapi.MaxStudyFiles {

@@ -302,7 +302,9 @@ func (r *Run) FetchPackages(ctx context.Context) error {
 			continue
 		}
 		missing, err := r.Client.MissingPackages(ctx, c.project.Bundle.Definition)
-		err = cmp.Or(err, c.project.ForLock())
+		if err == nil {
+			err = c.project.ForLock()
+		}
 		for i := 0; i < len(missing) && err == nil; i++ {
 			err = r.keepPackage(c.project, missing[i])
 		}

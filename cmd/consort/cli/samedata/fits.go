@@ -137,7 +137,10 @@ func compareData(x, y *source, a, b *fits.Header, isVOTable bool) (string, error
 			return fmt.Sprintf("data at byte %d", at), err
 		}
 	}
-	return "", cmp.Or(fits.SkipPadding(x, sizeA), fits.SkipPadding(y, sizeB))
+	if err := fits.SkipPadding(x, sizeA); err != nil {
+		return "", err
+	}
+	return "", fits.SkipPadding(y, sizeB)
 }
 
 // compareBytes compares the next size bytes. It returns the position of the first difference, or -1.

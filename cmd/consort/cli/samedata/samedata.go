@@ -113,7 +113,10 @@ func compareUnpacked(a, b *source) (Result, error) {
 		return Result{}, err
 	}
 	result, err := compareContents(x, y)
-	if err := cmp.Or(x.readRest(), y.readRest()); err != nil {
+	if err := x.readRest(); err != nil {
+		return Result{}, err
+	}
+	if err := y.readRest(); err != nil {
 		return Result{}, err
 	}
 	if x.hasBytesOf(y) {
