@@ -23,11 +23,28 @@ func (s *Server) buildAttention(guard *auth.Guard) {
 
 // checks returns the checks of other services.
 func (s *Server) checks() []attention.Check {
-	return []attention.Check{
+	checks := []attention.Check{
 		{Name: "time", Find: s.checkTime},
 		{Name: "budgets", Find: s.usage.Attention},
 		{Name: "new versions", Find: s.siteStatus.Attention},
 	}
+	if s.cfg.Web.PublicCodes == nil && !s.cfg.Auth.Anonymous && !s.cfg.Auth.AnonymousOperator {
+		checks = append(checks, attention.Check{Name: "settings", Find: s.checkPublicCodes})
+	}
+	return checks
+}
+
+// checkPublicCodes asks the operator of an upgraded federation to set web.public_codes.
+func (s *Server) checkPublicCodes(context.Context) ([]userapi.Attention, error) {
+	if !s.state.Accounts().BeganBelowLevel12() {
+		return nil, nil
+	}
+	return []userapi.Attention{{
+		Kind: "public-codes", Urgency: userapi.Soon, Link: "/help/operators/upgrade#choose-who-can-list-the-codes",
+		Title:  "web.public_codes is not set, so the APIs list the codes without a login",
+		Effect: "Anyone can see the names of unrestricted codes, as before the upgrade. New federations hide them.",
+		Action: "Set web.public_codes to true or false in coordinator.toml on every node, and restart the nodes.",
+	}}, nil
 }
 
 func (s *Server) checkTime(context.Context) ([]userapi.Attention, error) {

@@ -23,11 +23,14 @@ type WebConfig struct {
 	Name        string `toml:"name"`         // on all pages; default: Consort
 	Logo        string `toml:"logo"`         // file with a picture next to the name; default: none
 	Text        string `toml:"text"`         // of the first page; default: one sentence about codes
-	PublicCodes bool   `toml:"public_codes"` // the codes and their descriptions are shown without a login
+	PublicCodes *bool  `toml:"public_codes"` // the codes and their descriptions are shown without a login
 
 	logo     []byte // LoadFile reads it
 	logoType string
 }
+
+// showsCodes reports whether the pages show the codes without a login. The APIs have their own default; see auth.Config.
+func (w *WebConfig) showsCodes() bool { return w.PublicCodes != nil && *w.PublicCodes }
 
 func (w *WebConfig) brand() page.Brand {
 	return page.Brand{Name: strings.TrimSpace(w.Name), Logo: w.logo, LogoType: w.logoType}

@@ -144,7 +144,7 @@ func TestPortalSeesNoBudget(t *testing.T) {
 func TestListOfCodesNeedsLogin(t *testing.T) {
 	t.Parallel()
 	for isPublic, status := range map[bool]int{false: http.StatusUnauthorized, true: http.StatusOK} {
-		w := coordtest.NewWorld(t, withPortal, func(c *coordinator.Config) { c.Web.PublicCodes = isPublic })
+		w := coordtest.NewWorld(t, withPortal, func(c *coordinator.Config) { c.Web.PublicCodes = &isPublic })
 		w.Want(status, w.Get("/api/v1/definitions"))
 		if text := w.Want(http.StatusOK, w.Get("/capabilities")).Text(); strings.Contains(text, "/rest/trial") != isPublic {
 			t.Errorf("public_codes is %v, and the capabilities are %.500s", isPublic, text)
@@ -218,4 +218,38 @@ func TestPortalGetsNoKeys(t *testing.T) {
 			t.Errorf("request %d: got %d %.500s; want a refusal for portals, and no key", i, a.Status, a.Text())
 		}
 	}
+}
+
+// TestPortalUsesItsOwnKeys: a portal repeats a job or a row whose key it has given, and still cannot read the key.
+func TestPortalUsesItsOwnKeys(t *testing.T) {
+	t.Parallel()
+	w := startPrivacy(t)
+	portal := allowPortal(t, coordtest.NewBrowser(t, w.Node).Login(coordtest.Alice), "trial").Token
+	repeat := func(job string) *coordtest.Answer {
+		return w.sendJSON(portal, http.MethodPost, "/api/v1/jobs/"+path.Base(job)+"/repeat", map[string]bool{"run": true})
+	}
+	finish := func() string {
+		a := w.Site.TakeLease()
+		if got := a.Inputs[0].URL; got != keyedURL {
+			t.Errorf("the site got the URL %s, want %s", got, keyedURL)
+		}
+		a.Fail(definition.ClassUser, "wrong", siteapi.Facts{})
+		return a.Job
+	}
+
+	draft := w.CreateAs(portal, "trial", "data", keyedURL)
+	w.submitSweep(portal, userapi.SubmitSweep{Name: "rows", Each: []userapi.Each{{Name: "data", Values: []string{keyedURL}}}})
+	for _, job := range []string{path.Base(draft), finish()} {
+		for range 2 { // the repeated job can be repeated, too
+			form := w.Want(http.StatusOK, w.GetAs(portal, "/codes/trial?from="+job)).Text()
+			answer := w.Want(http.StatusCreated, repeat(job)).Text()
+			if strings.Contains(form+answer, urlKey) || strings.Contains(form, "and no portal") {
+				t.Errorf("want neither the key nor a refusal in the form and in the answer:\n%s\n%s", form, answer)
+			}
+			job = finish()
+		}
+	}
+
+	w.PostAs(coordtest.Alice, draft+"/parameters", http.StatusSeeOther, "data", keyedURL+"2")
+	w.WantWords(w.Want(http.StatusBadRequest, repeat(draft)).Text(), "and no portal")
 }

@@ -125,14 +125,14 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.providers, Logger: s.cfg.Logger.With("part", "pages"),
 		Uploads: s.resumable,
-		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.PublicCodes, Credentials: s.credentials(guard),
+		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.showsCodes(), Credentials: s.credentials(guard),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("web pages: %w", err)
 	}
 	form, err := codeform.New(codeform.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.allFiles,
-		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.PublicCodes, Usage: s.usage,
+		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.showsCodes(), Usage: s.usage,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a code: %w", err)

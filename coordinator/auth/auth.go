@@ -110,8 +110,9 @@ type Config struct {
 	AnonymousOperator bool
 	// AnonymousAuthor lets such an operator also upload definitions, and so run any program at sites that trust authors.
 	AnonymousAuthor bool
-	// PublicCodes lets callers without credentials list the codes, although they cannot run them.
-	PublicCodes bool
+	// PublicCodes lets callers without credentials list the codes, although they cannot run them. If it is nil, they
+	// may in a cluster that began below feature level 12.
+	PublicCodes *bool
 	// OwnSite is a site in the same process (consort dev). It needs no grants. It may be empty.
 	OwnSite string
 }

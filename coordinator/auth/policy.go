@@ -129,6 +129,9 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
 		return ErrForbidden
 	}
+	if a == ListDefinitions && g.hasPublicCodes() {
+		return nil
+	}
 	isPublic := a == ReadJob && o.public && p.AtFormerAddress && (!p.Anonymous || g.cfg.Anonymous)
 	if p.Unrestricted || isPublic || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
 		return nil
@@ -137,6 +140,14 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 		return ErrUnauthenticated
 	}
 	return ErrForbidden
+}
+
+// hasPublicCodes reports whether every caller may list the codes that the caller may read.
+func (g *Guard) hasPublicCodes() bool {
+	if g.cfg.PublicCodes == nil {
+		return g.accounts.BeganBelowLevel12()
+	}
+	return *g.cfg.PublicCodes
 }
 
 // MayReadVersion reports whether p may see a version of a definition. Only authors see drafts.
@@ -228,14 +239,12 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	switch a {
 	case ReadDefinition:
 		return auditor || g.isListed(p, user, o)
-	case ListJobs, ReadSites, ReadOwnAccount:
+	case ListJobs, ReadSites, ReadOwnAccount, ListDefinitions:
 		return allowed
-	case ListDefinitions:
-		return allowed || g.cfg.PublicCodes
 	case UseKeys: // a portal gets none, because the owner can put a key also into a job that the portal has made
 		return allowed && !o.gone && o.name == p.Owner() && p.Portal == ""
 	case SendResults:
-		if !o.sharing.FindLink(p.Link).GetTransfers() {
+		if !g.accounts.AllowsTransfers(o.sharing.FindLink(p.Link)) {
 			p.Link = ""
 		}
 		return g.hasRight(p, ReadJob, o)
@@ -317,6 +326,9 @@ func (g *Guard) isSharedWith(job Object, p Principal, user *account) bool {
 	link := s.FindLink(p.Link)
 	return link != nil && link.ValidAt(time.Now().UnixMicro()) && !g.accounts.User(job.name).GetDisabled()
 }
+
+// AllowsTransfers reports whether the visitors of a link have SendResults.
+func (g *Guard) AllowsTransfers(l *state.Link) bool { return g.accounts.AllowsTransfers(l) }
 
 // HasAccount reports whether there is a user or group with this name.
 func (g *Guard) HasAccount(r state.Reader) bool {

@@ -3484,6 +3484,7 @@ type Input struct {
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`       // of an imported file, in the system that it comes from
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"` // that this system has recorded
 	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`    // from which it has fetched the file
+	KeyPortal     string                 `protobuf:"bytes,720,opt,name=key_portal,json=keyPortal,proto3" json:"key_portal,omitempty"`    // origin of the portal that gave the key in url
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3640,6 +3641,13 @@ func (x *Input) GetFormerHash() string {
 func (x *Input) GetFormerUrl() string {
 	if x != nil {
 		return x.FormerUrl
+	}
+	return ""
+}
+
+func (x *Input) GetKeyPortal() string {
+	if x != nil {
+		return x.KeyPortal
 	}
 	return ""
 }
@@ -12352,7 +12360,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xcc\x05\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\xf2\x05\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -12375,7 +12383,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tB\x04\x80\xb5\x18\vR\n" +
 	"formerHash\x12$\n" +
 	"\n" +
-	"former_url\x18\xd4\x01 \x01(\tB\x04\x80\xb5\x18\vR\tformerUrl\"]\n" +
+	"former_url\x18\xd4\x01 \x01(\tB\x04\x80\xb5\x18\vR\tformerUrl\x12$\n" +
+	"\n" +
+	"key_portal\x18\xd0\x05 \x01(\tB\x04\x80\xb5\x18\rR\tkeyPortal\"]\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +

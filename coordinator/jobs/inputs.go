@@ -105,7 +105,9 @@ func (s *Service) input(
 		return nil, invalidInput(name, "s3:// needs feature level %d; see consort cluster upgrade",
 			command.LevelSecondRelease)
 	}
-	return fetchedInput(declared, ref)
+	inputs, err := fetchedInput(declared, ref)
+	s.noteKeyPortal(p, inputs)
+	return inputs, err
 }
 
 // urlInput returns an input that the site fetches. Its hash is known only then.
@@ -223,7 +225,7 @@ func (s *Service) copyInput(
 	if old.Stayed && j.noTransfers {
 		return nil, invalidInput(declared.Name, "%v", errNoTransfers)
 	}
-	address, err := s.InputURL(p, j, old, declared)
+	address, err := s.urlOfCopy(p, j, old, declared)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"slices"
 	"strings"
 
 	"consort/coordinator/auth"
@@ -47,10 +48,18 @@ func (s *Service) InputURL(p auth.Principal, j *Job, in *command.Input, declared
 			return keyed, nil
 		default:
 			return in.Url, invalidInput(declared.Name, "its URL in job %s has a key that only the job's owner may use, "+
-				"and no portal; give the URL with your own key: %s", j.Id, in.Url)
+				"and no portal unless the job records that this portal gave it; give the URL with your own key: %s", j.Id, in.Url)
 		}
 	}
 	return in.Url, nil
+}
+
+// urlOfCopy is InputURL for a URL that goes into a new job without being shown to p.
+func (s *Service) urlOfCopy(p auth.Principal, j *Job, in *command.Input, declared *definition.Input) (string, error) {
+	if i := slices.Index(j.Spec.Inputs, in); j.HasKey(i) && j.HasKeyFrom(p, in) {
+		return j.keyedURLs[i], nil
+	}
+	return s.InputURL(p, j, in, declared)
 }
 
 // hasKeyOfDefinition reports whether a URL is that of an identifier, and all its keys are written in the definition.

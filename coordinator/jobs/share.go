@@ -42,7 +42,12 @@ func (s *Service) Sharing(ctx context.Context, p auth.Principal, id string) (*st
 	if j.Sharing == nil {
 		return new(state.Sharing), nil
 	}
-	return j.Sharing, nil
+
+	sharing := proto.CloneOf(j.Sharing)
+	for _, link := range sharing.Links {
+		link.Transfers = s.cfg.Guard.AllowsTransfers(link)
+	}
+	return sharing, nil
 }
 
 // Share changes who can read a job. It takes effect at once, also for requests that are open.
@@ -84,6 +89,10 @@ func (s *Service) AddLink(
 	link = &state.Link{
 		Id: strings.ToLower(rand.Text()[:10]), Sha256: sum[:], Transfers: transfers,
 		ExpiresUs: s.cfg.WallClock().AddDate(0, 0, days).UnixMicro(),
+	}
+	if s.cfg.State.Level() < command.LevelThirdRelease { // every link allows transfers, and the log has no such field
+		link.Transfers = true
+		transfers = false
 	}
 	return link, secret, s.changeSharing(ctx, p, id, &command.AddLink{
 		Job: id, Id: link.Id, Sha256: link.Sha256, ExpiresUs: link.ExpiresUs, Transfers: transfers,

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
@@ -73,6 +74,8 @@ type Accounts struct {
 	access map[Restricted]*Access
 	rights uint64 // see RightsVersion
 	grants uint64 // see GrantsVersion
+
+	level12Us atomic.Int64 // see upgraded.go
 }
 
 // Restricted names a definition or a site that can have an access rule.
@@ -103,6 +106,8 @@ func (a *Accounts) Add(records ...proto.Message) {
 			a.rights++
 		}
 		switch r := record.(type) {
+		case *Meta:
+			a.level12Us.Store(r.Level12Us)
 		case *User:
 			a.users[r.Name] = r
 		case *Group:
@@ -137,6 +142,7 @@ func (a *Accounts) replace(other *Accounts) {
 	a.users, a.groups, a.tokens, a.hashes, a.access =
 		other.users, other.groups, other.tokens, other.hashes, other.access
 	a.spent = other.spent
+	a.level12Us.Store(other.level12Us.Load())
 	a.rights++
 	a.grants++
 }
@@ -309,6 +315,12 @@ func loadAccounts(txn *scan.Txn) (*Accounts, error) {
 		}
 		a.Add(records...)
 	}
+
+	level12Us, err := v.readLevel12Time()
+	if err != nil {
+		return nil, err
+	}
+	a.level12Us.Store(level12Us)
 	return a, nil
 }
 

@@ -116,6 +116,7 @@ func (b *batch) apply(c *command.Command, e Entry) (*command.Result, error) {
 		if t.clusterMeta != nil {
 			b.meta.ClusterId, b.meta.Authority = t.clusterMeta.ClusterId, t.clusterMeta.Authority
 			b.meta.PersonalSites = t.clusterMeta.PersonalSites
+			b.meta.Level12Us = t.clusterMeta.Level12Us
 		}
 	}
 
@@ -354,6 +355,7 @@ func (t *tx) createCluster(c *command.CreateCluster) *command.Result {
 	switch {
 	case stored.ClusterId == "":
 		t.clusterMeta, t.level = &Meta{ClusterId: c.ClusterId, Authority: c.Authority}, c.Level
+		t.noteFirstLevel(c.Level.GetLevel())
 		if c.Level.GetLevel() >= command.LevelThirdRelease {
 			t.clusterMeta.PersonalSites = usualPersonalSites
 		}

@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"crypto/sha256"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -102,7 +101,8 @@ func (t *tx) raiseLevel(c *command.FeatureLevel) *command.Result {
 		t.level = c
 		t.beginMigration(c.Level)
 		t.beginCounting(c.Level)
-		t.audit(&AuditEntry{Action: "upgrade", Kind: "cluster", Details: fmt.Sprint("to feature level ", c.Level)})
+		t.noteUpgrade(c.Level)
+		t.audit(upgradeEntry(c.Level))
 	}
 	return new(command.Result)
 }

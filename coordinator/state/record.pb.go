@@ -141,6 +141,7 @@ type Meta struct {
 	PurgedIndex   uint64                 `protobuf:"varint,10,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`        // of the last command that purged a job
 	ClockJumpUs   int64                  `protobuf:"varint,9,opt,name=clock_jump_us,json=clockJumpUs,proto3" json:"clock_jump_us,omitempty"`       // time of the last command that came more than a day after the one before it
 	PersonalSites int32                  `protobuf:"varint,700,opt,name=personal_sites,json=personalSites,proto3" json:"personal_sites,omitempty"` // see LimitPersonalSites; from level 12
+	Level12Us     int64                  `protobuf:"varint,720,opt,name=level12_us,json=level12Us,proto3" json:"level12_us,omitempty"`             // when an upgrade reached level 12; 0: the cluster began with it; from level 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +242,13 @@ func (x *Meta) GetClockJumpUs() int64 {
 func (x *Meta) GetPersonalSites() int32 {
 	if x != nil {
 		return x.PersonalSites
+	}
+	return 0
+}
+
+func (x *Meta) GetLevel12Us() int64 {
+	if x != nil {
+		return x.Level12Us
 	}
 	return 0
 }
@@ -5695,7 +5703,7 @@ var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1ecoordinator/state/record.proto\x12\x10consort.state.v1\x1a!coordinator/command/command.proto\"\xf8\x02\n" +
+	"\x1ecoordinator/state/record.proto\x12\x10consort.state.v1\x1a!coordinator/command/command.proto\"\x98\x03\n" +
 	"\x04Meta\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fapplied_term\x18\x02 \x01(\x04R\vappliedTerm\x12 \n" +
@@ -5709,7 +5717,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\fpurged_index\x18\n" +
 	" \x01(\x04R\vpurgedIndex\x12\"\n" +
 	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUs\x12&\n" +
-	"\x0epersonal_sites\x18\xbc\x05 \x01(\x05R\rpersonalSitesJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xf6\x01\n" +
+	"\x0epersonal_sites\x18\xbc\x05 \x01(\x05R\rpersonalSites\x12\x1e\n" +
+	"\n" +
+	"level12_us\x18\xd0\x05 \x01(\x03R\tlevel12UsJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xf6\x01\n" +
 	"\x05Nodes\x12.\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x18.consort.command.v1.NodeR\x05nodes\x12B\n" +
 	"\vinvitations\x18\x02 \x03(\v2 .consort.state.v1.NodeInvitationR\vinvitations\x12>\n" +

@@ -37,8 +37,10 @@ func appendItem(packed []byte, it item) []byte {
 	return appendPiece(packed, string(fields), 1)
 }
 
-func (it *item) texts() [8]*string {
-	return [...]*string{&it.Text, &it.URL, &it.Path, &it.SHA256, &it.ContentType, &it.Sweep, &it.Result, &it.Gathers}
+func (it *item) texts() [9]*string {
+	return [...]*string{
+		&it.Text, &it.URL, &it.Path, &it.SHA256, &it.ContentType, &it.Sweep, &it.Result, &it.Gathers, &it.KeyPortal,
+	}
 }
 
 func appendPiece(packed []byte, text string, bit uint64) []byte {

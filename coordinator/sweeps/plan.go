@@ -66,6 +66,8 @@ type item struct {
 	Text string `json:"text,omitempty"` // in its standard spelling; the name of a file; the name of the other row
 	URL  string `json:"url,omitempty"`  // of an input. It can have a key, which Text has not
 
+	KeyPortal string `json:"portal,omitempty"` // as in command.Input; from feature level 13
+
 	Path        string `json:"path,omitempty"` // on the user's machine
 	SHA256      string `json:"sha256,omitempty"`
 	Size        int64  `json:"size,omitempty"`
@@ -83,12 +85,14 @@ type item struct {
 // equal reports whether two items are equal, apart from what no job gets.
 func (a item) equal(b item) bool {
 	a.Path, a.ContentType = b.Path, b.ContentType
+	a.KeyPortal = b.KeyPortal
 	return a == b
 }
 
 // size returns about how many bytes an item needs in a plan.
 func (it item) size() int {
-	return len(it.Text) + len(it.URL) + len(it.Path) + len(it.SHA256) + len(it.Sweep) + len(it.Result) + 16
+	return len(it.Text) + len(it.URL) + len(it.Path) + len(it.SHA256) + len(it.Sweep) + len(it.Result) +
+		len(it.KeyPortal) + 16
 }
 
 // size returns about how many bytes a row needs in a plan.

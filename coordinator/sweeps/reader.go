@@ -35,6 +35,7 @@ type reader struct {
 	// resolveLink is jobs.Service.ResolveLink. Rows get their jobs later, when the caller's address is not known.
 	resolveLink func(*definition.Input, string) string
 	meter       *meter.Meter
+	keyPortal   string // see jobs.Service.KeyPortalOf
 
 	notes         []string
 	hasLostDigits bool
@@ -215,7 +216,11 @@ func (r *reader) admit(place, name string, texts []string) bool {
 func (r *reader) input(place, text string) item {
 	key, isFile := strings.CutPrefix(text, "@")
 	if ref := definition.ParseReference(text); ref.Kind == definition.FromURL {
-		return item{Text: prov.PublicURL(ref.Ref), URL: ref.Ref}
+		it := item{Text: prov.PublicURL(ref.Ref), URL: ref.Ref}
+		if it.Text != it.URL {
+			it.KeyPortal = r.keyPortal
+		}
+		return it
 	} else if !isFile {
 		return item{Text: ref.Ref}
 	}

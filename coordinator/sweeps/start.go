@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -136,7 +137,22 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 		body.MoreMemory = new(true) // the state does not read definitions, and raises the memory only of rows that ask
 	}
 	body.Row, body.Portals = row, st.sweep.plan.Portals
+	st.noteKeyPortals(r, body.Inputs)
 	return body, nil
+}
+
+// noteKeyPortals records in the inputs of a row's job which portals gave the keys in their URLs.
+func (st *starter) noteKeyPortals(r *planRow, inputs []*command.Input) {
+	for _, in := range inputs {
+		for _, it := range st.sweep.plan.value(r, in.Name) {
+			if it.KeyPortal == "" {
+				continue
+			}
+			if u, err := siteapi.ParseInputURL(it.URL); err == nil && u.String() == in.Url {
+				in.KeyPortal = it.KeyPortal
+			}
+		}
+	}
 }
 
 func label(sweep, row string) string {

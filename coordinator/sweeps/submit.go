@@ -152,6 +152,7 @@ func (s *Service) newExpansion(ctx context.Context, p auth.Principal, old *Sheet
 	if e.meter = meter.From(ctx); repeats != nil {
 		maps.Copy(e.split.Links, repeats.plan.Split.Links)
 	}
+	e.keyPortal = s.cfg.Jobs.KeyPortalOf(p)
 	e.resolveLink = func(in *definition.Input, text string) string {
 		key := in.Name + "=" + text
 		resolved := cmp.Or(e.split.Links[key], s.cfg.Jobs.ResolveLink(ctx, p, in, text))

@@ -20,6 +20,7 @@ const (
 // clients cannot handle them, and others learn them from the response to a request without a login.
 type Capabilities struct {
 	CapabilitiesURL string
+	Description     string // of this document; omitted if empty
 	AvailabilityURL string // omitted if empty
 	JobLists        []JobList
 	Services        []Service
@@ -44,7 +45,7 @@ type JobList struct {
 func AppendCapabilities(dst []byte, c *Capabilities) []byte {
 	dst = append(dst, xmltext.Header+`<vosi:capabilities xmlns:vosi="http://www.ivoa.net/xml/VOSICapabilities/v1.0"`+
 		` xmlns:vs="http://www.ivoa.net/xml/VODataService/v1.1"`+xsiXMLNS+">\n"...)
-	dst = appendCapability(dst, StandardCapabilities, "", "1.0", "full", c.CapabilitiesURL)
+	dst = appendCapability(dst, StandardCapabilities, c.Description, "1.0", "full", c.CapabilitiesURL)
 	if c.AvailabilityURL != "" {
 		dst = appendCapability(dst, StandardAvailability, "", "1.0", "full", c.AvailabilityURL)
 	}

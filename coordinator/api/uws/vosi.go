@@ -23,6 +23,9 @@ func (h *Handlers) getCapabilities(c *fiber.Ctx) error {
 		CapabilitiesURL: request.Base(c) + "/capabilities",
 		AvailabilityURL: request.Base(c) + "/availability",
 	}
+	if err != nil {
+		doc.Description = "This service shows its job lists only after a login. Send your credentials to see them."
+	}
 	doc.Services = []uws.Service{provformat.VOSIService(request.Base(c))}
 	for _, e := range entries {
 		doc.JobLists = append(doc.JobLists, uws.JobList{

@@ -255,7 +255,7 @@ func (f *codeForm) earlierFiles() []earlierFile {
 		if in.Folder == nil && !in.Stayed {
 			file.stored = jobs.Upload{FileName: in.FileName, Content: content.File{SHA256: in.Sha256, Size: in.Size}}
 		}
-		if in.Source == command.Input_URL {
+		if in.Source == command.Input_URL && !f.earlier.HasKeyFrom(f.user, in) {
 			file.reference = in.Url
 			if declared := f.code.Input(in.Name); declared != nil {
 				address, refusal := f.Jobs.InputURL(f.user, f.earlier, in, declared)
