@@ -14,6 +14,7 @@ func TestStatesOfReleasedLevels(t *testing.T) {
 	for level, want := range map[uint32]string{
 		command.LevelFirstRelease:  "41458cc3e99dba077c820e31416185a13c7a06a449f11d20449fbfddf582f463",
 		command.LevelSecondRelease: "4b3fbc7126d4e5a44e41c35c4e8478e97e465e6f50badb020137c27dc000f7db",
+		command.LevelThirdRelease:  "98f6947bad57727f3cc5f63a9fe2184c65128d852b455c4b9693579a06638863",
 	} {
 		if got := hashAfterJobs(t, level); got != want {
 			t.Errorf("level %d: the state has the hash %s, and on an older node %s", level, got, want)

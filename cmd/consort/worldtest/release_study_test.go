@@ -37,8 +37,9 @@ type study struct {
 	rows                  map[string]string // the jobs of the sweep "nights"
 	folders, stays, keyed string            // completed jobs
 	running, chained      string
-	inParts, behindLogin  string // jobs that wait, because the site is drained
-	upload                string // path of an unfinished one
+	inParts, behindLogin  string       // jobs that wait, because the site is drained
+	upload                string       // path of an unfinished one
+	link                  userapi.Link // to the job stays
 	wheel, pythonJobs     string
 }
 
@@ -69,7 +70,9 @@ func upgradeStudy(t *testing.T, release testenv.Release) {
 	if got := s.runScript("after"); got != s.pythonJobs {
 		t.Errorf("the script found the job and sweep %s, want those of the release, %s", got, s.pythonJobs)
 	}
-	s.publishNewExample()
+	if s.isBeforeThirdRelease() {
+		s.publishNewExample()
+	}
 	s.wantAnswers(inBackup.about(s.folders, s.keyed, s.rows["clear"], "operator prov export"))
 
 	s.asOperator("cluster", "backup", studyBackup, "--incremental", "--keep", "2")
@@ -104,6 +107,7 @@ func (s *study) addEndedWork() {
 	s.keyed = s.submitPeriodogram("--wait", "--key", idempotencyKey)
 	s.stays = s.submitAt("local", "simulate", "--wait", "-p", "seed=7")
 	s.must(s.checkJob(s.stays, `"stay":`))
+	s.addLink()
 
 	s.opus = opustest.NewSample(s, s.TempDir(), "https://opus.example.org", "")
 	s.importOpus()
@@ -291,8 +295,38 @@ func (s *study) continueJobs() {
 
 	s.wantFile(s.submitAt("local", "analyse", "-f", "data=consort:"+s.stays+"/snapshots"), "count.txt", "10\n")
 	s.must(s.checkJob(s.stays, `"stay":`))
+	s.wantTransferByLink()
 	s.wantFile(s.stays, "cube.dat", "voxel of 7 at 100\n")
 	s.wantCounted(s.keyed)
+}
+
+func (s *study) addLink() {
+	args := []string{"job", "share", s.stays, "--link", "-o", "json"}
+	if !s.isBeforeThirdRelease() {
+		args = append(args, "--transfers")
+	}
+
+	var shared struct{ Link userapi.Link }
+	s.must(json.Unmarshal([]byte(s.asAda(args...)), &shared))
+	s.link = shared.Link
+}
+
+// wantTransferByLink checks that the link of the release still has a result sent that nobody has fetched.
+func (s *study) wantTransferByLink() {
+	eventually(s, "the link gives the result that has stayed", func() error {
+		var got string
+		for _, result := range s.link.Results {
+			request, err := http.NewRequest(http.MethodGet, result.URL, nil)
+			s.must(err)
+			_, body := s.exchange(s.world.http, request)
+			got += string(body)
+		}
+
+		if !strings.Contains(got, "voxel of 7 at 100") {
+			return fmt.Errorf("the results of %+v are %.1000q", s.link, got)
+		}
+		return nil
+	})
 }
 
 // continueImport checks the links of OPUS, and that another import adds nothing.

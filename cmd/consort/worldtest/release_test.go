@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -27,6 +28,7 @@ func TestReleases(t *testing.T) {
 		{"one node", releases, upgradeOneNode, true},
 		{"three nodes", releases, upgradeThreeNodes, false},
 		{"study", releases[1:], upgradeStudy, false},
+		{"scripts", releases[2:], upgradeScripts, false},
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
 			if !scenario.early {
@@ -118,9 +120,16 @@ func (o *observatory) wantOutput(want string, args ...string) {
 	})
 }
 
+// isBeforeThirdRelease reports whether the release has older examples, agents with silent faults, and wider rights.
+func (o *observatory) isBeforeThirdRelease() bool {
+	return slices.Index(testenv.Releases(o), o.release) < 2
+}
+
 // wantExamples checks that the site "local" still runs the examples. Its policy allows only those of the release.
 func (o *observatory) wantExamples() {
-	o.wantOutput("(waits for local", "definition", "ls")
+	if o.isBeforeThirdRelease() {
+		o.wantOutput("(waits for local", "definition", "ls")
+	}
 	o.submitAt("local", "probe", "--wait")
 	o.submitPeriodogram("--wait")
 }
@@ -211,7 +220,10 @@ func upgradeThreeNodes(t *testing.T, release testenv.Release) {
 	o.client = o.today.Consort
 	o.raiseLevel()
 	o.wantExamples()
-	o.wantOutput("site local has an old agent, version "+release.Version(), "cluster", "attention")
+	if o.isBeforeThirdRelease() {
+		o.wantOutput("site local has an old agent, version "+release.Version(), "cluster", "attention")
+		o.wantOutput("web.public_codes is not set", "cluster", "attention")
+	}
 	o.finish(running)
 	o.wantAnswers(before.about(ended))
 	o.asOperator("cluster", "verify")

@@ -1,0 +1,136 @@
+package worldtest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"consort/shared/testenv"
+	"consort/shared/uws"
+)
+
+const (
+	runNights = "cd ~/nights; consort run --memory 100MiB --name nights "
+	runSquare = "cd ~/square; consort run --memory 100MiB --name square "
+	ownAgent  = "~/.consort/*/desk.ada/consort-agent"
+)
+
+// scriptWork is what the releases from the third one on store for "consort run": on the server, on the laptop of ada,
+// and at her personal site.
+type scriptWork struct {
+	*study
+	packageVariables []string
+
+	key, installations string
+	detached           string            // a job that has not ended
+	keptJobs           map[string]string // of the sweep "nights", by row
+	squared            string            // the job of the first row of the sweep "square"
+}
+
+// upgradeScripts upgrades the coordinator, the client and a personal site in the middle of a sweep of "consort run".
+func upgradeScripts(t *testing.T, release testenv.Release) {
+	w := &scriptWork{packageVariables: testenv.NeedChannel(t)}
+	w.study = &study{observatory: newObservatory(t, release)}
+	w.addUsers()
+	w.must(os.CopyFS(w.dir, os.DirFS("testdata/release-scripts")))
+	w.addOwnSite()
+	w.usePackages()
+	w.beginNights()
+
+	backup := filepath.Join(w.dir, "consort.backup")
+	w.asOperator("cluster", "backup", backup)
+	before := w.oldAnswers(w.questionsAbout(w.squared, w.keptJobs["clear"]))
+	w.upgradeCoordinator(backup, before, before)
+
+	w.client = w.today.Consort
+	w.sh(ownAgent + " personal stop; install $(which consort-agent) " + ownAgent + "; bash ~/site-lines")
+	w.asOperator("cluster", "upgrade")
+
+	w.wantPrinted("consort key", w.key)
+	w.continueNights()
+	w.usePackagesAgain()
+}
+
+// sh runs shell commands of ada, with the programs of the client's version.
+func (w *scriptWork) sh(lines string) string {
+	w.Helper()
+	path := "PATH=" + filepath.Dir(w.client) + ":" + os.Getenv("PATH")
+	out, err := w.execute("", slices.Concat([]string{"env", path}, w.packageVariables, []string{"bash", "-ec", lines})...)
+	w.must(err)
+	return out
+}
+
+func (w *scriptWork) wantPrinted(lines, want string) {
+	w.Helper()
+	if got := w.sh(lines); got != want {
+		w.Errorf("%s: got %q, want %q", lines, got, want)
+	}
+}
+
+func (w *scriptWork) addOwnSite() {
+	w.Cleanup(func() {
+		stop := exec.Command("bash", "-c", "touch ~/dawn; tail ~/.consort/*/*/agent.log; "+ownAgent+" personal stop")
+		stop.Env = append(os.Environ(), "HOME="+w.dir)
+		out, err := stop.CombinedOutput()
+		w.Logf("stop the personal site: %v\n%s", err, out)
+	})
+
+	w.key = w.sh("consort key")
+	w.sh(`echo "$(consort site add --personal desk) --batch local --restart none --work $HOME/scratch" >~/site-lines
+		mkdir ~/scratch
+		eval "$(head -1 ~/site-lines) cp $(which consort-agent) ."
+		bash ~/site-lines`)
+}
+
+const listInstallations = "ls ~/scratch/*/packages/*/*.json"
+
+func (w *scriptWork) usePackages() {
+	w.sh(runSquare + "--each n=2 square.sh {n}")
+	w.sh("consort prov export sweep:square --format rocrate --depth all --data --to ~/square.crate.zip")
+	w.squared = w.wantRow("square", "2", uws.Completed)
+	w.installations = w.sh(listInstallations)
+}
+
+func (w *scriptWork) usePackagesAgain() {
+	w.sh("consort reproduce --check ~/square.crate.zip")
+
+	w.sh(runSquare + "--each n=2,3 square.sh {n}")
+	w.wantPrinted("cat ~/square/square/{2,3}/out.txt", "4\n9")
+	w.wantPrinted(listInstallations, w.installations)
+	if got := w.wantRow("square", "2", uws.Completed); got != w.squared {
+		w.Errorf("the completed row with packages has the job %s, want %s", got, w.squared)
+	}
+}
+
+const allNights = "--each night=clear,calm,cloudy,long observe.sh {night}"
+
+// beginNights leaves a row that was downloaded, one that has only completed, a failed one and a running one.
+func (w *scriptWork) beginNights() {
+	w.sh(runNights + "--each night=clear observe.sh {night}")
+	w.sh(runNights + "--detach " + allNights)
+	w.wantRow("nights", "cloudy", uws.Error)
+	w.keptJobs = map[string]string{
+		"clear": w.wantRow("nights", "clear", uws.Completed),
+		"calm":  w.wantRow("nights", "calm", uws.Completed),
+		"long":  w.wantRow("nights", "long", uws.Executing),
+	}
+
+	w.detached = w.sh(`mkdir ~/single; cd ~/single; cp ../nights/observe.sh .; echo old >out.txt
+		consort run -q --memory 100MiB --detach observe.sh longer`)
+}
+
+func (w *scriptWork) continueNights() {
+	w.sh("touch ~/dawn; " + runNights + allNights)
+	w.wantPrinted("cat ~/nights/nights/*/out.txt", "calm\nclear\ncloudy\nlong")
+	for row, want := range w.keptJobs {
+		if got := w.wantRow("nights", row, uws.Completed); got != want {
+			w.Errorf("row %s has the job %s, want the job of the release, %s", row, got, want)
+		}
+	}
+
+	w.sh("cd ~/single; consort run --attach " + w.detached)
+	w.wantPrinted("cat ~/single/out.txt", "longer")
+	w.wantPrinted("sort ~/observed | xargs", "calm clear cloudy cloudy long longer")
+}

@@ -1,0 +1,2 @@
+#!/bin/sh
+jq -n "$1 * $1" >out.txt
