@@ -3,8 +3,11 @@ package accounts
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/study"
 )
 
 // usedJobs is how many jobs Usage returns of each kind, however many the user has.
@@ -39,5 +42,19 @@ func (s *Service) Usage(ctx context.Context, p auth.Principal, name string) (*Us
 		u.Expiring, err = v.ExpiringJobs(name, usedJobs)
 		return err
 	})
+
+	s.hideKeys(p, u.Largest)
+	s.hideKeys(p, u.Expiring)
 	return u, err
+}
+
+// hideKeys removes from the titles of jobs the keys of URLs that p may not read.
+func (s *Service) hideKeys(p auth.Principal, list []*state.Job) {
+	for i, j := range list {
+		if s.cfg.Guard.Allow(p, auth.UseKeys, auth.Job(j)) != nil {
+			list[i] = proto.CloneOf(j)
+			list[i].Label = study.TitleWithoutKeys(j.Label)
+			list[i].Row = study.RowWithoutKeys(j.Row, int(j.RowIndex))
+		}
+	}
 }

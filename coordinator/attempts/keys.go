@@ -3,13 +3,17 @@ package attempts
 import (
 	"context"
 	"errors"
+	"net/url"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/redact"
+	"consort/shared/study"
 )
 
 // removeKeys removes the keys in the URLs of a job from what its site reports, because all readers of the job see that.
@@ -24,13 +28,45 @@ func (s *Service) removeKeys(ctx context.Context, job string, report proto.Messa
 		for _, in := range spec.GetInputs() {
 			keys.AddKeys(in.Url)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return s.addKeysOfScript(&keys, v, job, spec)
 	})
 	if err != nil && !errors.Is(err, command.ErrNotFound) { // the state decides on reports about jobs that are gone
 		return err
 	}
 	for _, text := range texts {
 		*text = keys.Remove(*text)
+	}
+	return nil
+}
+
+// addKeysOfScript adds the keys in the command and the values of a job, if it runs a script.
+func (s *Service) addKeysOfScript(keys *redact.Secrets, v *state.View, job string, spec *state.Spec) error {
+	j, err := v.Job(job)
+	if err != nil || !ids.IsScript(j.Definition) {
+		return err
+	}
+	d, err := s.cfg.Definitions.OfJob(j.Definition, j.DefinitionVersion)
+	if err != nil {
+		return err
+	}
+
+	var texts []string
+	for _, element := range d.Run.Command {
+		texts = append(texts, element.List...)
+	}
+	for _, p := range spec.Parameters {
+		texts = append(texts, p.Values...)
+	}
+
+	for _, address := range study.KeyedURLs(strings.Join(texts, " ")) {
+		keys.AddKeys(address)
+		if u, err := url.Parse(address); err == nil {
+			password, _ := u.User.Password()
+			keys.Add(password)
+		}
 	}
 	return nil
 }

@@ -28,3 +28,9 @@ func (g *Guard) mayUseScript(p Principal, a Action, name string) bool {
 	isOwn := ids.IsScriptOf(name, p.Owner()) && g.hasScripts(p)
 	return a == CreateJob && isOwn || a == ReadDefinition && (isOwn || g.Allow(p, ListAllJobs, Cluster) == nil)
 }
+
+// MayReadKeysOfScript reports whether p has UseKeys for the jobs of a script, which all belong to the script's owner.
+func (g *Guard) MayReadKeysOfScript(p Principal, name string) bool {
+	job := Object{kind: jobObject, name: p.Owner(), code: name}
+	return p.Unrestricted || ids.IsScriptOf(name, p.Owner()) && g.Allow(p, UseKeys, job) == nil
+}

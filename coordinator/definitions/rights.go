@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/retry"
+	"consort/shared/study"
 )
 
 // change proposes a command of command.LevelSecondRelease. A leader with an older program could not refuse it.
@@ -29,8 +30,22 @@ func (s *Service) change(ctx context.Context, p auth.Principal, body proto.Messa
 }
 
 func (s *Service) mayRead(p auth.Principal, d *state.Definition) bool {
-	return s.guard.MayReadVersion(p, d.Name, d.Version) &&
+	return s.MayReadSource(p, d.Name, d.Version) &&
 		(!d.IsWaiting() || s.guard.Allow(p, auth.ReadDrafts, auth.Definition(d.Name)) == nil)
+}
+
+// MayReadSource reports whether p may read the files of a version. If the command of a script has a key in a URL, only
+// the owner may: the digest covers the command, so the key cannot be taken out.
+func (s *Service) MayReadSource(p auth.Principal, name, version string) bool {
+	if !s.guard.MayReadVersion(p, name, version) {
+		return false
+	}
+	if !ids.IsScript(name) || s.guard.MayReadKeysOfScript(p, name) {
+		return true
+	}
+
+	d, err := s.OfJob(name, version)
+	return err == nil && !study.ScriptHasKeys(d)
 }
 
 // FindOwn is Find for a definition that p may change.

@@ -20,7 +20,8 @@ func (s *Service) filter(v *state.View, p auth.Principal, q *Query) func(*state.
 	}
 	return func(head *state.Job) (bool, error) {
 		switch {
-		case q.Label != "" && !matchesPattern(q.Label, head.Label), q.Owner != "" && q.Owner != head.Owner,
+		case q.Label != "" && !matchesPattern(q.Label, s.recordFor(v, p, head).Label),
+			q.Owner != "" && q.Owner != head.Owner,
 			q.Version != "" && q.Version != head.DefinitionVersion:
 			return false, nil
 		case !needsSpec:

@@ -7,7 +7,9 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/prov"
+	"consort/shared/study"
 )
 
 // Given is what distinguishes a job from others of its code in a list.
@@ -38,6 +40,9 @@ func (s *Service) Given(p auth.Principal, list []*state.Job) (map[string]Given, 
 				g.Parameters = append(g.Parameters, parameter)
 			}
 		}
+		if ids.IsScript(j.Definition) && !s.readsKeys(p, auth.Job(j)) {
+			removeKeys(g.Parameters)
+		}
 		given[j.Id] = g
 	}
 	return given, err
@@ -58,6 +63,9 @@ func (s *Service) mainFiles(p auth.Principal, j *state.Job, inputs []*command.In
 		for _, in := range inputs {
 			isKnown := knowsAll || in.Source != command.Input_JOB
 			name := cmp.Or(in.FileName, in.FromResult, prov.PublicURL(in.Url))
+			if namesKeyedRow(in) {
+				name = study.WithoutKeys(name)
+			}
 			if declared.Usage == "Main" && in.Name == declared.Name && isKnown && name != "" {
 				names = append(names, name)
 			}

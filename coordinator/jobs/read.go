@@ -30,8 +30,10 @@ type Job struct {
 	Attempt    *state.Attempt    // the newest one; nil before the first lease
 	Hidden     Sources           // what the caller may not know
 
-	keyedURLs   map[int]string // by their index in Spec.Inputs, which has them without their keys; see InputURL
-	noTransfers bool           // its reader may not have results sent that stay at their site
+	keyedURLs    map[int]string // by their index in Spec.Inputs, which has them without their keys; see InputURL
+	noTransfers  bool           // its reader may not have results sent that stay at their site
+	quotesScript bool           // see mayQuoteScript
+	wholeSpec    *state.Spec    // Spec before anything was hidden from its reader
 }
 
 // Get returns a job that p may read. If list is not empty, the job must be in this list.
@@ -120,7 +122,7 @@ func (s *Service) GetInView(v *state.View, p auth.Principal, id string) (*Job, e
 
 // load reads all that belongs to a job, except its definition.
 func (s *Service) load(counted *meter.Meter, v *state.View, h *state.Job) (*Job, error) {
-	j := &Job{Job: h}
+	j := &Job{Job: h, quotesScript: mayQuoteScript(v, h)}
 	stored, err := v.Spec(h.Id)
 	if err != nil {
 		return nil, err
@@ -134,6 +136,7 @@ func (s *Service) load(counted *meter.Meter, v *state.View, h *state.Job) (*Job,
 		return nil, err
 	}
 	j.takeKeys()
+	j.wholeSpec = j.Spec
 	if j.Epoch > 0 {
 		if j.Attempt, err = v.Attempt(h.Id, j.Epoch); err != nil {
 			return nil, err
@@ -164,7 +167,12 @@ func (s *Service) addDefinition(j *Job) error {
 		return fmt.Errorf("definition of job %s: %w", j.Id, err)
 	}
 	j.Definition = d
-	j.Values = d.Effective(func(name string) []string {
+	j.setValues()
+	return nil
+}
+
+func (j *Job) setValues() {
+	j.Values = j.Definition.Effective(func(name string) []string {
 		for _, p := range j.Spec.Parameters {
 			if p.Name == name {
 				return p.Values
@@ -175,7 +183,6 @@ func (s *Service) addDefinition(j *Job) error {
 	for _, in := range j.Spec.Inputs {
 		j.Values = j.Values.WithoutText(in.Name)
 	}
-	return nil
 }
 
 // DefinitionNotice says that the version of a job is deprecated or withdrawn, and why. It is empty for other versions.

@@ -51,3 +51,9 @@ func (s *Service) checkSigned(ctx context.Context, published *definitions.Publis
 	}
 	return s.view(ctx, find)
 }
+
+// RequestHash returns the hash of the request that the job's site signs. It also covers what is hidden from the job's
+// reader, so it is only for comparing.
+func (j *Job) RequestHash(code *state.Definition) string {
+	return shape.Request(j.Job, j.wholeSpec, code).RequestHash()
+}

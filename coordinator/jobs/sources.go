@@ -15,6 +15,7 @@ import (
 type Sources struct {
 	Inputs     map[int]*command.Input // by their index in Spec.Inputs, where they have only a name
 	ReusedFrom string                 // the job whose results were copied
+	Keys       bool                   // WithoutKeys has changed a value or an input
 }
 
 // errHiddenInput is the reason why a reader cannot open an input.
@@ -54,7 +55,7 @@ func (s *Service) MayReadSource(v *state.View, p auth.Principal, j *state.Job, s
 
 // hideSources returns the job as p may see it. It does not change j, which other callers can have, too.
 func (s *Service) hideSources(p auth.Principal, j *Job) (*Job, error) {
-	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j.Job)) == nil {
+	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j.Job)) == nil && s.readsKeys(p, auth.Job(j.Job)) {
 		return j, nil
 	}
 	hidden := j
@@ -66,6 +67,9 @@ func (s *Service) hideSources(p auth.Principal, j *Job) (*Job, error) {
 }
 
 func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*Job, error) {
+	if !s.readsKeys(p, auth.Job(j.Job)) {
+		j = j.WithoutKeys()
+	}
 	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j.Job)) == nil {
 		return j, nil
 	}

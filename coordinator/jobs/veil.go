@@ -13,29 +13,55 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/study"
 )
 
 // Veil hides from the reader of a job or sweep which other jobs and sweeps its texts name, unless the reader may read
-// those too. The nil Veil hides nothing. It is safe for concurrent use.
+// those too. It also hides the keys of scripts. The nil Veil hides nothing. It is safe for concurrent use.
 type Veil struct {
 	service *Service
 	reader  auth.Principal
 	owner   string
 	view    func(func(*state.View) error) error
 
+	showsSources bool
+	hidesKeys    bool
+
 	hidden sync.Map // bool by the id of a job, or by the id or name of a sweep
 }
 
 // VeilOf returns the Veil for a reader of a sweep. It must not be used inside a view of the state.
 func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
-	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil {
+	w := &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
+	w.showsSources = s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil
+	w.hidesKeys = sweepMayQuoteScript(r) && !s.readsKeys(p, auth.Sweep(r))
+	if w.showsSources && !w.hidesKeys {
 		return nil
 	}
-	return &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
+	return w
+}
+
+// Value returns a text without the keys that the reader may not read.
+func (w *Veil) Value(text string) string {
+	if w == nil || !w.hidesKeys {
+		return text
+	}
+	return study.WithoutKeys(text)
+}
+
+// Row is Text for the name of the row with an index.
+func (w *Veil) Row(name string, index int) string {
+	if w != nil && w.hidesKeys {
+		name = study.RowWithoutKeys(name, index)
+	}
+	return w.Text(name)
 }
 
 // hides reports whether the reader may not read a job or sweep. What cannot be found is hidden.
 func (w *Veil) hides(source string) bool {
+	if w.showsSources {
+		return false
+	}
 	if hidden, isKnown := w.hidden.Load(source); isKnown {
 		return hidden.(bool)
 	}
@@ -78,7 +104,7 @@ func (w *Veil) Reference(text string) string {
 	if ref, isSweep := definition.ParseReference(text).Sweep(); isSweep && w.hides(ref.Sweep) {
 		return definition.SweepScheme + "hidden"
 	}
-	return w.Text(text)
+	return w.Text(w.Value(text))
 }
 
 // Reason is Text for the reason of a job that waits for some jobs or sweeps, or has failed because of them.
@@ -86,11 +112,12 @@ func (w *Veil) Reason(text string, sources ...string) string {
 	if w != nil && text != "" && slices.ContainsFunc(sources, func(id string) bool { return id != "" && w.hides(id) }) {
 		return hiddenReason
 	}
-	return w.Text(text)
+	return w.Text(w.Value(text))
 }
 
 // veiled returns the record of a job as p, who may read it, may know it. It does not change j.
 func (s *Service) veiled(v *state.View, p auth.Principal, j *state.Job) *state.Job {
+	j = s.recordFor(v, p, j)
 	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil {
 		return j
 	}

@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/shared/prov"
+	"consort/shared/study"
 )
 
 // findDefinitions appends to found the definitions that describe a node and that p may know: the definition itself, or
@@ -91,7 +92,7 @@ func (s *Service) readDefinition(name, version string) (*prov.Definition, error)
 	if err != nil {
 		return nil, fmt.Errorf("read definition %s@%s: %w", name, version, err)
 	}
-	facts := prov.Job{Definition: newDefinitionFacts(entry.Definition, entry.Record.Digest)}
+	facts := prov.Job{Definition: newDefinitionFacts(study.ScriptWithoutKeys(entry.Definition), entry.Record.Digest)}
 	addConfigFiles(&facts, entry.Record)
 	return &facts.Definition, nil
 }

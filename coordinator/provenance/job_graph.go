@@ -80,7 +80,7 @@ var allFacts = factLimits{maxMembers: math.MaxInt64, withInternal: true}
 
 // collectFacts collects what is known about a job.
 func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits factLimits) (*prov.Job, error) {
-	job := stored.job
+	job := stored.job.WithoutKeys() // also for its owner, who passes the provenance on
 	facts := &prov.Job{
 		Coordinator: prov.Program{Name: "consort", Version: job.Spec.GetCoordinatorVersion()},
 		Definition:  newDefinitionFacts(job.Definition, job.Digest),

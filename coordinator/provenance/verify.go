@@ -11,7 +11,6 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
-	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/meter"
 	"consort/shared/prov"
@@ -150,7 +149,7 @@ func (s *Service) readEvidence(v *state.View, p auth.Principal, id string) (*evi
 	if err != nil {
 		return nil, err
 	}
-	e.request = shape.Request(stored.job.Job, stored.job.Spec, code).RequestHash()
+	e.request = stored.job.RequestHash(code)
 	for _, in := range inputs {
 		if in.hidden {
 			e.hidden[in.local] = true

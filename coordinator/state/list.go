@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"consort/coordinator/state/scan"
 	"consort/shared/ids"
 	"consort/shared/uws"
@@ -39,6 +41,8 @@ type ListQuery struct {
 	BeforeUs int64
 	// Filter decides about each job that matches the rest of the query; nil accepts all.
 	Filter func(*Job) (bool, error)
+	// ShownLabel returns the label in which Search looks, so that nobody can search for hidden text. It may be nil.
+	ShownLabel func(*Job) string
 	// LabelStart is how the labels begin that Filter accepts. With it, fewer jobs are read.
 	LabelStart string
 	// WithoutRows leaves out the jobs of the rows of sweeps, at no cost. SharedWith keeps those that were shared alone.
@@ -284,6 +288,12 @@ func (l *mergedList) matches(j *Job) bool {
 		return false
 	case len(l.search) == 0:
 		return true
+	}
+	if q.ShownLabel != nil {
+		if label := q.ShownLabel(j); label != j.Label {
+			j = proto.CloneOf(j)
+			j.LabelWords = labelWords(label)
+		}
 	}
 	words := wordsOf(j)
 	if len(q.SharedWith) > 0 {

@@ -112,7 +112,7 @@ func (s *Service) takeOthers(ctx context.Context, p auth.Principal, j *jobs.Job,
 			wanted.take(f.SHA256, f.Size)
 		}
 	}
-	if len(wanted) == 0 || !s.Guard.MayReadVersion(p, j.Job.Definition, j.DefinitionVersion) {
+	if len(wanted) == 0 || !s.Definitions.MayReadSource(p, j.Job.Definition, j.DefinitionVersion) {
 		return nil
 	}
 	code, err := s.Definitions.Get(j.Job.Definition + "@" + j.DefinitionVersion)

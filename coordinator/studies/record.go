@@ -75,13 +75,14 @@ func (s *Service) read(v *state.View, p auth.Principal, id string) (*record, err
 
 	lease := shape.Request(r.ran.Job, r.ran.Spec, r.code)
 	r.Created, r.Started, r.Ended = lease.Created, state.Time(r.ran.StartedUs), state.Time(r.ran.EndedUs)
-	r.Site, r.Label, r.RunLimit = r.ran.Site, study.WithoutKeys(r.ran.Label), r.ran.RunLimitSeconds
+	r.Site, r.Label, r.RunLimit = r.ran.Site, study.WithoutKeys(r.ran.WithoutKeys().Label), r.ran.RunLimitSeconds
 	r.Resources, r.Values = lease.Resources, lease.Parameters
 	for value := range r.ran.Values.All() {
 		if !value.Secret && !slices.ContainsFunc(r.Values, func(p siteapi.Parameter) bool { return p.Name == value.Name }) {
 			r.Defaults = append(r.Defaults, siteapi.Parameter{Name: value.Name, Values: value.Values})
 		}
 	}
+	r.Redacted = r.ran.Hidden.Keys
 	r.removeKeys(r.Defaults)
 	if r.removeKeys(r.Values); r.Redacted && r.Row != "" { // a row is named after its values
 		r.Row, r.Label = fmt.Sprint(j.RowIndex+1), ""

@@ -216,7 +216,7 @@ func (w *Study) addCode(r *record) error {
 	rule := w.Accounts.Access(state.Restricted{Kind: command.SetAccess_DEFINITION, Name: d.Name})
 	isOwn := ids.IsScriptOf(d.Name, w.caller.Owner())
 	c := userapi.StudyCode{Ref: r.Code, Digest: d.Digest, Credit: study.CreditOf(r.job.Definition), Job: r.ID}
-	if w.Guard.MayReadVersion(w.caller, d.Name, d.Version) {
+	if w.Definitions.MayReadSource(w.caller, d.Name, d.Version) {
 		c.Restricted = rule.IsRestricted() || d.IsDraft() || ids.IsScript(d.Name) && !isOwn
 		c.NoPackages, c.NoFolder = d.LacksPackages(), r.job.Definition.Script != nil && len(d.Folder) == 0
 		for _, f := range d.Files {

@@ -51,7 +51,8 @@ func (s *Service) retry(
 	if r.Key != "" && r.Key == old.plan.Key {
 		return s.repeated(ctx, p, old, new(userapi.SweepChange))
 	}
-	rows, err := old.Select(r.Where)
+	shown := s.forReader(p, old)
+	rows, err := shown.Select(r.Where)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +67,7 @@ func (s *Service) retry(
 
 	change := &userapi.SweepChange{Version: n.published.Record.Version, Kept: len(rows), Notes: s.notesOn(p, n)}
 	if i := slices.IndexFunc(rows, func(i int) bool { return old.plan.Rows[i].IsSurplus }); i >= 0 {
-		change.Notes = append(change.Notes, "row "+old.Name(rows[i])+" is not retried: "+surplusReason)
+		change.Notes = append(change.Notes, "row "+shown.Name(rows[i])+" is not retried: "+surplusReason)
 	}
 	isNewVersion := change.Version != old.Record.DefinitionVersion
 	waitersChange := isNewVersion || old.Record.HasStopped() // else they would fail like the first rows

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/meter"
+	"consort/shared/study"
 )
 
 // rowChecker checks the rows that are to get a job, as package jobs would check each job.
@@ -61,7 +62,7 @@ func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) st
 
 func (c *rowChecker) placeOf(r *planRow, place, column string) string {
 	if place == "" {
-		place = "row " + r.Name
+		place = "row " + study.WithoutKeys(r.Name) // an operator can retry the rows
 	}
 	if column == "" {
 		return place

@@ -112,7 +112,7 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 			return ""
 		}
 		items := s.plan.value(&s.plan.Rows[row], name)
-		if _, isChanged := s.plan.Rows[row].Changes[name]; len(items) == 0 && !isChanged && d != s.Definition {
+		if _, isChanged := s.plan.Rows[row].Changes[name]; len(items) == 0 && !isChanged && d.Version != s.Definition.Version {
 			items = s.plan.Former[name]
 		}
 		switch len(items) {
@@ -120,7 +120,7 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 			return strings.Join(defaultOf(d, name), " ")
 		case 1:
 			if !c.IsInput {
-				return items[0].Text
+				return s.veil.Value(items[0].Text)
 			}
 			return s.veil.Reference(items[0].Text)
 		default:

@@ -76,7 +76,7 @@ func (s *Sheet) keptColumns(others []Column) (all []Column) {
 			if k.Type != returned.Text {
 				text, _ = returned.ParseCell(table.Column{}, text)
 			}
-			return text
+			return s.veil.Value(text)
 		}
 		all = append(all, c)
 	}

@@ -4,9 +4,11 @@ import (
 	"sync"
 
 	"consort/coordinator/auth"
+	"consort/shared/study"
 )
 
-// forReader returns the sheet as p may know it: without the unshared jobs and sweeps that its inputs come from.
+// forReader returns the sheet as p may know it: without the unshared jobs and sweeps that its inputs come from,
+// and without the keys of a script.
 func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 	veil := s.cfg.Jobs.VeilOf(p, sheet.Record)
 	if veil == nil {
@@ -14,6 +16,11 @@ func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 	}
 	veiled := *sheet
 	veiled.veil = veil
+	if study.ScriptHasKeys(sheet.Definition) {
+		shown := *sheet.outline
+		shown.Definition = study.ScriptWithoutKeys(sheet.Definition)
+		veiled.outline = &shown
+	}
 	veiled.failures, veiled.valuesNote = sync.OnceValue(veiled.groupFailures), sync.OnceValue(veiled.describeValueNotes)
 	return &veiled
 }
@@ -21,9 +28,11 @@ func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 // texts returns the values of a parameter, input or resource as the reader may know them.
 func (s *Sheet) texts(name string, items []item) []string {
 	texts := itemTexts(items)
-	if s.veil != nil && s.Definition.Input(name) != nil {
-		for i := range texts {
+	for i := range texts {
+		if s.Definition.Input(name) != nil {
 			texts[i] = s.veil.Reference(texts[i])
+		} else {
+			texts[i] = s.veil.Value(texts[i])
 		}
 	}
 	return texts

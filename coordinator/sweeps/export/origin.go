@@ -24,7 +24,7 @@ func originOf(sheet *sweeps.Sheet) (all []fact) {
 	add("sweep", "SWEEP", sheet.Record.Name)
 	add("code", "CODE", sheet.Record.Definition)
 	add("code_version", "CODEVERS", strings.Join(sheet.Versions(), ", "))
-	add("command", "COMMAND", sheet.Definition.CommandLine())
+	add("command", "COMMAND", study.ScriptWithoutKeys(sheet.Definition).CommandLine())
 	add("cite", "REFERENC", strings.Join(sheet.Definition.Cite, " "))
 	add("varied", "VARIED", sheet.Record.Varies)
 

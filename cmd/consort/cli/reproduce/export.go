@@ -78,6 +78,8 @@ func (e *Export) readSource(ctx context.Context, code *userapi.StudyCode) error 
 		e.leftOut.add("the source of restricted codes and drafts (--restricted)", name)
 	case hasKey(definition.MainFile) && !e.Restricted:
 		e.leftOut.add("the source of codes whose definition has a key in a URL (--restricted)", name)
+		code.Credit.Title = study.TitleWithoutKeys(code.Credit.Title)
+		code.Credit.Command = study.TitleWithoutKeys(code.Credit.Command)
 	default:
 		for _, f := range code.Files {
 			if hasKey(f.Path) {

@@ -1,0 +1,124 @@
+package scripttest
+
+import (
+	"archive/zip"
+	"bytes"
+	"io/fs"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"consort/coordinator/coordtest"
+	"consort/shared/userapi"
+)
+
+const (
+	plantedKey = "PLANTED"
+	keylessURL = "https://archive.example.org/f.fits?token="
+)
+
+// TestKeysOfScripts: only its owner reads the keys in the URLs of a script, and no provenance has them.
+func TestKeysOfScripts(t *testing.T) {
+	f := newFederation(t)
+	f.alice.env = append(f.alice.env, "URL="+keylessURL+plantedKey+"key",
+		"LONG=https://ada:"+strings.Repeat(plantedKey, 40)+"@archive.example.org/a") // titles end within its password
+	f.allow("--scripts --key " + f.alice.ok(`echo 'echo done >out; [ "${1%2}" = "$1" ]' >get.sh; consort key`))
+	f.alice.until("consort run --dry-run true")
+
+	single := f.alice.ok(`consort run -q --detach get.sh "$URL" "$LONG"`)
+	f.alice.want(1, `consort run --name s --each "u=${URL}1,${URL}2,$LONG" get.sh {u} "$URL"`)
+	f.alice.ok("consort job wait " + single + "; consort job share --user bob " + single + "; consort sweep share s --user bob")
+
+	var sweep userapi.Sweep
+	var table struct{ Rows []userapi.SweepRow }
+	f.JSON(coordtest.Alice, "/sweeps/s", &sweep)
+	f.JSON(coordtest.Bob, "/sweeps/"+sweep.ID+"/rows", &table)
+	if row := table.Rows[1]; row.Name != "hidden-2" || row.Cells["u"] != keylessURL {
+		t.Errorf("a reader gets the row %+v, want its number and the URL without the key", row)
+	}
+
+	jobs := []string{single, table.Rows[1].Job, table.Rows[2].Job}
+	for path := range f.pathsAbout(sweep, jobs) {
+		f.wantNoKey(coordtest.Bob, path)
+		f.wantNoKey(coordtest.Operator, path)
+	}
+	for _, job := range jobs {
+		f.wantNoKey(coordtest.Alice, f.View(job).URL+"/provjson")
+		f.wantNoKey(coordtest.Alice, f.View(job).URL+"/rocrate")
+		f.alice.ok("consort job get -o json "+job, plantedKey)
+		f.bob.ok("consort job get -o json "+job, keylessURL)
+	}
+
+	for _, u := range []*user{f.alice, f.bob, f.operator} {
+		for _, target := range []string{single, "sweep:" + sweep.ID} {
+			u.ok(export + target + "; consort reproduce --check ~/s.crate.zip")
+			crate, err := os.ReadFile(u.home + "/s.crate.zip")
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantNoKeyIn(t, "the crate of "+target, crate)
+		}
+	}
+
+	// A search must not confirm a guess.
+	for _, filter := range []string{"--search PLANT", "--label '*token=P*'"} {
+		f.alice.ok("consort job ls -o json "+filter, single)
+		f.bob.ok("consort job ls -o json --shared "+filter, "!"+single)
+	}
+	f.operator.ok("consort prov verify "+jobs[2]+"; consort sweep retry -o json --where row=hidden-2 "+sweep.ID, "!"+plantedKey)
+}
+
+// pathsAbout returns the addresses of all routes for reading, with the values of a sweep and some jobs.
+func (f *federation) pathsAbout(sweep userapi.Sweep, jobs []string) map[string]bool {
+	routes, err := f.RouteList()
+	if err != nil {
+		f.alice.Fatal(err)
+	}
+
+	paths := map[string]bool{}
+	for _, job := range jobs {
+		code := sweep.Definition + "@" + f.View(job).DefinitionVersion
+		values := strings.NewReplacer("sweeps/:name", "sweeps/"+sweep.ID, "sweeps/:id", "sweeps/"+sweep.ID, ":sweep", sweep.ID,
+			":id", job, ":job", job, ":list", sweep.Definition, ":name", code, ":code", code, ":result", "files",
+			":table", "activity", "*", "definition.toml")
+
+		for _, r := range routes {
+			path := values.Replace(r.Path)
+			isStream := strings.HasSuffix(path, "/live") || strings.HasSuffix(path, "/events")
+			isSlow := strings.HasSuffix(path, "png") || strings.Contains(path, "backup") || strings.HasPrefix(path, "/sync")
+			if r.Method != http.MethodGet || isStream || isSlow || strings.Contains(path, ":") {
+				continue
+			}
+
+			paths[path] = true
+			if path == r.Path {
+				for _, query := range []string{"shared=true", "owner=alice", "user=alice", "id=job:" + jobs[0], "a=" + jobs[0] + "&b=" + jobs[1]} {
+					paths[path+"?"+query] = true
+				}
+			}
+		}
+	}
+	return paths
+}
+
+func (f *federation) wantNoKey(token, path string) {
+	wantNoKeyIn(f.alice.T, path+" with the token "+token, f.Do(coordtest.Request{Method: http.MethodGet, Path: path, Token: token}).Body)
+}
+
+// wantNoKeyIn searches a text, or the names and files of a ZIP archive.
+func wantNoKeyIn(t *testing.T, what string, data []byte) {
+	if i := bytes.Index(data, []byte(plantedKey)); i >= 0 {
+		t.Errorf("want no key in %s, got %q", what, data[max(0, i-150):i+len(plantedKey)])
+	}
+
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	if err != nil {
+		return
+	}
+	for _, file := range archive.File {
+		if content, err := fs.ReadFile(archive, file.Name); err == nil { // otherwise a folder
+			wantNoKeyIn(t, file.Name+" of "+what, content)
+		}
+	}
+}

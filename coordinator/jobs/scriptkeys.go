@@ -1,0 +1,105 @@
+package jobs
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/ids"
+	"consort/shared/study"
+)
+
+// A script has no inputs for its URLs. Their keys are in its command and in the values of its rows, and so in labels, in
+// the names of rows, and in messages that name rows. This file hides these keys from callers without auth.UseKeys.
+
+func (s *Service) readsKeys(p auth.Principal, o auth.Object) bool {
+	return s.cfg.Guard.Allow(p, auth.UseKeys, o) == nil
+}
+
+// mayQuoteScript reports whether a job runs a script, or may have the name of a script's row in its texts.
+func mayQuoteScript(v *state.View, j *state.Job) bool {
+	if ids.IsScript(j.Definition) || j.Waiting || j.FailedBy != "" {
+		return true
+	}
+	if !study.HasKeys(j.Row) {
+		return false
+	}
+
+	sweep, err := v.Sweep(j.Sweep)
+	return err != nil || sweepMayQuoteScript(sweep)
+}
+
+// sweepMayQuoteScript is mayQuoteScript for a sweep. In a chain, rows are named after the rows of other sweeps.
+func sweepMayQuoteScript(s *state.Sweep) bool {
+	return ids.IsScript(s.Definition) || len(s.Sources) > 0
+}
+
+// recordFor returns the record of a job without the keys that p may not read. It does not change j.
+func (s *Service) recordFor(v *state.View, p auth.Principal, j *state.Job) *state.Job {
+	if !mayQuoteScript(v, j) || s.readsKeys(p, auth.Job(j)) {
+		return j
+	}
+	return recordWithoutKeys(j)
+}
+
+func recordWithoutKeys(j *state.Job) *state.Job {
+	shown := proto.CloneOf(j)
+	shown.Label = study.TitleWithoutKeys(j.Label)
+	shown.Row = study.RowWithoutKeys(j.Row, int(j.RowIndex))
+	shown.Reason = study.WithoutKeys(j.Reason)
+	if j.Failure != nil {
+		shown.Failure.Message = study.WithoutKeys(j.Failure.Message)
+	}
+	return shown
+}
+
+// shownLabels returns the function for state.ListQuery.ShownLabel.
+func (s *Service) shownLabels(v *state.View, p auth.Principal) func(*state.Job) string {
+	return func(j *state.Job) string { return s.recordFor(v, p, j).Label }
+}
+
+// WithoutKeys returns the job without the keys of a script, for other readers and for documents that are passed on. It
+// does not change j.
+func (j *Job) WithoutKeys() *Job {
+	if !j.quotesScript && !slices.ContainsFunc(j.Spec.Inputs, namesKeyedRow) {
+		return j
+	}
+
+	shown := *j
+	shown.Job = recordWithoutKeys(j.Job)
+	shown.Definition = study.ScriptWithoutKeys(j.Definition)
+	shown.Spec = proto.CloneOf(j.Spec)
+
+	for _, in := range slices.Concat(shown.Spec.Inputs, shown.Spec.Asked) {
+		if !namesKeyedRow(in) {
+			continue
+		}
+		in.FileName = study.WithoutKeys(in.FileName)
+		in.Gathering.Missing = study.WithoutKeys(in.Gathering.Missing)
+		shown.Hidden.Keys = true
+	}
+
+	if ids.IsScript(j.Job.Definition) && removeKeys(shown.Spec.Parameters) {
+		shown.Hidden.Keys = true
+		shown.setValues()
+	}
+	return &shown
+}
+
+func namesKeyedRow(in *command.Input) bool {
+	return in.Gathering != nil && (study.HasKeys(in.FileName) || study.HasKeys(in.Gathering.Missing))
+}
+
+// removeKeys removes the keys from the values of parameters, and reports whether there were any.
+func removeKeys(parameters []*command.Parameter) (found bool) {
+	for _, p := range parameters {
+		for i, text := range p.Values {
+			p.Values[i] = study.WithoutKeys(text)
+			found = found || p.Values[i] != text
+		}
+	}
+	return found
+}
