@@ -39,9 +39,11 @@ func TestKeysOfScripts(t *testing.T) {
 	}
 
 	jobs := []string{single, table.Rows[1].Job, table.Rows[2].Job}
-	for path := range f.pathsAbout(sweep, jobs) {
+	for path, mayFail := range f.pathsAbout(sweep, jobs) {
 		f.wantNoKey(coordtest.Bob, path)
-		f.wantNoKey(coordtest.Operator, path)
+		if status := f.wantNoKey(coordtest.Operator, path); status != http.StatusOK && !mayFail {
+			t.Errorf("%s: an operator got the status %d, want an answer to search", path, status)
+		}
 	}
 	for _, job := range jobs {
 		f.wantNoKey(coordtest.Alice, f.View(job).URL+"/provjson")
@@ -69,41 +71,35 @@ func TestKeysOfScripts(t *testing.T) {
 	f.operator.ok("consort prov verify "+jobs[2]+"; consort sweep retry -o json --where row=hidden-2 "+sweep.ID, "!"+plantedKey)
 }
 
-// pathsAbout returns the addresses of all routes for reading, with the values of a sweep and some jobs.
-func (f *federation) pathsAbout(sweep userapi.Sweep, jobs []string) map[string]bool {
-	routes, err := f.RouteList()
-	if err != nil {
-		f.alice.Fatal(err)
-	}
+// showingPaths can show a job, a sweep or their script. An operator must get an answer, except after "?".
+const showingPaths = `/ /jobs?shared=true /jobs?owner=alice /jobs/JOB /jobs/JOB/results.zip /cite/JOB /id/job/JOB
+	/sweeps/SWEEP /sweeps/SWEEP/retry /cite/SWEEP ?/codes/CODE?from=JOB ?/descriptor/CODE ?/publish/CODE/zip
+	?/rest/LIST /rest/LIST/JOB /rest/LIST/JOB/parameters /rest/LIST/JOB/provjson /rest/LIST/JOB/rocrate
+	/prov/tables/activity /prov/tables/parameter /prov/tables/activitydescription
+	/api/v1/jobs?shared=true /api/v1/jobs?owner=alice /api/v1/jobs/JOB /api/v1/jobs/JOB/why /api/v1/jobs/JOB/provenance
+	/api/v1/sweeps/SWEEP /api/v1/sweeps/SWEEP/rows /api/v1/sweeps/SWEEP/table /api/v1/sweeps/SWEEP/results
+	?/api/v1/definitions/CODE ?/api/v1/definitions/CODE/schema /api/v1/usage?user=alice /api/v1/audit
+	/api/v1/provenance/lineage?id=job:JOB /api/v1/provenance/verify/JOB /api/v1/provenance/diff?a=JOB&b=OTHER`
 
+// pathsAbout fills in showingPaths. The result says for each path whether an operator may be refused.
+func (f *federation) pathsAbout(sweep userapi.Sweep, jobs []string) map[string]bool {
 	paths := map[string]bool{}
 	for _, job := range jobs {
 		code := sweep.Definition + "@" + f.View(job).DefinitionVersion
-		values := strings.NewReplacer("sweeps/:name", "sweeps/"+sweep.ID, "sweeps/:id", "sweeps/"+sweep.ID, ":sweep", sweep.ID,
-			":id", job, ":job", job, ":list", sweep.Definition, ":name", code, ":code", code, ":result", "files",
-			":table", "activity", "*", "definition.toml")
-
-		for _, r := range routes {
-			path := values.Replace(r.Path)
-			isStream := strings.HasSuffix(path, "/live") || strings.HasSuffix(path, "/events")
-			isSlow := strings.HasSuffix(path, "png") || strings.Contains(path, "backup") || strings.HasPrefix(path, "/sync")
-			if r.Method != http.MethodGet || isStream || isSlow || strings.Contains(path, ":") {
-				continue
-			}
-
-			paths[path] = true
-			if path == r.Path {
-				for _, query := range []string{"shared=true", "owner=alice", "user=alice", "id=job:" + jobs[0], "a=" + jobs[0] + "&b=" + jobs[1]} {
-					paths[path+"?"+query] = true
-				}
-			}
+		values := strings.NewReplacer("SWEEP", sweep.ID, "JOB", job, "OTHER", jobs[0], "LIST", sweep.Definition, "CODE", code)
+		for path := range strings.FieldsSeq(values.Replace(showingPaths)) {
+			path, mayFail := strings.CutPrefix(path, "?")
+			paths[path] = mayFail
 		}
 	}
 	return paths
 }
 
-func (f *federation) wantNoKey(token, path string) {
-	wantNoKeyIn(f.alice.T, path+" with the token "+token, f.Do(coordtest.Request{Method: http.MethodGet, Path: path, Token: token}).Body)
+// wantNoKey reads a path, and returns the status of the answer.
+func (f *federation) wantNoKey(token, path string) int {
+	a := f.Do(coordtest.Request{Method: http.MethodGet, Path: path, Token: token})
+	wantNoKeyIn(f.alice.T, path+" with the token "+token, a.Body)
+	return a.Status
 }
 
 // wantNoKeyIn searches a text, or the names and files of a ZIP archive.

@@ -306,9 +306,7 @@ func (s *study) addLink() {
 		args = append(args, "--transfers")
 	}
 
-	var shared struct{ Link userapi.Link }
-	s.must(json.Unmarshal([]byte(s.asAda(args...)), &shared))
-	s.link = shared.Link
+	s.must(json.Unmarshal([]byte(s.asAda(args...)), &s.link))
 }
 
 // wantTransferByLink checks that the link of the release still has a result sent that nobody has fetched.

@@ -51,7 +51,7 @@ func TestUpgradeKeepsTheListOfCodes(t *testing.T) {
 						want              bool
 					}{
 						{"", "/api/v1/definitions", `"trial"`, c.isListed},
-						{"", "/opus/jdl", "trial", c.isListed},
+						{"", "/opus/jdl", "jobnames", c.isListed},
 						{"", "/capabilities", "/rest/trial", c.isListed},
 						{"", "/capabilities", "only after a login", !c.isListed},
 						{"", "/", "/codes/trial", name == "public"},

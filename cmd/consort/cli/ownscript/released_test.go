@@ -23,7 +23,17 @@ func TestDefinitionsOfRelease(t *testing.T) {
 		"data/a.txt": {Data: []byte("1\n")},
 		"data/b.txt": {Data: []byte("2\n")},
 	}
-	rows := func(each ...userapi.Each) Rows { return Rows{Each: each} }
+
+	var rows Rows
+	for _, each := range [][2]string{{"n", "1..3"}, {"band", "g,r"}} {
+		if _, err := rows.AddValues(t.Context(), each[0], each[1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := rows.AddFiles("f", []string{"data/a.txt", "data/b.txt"}); err != nil {
+		t.Fatal(err)
+	}
+
 	ownSite := &Account{Sites: []userapi.Site{{Name: "tycho.ada"}}}
 	ownSite.Name = "tycho.ada"
 	ownSite.Conda = "astro"
@@ -33,11 +43,7 @@ func TestDefinitionsOfRelease(t *testing.T) {
 		"jobscript": {Words: []string{"job.sh"}, Software: []string{"casa"}},
 		"own-site":  {Words: []string{"fit.py"}, Account: ownSite},
 		"chain":     {Words: []string{"fit.py", "sweep:earlier/files"}},
-		"sweep": {Words: []string{"fit.py", "{n}", "{band}", "{f}"}, Sweep: "all", Rows: rows(
-			userapi.Each{Name: "n", Text: "1..3"},
-			userapi.Each{Name: "band", Text: "g,r"},
-			userapi.Each{Name: "f", Values: []string{"@data/a.txt", "@data/b.txt"}},
-		)},
+		"sweep":     {Words: []string{"fit.py", "{n}", "{band}", "{f}"}, Sweep: "all", Rows: rows},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.Dir = t.TempDir()
