@@ -18,7 +18,8 @@ const maxKeptMembers = 4 * filelist.MaxFiles
 
 // folderMembers has the hashes of the files of folders that sites fetch. A site asks for each file on its own.
 type folderMembers struct {
-	reading singleflight.Group
+	reading  singleflight.Group
+	scanning sync.Mutex // one list at a time, because no meter counts what all requests share
 
 	mu    sync.Mutex
 	lists map[string][]string // sorted, by the hash of the list
@@ -48,7 +49,7 @@ func (m *folderMembers) get(list string, open func(string) (*content.Reader, err
 	}
 
 	read, err, _ := m.reading.Do(list, func() (any, error) {
-		hashes, err := readHashes(list, open)
+		hashes, err := m.readHashes(list, open)
 		if err == nil {
 			m.keep(list, hashes)
 		}
@@ -73,12 +74,15 @@ func (m *folderMembers) keep(list string, hashes []string) {
 	m.lists[list], m.total = hashes, m.total+len(hashes)+1
 }
 
-func readHashes(list string, open func(string) (*content.Reader, error)) (hashes []string, _ error) {
+func (m *folderMembers) readHashes(list string, open func(string) (*content.Reader, error)) (hashes []string, _ error) {
 	f, err := open(list)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
+	m.scanning.Lock()
+	defer m.scanning.Unlock()
 	lines := bufio.NewScanner(f) // the paths are not needed, and can be much larger
 	for lines.Scan() {
 		sum, _, _ := bytes.Cut(lines.Bytes(), []byte("  "))

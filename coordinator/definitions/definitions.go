@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/sync/singleflight"
+
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -62,6 +64,9 @@ type Service struct {
 	guard *auth.Guard
 
 	schemas sync.Map // *inputschema.Schema by *definition.Input
+
+	parsing      singleflight.Group // by name@version
+	parsingLarge sync.Mutex
 
 	mu           sync.Mutex
 	parsed       map[string]*definition.Definition // by name@version
@@ -369,12 +374,33 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	if record.IsWithdrawn() {
 		published.Closed = record.Notice()
 	}
-	s.mu.Lock()
-	published.Definition = s.parsed[record.Ref()]
-	s.mu.Unlock()
-	if published.Definition != nil {
+	if published.Definition = s.parsedBefore(record); published.Definition != nil {
 		return published, nil
 	}
+
+	d, err, _ := s.parsing.Do(record.Ref(), func() (any, error) { return s.parse(record) })
+	if err != nil {
+		return nil, err
+	}
+	published.Definition = d.(*definition.Definition)
+	return published, nil
+}
+
+func (s *Service) parsedBefore(record *state.Definition) *definition.Definition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.parsed[record.Ref()]
+}
+
+// parse reads a version into the cache. All requests share the result, so no meter counts its memory. Instead, large
+// versions are parsed one at a time.
+func (s *Service) parse(record *state.Definition) (*definition.Definition, error) {
+	const large = 1 << 20
+	if definition.ParseMemory(s.Files(record)) > large {
+		s.parsingLarge.Lock()
+		defer s.parsingLarge.Unlock()
+	}
+
 	source, err := s.Source(record)
 	if err != nil {
 		return nil, err
@@ -400,6 +426,5 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	}
 	s.parsed[record.Ref()] = d
 	s.mu.Unlock()
-	published.Definition = d
-	return published, nil
+	return d, nil
 }

@@ -86,7 +86,7 @@ func (s *Service) scriptWithDigest(ctx context.Context, b *definition.Bundle) (f
 // holdFolder makes p hold the files of a script. After an edit, most parts are held already.
 func (s *Service) holdFolder(ctx context.Context, p auth.Principal, b *definition.Bundle) ([]*command.FolderPart, error) {
 	if b.Definition.Script != nil {
-		if err := meter.From(ctx).Take(2 * int(filelist.Memory(b.File(definition.FolderFile).Size))); err != nil {
+		if err := meter.From(ctx).Take(script.FolderMemory(b.File(definition.FolderFile).Size)); err != nil {
 			return nil, err
 		}
 	}
@@ -183,6 +183,7 @@ func (s *Service) makeRoomFor(record *state.Definition) {
 	const each, perByte, most = 4 << 10, 4, 64 << 20
 	if s.scriptBytes > most {
 		maps.DeleteFunc(s.parsed, func(_ string, d *definition.Definition) bool { return d.IsPrivate() })
+		s.schemas.Clear() // its keys would keep these definitions in memory
 		s.scriptBytes = 0
 	}
 	for _, f := range record.Files {

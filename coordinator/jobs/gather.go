@@ -305,3 +305,13 @@ func (s *Service) storeGathered(ctx context.Context, id string, results []*comma
 	}
 	return nil
 }
+
+// CountGathered returns at least how many results of sweeps are among the inputs of a job.
+func CountGathered(inputs []*command.Input) (n int64) {
+	for _, in := range inputs {
+		if in.Gathering != nil {
+			n += min(in.GetFolder().GetFiles()+int64(in.Gathering.TableRows), MaxGathered)
+		}
+	}
+	return n
+}

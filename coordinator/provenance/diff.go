@@ -47,10 +47,15 @@ type Line struct {
 // Diff compares two jobs that p may read.
 func (s *Service) Diff(ctx context.Context, p auth.Principal, a, b string) (*Diff, error) {
 	var sides [2]*diffSide
-	err := s.view(ctx, func(v *state.View) error {
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err := s.search(ctx, memory, func(v *state.View) error {
 		for i, id := range []string{a, b} {
 			t, err := s.findJob(v, p, "job", id)
 			if err != nil {
+				return err
+			}
+			if err := memory.addGathered(v, t.name); err != nil {
 				return err
 			}
 			stored, err := s.readStoredJob(v, p, t.name)

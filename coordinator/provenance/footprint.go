@@ -15,7 +15,9 @@ import (
 // that came, each once. Errors are ErrNotFound, *InvalidError and usage.ErrLevel.
 func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, alone bool) (*userapi.Footprint, error) {
 	var footprint *userapi.Footprint
-	err := s.view(ctx, func(v *state.View) error {
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err := s.search(ctx, memory, func(v *state.View) error {
 		start, err := s.findTarget(v, p, id)
 		if err != nil {
 			return err
@@ -27,7 +29,7 @@ func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, al
 		if alone {
 			options.limit = 1
 		}
-		t := s.newTraversal(v, p, options)
+		t := s.newTraversal(v, p, memory, options)
 		if err := t.follow([]node{start.node}); err != nil {
 			return err
 		}

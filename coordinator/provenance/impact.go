@@ -40,7 +40,9 @@ func (s *Service) Impact(ctx context.Context, p auth.Principal, entity, cursor s
 		return nil, err
 	}
 	impact := new(Impact)
-	err = s.view(ctx, func(v *state.View) error {
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err = s.search(ctx, memory, func(v *state.View) error {
 		start, err := s.findTarget(v, p, entity)
 		if err != nil {
 			return err
@@ -54,7 +56,7 @@ func (s *Service) Impact(ctx context.Context, p auth.Principal, entity, cursor s
 				return err
 			}
 		}
-		found := s.newTraversal(v, p, traversalOptions{
+		found := s.newTraversal(v, p, memory, traversalOptions{
 			direction: Forth, depth: All, limit: limitOrMax(limit, MaxLineage), withFailed: true, from: from,
 		})
 		if err := found.run([]node{start.node}); err != nil {

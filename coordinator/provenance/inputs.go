@@ -156,13 +156,18 @@ type InputFile struct {
 // with retractions. Of the results that it has gathered, only retracted ones follow. The error is ErrNotFound.
 func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]InputFile, error) {
 	var files []InputFile
-	err := s.view(ctx, func(v *state.View) error {
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err := s.search(ctx, memory, func(v *state.View) error {
 		job, err := v.JobOrDeleted(id)
 		if err != nil {
 			return err
 		}
 		if !s.mayRead(p, job) {
 			return ErrNotFound
+		}
+		if err := memory.addGathered(v, id); err != nil {
+			return err
 		}
 		inputs, err := s.readableInputs(v, p, job)
 		if err != nil {

@@ -108,13 +108,15 @@ func (s *Service) Lineage(ctx context.Context, p auth.Principal, q LineageQuery)
 
 	answer := new(Lineage)
 
-	err = s.view(ctx, func(v *state.View) error {
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err = s.search(ctx, memory, func(v *state.View) error {
 		start, err := s.findTarget(v, p, q.ID)
 		if err != nil {
 			return err
 		}
 		answer.Focus = start.qname().String()
-		t := s.newTraversal(v, p, traversalOptions{
+		t := s.newTraversal(v, p, memory, traversalOptions{
 			direction: q.Direction, depth: q.Depth, limit: limitOrMax(q.Limit, MaxLineage), sameContent: q.Same,
 			withFailed: true, from: from, withoutRows: q.WithoutRows,
 		})

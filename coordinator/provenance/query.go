@@ -113,7 +113,10 @@ func (s *Service) Query(ctx context.Context, p auth.Principal, q Query) (*Answer
 
 	answer := new(Answer)
 	b := newGraphBuilder(s, q)
-	err = s.view(ctx, func(v *state.View) error {
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err = s.search(ctx, memory, func(v *state.View) error {
+		b.starts, answer.Focus = nil, nil // of the first try
 		if err := b.findStarts(v, p); err != nil {
 			return err
 		}
@@ -123,12 +126,13 @@ func (s *Service) Query(ctx context.Context, p auth.Principal, q Query) (*Answer
 			answer.Focus = append(answer.Focus, start.id)
 		}
 
-		b.lineage = s.newTraversal(v, p, traversalOptions{
+		b.lineage = s.newTraversal(v, p, memory, traversalOptions{
 			direction: q.Direction, depth: q.Depth, limit: limitOrMax(q.MaxRecords, MaxJobs), from: from,
 			sameContent: q.Same, followAgents: q.FollowAgents,
 			withFailed: q.Failed, since: q.Since, until: q.Until, site: q.Site, withoutRows: q.WithoutRows,
 		})
 		if err := b.lineage.run(starts); err != nil {
+			b.lineage = nil // it is not counted while the request waits
 			return err
 		}
 		answer.Truncated, answer.Next = b.lineage.hasMore, b.lineage.nextCursor(queryKey)

@@ -39,16 +39,11 @@ func (j *storedJob) storedBytes() int64 {
 }
 
 // gathered returns how many results of rows the inputs of a job have. The job may be nil.
-func (j *storedJob) gathered() (n int64) {
+func (j *storedJob) gathered() int64 {
 	if j == nil || j.withoutRows {
 		return 0
 	}
-	for _, in := range j.job.Spec.GetInputs() {
-		if in.Gathering != nil {
-			n += min(in.GetFolder().GetFiles()+int64(in.Gathering.TableRows), jobs.MaxGathered)
-		}
-	}
-	return n
+	return jobs.CountGathered(j.job.Spec.GetInputs())
 }
 
 // estimateMemory returns how many bytes the graph of the job needs, without the provenance that its code wrote. The

@@ -70,6 +70,7 @@ type traversal struct {
 	view    *state.View
 	caller  auth.Principal
 	options traversalOptions
+	memory  *searchMemory
 
 	jobs    map[string]*seenJob
 	files   map[string]*seenFile
@@ -90,12 +91,12 @@ type traversal struct {
 }
 
 // newTraversal prepares a traversal for a caller. The first page fixes the time after which new jobs are ignored.
-func (s *Service) newTraversal(v *state.View, p auth.Principal, q traversalOptions) *traversal {
+func (s *Service) newTraversal(v *state.View, p auth.Principal, memory *searchMemory, q traversalOptions) *traversal {
 	if q.from.asOf == 0 {
 		q.from.asOf = v.LastTimeUs()
 	}
 	return &traversal{
-		service: s, view: v, caller: p, options: q,
+		service: s, view: v, caller: p, options: q, memory: memory,
 		jobs: map[string]*seenJob{}, files: map[string]*seenFile{}, hasEdge: map[edge]bool{},
 		visited: map[step]bool{}, seenContent: map[string]bool{}, knownUses: map[string][]state.ResultUse{},
 	}
@@ -130,6 +131,9 @@ func (t *traversal) follow(starts []node) error {
 	}
 
 	for len(t.queue) > 0 {
+		if err := t.memory.growTo(nodeMemory*(len(t.jobs)+len(t.files)) + edgeMemory*len(t.edges)); err != nil {
+			return err
+		}
 		next := t.queue[0]
 		t.queue = t.queue[1:]
 		if err := t.followNode(next); err != nil {

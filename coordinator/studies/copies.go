@@ -3,6 +3,7 @@ package studies
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -27,15 +28,21 @@ type sentFile struct {
 func (w *Study) noteSent(r *record, files ...filelist.Entry) {
 	for _, f := range files {
 		if f.Size > 0 && f.Path != "" && len(w.sent) < maxSent {
-			w.sent[f.SHA256] = sentFile{f.Path, r.code.Name, r.job.CreatedUs}
+			if _, isKnown := w.sent[f.SHA256]; !isKnown {
+				w.memoryOfFiles += fileMemory + len(f.Path)
+			}
+			w.sent[strings.Clone(f.SHA256)] = sentFile{strings.Clone(f.Path), r.code.Name, r.job.CreatedUs}
 		}
 	}
 }
 
-func (w *Study) noteUploads(r *record) error {
+func (w *Study) noteUploads(r *record, reserve reserveFunc) error {
 	for _, in := range r.job.Spec.Inputs {
 		if _, isKnown := w.sent[in.Sha256]; isKnown || in.Source != command.Input_UPLOAD || len(w.sent) >= maxSent {
 			continue
+		}
+		if err := reserve(int(filelist.Memory(in.Folder.GetListSize()))); err != nil {
+			return err
 		}
 		list, err := w.listOf(r.job, in)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/meter"
+	"consort/shared/packages"
 	"consort/shared/script"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -119,7 +120,7 @@ func (s *Service) takeOthers(ctx context.Context, p auth.Principal, j *jobs.Job,
 	if err != nil {
 		return err
 	}
-	files, err := s.filesOfCode(code.Record, code.Definition)
+	files, err := s.filesOfCode(code.Record, code.Definition, need)
 	for _, f := range files {
 		wanted.take(f.SHA256, f.Size)
 	}
@@ -127,7 +128,18 @@ func (s *Service) takeOthers(ctx context.Context, p auth.Principal, j *jobs.Job,
 }
 
 // filesOfCode returns all that is stored of a version: its files, its packages, and the folder of a script.
-func (s *Service) filesOfCode(record *state.Definition, d *definition.Definition) (all []filelist.Entry, _ error) {
+func (s *Service) filesOfCode(
+	record *state.Definition, d *definition.Definition, reserve reserveFunc,
+) (all []filelist.Entry, _ error) {
+	files := s.Definitions.Files(record)
+	memory := 2 * int(files[packages.LockFile].Size)
+	if d.Script != nil {
+		memory += script.FolderMemory(files[definition.FolderFile].Size)
+	}
+	if err := reserve(memory); err != nil {
+		return nil, err
+	}
+
 	for _, f := range record.Files {
 		all = append(all, filelist.Entry{SHA256: f.Sha256, Size: f.Size})
 	}
@@ -139,7 +151,7 @@ func (s *Service) filesOfCode(record *state.Definition, d *definition.Definition
 	if d.Script == nil || len(record.Folder) == 0 {
 		return all, nil
 	}
-	text, err := s.Definitions.Files(record)[definition.FolderFile].Bytes()
+	text, err := files[definition.FolderFile].Bytes()
 	if err != nil {
 		return nil, err
 	}

@@ -44,6 +44,8 @@ type Study struct {
 
 	addresses, hidden, counted map[string]bool // counted has jobs whose use is summed, and hashes of inputs
 	expired, imported, staying int
+	memoryOfFiles              int   // bytes for the files in sent and counted
+	longestLists               int64 // bytes of the lists of one job's folders
 }
 
 type step struct {
@@ -67,8 +69,10 @@ func (s *Service) newStudy(p auth.Principal) *Study {
 	}
 }
 
-// Memory returns about how many bytes the Study holds.
-func (w *Study) Memory() int64 { return int64(jobMemory*len(w.queue) + stepMemory*len(w.steps)) }
+// Memory returns about how many bytes the Study holds while it writes its jobs.
+func (w *Study) Memory() int64 {
+	return int64(jobMemory*len(w.queue)+stepMemory*len(w.steps)+w.memoryOfFiles) + 3*w.longestLists
+}
 
 func (w *Study) enqueue(job string) {
 	if _, isKnown := w.stepBy[job]; !isKnown {
@@ -89,31 +93,7 @@ func (w *Study) walk(ctx context.Context) error {
 		if len(w.queue) > study.MaxJobs || len(w.steps) > study.MaxSteps {
 			return meter.Limitf("more than %d jobs or %d steps are behind it; name an earlier step", study.MaxJobs, study.MaxSteps)
 		}
-		memory := 0
-		err := w.State.View(func(v *state.View) error {
-			r, err := w.read(v, w.caller, w.queue[next])
-			if errors.Is(err, command.ErrNotFound) {
-				w.hidden[w.queue[next]] = true
-				return nil
-			} else if err != nil {
-				return err
-			}
-			memory = jobMemory + 20*len(r.Values) + 100*len(r.Inputs)
-			if err := w.add(v, r); err != nil {
-				return err
-			}
-			if err := w.addCode(r); err != nil {
-				return err
-			}
-			if err := w.addUse(v, r); err != nil {
-				return err
-			}
-			return w.noteUploads(r)
-		})
-		if err := cmp.Or(err, ctx.Err()); err != nil {
-			return err
-		}
-		if err := meter.From(ctx).Take(memory); err != nil {
+		if err := w.visit(ctx, w.queue[next]); err != nil {
 			return err
 		}
 	}
@@ -128,6 +108,50 @@ func (w *Study) walk(ctx context.Context) error {
 		return err
 	}
 	return w.State.View(w.warnOfCopies)
+}
+
+// visit adds a job, and counts the memory that the Study keeps of it.
+func (w *Study) visit(ctx context.Context, id string) error {
+	lists := meter.NewHold(ctx)
+	defer lists.Release()
+	reserve := lists.Peak()
+	if err := w.reserveGathered(id, reserve); err != nil {
+		return err
+	}
+
+	r, err := w.addJob(id)
+	if err != nil || r == nil {
+		return err
+	}
+
+	before := w.memoryOfFiles
+	if err := w.addCode(r, reserve); err != nil {
+		return err
+	}
+	if err := w.noteUploads(r, reserve); err != nil {
+		return err
+	}
+	return meter.From(ctx).Take(jobMemory + 20*len(r.Values) + 100*len(r.Inputs) + w.memoryOfFiles - before)
+}
+
+// addJob adds what the state has of a job. The record is nil if the caller may not read the job.
+func (w *Study) addJob(id string) (added *record, err error) {
+	err = w.State.View(func(v *state.View) error {
+		r, err := w.read(v, w.caller, id)
+		if errors.Is(err, command.ErrNotFound) {
+			w.hidden[id] = true
+			return nil
+		} else if err != nil {
+			return err
+		}
+
+		if err := w.add(v, r); err != nil {
+			return err
+		}
+		added = r
+		return w.addUse(v, r)
+	})
+	return added, err
 }
 
 func (w *Study) add(v *state.View, r *record) error {
@@ -176,11 +200,14 @@ func (w *Study) addFiles(r *record) {
 		}
 	}
 	isCharged := !r.Expired && r.Owner == w.caller.Owner()
+	var lists int64
 	for _, in := range r.job.Spec.Inputs {
+		lists += in.Folder.GetListSize()
 		if files += in.Folder.GetFiles(); isCharged && !in.Stayed && !w.counted[in.Sha256] {
 			bytes, w.counted[in.Sha256] = bytes+in.Size+in.Folder.GetListSize(), true
 		}
 	}
+	w.longestLists = max(w.longestLists, lists)
 	if w.MostFiles = max(w.MostFiles, files); isCharged {
 		w.Bytes += bytes + r.job.ResultBytes
 	}
@@ -208,7 +235,7 @@ func (w *Study) addUse(v *state.View, r *record) error {
 	return err
 }
 
-func (w *Study) addCode(r *record) error {
+func (w *Study) addCode(r *record, reserve reserveFunc) error {
 	if _, isKnown := w.codes[r.Code]; isKnown {
 		return nil
 	}
@@ -229,11 +256,13 @@ func (w *Study) addCode(r *record) error {
 	if !isOwn {
 		return nil
 	}
-	files, err := w.filesOfCode(d, r.job.Definition)
+	files, err := w.filesOfCode(d, r.job.Definition, reserve)
 	w.noteSent(r, files...)
 	for _, f := range files {
 		if !w.counted[f.SHA256] {
-			w.Bytes, w.counted[f.SHA256] = w.Bytes+f.Size, true
+			w.counted[strings.Clone(f.SHA256)] = true // a part of the list would keep all of it in memory
+			w.Bytes += f.Size
+			w.memoryOfFiles += fileMemory
 		}
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/packages"
 )
 
 // Limits of the files of one definition.
@@ -144,14 +145,21 @@ func FromUnpublished(files map[string]File) (*Bundle, error) {
 }
 
 // Memory returns at least how many bytes are needed to check, show or edit the files of a definition. Only MainFile,
-// the templates and the text of a page are in memory.
+// the lock, the templates and the text of a page are in memory.
 func Memory(files map[string]File) int {
-	const parsed, most = 48, 16 << 20
+	const most = 16 << 20
 	var size int64
 	for _, f := range files {
 		size += f.Size
 	}
-	return int(parsed*min(files[MainFile].Size, config.MaxFile) + min(size, most))
+	return ParseMemory(files) + int(min(size, most))
+}
+
+// ParseMemory is the part of Memory that is needed to parse MainFile and the lock.
+func ParseMemory(files map[string]File) int {
+	const perByte, perByteOfLock = 48, 128 // three bytes of a lock can be a whole packages.Package
+	return int(perByte*min(files[MainFile].Size, config.MaxFile) +
+		perByteOfLock*min(files[packages.LockFile].Size, config.MaxFile))
 }
 
 // FromFolder is FromUnpublished for all files of a folder: those that the definition does not list are not part of it.

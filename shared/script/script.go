@@ -60,6 +60,9 @@ func (folder Folder) Contents() (all []filelist.Entry) {
 	return all
 }
 
+// FolderMemory returns about how many bytes are needed to read and parse a text of that size.
+func FolderMemory(textSize int64) int { return 2 * int(filelist.Memory(textSize)) }
+
 // ParseFolder reads what Text has written.
 func ParseFolder(text []byte) (folder Folder, err error) {
 	for line := range strings.Lines(string(text)) {

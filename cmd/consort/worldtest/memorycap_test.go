@@ -64,9 +64,15 @@ run = { command = ["/bin/sh", "-c", "cp in table.csv.gz; cp in report.ipynb"] }
 output = [{ name = "table", main = true, file = "table.csv.gz" }, { name = "report", file = "report.ipynb" }]
 `
 
+func cappedPolicy() *policy.Policy {
+	allowed := allowAll()
+	allowed.Allow = append(allowed.Allow, policy.Rule{Definition: "copy", Versions: []string{policy.AnyVersion}})
+	return allowed
+}
+
 // newCappedWorld returns a world whose coordinator dies if it needs more than 1 GiB.
-func newCappedWorld(t *testing.T) *standalone {
-	s := newStandalone(t, "", "")
+func newCappedWorld(t *testing.T, config ...string) *standalone {
+	s := newStandalone(t, "", "", config...)
 	s.agent.kill()
 	s.coordinator.stop()
 	for path, text := range map[string]string{
@@ -78,12 +84,14 @@ func newCappedWorld(t *testing.T) *standalone {
 		}
 		writeFile(t, path, text)
 	}
-	allowed := allowAll()
-	allowed.Allow = append(allowed.Allow, policy.Rule{Definition: "copy", Versions: []string{policy.AnyVersion}})
-	writePolicy(t, filepath.Join(s.agentDir(), "policy.toml"), allowed)
+	writePolicy(t, filepath.Join(s.agentDir(), "policy.toml"), cappedPolicy())
 	s.enter = []string{"prlimit", fmt.Sprint("--data=", 1<<30)}
 	s.start(t)
 	return s
+}
+
+func bobIn(t *testing.T, s *standalone) *user {
+	return (&world{url: s.url, token: bobToken, http: s.world.http}).userIn(t)
 }
 
 // send returns the status of an answer and its beginning. It reads all of it.
@@ -155,13 +163,17 @@ func repeated(text string, times int) string { return strings.Repeat(text+",", t
 // TestMemoryCap sends small requests that can expand without end, and many large ones at once.
 func TestMemoryCap(t *testing.T) {
 	testenv.Slow(t)
-	s := newCappedWorld(t)
+	metrics := testenv.ReserveAddress(t)
+	s := newCappedWorld(t, fmt.Sprintf("metrics = %q", metrics))
 	t.Run("requests", func(t *testing.T) { sendExpandingRequests(s.userIn(t), s) })
 	t.Run("client leaves", func(t *testing.T) { leaveDuringSubmit(s.userIn(t), s) })
 	t.Run("answers", func(t *testing.T) { readLargeAnswers(s.userIn(t)) })
 	t.Run("unfinished", func(t *testing.T) { leaveHeadersUnfinished(s.userIn(t), s) })
 	t.Run("results", func(t *testing.T) { readExpandingResults(s.userIn(t)) })
 	t.Run("at once", func(t *testing.T) { submitLargeSweeps(s.userIn(t), s) })
+	t.Run("packages", func(t *testing.T) { sendLargePackageLists(s.userIn(t)) })
+	t.Run("study", func(t *testing.T) { readLargeStudy(bobIn(t, s), s) }) // alice has reached her limit of jobs
+	t.Run("routes", func(t *testing.T) { checkCoveredRoutes(s.userIn(t), metrics) })
 	if s.coordinator.hasEnded() {
 		t.Fatalf("the coordinator has ended: %v", s.coordinator.err)
 	}
@@ -262,7 +274,7 @@ func leaveHeadersUnfinished(u *user, s *standalone) {
 		defer conn.Close()
 		go conn.Write(request) // the server need not read it
 	}
-	bob := (&world{url: s.url, token: bobToken, http: s.world.http}).userIn(u.T)
+	bob := bobIn(u.T, s)
 	submit := submission("copy")
 	submit.Uploads = append(submit.Uploads, upload("in", "in", make([]byte, 1<<20)))
 	bob.wait(bob.submit(submit), uws.Completed)
@@ -345,7 +357,7 @@ func submitLargeSweeps(u *user, s *standalone) {
 	defer all.Wait()
 
 	<-answered
-	bob := (&world{url: s.url, token: bobToken, http: s.world.http}).userIn(u.T)
+	bob := bobIn(u.T, s)
 	bob.wait(bob.run("probe"), uws.Completed)
 	bob.expect("a large submit of another user", 200, fmt.Sprintf(`"new":%d`, count))(
 		bob.postJSON("/sweeps", `{"name":"mine","definition":"wide","dryRun":true,`, rows))

@@ -86,6 +86,10 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	const copies = 16 // of its source, as text and in the answer, with the escapes of JSON
+	if err := request.Meter(c).Take(copies * int(h.Definitions.Files(e.Record)[definition.MainFile].Size)); err != nil {
+		return err
+	}
 	source, err := h.Definitions.Source(e.Record)
 	if err != nil {
 		return err
@@ -215,6 +219,7 @@ func readBundle(c *fiber.Ctx, spool *definition.Spool) (*definition.Bundle, erro
 		return nil, err
 	}
 	bundle, err := definition.FromUnpublished(files)
+	request.Meter(c).Release(definition.ParseMemory(files) / 4 * 3) // the folder of a script needs that room next
 	if len(config.List(err)) > 0 {
 		return nil, httperror.BadRequest(fmt.Sprintf("%.4000s", err))
 	}

@@ -41,7 +41,7 @@ func (h *Handlers) getCodes(c *fiber.Ctx) error {
 		if ref != d.Name { // a copy of the code that has this job list
 			continue
 		}
-		if details[d.Opus.Name], err = h.describe(code); err != nil {
+		if details[d.Opus.Name], err = h.describe(c, code); err != nil {
 			return err
 		}
 	}
@@ -55,7 +55,7 @@ func (h *Handlers) getDescription(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	description, err := h.describe(code)
+	description, err := h.describe(c, code)
 	if err != nil {
 		return err
 	}
@@ -111,11 +111,15 @@ func (h *Handlers) readBundle(c *fiber.Ctx) (*definition.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.bundle(code)
+	return h.bundle(c, code)
 }
 
-func (h *Handlers) bundle(code *definitions.Published) (*definition.Bundle, error) {
-	b, err := definition.FromSources(h.definitions.Files(code.Record))
+func (h *Handlers) bundle(c *fiber.Ctx, code *definitions.Published) (*definition.Bundle, error) {
+	files := h.definitions.Files(code.Record)
+	if err := request.Meter(c).Take(definition.Memory(files)); err != nil {
+		return nil, err
+	}
+	b, err := definition.FromSources(files)
 	if err != nil {
 		return nil, fmt.Errorf("read the files of %s: %w", code.Record.Name, err)
 	}
@@ -131,11 +135,12 @@ type cachedDescription struct {
 }
 
 // describe returns the JSON from which the pages of portals make a form.
-func (h *Handlers) describe(code *definitions.Published) (json.RawMessage, error) {
+func (h *Handlers) describe(c *fiber.Ctx, code *definitions.Published) (json.RawMessage, error) {
 	if v, ok := h.descriptions.byName.Load(code.Record.Name); ok && v.(cachedDescription).digest == code.Record.Digest {
 		return v.(cachedDescription).json, nil
 	}
-	b, err := h.bundle(code)
+	defer request.Meter(c).Scope()()
+	b, err := h.bundle(c, code)
 	if err != nil {
 		return nil, err
 	}
