@@ -20,6 +20,7 @@ import (
 	"consort/agent/journal"
 	"consort/agent/login"
 	"consort/agent/status"
+	"consort/shared/interrupt"
 	"consort/shared/retry"
 )
 
@@ -45,6 +46,7 @@ func (l logFile) Write(line []byte) (int, error) {
 func (f Folder) Run(ctx context.Context, version string) error {
 	return f.hold(ctx, func(ctx context.Context) error {
 		logger := slog.New(slog.NewTextHandler(logFile(f.log()), nil)).With("host", host())
+		defer interrupt.SurviveHangup(logger)()
 		cfg, err := agent.LoadConfig(f.config())
 		cfg.Version, cfg.Logger = version, logger
 		if err == nil {

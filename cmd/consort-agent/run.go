@@ -10,6 +10,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/personal"
+	"consort/shared/interrupt"
 )
 
 func runCommand() *cobra.Command {
@@ -43,6 +44,7 @@ Exit status:
 			if cfg.IsPersonal() { // another login node may have its agent
 				return personal.Folder(filepath.Dir(cfg.File)).Run(cmd.Context(), version)
 			}
+			defer interrupt.SurviveHangup(logger)()
 			for _, warning := range cfg.Warnings {
 				logger.Warn(warning)
 			}

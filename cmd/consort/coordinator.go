@@ -16,6 +16,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/definitions"
 	"consort/coordinator/notify"
+	"consort/shared/interrupt"
 	"consort/shared/mapfault"
 	"consort/shared/telemetry"
 )
@@ -70,6 +71,8 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 	if err != nil {
 		return err
 	}
+	defer interrupt.SurviveHangup(logger)()
+
 	file, err := loadConfig(path, logger)
 	if err != nil {
 		return err

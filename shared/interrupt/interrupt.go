@@ -1,4 +1,4 @@
-// Package interrupt stops a program on SIGINT and SIGTERM.
+// Package interrupt stops a program on SIGINT and SIGTERM, and keeps a service running after SIGHUP.
 package interrupt
 
 import (
