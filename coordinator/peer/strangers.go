@@ -4,10 +4,12 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"consort/shared/openfiles"
 )
 
 // maxStrangers is the greatest number of accepted connections that have not shown a certificate.
-const maxStrangers = 512
+var maxStrangers = openfiles.MaxStrangers()
 
 // strangers are the accepted connections that have not shown a certificate. A new one never waits for room, because
 // it may be a node that asks for a vote. It replaces the oldest one of the host that has the most.

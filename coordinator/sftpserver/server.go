@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"consort/shared/keepalive"
+	"consort/shared/openfiles"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -36,8 +37,8 @@ type ServerConfig struct {
 
 	MaxConns                     int           // connections that are served at a time, default 256; see turns
 	MaxConnsPerSite              int           // connections of one site, default 16
-	MaxUnauthenticated           int           // connections without a login, default 512
-	MaxUnauthenticatedPerAddress int           // connections without a login from one address, default 256
+	MaxUnauthenticated           int           // connections without a login, default up to 512
+	MaxUnauthenticatedPerAddress int           // connections without a login from one address, default up to 256
 	MaxHandles                   int           // open files of one connection, default 1,280
 	LoginGrace                   time.Duration // time limit for the login, default 20 s
 	KeepAlive                    time.Duration // time between two checks whether the client answers, default 30 s
@@ -49,8 +50,8 @@ func (c ServerConfig) withDefaults() (ServerConfig, error) {
 		return c, errors.New("SFTP server: Uploads, Sites, HostKey and Logger are required")
 	}
 	setDefault(&c.MaxConns, 256)
-	setDefault(&c.MaxUnauthenticated, 512)
-	setDefault(&c.MaxUnauthenticatedPerAddress, 256)
+	setDefault(&c.MaxUnauthenticated, openfiles.MaxStrangers())
+	setDefault(&c.MaxUnauthenticatedPerAddress, openfiles.MaxStrangers()/2)
 	setDefault(&c.MaxConnsPerSite, 16)
 	setDefault(&c.MaxHandles, 1280)
 	setDefault(&c.LoginGrace, 20*time.Second)

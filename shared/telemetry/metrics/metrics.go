@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/net/netutil"
 
 	"consort/shared/telemetry"
 )
@@ -101,14 +102,18 @@ func probe(checks []Check, notice func() string) http.Handler {
 	})
 }
 
+// maxConns is how many connections are served at a time. Further ones wait in the kernel.
+const maxConns = 32
+
 // Serve serves HTTP requests until ctx ends. It then closes the listener and waits up to a second for open requests.
 func Serve(ctx context.Context, l net.Listener, h http.Handler, logger *slog.Logger) error {
 	s := &http.Server{
-		Handler: h, ReadTimeout: 5 * time.Second, WriteTimeout: 60 * time.Second, IdleTimeout: 2 * time.Minute,
+		Handler: h, ReadTimeout: 5 * time.Second, WriteTimeout: 60 * time.Second,
 		MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 	}
+	s.SetKeepAlivesEnabled(false) // idle connections would keep health checks out
 	done := make(chan error, 1)
-	go func() { done <- s.Serve(l) }()
+	go func() { done <- s.Serve(netutil.LimitListener(l, maxConns)) }()
 
 	select {
 	case err := <-done:
