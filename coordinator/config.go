@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/coordinator/api"
 	"consort/coordinator/attempts"
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
@@ -57,6 +58,8 @@ type Config struct {
 	Web     WebConfig
 	// LocalOnly refuses anonymous requests unless they were sent to localhost without a proxy (consort dev).
 	LocalOnly bool
+	// Owner makes guests of all anonymous callers but one person (consort dev). It may be nil.
+	Owner *api.Owner
 	// Mail is the server that sends notices. Default: owners of jobs get no mails.
 	Mail     *notify.Mail
 	Webhooks notify.Webhooks

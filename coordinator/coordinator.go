@@ -51,6 +51,7 @@ import (
 	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
 	"consort/coordinator/watch"
+	"consort/shared/openfiles"
 	"consort/shared/siteapi"
 	"consort/shared/telemetry/metrics"
 	"consort/shared/tlsconfig"
@@ -182,6 +183,9 @@ func (s *Server) listen(context.Context) error {
 			}
 			return fmt.Errorf("%s: %w", l.key, err)
 		}
+		if l.into != &s.peers { // the other nodes are part of the server's own work
+			listener = openfiles.Guard(listener, s.cfg.Logger)
+		}
 		*l.into = listener
 	}
 
@@ -300,7 +304,7 @@ func (s *Server) buildServices(context.Context) error {
 	s.api, err = api.New(api.Config{
 		Routes: routes, Guard: guard, Logger: s.cfg.Logger.With("part", "http"),
 		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
-		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
+		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly, Owner: s.cfg.Owner,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
 		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(), TempDir: s.files.TempDir,
 		Announcement: func() string { return s.sites.Announcement().GetText() },

@@ -23,6 +23,7 @@ import (
 	"consort/coordinator/notify"
 	"consort/examples"
 	"consort/shared/definition"
+	"consort/shared/interrupt"
 	"consort/shared/packages/solve"
 	"consort/shared/telemetry"
 )
@@ -32,10 +33,10 @@ const stopTimeout = 5 * time.Second
 
 // serverFlags are the flags of "consort dev".
 type serverFlags struct {
-	data, http, sftp, peer, metrics, config, token, logLevel string
-	definitions                                              []string
-	publish                                                  bool
-	place                                                    personal.Place // with --batch
+	data, http, sftp, peer, metrics, config, token, tokenFile, logLevel string
+	definitions                                                         []string
+	publish, open                                                       bool
+	place                                                               personal.Place // with --batch
 }
 
 func newDevCommand() *cobra.Command {
@@ -46,8 +47,10 @@ func newDevCommand() *cobra.Command {
 		Long: `Run a server and a site in one process, to try Consort or to write job definitions. The site is called
 "local" and runs jobs as processes of this machine.
 
-Without --token, everybody on this machine can use the server, and other machines cannot reach it. With --token, every
-request needs the token, and --http may be an address that other machines reach.
+Your own account needs no login. Other accounts of this machine are guests: they can run the examples, but cannot see
+your jobs or manage the server. Other machines cannot reach it. Through an ssh tunnel, log in with the printed link.
+
+With --token-file, every request needs the token, and --http may be an address that other machines reach.
 
 With --batch, on a login node, the site is your own account: jobs run in the batch system, and "consort run" can use
 your modules and files. The server makes a token, logs you in, and prints how to reach its pages through ssh.
@@ -63,6 +66,9 @@ directory. What the site may run is in agent/policy.toml there; you can change i
   consort dev --data /tmp/trial --http 127.0.0.1:0 --sftp 127.0.0.1:0`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := f.readAccessFlags(); err != nil {
+				return err
+			}
 			if err := f.prepareForBatch(cmd); err != nil {
 				return err
 			}
@@ -76,9 +82,10 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 	flags.StringVar(&f.peer, "peer", "", "`address` for other coordinators")
 	flags.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`address` of /metrics, /healthz and /readyz")
 	flags.StringArrayVar(&f.definitions, "definitions", nil, "`folder` with more job definitions; repeatable")
-	flags.BoolVar(&f.publish, "publish", false,
-		"without --token: let everybody on this machine publish codes, which then run under your account")
-	flags.StringVar(&f.token, "token", "", "require this bearer `token` from every client")
+	flags.BoolVar(&f.publish, "publish", false, "accept new codes without a login; they run under your account")
+	flags.BoolVar(&f.open, "open", false, "let everybody on this machine manage the server, and so run programs as you")
+	flags.StringVar(&f.tokenFile, "token-file", "", "require the token in this `file` from every client")
+	flags.StringVar(&f.token, "token", "", "require this `token`; other accounts can see it, so prefer --token-file")
 	flags.StringVar(&f.config, "config", "", "coordinator.toml `file` with data, tokens, origins, definitions and more")
 	flags.StringVar(&f.place.Batch, "batch", "", "run jobs in this batch `system`, such as slurm")
 	flags.StringVar(&f.place.Work, "work", "", "with --batch: `folder` for jobs and packages, which the compute nodes see")
@@ -98,6 +105,16 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 	if err != nil {
 		return err
 	}
+	if !hasTerminal() { // closing its window ends the server, like any other command
+		defer interrupt.SurviveHangup(logger)()
+	}
+	ownToken := f.token
+	if f.token == "" && !f.open {
+		if err := reserveForOwner(&cfg); err != nil {
+			return err
+		}
+		ownToken = cfg.Owner.Token
+	}
 	for i := range cfg.Definitions {
 		addPackages(ctx, &cfg.Definitions[i], messages)
 	}
@@ -110,12 +127,17 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 	}
 
 	site := &localSite{
-		dir: filepath.Join(dir, "agent"), hiddenDir: cfg.Dir, server: server, token: f.token, logger: logger,
+		dir: filepath.Join(dir, "agent"), hiddenDir: cfg.Dir, server: server, token: ownToken, logger: logger,
 		place: &f.place,
 	}
 	err = site.start(ctx)
 	base := "http://" + localAddress(server.Addresses().HTTP)
 	steps := firstSteps(ownCommand(), base, f.token != "")
+	if err == nil && cfg.Owner != nil {
+		var login string
+		login, err = offerOwnerLogin(cfg, base, messages)
+		steps += login
+	}
 	if err == nil && f.place.Batch != "" {
 		var logOut func() error
 		logOut, err = cli.New("").UseServer(base, devUser, f.token)
@@ -130,6 +152,15 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	return errors.Join(ignoreStop(ctx, err), site.stop(), server.Stop(stop))
+}
+
+func hasTerminal() bool {
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	tty.Close()
+	return true
 }
 
 // ignoreStop returns nil if err only reports that the user stopped the program. Other errors are returned unchanged.
@@ -178,7 +209,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 
 	if cfg.Auth.Anonymous && !isLoopback(f.http) {
 		return cfg, "", fmt.Errorf("--http %s: other machines could use this server without a token; "+
-			"add --token TOKEN, or listen on this machine only, such as --http 127.0.0.1:8080", f.http)
+			"add --token-file FILE, or listen on this machine only, such as --http 127.0.0.1:8080", f.http)
 	}
 	cfg.Dir = filepath.Join(dir, "coordinator")
 	return cfg, dir, nil

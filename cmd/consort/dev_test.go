@@ -31,7 +31,7 @@ func TestDevNeedsToken(t *testing.T) {
 		if (err != nil) != c.refused {
 			t.Errorf("%s %q: %v", c.http, c.token, err)
 		}
-		if err != nil && (!strings.Contains(err.Error(), "--token") || strings.Contains(err.Error(), "--token-file")) {
+		if err != nil && !strings.Contains(err.Error(), "--token-file") {
 			t.Errorf("%s: %v", c.http, err)
 		}
 	}

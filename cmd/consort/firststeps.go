@@ -16,7 +16,7 @@ import (
 func firstSteps(program, base string, token bool) string {
 	login, export, header := "", "", ""
 	if token {
-		login = " Log in with the token that you gave with --token."
+		login = " Log in with the token that you gave with --token-file or --token."
 		export = "  export CONSORT_TOKEN=...    # the same token\n"
 		header = ` -H "Authorization: Bearer $CONSORT_TOKEN"`
 	}

@@ -106,7 +106,7 @@ func (s *Service) Account(ctx context.Context, p auth.Principal, name string) (*
 		return nil, err
 	}
 	a := &Account{User: s.cfg.Accounts.User(name)}
-	if name != "" && a.User == nil {
+	if !auth.OwnerOf(name).Anonymous && a.User == nil {
 		return nil, fmt.Errorf("%w: there is no user %.150q", command.ErrNotFound, name)
 	}
 	if a.User != nil && s.cfg.Guard.Allow(p, auth.ReadOwnAccount, auth.Cluster) != nil {

@@ -80,9 +80,11 @@ type Config struct {
 	// LocalOnly refuses anonymous requests unless they were sent to localhost, 127.0.0.1 or [::1] without a proxy. It
 	// is for a server on one person's machine (consort dev).
 	LocalOnly bool
-	// MaxConns limits the open connections. Default: 16,384. At the limit, a new connection replaces the one that has
-	// been idle for the longest time. There is no limit for one address, because all clients of a proxy share its
-	// address.
+	// Owner makes guests of all anonymous callers but one person (consort dev). Default: there are no guests.
+	Owner *Owner
+	// MaxConns limits the open connections. Default: 16,384, or fewer if the process lacks files or memory for them. At
+	// the limit, a new connection replaces the one that has been idle for the longest time. There is no limit for one
+	// address, because all clients of a proxy share its address.
 	MaxConns int
 	// HeaderTimeout limits the time in which the header of a request must arrive. Default: 10 s.
 	HeaderTimeout time.Duration
@@ -106,7 +108,10 @@ func (c *Config) setDefaults() error {
 
 	c.Former.origin = originOf(c.Former.URL)
 
-	setDefault(&c.MaxConns, 16<<10)
+	if c.MaxConns == 0 {
+		c.MaxConns = affordableConns()
+		c.Logger.Info("limit of HTTP connections", "connections", c.MaxConns)
+	}
 	setDefault(&c.HeaderTimeout, 10*time.Second)
 	setDefault(&c.IdleTimeout, 75*time.Second)
 	setDefault(&c.StopTimeout, 2*time.Second)
@@ -118,6 +123,9 @@ func (c *Config) setDefaults() error {
 	}
 	if c.AddApplicationUser == nil {
 		c.AddApplicationUser = func(context.Context, auth.Principal) error { return nil }
+	}
+	if c.Announcement == nil {
+		c.Announcement = func() string { return "" }
 	}
 	if c.Notice == nil {
 		c.Notice = func() string { return "" }
@@ -184,6 +192,9 @@ func New(cfg Config) (*Server, error) {
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
 	s.app.Get(embedScript, page.SendEmbedScript)
 	s.app.Get(page.LogoPath, page.SendLogo)
+	if cfg.Owner != nil {
+		s.app.Get(ownerLoginPath, cfg.Owner.logIn)
+	}
 	s.app.Use(s.checkFormer, s.catchUp, s.authenticate, s.refuseCrossOrigin)
 	for _, surface := range cfg.Routes {
 		surface.AddRoutes(s.app)

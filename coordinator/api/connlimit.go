@@ -2,8 +2,10 @@ package api
 
 import (
 	"container/list"
+	"errors"
 	"io"
 	"net"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +14,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"consort/coordinator/api/request"
+	"consort/shared/meter"
+	"consort/shared/openfiles"
 )
 
 // limitListener limits the number of open connections. At the limit, a new connection replaces the one that has been
@@ -31,12 +35,48 @@ func newLimitListener(ln net.Listener, limit int) *limitListener {
 	return &limitListener{Listener: ln, limit: limit, conns: map[*limitedConn]struct{}{}, idle: list.New()}
 }
 
-// Accept waits for a connection.
+// affordableConns returns how many connections fit the limits of the process.
+func affordableConns() int {
+	const (
+		most       = 16 << 10
+		filesEach  = 3              // its socket, a file that it sends or receives, and one for the rest of the coordinator
+		memoryEach = 2 * meter.Free // with its buffers and its stack
+	)
+	byMemory := min(most, debug.SetMemoryLimit(-1)/memoryEach)
+	return min(int(byMemory), openfiles.Limit()/filesEach)
+}
+
+// spareConns is how many connections above the limit are served if none is idle, for health checks and operators.
+const spareConns = 32
+
+var errAllBusy = errors.New("all connections are busy")
+
+// Accept waits for a connection for which there is room.
 func (l *limitListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+
+		added, err := l.add(conn)
+		if !errors.Is(err, errAllBusy) {
+			return added, err
+		}
+		refuse(conn)
 	}
+}
+
+// refuse closes a new connection. With TLS it sends no answer, because the handshake would wait for the client.
+func refuse(conn net.Conn) {
+	if _, isPlain := conn.(*net.TCPConn); isPlain {
+		_, _ = io.WriteString(conn, "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 5\r\n\r\n"+
+			"the server has too many connections; try again later\n")
+	}
+	conn.Close()
+}
+
+func (l *limitListener) add(conn net.Conn) (net.Conn, error) {
 	c := &limitedConn{Conn: conn, listener: l}
 
 	l.mu.Lock()
@@ -50,6 +90,9 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		oldest := l.idle.Front().Value.(*limitedConn)
 		l.remove(oldest)
 		request.CloseNow(oldest)
+	}
+	if len(l.conns) >= l.limit+spareConns {
+		return nil, errAllBusy
 	}
 
 	l.conns[c] = struct{}{}
@@ -120,6 +163,9 @@ type limitedConn struct {
 	idleElement *list.Element // in listener.idle; nil while a request is answered
 	drain       atomic.Bool   // a request was refused, and a part of its body may be unread
 	inRequest   atomic.Bool   // the header of a request has arrived, and its answer is not sent yet
+
+	checkOwner sync.Once
+	isOwners   bool // the answer of Owner.Made
 }
 
 // Read fails if the client closes the connection before the end of a body. fasthttp would take that for the end.

@@ -32,6 +32,9 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 		c.Context().SetConnectionClose() // the rest of the body is not parsed
 	}
 	drainBeforeClose(c)
+	if request.Principal(c).Guest && (f.Challenge || f.Status == http.StatusNotFound) && !page.WantsHTML(c) {
+		f.Message += ". " + guestNotice
+	}
 	if len(f.Message) > httperror.MaxMessage {
 		f.Message = usertext.Clip(f.Message, httperror.MaxMessage) + "… (the rest of this message is left out)"
 	}

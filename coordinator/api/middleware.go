@@ -247,16 +247,22 @@ func (s *Server) authenticate(c *fiber.Ctx) error {
 	if strings.HasPrefix(c.Path(), sitesPrefix) {
 		return c.Next()
 	}
+	hasOwnerToken := s.cfg.Owner != nil && s.cfg.Owner.takeToken(c)
 	p, err := s.findPrincipal(c)
 	if err != nil {
 		return err
 	}
-	if p.Anonymous && s.cfg.LocalOnly && mayBeRemote(c) {
+	isUnknown := p.Anonymous && !hasOwnerToken
+	if isUnknown && s.cfg.LocalOnly && mayBeRemote(c) {
 		const why = "without a token, this server accepts only requests to localhost from its own machine"
 		if page.WantsHTML(c) { // the login page would be refused, too
 			return fmt.Errorf("%w: %s; open it as localhost, or start it with --token", auth.ErrForbidden, why)
 		}
 		return fmt.Errorf("%w: %s", auth.ErrUnauthenticated, why)
+	}
+	if isUnknown && s.cfg.Owner != nil && !s.cfg.Owner.isDirect(c) {
+		p = p.AsGuest()
+		request.GetInfo(c).Announcement = func() string { return strings.TrimSpace(guestNotice + " " + s.cfg.Announcement()) }
 	}
 	p.Client, p.Link = request.Client(c), page.Link(c)
 	request.Meter(c).SetUser(p.Owner())

@@ -40,6 +40,8 @@ type Principal struct {
 	// Unrestricted allows everything, whatever the state says. It is for consort dev, and for what the coordinator does
 	// itself.
 	Unrestricted bool
+	// Guest marks an anonymous caller of consort dev other than its owner; see AsGuest.
+	Guest bool
 	// Token is the id of the token with which the request was sent; empty if there was none.
 	Token string
 	// Portal is the origin of the page that has got this token; empty for other tokens.
@@ -64,8 +66,11 @@ func (p Principal) Command(body proto.Message) *command.Command {
 	return c
 }
 
-// Owner returns the owner of jobs that p creates: its name, or "" for anonymous.
+// Owner returns the owner of jobs that p creates: its name, GuestOwner, or "" for other anonymous callers.
 func (p Principal) Owner() string {
+	if p.Guest {
+		return GuestOwner
+	}
 	if p.Anonymous {
 		return ""
 	}
@@ -73,7 +78,12 @@ func (p Principal) Owner() string {
 }
 
 // OwnerOf returns the principal that has the rights of a job's owner. An empty name is anonymous.
-func OwnerOf(name string) Principal { return Principal{Name: name, Anonymous: name == ""} }
+func OwnerOf(name string) Principal {
+	if name == GuestOwner {
+		return Principal{Anonymous: true, Guest: true}
+	}
+	return Principal{Name: name, Anonymous: name == ""}
+}
 
 // Token is a token in the configuration. Only its hash is stored. Package accounts adds it to the state.
 type Token struct {
@@ -113,6 +123,8 @@ type Config struct {
 	// PublicCodes lets callers without credentials list the codes, although they cannot run them. If it is nil, they
 	// may in a cluster that began below feature level 12.
 	PublicCodes *bool
+	// GuestCodes are the codes that guests may use without an access rule for the group anonymous.
+	GuestCodes []string
 	// OwnSite is a site in the same process (consort dev). It needs no grants. It may be empty.
 	OwnSite string
 }

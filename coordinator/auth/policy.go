@@ -360,7 +360,7 @@ func (u *account) isIn(groups []string) bool {
 }
 
 // isListed reports whether the access rule of a definition or site allows p. Without a rule, everybody may use it.
-// The author of a definition always may.
+// The author of a definition always may. Guests need a rule for most definitions.
 func (g *Guard) isListed(p Principal, user *account, o Object) bool {
 	var rule *state.Access
 	switch o.kind {
@@ -368,6 +368,9 @@ func (g *Guard) isListed(p Principal, user *account, o Object) bool {
 		rule = g.accounts.Access(state.Restricted{Kind: command.SetAccess_DEFINITION, Name: o.name})
 	case siteObject:
 		rule = g.accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: o.name})
+	}
+	if rule == nil && p.Guest && o.kind == definitionObject {
+		return slices.Contains(g.cfg.GuestCodes, o.name)
 	}
 	if rule == nil || o.kind == definitionObject && user.has(state.RoleAuthor+o.name) {
 		return true

@@ -95,8 +95,8 @@ func checkTable(name string, filter map[string]string) error {
 
 // ownerName returns the name of p in the filter owner.
 func ownerName(p auth.Principal) string {
-	if p.Anonymous {
+	if p.Owner() == "" {
 		return anonymous
 	}
-	return p.Name
+	return p.Owner()
 }

@@ -218,8 +218,7 @@ func (a *App) accessToken(server string) (string, error) {
 		file = a.Getenv(envTokenFile)
 	}
 	if file != "" {
-		text, err := a.readSecretFile(file)
-		return strings.TrimSpace(usertext.Secret(text)), err
+		return a.ReadTokenFile(file)
 	}
 
 	l, err := a.readLogins()
@@ -231,6 +230,12 @@ func (a *App) accessToken(server string) (string, error) {
 		a.loggedInTo = server
 	}
 	return token, nil
+}
+
+// ReadTokenFile returns the token in a file, which only its owner may be able to read.
+func (a *App) ReadTokenFile(path string) (string, error) {
+	text, err := a.readSecretFile(path)
+	return strings.TrimSpace(usertext.Secret(text)), err
 }
 
 // completionList asks the server for the words that complete an argument.

@@ -86,15 +86,20 @@ func (u *user) serve(line string) *bufio.Reader {
 	return bufio.NewReader(out)
 }
 
+// startDev starts "consort dev", and makes it the server of the user's commands.
+func (u *user) startDev(flags string) {
+	ready, err := u.serve("consort dev --http 127.0.0.1:0 --sftp 127.0.0.1:0 " + flags).ReadString('\n')
+	if err != nil {
+		u.Fatalf("consort dev has not started: %v", err)
+	}
+	u.env = append(u.env, "CONSORT_SERVER="+strings.TrimPrefix(strings.Fields(ready)[1], "http="))
+}
+
 // atDev returns a user who has started "consort dev".
 func atDev(t *testing.T, env ...string) *user {
 	t.Parallel()
 	u := newUser(t, env...)
-	ready, err := u.serve("consort dev --http 127.0.0.1:0 --sftp 127.0.0.1:0").ReadString('\n')
-	if err != nil {
-		t.Fatalf("consort dev has not started: %v", err)
-	}
-	u.env = append(u.env, "CONSORT_SERVER="+strings.TrimPrefix(strings.Fields(ready)[1], "http="))
+	u.startDev("")
 	u.until("consort site ls | grep -q online")
 	return u
 }

@@ -65,7 +65,7 @@ func newOrdinaryDev(t *testing.T, definitions string) *world {
 		runProgram(t, "chown", "-R", nobody+":"+nobody, w.dir)
 	}
 	server := launch(t, "", append(argv, consort, "dev", "--data", filepath.Join(w.dir, "data"), "--http", "127.0.0.1:0",
-		"--sftp", "127.0.0.1:0", "--definitions", w.definitions)...)
+		"--sftp", "127.0.0.1:0", "--definitions", w.definitions, "--open")...) // the test has another account
 	w.url = server.waitReady()["http"]
 	return w
 }

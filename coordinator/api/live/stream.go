@@ -52,7 +52,7 @@ func (f *Feeds) Open(c *fiber.Ctx, write func(ctx context.Context, w *bufio.Writ
 		c.Set(fiber.HeaderContentType, EventStream)
 		return nil
 	}
-	user := request.Principal(c).Name
+	user := request.Principal(c).Owner()
 	if !f.enter(user) {
 		return jobs.ErrBusy
 	}

@@ -14,5 +14,7 @@ const LinkLife = 10 * time.Minute
 
 // LinkUser returns the user for such a link. Other programs can read it, so it has only what decides about rights.
 func LinkUser(p auth.Principal) auth.Principal {
-	return auth.Principal{Name: p.Name, Anonymous: p.Anonymous, Unrestricted: p.Unrestricted, Token: p.Token, Link: p.Link}
+	return auth.Principal{
+		Name: p.Name, Anonymous: p.Anonymous, Unrestricted: p.Unrestricted, Guest: p.Guest, Token: p.Token, Link: p.Link,
+	}
 }

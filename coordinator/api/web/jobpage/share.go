@@ -144,7 +144,7 @@ func (h *Handlers) openSharedJob(c *fiber.Ctx) error {
 	c.Set(fiber.HeaderReferrerPolicy, "no-referrer")
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	secret := strings.Clone(c.Query("key"))
-	visitor := auth.Principal{Anonymous: true, Link: auth.HashToken(secret)}
+	visitor := auth.Principal{Anonymous: true, Guest: request.Principal(c).Guest, Link: auth.HashToken(secret)}
 	j, err := h.Jobs.Head(request.Context(c), visitor, "", id)
 	if errors.Is(err, auth.ErrUnauthenticated) || errors.Is(err, command.ErrNotFound) {
 		return httperror.NotFound(jobs.ErrNoLink.Error())

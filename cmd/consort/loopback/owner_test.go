@@ -1,0 +1,92 @@
+//go:build linux
+
+package loopback
+
+import (
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"os/exec"
+	"testing"
+)
+
+func listen(t *testing.T, host string) net.Listener {
+	ln, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	return ln
+}
+
+func accept(t *testing.T, ln net.Listener) net.Conn {
+	conn, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+func TestProcesses(t *testing.T) {
+	ln := listen(t, "127.0.0.1")
+	connect := fmt.Sprintf("exec 3<>/dev/tcp/127.0.0.1/%d; read <&3", ln.Addr().(*net.TCPAddr).Port)
+	owner := &Owner{isMarked: true, mark: math.MaxInt32}
+
+	for _, c := range []struct {
+		who, script string
+		want        bool
+	}{
+		{"a command", `eval "$0"`, true},
+		{"a job without its variables", `ulimit -x 2147483647; env -i bash -c "$0"`, false},
+		{"a job with a lower limit", `ulimit -x 5; eval "$0"`, false},
+		{"a job of another agent", `CONSORT_MARK=1 bash -c "$0"`, false},
+		{"a proxy", `printf socat >/proc/$$/comm; eval "$0"`, false},
+		{"a second command", `eval "$0"`, true},
+	} {
+		client := exec.Command("bash", "-c", c.script, connect)
+		if err := client.Start(); err != nil {
+			t.Fatal(err)
+		}
+
+		conn := accept(t, ln)
+		if got := owner.Made(conn); got != c.want {
+			t.Errorf("%s passes for the owner: %t, want %t", c.who, got, c.want)
+		}
+
+		conn.Close()
+		_ = client.Wait() // its read fails
+	}
+}
+
+// TestOwnConnection stands for downloads and webhooks. It also compares the two ways to find a socket.
+func TestOwnConnection(t *testing.T) {
+	hosts := []string{"127.0.0.1"}
+	if ln, err := net.Listen("tcp", "[::1]:0"); err == nil {
+		ln.Close()
+		hosts = append(hosts, "::1")
+	}
+
+	for _, host := range hosts {
+		ln := listen(t, host)
+		client, err := net.Dial("tcp", ln.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if new(Owner).Made(accept(t, ln)) {
+			t.Errorf("%s: a connection of the server itself passes for the owner's", host)
+		}
+
+		from, to := client.LocalAddr().(*net.TCPAddr), ln.Addr().(*net.TCPAddr)
+		found, listed := findSocket(from, to), readTables(from, to)
+		if found != listed || found.inode == 0 || int(found.uid) != os.Geteuid() {
+			t.Errorf("%s: found %+v, and %+v in /proc; want the same socket of this account", host, found, listed)
+		}
+
+		client.Close()
+		if closed := findSocket(from, to); closed.inode != 0 {
+			t.Errorf("%s: a closed socket is %+v, want no inode", host, closed)
+		}
+	}
+}
