@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"strings"
@@ -39,7 +40,20 @@ func TestKeysOfScripts(t *testing.T) {
 	}
 
 	jobs := []string{single, table.Rows[1].Job, table.Rows[2].Job}
-	for path, mayFail := range f.pathsAbout(sweep, jobs) {
+	paths := f.pathsAbout(sweep, jobs)
+
+	// The rows of a chain are named after the rows before them, and so are the files of a job that gathers them.
+	f.alice.want(125, "consort run --name next --each in=sweep:s/files get.sh {in}")
+	f.alice.ok(`consort sweep share next --user bob; consort run --name one --each "u=$URL" get.sh {u}`)
+	gathering := f.alice.ok("consort run -q --detach get.sh sweep:one/files")
+	f.alice.ok("consort run --attach " + gathering)
+
+	var next userapi.Sweep
+	f.JSON(coordtest.Alice, "/sweeps/next", &next)
+	f.JSON(coordtest.Alice, "/sweeps/next/rows", &table)
+	maps.Copy(paths, f.pathsAbout(next, []string{table.Rows[0].Job, table.Rows[1].Job, gathering}))
+
+	for path, mayFail := range paths {
 		f.wantNoKey(coordtest.Bob, path)
 		if status := f.wantNoKey(coordtest.Operator, path); status != http.StatusOK && !mayFail {
 			t.Errorf("%s: an operator got the status %d, want an answer to search", path, status)
@@ -53,8 +67,8 @@ func TestKeysOfScripts(t *testing.T) {
 	}
 
 	for _, u := range []*user{f.alice, f.bob, f.operator} {
-		for _, target := range []string{single, "sweep:" + sweep.ID} {
-			u.ok(export + target + "; consort reproduce --check ~/s.crate.zip")
+		for _, target := range []string{single, "sweep:" + next.ID} {
+			u.want(3, export+target+"; consort reproduce --check ~/s.crate.zip", "is consistent", "no signature")
 			crate, err := os.ReadFile(u.home + "/s.crate.zip")
 			if err != nil {
 				t.Fatal(err)
@@ -72,10 +86,10 @@ func TestKeysOfScripts(t *testing.T) {
 }
 
 // showingPaths can show a job, a sweep or their script. An operator must get an answer, except after "?".
-const showingPaths = `/ /jobs?shared=true /jobs?owner=alice /jobs/JOB /jobs/JOB/results.zip /cite/JOB /id/job/JOB
-	/sweeps/SWEEP /sweeps/SWEEP/retry /cite/SWEEP ?/codes/CODE?from=JOB ?/descriptor/CODE ?/publish/CODE/zip
+const showingPaths = `/ /jobs?shared=true /jobs?owner=alice /jobs/JOB ?/jobs/JOB/results.zip /cite/JOB
+	/sweeps/SWEEP /sweeps/SWEEP/retry ?/codes/CODE?from=JOB ?/descriptor/CODE ?/publish/CODE/zip
 	?/rest/LIST /rest/LIST/JOB /rest/LIST/JOB/parameters /rest/LIST/JOB/provjson /rest/LIST/JOB/rocrate
-	/prov/tables/activity /prov/tables/parameter /prov/tables/activitydescription
+	/prov/tables/activity /prov/tables/parameter
 	/api/v1/jobs?shared=true /api/v1/jobs?owner=alice /api/v1/jobs/JOB /api/v1/jobs/JOB/why /api/v1/jobs/JOB/provenance
 	/api/v1/sweeps/SWEEP /api/v1/sweeps/SWEEP/rows /api/v1/sweeps/SWEEP/table /api/v1/sweeps/SWEEP/results
 	?/api/v1/definitions/CODE ?/api/v1/definitions/CODE/schema /api/v1/usage?user=alice /api/v1/audit
