@@ -231,7 +231,12 @@ func (c *Client) exchange(ctx context.Context, server string, r *request) error 
 	watchdog := time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w for %s", errStalled, limit)) })
 	defer watchdog.Stop()
 	if req.Body != nil {
-		req.Body = io.NopCloser(&watchedReader{Reader: req.Body, watchdog: watchdog, limit: limit})
+		sent := &watchedReader{Reader: &wholeReader{req.Body, r.length}, watchdog: watchdog, limit: limit}
+		sent.convertError = func(err error) error {
+			cancel(err) // a local file has failed, so networkError must not blame the server
+			return err
+		}
+		req.Body = io.NopCloser(sent)
 	}
 	var resp *http.Response
 	if r.repeatable {
@@ -306,6 +311,23 @@ func (c *Client) newHTTPRequest(ctx context.Context, server string, r *request) 
 		req.SetBasicAuth(c.user.Username(), password)
 	}
 	return req, nil
+}
+
+var errShorter = errors.New("a file became shorter while it was uploaded")
+
+// wholeReader fails if a body ends before its announced length.
+type wholeReader struct {
+	io.Reader
+	left int64
+}
+
+func (r *wholeReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.left -= int64(n)
+	if err == io.EOF && r.left > 0 {
+		return n, errShorter
+	}
+	return n, err
 }
 
 // watchedReader resets the watchdog whenever data moves, so that long transfers are allowed.
