@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -47,7 +46,9 @@ func Here(name string) {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "failpoint %s: killing the process\n", name)
-	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+	if self, err := os.FindProcess(os.Getpid()); err == nil {
+		_ = self.Kill()
+	}
 	select {} // until the signal arrives
 }
 

@@ -107,3 +107,17 @@ func Ending(name string) string {
 	}
 	return ending
 }
+
+// WithSuffix puts a suffix before the ending of a name, and shortens the name if it is too long.
+func WithSuffix(name, suffix string) string {
+	ending := path.Ext(name)
+	if ending == name || len(ending) > MaxName/2 {
+		ending = ""
+	}
+	stem := strings.TrimSuffix(name, ending)
+	for len(stem)+len(suffix)+len(ending) > MaxName {
+		_, size := utf8.DecodeLastRuneInString(stem)
+		stem = stem[:len(stem)-size]
+	}
+	return stem + suffix + ending
+}

@@ -1,0 +1,97 @@
+package delivery
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"consort/shared/script"
+)
+
+// BackupDir returns the directory for everything that this delivery replaces or removes.
+func (d *Delivery) BackupDir() string { return filepath.Join(d.backupBase(), ReplacedDir, d.Job) }
+
+// backupBase is the directory that BackupDir mirrors. The directory of a row has only the files of its job.
+func (d *Delivery) backupBase() string {
+	if d.Row != nil {
+		return filepath.Dir(d.Dir)
+	}
+	return d.Dir
+}
+
+// backUp moves a file, a link or a directory to the backup.
+func (r *run) backUp(path string, outcome Outcome) error {
+	to, err := r.backupPath(path)
+	if err == nil {
+		err = moveTree(path, to)
+	}
+	if errors.Is(err, fs.ErrNotExist) && r.look(path) == nil { // somebody has just removed it
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("keep the previous %s: %w", path, err)
+	}
+	r.tell(outcome, to)
+	return nil
+}
+
+func (r *run) copyToBackup(path string) error {
+	to, err := r.backupPath(path)
+	if err != nil {
+		return err
+	}
+	return copyFile(path, to, renameIfFree)
+}
+
+// backupPath returns a free path in the backup, and creates its directories.
+func (r *run) backupPath(path string) (string, error) {
+	below, err := filepath.Rel(r.backupBase(), path)
+	if err != nil {
+		return "", err
+	}
+	to := r.BackupDir()
+	if err := os.MkdirAll(to, 0o777); err != nil {
+		return "", err
+	}
+	if ignore := filepath.Join(to, "..", ".gitignore"); r.look(ignore) == nil {
+		_ = os.WriteFile(ignore, []byte("*\n"), 0o666) // without it, git only lists more files
+	}
+
+	original := r.backupBase()
+	for name := range strings.SplitSeq(filepath.Dir(below), string(filepath.Separator)) {
+		original = filepath.Join(original, name)
+		if name == ".." {
+			name = script.OutsideDir
+		}
+		if to, err = mirrorDir(original, filepath.Join(to, name)); err != nil {
+			return "", err
+		}
+	}
+
+	for n := 1; ; n++ {
+		if free := numbered(filepath.Join(to, filepath.Base(path)), "", n); r.look(free) == nil {
+			return free, nil
+		}
+	}
+}
+
+// mirrorDir returns a directory of the backup that is as private as the original one.
+func mirrorDir(original, wanted string) (string, error) {
+	info, err := os.Stat(original)
+	if err != nil {
+		return "", err
+	}
+	for n := 1; ; n++ {
+		dir := numbered(wanted, "", n)
+		err := os.Mkdir(dir, info.Mode().Perm()|0o700)
+		if !errors.Is(err, fs.ErrExist) {
+			return dir, err
+		}
+		if there, err := os.Lstat(dir); err != nil || there.IsDir() {
+			return dir, err
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package delivery
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/shared/filelist"
+)
+
+// TestDelivery has the cases that the histories of package ownscript lack. Files are written as PATH=CONTENT.
+func TestDelivery(t *testing.T) {
+	otherDisk, err := os.MkdirTemp("/dev/shm", "consort-test-")
+	if err != nil {
+		otherDisk = t.TempDir()
+	}
+	defer os.RemoveAll(otherDisk)
+
+	for _, c := range []struct{ name, before, received, outputs, want string }{
+		{"received", "printf 1 >a", "a=1", "a=2", "a=2"},
+		{"identical", "printf 1 >a", "", "a=1", "a=1"},
+		{"earlier backup", "printf 1 >a; mkdir -p $R/j; printf 0 >$R/j/a", "", "a=2", "R/j/a-2=1 R/j/a=0 a=2"},
+		{"link", "printf 1 >b; ln -s b a", "a=1", "a=2", "a.j=2 a=1 b=1"},
+		{"broken link", "ln -s b a", "", "a=2", "a.j=2"},
+		{"pipe", "mkfifo a", "", "a=", "a.j="},
+		{"file for directory", "mkdir a; printf 1 >a/b", "", "a=2", "a.j=2 a/b=1"},
+		{"directory for file", "printf 1 >a", "a=1", "a/b=2 a/c/d=3", "a.j/b=2 a.j/c/d=3 a=1"},
+		{"one name twice", "", "", "a=1 a=2", "R/j/a=1 a=2"},
+		{
+			"whole backup of a store", "mkdir z; printf m >z/.zarray; printf 7 >z/0", "", "z/.zarray=m z/3=7",
+			"R/j/z/.zarray=m R/j/z/0=7 z/.zarray=m z/3=7",
+		},
+		{
+			"table on another disk", "ln -s " + otherDisk + " t; mkdir t/S; printf 1 | tee t/table.dat t/table.info >t/S/f", "",
+			"t/table.dat=2 t/table.info=1", "R/j/t/S/f=1 R/j/t/table.dat=1 R/j/t/table.info=1 t/table.dat=2 t/table.info=1",
+		},
+		{"no table", "mkdir t; printf 1 | tee t/table.dat >t/a", "", "t/table.dat=1", "t/a=1 t/table.dat=1"},
+		{"no store before", "mkdir src; printf 1 >src/a", "", "src/.zgroup=m", "src/.zgroup=m src/a=1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := WithoutLinks(t.TempDir())
+			if out, err := exec.Command("sh", "-ec", `cd "$0"; R=`+ReplacedDir+"; "+c.before, dir).CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			d := newDelivery(dir, c.received, c.outputs)
+			if _, err := d.Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Join(filesIn(dir, "."), " "); got != c.want {
+				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+func newDelivery(dir, received, outputs string) *Delivery {
+	d := &Delivery{Job: "j", Dir: dir, RanToEnd: true, Received: map[string]string{}}
+	for text := range strings.FieldsSeq(received) {
+		p, content, _ := strings.Cut(text, "=")
+		d.Received[filepath.Join(dir, p)] = filelist.Hash([]byte(content))
+	}
+
+	contents := map[*File][]byte{}
+	for text := range strings.FieldsSeq(outputs) {
+		p, content, _ := strings.Cut(text, "=")
+		f := &File{Path: filepath.Join(dir, p), Size: int64(len(content))}
+		f.SHA256 = func() string { return filelist.Hash(contents[f]) }
+		contents[f] = []byte(content)
+		d.Files = append(d.Files, f)
+	}
+	d.Fetch = func(_ string, files []*File) error {
+		for _, f := range files {
+			if err := os.WriteFile(f.Staged, contents[f], 0o644); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return d
+}
+
+func filesIn(top, dir string) (files []string) {
+	entries, _ := os.ReadDir(filepath.Join(top, dir))
+	for _, e := range entries {
+		p := filepath.Join(dir, e.Name())
+		if e.Name() == ".gitignore" || e.Type() == fs.ModeNamedPipe {
+			continue
+		}
+		if data, err := os.ReadFile(filepath.Join(top, p)); err == nil {
+			files = append(files, strings.Replace(p, ReplacedDir, "R", 1)+"="+string(data))
+		}
+		files = append(files, filesIn(top, p)...)
+	}
+	slices.Sort(files)
+	return files
+}
+
+func TestOrderWithWrongClocks(t *testing.T) {
+	now := time.Now()
+	started := now.Add(-time.Minute)
+	for _, skew := range []time.Duration{-time.Hour, -15 * time.Second, 0, 45 * time.Second, time.Hour} {
+		var files []*File
+		for _, seconds := range []time.Duration{30, 10, 20} {
+			files = append(files, &File{Modified: started.Add(seconds*time.Second + skew)})
+		}
+		sorted, times := inOrder(files, started, now)
+		isRising := times[0].Before(times[1]) && times[1].Before(times[2])
+		if sorted[2] != files[0] || !isRising || times[0].Before(started) || times[2].After(now) {
+			t.Errorf("with a clock that is off by %v: got %v, want rising times from %v to %v", skew, times, started, now)
+		}
+	}
+}
