@@ -134,6 +134,7 @@ func keptBytes(j *state.Job, a *state.Attempt) (bytes int64) {
 	for _, l := range a.GetFacts().GetLogs() {
 		bytes, sizes[l.Sha256] = bytes+l.Size-sizes[l.Sha256], l.Size
 	}
+	bytes += a.GetFacts().GetFiles().GetHome().GetSize()
 	if a.State != state.AttemptReturned {
 		bytes += j.ResultBytes + j.Checkpoint.GetSize()
 	}

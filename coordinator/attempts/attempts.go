@@ -37,6 +37,7 @@ import (
 // State reads the replicated state.
 type State interface {
 	Level() uint32
+	Nodes() (*state.Nodes, error)
 	Accounts() *state.Accounts
 	View(func(*state.View) error) error
 	OpenAttempts(site string) []state.OpenAttempt

@@ -14,6 +14,9 @@ func (s *Service) Commit(ctx context.Context, a Attempt, r siteapi.CommitRequest
 	if err := s.checkLogs(ctx, a, r.Facts); err != nil {
 		return siteapi.Answer{}, err
 	}
+	if err := s.checkHome(a, r.Facts.Files); err != nil {
+		return siteapi.Answer{}, err
+	}
 	manifest, err := s.readManifest(ctx, a, r.Parts, r.Hash, true)
 	if err != nil {
 		return siteapi.Answer{}, err

@@ -39,6 +39,7 @@ func facts(f siteapi.Facts) *command.Facts {
 		Signal:       usertext.Clip(f.Signal, maxText),
 		Reason:       usertext.Clip(f.Reason, maxReason),
 		Image:        usertext.Clip(f.Image, maxText),
+		Files:        attemptFiles(f.Files),
 	}
 	for _, s := range first(f.Software, maxSoftware) {
 		c.Software = append(
@@ -86,6 +87,20 @@ func facts(f siteapi.Facts) *command.Facts {
 	return c
 }
 
+func attemptFiles(f *siteapi.AttemptFiles) *command.AttemptFiles {
+	if f == nil {
+		return nil
+	}
+	c := &command.AttemptFiles{KeptIn: usertext.Clip(f.KeptIn, maxReason), AllSent: f.AllSent}
+	if f.Home != nil { // which checkHome has checked
+		c.Home = &command.HomeArchive{Sha256: f.Home.SHA256, Size: f.Home.Size, Files: f.Home.Files}
+		for _, p := range first(f.Home.Paths, siteapi.MaxHomePaths) {
+			c.Home.Paths = append(c.Home.Paths, usertext.Clip(p, maxText))
+		}
+	}
+	return c
+}
+
 // fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
 func fitToLevel(f *command.Facts, level uint32) {
 	if level < command.LevelSecondRelease && len(f.GetNotes()) > 0 {
@@ -93,6 +108,9 @@ func fitToLevel(f *command.Facts, level uint32) {
 	}
 	if level < command.LevelThirdRelease && f.GetUsage() != nil {
 		f.Usage.NodeMemoryBytes = 0
+	}
+	if level < command.LevelFourthRelease && f != nil {
+		f.Files = nil
 	}
 }
 

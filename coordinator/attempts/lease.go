@@ -104,6 +104,9 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	if ids.IsPersonal(a.Site) {
 		l.Row, l.Sweep = j.Row, j.Sweep
 	}
+	if ids.IsPersonal(a.Site) || ids.IsScript(d.Name) {
+		l.TakesFiles = s.cfg.State.Level() >= command.LevelFourthRelease
+	}
 	if lost := spec.Retry.GetLost(); lost == "stop" {
 		l.SilenceSeconds = int64(s.cfg.SilenceLimits.For(lost, j.RunLimitSeconds).Seconds())
 	}

@@ -129,6 +129,7 @@ func (r *results) add(files []*command.File) error {
 			out = &command.Output{Id: f.Output, Collection: o.IsCollection() || f.IsFolder()}
 			if !o.IsCollection() {
 				out.FileName, out.Folder = path.Base(f.Path), f.IsFolder()
+				out.ModifiedNs = f.ModifiedNs
 			}
 			r.byOutput[f.Output] = out
 		case !out.Collection, out.Folder && !strings.HasPrefix(f.Path, r.lists[f.Output][0].Path):

@@ -167,6 +167,9 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		if f.Output == definition.CheckpointOutput && s.cfg.State.Level() >= command.LevelThirdRelease {
 			file.Mode, file.ModifiedNs = f.Mode&uint32(fs.ModePerm), f.ModifiedNs
 		}
+		if ids.IsScript(j.Definition) && s.cfg.State.Level() >= command.LevelFourthRelease {
+			file.ModifiedNs = f.ModifiedNs
+		}
 		body.Files = append(body.Files, file)
 	}
 	if err := checks.Wait(); err != nil {

@@ -35,6 +35,9 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 	if err := s.checkLogs(ctx, a, r.Facts); err != nil {
 		return siteapi.Answer{}, err
 	}
+	if r.Facts.Files != nil { // only the last message has an archive
+		r.Facts.Files.Home = nil
+	}
 	return s.propose(ctx, a, &command.ReportAttempt{
 		Job: a.Job, Epoch: a.Epoch, Site: a.Site, State: r.State, Facts: facts(r.Facts),
 	})
@@ -132,6 +135,13 @@ func (s *Service) end(
 		}
 		return err != nil
 	})
+
+	if err := s.checkHome(a, e.facts.Files); isRefusal(err) {
+		e.leaveOut("the files of the temporary home directory are", err)
+		e.facts.Files = &siteapi.AttemptFiles{KeptIn: e.facts.Files.KeptIn}
+	} else if err != nil {
+		return siteapi.Answer{}, err
+	}
 
 	incomplete, err := s.incompleteOutputs(ctx, a, e.parts, e.hash)
 	if isRefusal(err) {

@@ -328,7 +328,7 @@ func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeStay_Change.Descriptor instead.
 func (ChangeStay_Change) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62, 0}
 }
 
 type SetAccess_Kind int32
@@ -374,7 +374,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
 }
 
 type Value_Type int32
@@ -426,7 +426,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -481,7 +481,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -6145,6 +6145,7 @@ type Facts struct {
 	AcceptedUs    int64                  `protobuf:"varint,18,opt,name=accepted_us,json=acceptedUs,proto3" json:"accepted_us,omitempty"` // the site got the lease and began with the staging
 	Notes         []string               `protobuf:"bytes,19,rep,name=notes,proto3" json:"notes,omitempty"`                              // what was left out, renamed, cut or ended
 	SiteFiles     []*SiteFile            `protobuf:"bytes,700,rep,name=site_files,json=siteFiles,proto3" json:"site_files,omitempty"`
+	Files         *AttemptFiles          `protobuf:"bytes,800,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6319,6 +6320,143 @@ func (x *Facts) GetSiteFiles() []*SiteFile {
 	return nil
 }
 
+func (x *Facts) GetFiles() *AttemptFiles {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// AttemptFiles says where the files of an attempt are that are no results. Only the job's owner may know it.
+type AttemptFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeptIn        string                 `protobuf:"bytes,1,opt,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`     // the working directory at a personal site
+	AllSent       bool                   `protobuf:"varint,2,opt,name=all_sent,json=allSent,proto3" json:"all_sent,omitempty"` // the manifest has everything that the code has written there
+	Home          *HomeArchive           `protobuf:"bytes,3,opt,name=home,proto3" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AttemptFiles) Reset() {
+	*x = AttemptFiles{}
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AttemptFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AttemptFiles) ProtoMessage() {}
+
+func (x *AttemptFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AttemptFiles.ProtoReflect.Descriptor instead.
+func (*AttemptFiles) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *AttemptFiles) GetKeptIn() string {
+	if x != nil {
+		return x.KeptIn
+	}
+	return ""
+}
+
+func (x *AttemptFiles) GetAllSent() bool {
+	if x != nil {
+		return x.AllSent
+	}
+	return false
+}
+
+func (x *AttemptFiles) GetHome() *HomeArchive {
+	if x != nil {
+		return x.Home
+	}
+	return nil
+}
+
+// HomeArchive is a tar file with what a script has saved in its temporary home directory.
+type HomeArchive struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sha256        string                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Files         int64                  `protobuf:"varint,3,opt,name=files,proto3" json:"files,omitempty"`
+	Paths         []string               `protobuf:"bytes,4,rep,name=paths,proto3" json:"paths,omitempty"` // of the first files
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HomeArchive) Reset() {
+	*x = HomeArchive{}
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HomeArchive) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HomeArchive) ProtoMessage() {}
+
+func (x *HomeArchive) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HomeArchive.ProtoReflect.Descriptor instead.
+func (*HomeArchive) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *HomeArchive) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *HomeArchive) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *HomeArchive) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *HomeArchive) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 // SiteFile is siteapi.SiteFile.
 type SiteFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6334,7 +6472,7 @@ type SiteFile struct {
 
 func (x *SiteFile) Reset() {
 	*x = SiteFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6346,7 +6484,7 @@ func (x *SiteFile) String() string {
 func (*SiteFile) ProtoMessage() {}
 
 func (x *SiteFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6359,7 +6497,7 @@ func (x *SiteFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFile.ProtoReflect.Descriptor instead.
 func (*SiteFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SiteFile) GetPath() string {
@@ -6418,7 +6556,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6430,7 +6568,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6443,7 +6581,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -6493,14 +6631,14 @@ type File struct {
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // as in Input
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
 	Mode          uint32                 `protobuf:"varint,540,opt,name=mode,proto3" json:"mode,omitempty"`                               // permission bits, only in a checkpoint; 0: not known
-	ModifiedNs    int64                  `protobuf:"varint,541,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // since 1970, by the clock of the site; only with mode
+	ModifiedNs    int64                  `protobuf:"varint,541,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // since 1970, by the clock of the site; in a checkpoint or a script's result
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6512,7 +6650,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6525,7 +6663,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *File) GetOutput() string {
@@ -6612,7 +6750,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +6762,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +6775,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -6688,14 +6826,15 @@ type Output struct {
 	Folder        bool                   `protobuf:"varint,8,opt,name=folder,proto3" json:"folder,omitempty"`                      // the collection is one folder, whose base name is file_name
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // single results: as in Input
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
-	Stay          *Stay                  `protobuf:"bytes,360,opt,name=stay,proto3" json:"stay,omitempty"` // if its site has kept it instead of sending it
+	Stay          *Stay                  `protobuf:"bytes,360,opt,name=stay,proto3" json:"stay,omitempty"`                                // if its site has kept it instead of sending it
+	ModifiedNs    int64                  `protobuf:"varint,800,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // as in File, if the result is one file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6707,7 +6846,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6720,7 +6859,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Output) GetId() string {
@@ -6800,6 +6939,13 @@ func (x *Output) GetStay() *Stay {
 	return nil
 }
 
+func (x *Output) GetModifiedNs() int64 {
+	if x != nil {
+		return x.ModifiedNs
+	}
+	return 0
+}
+
 // Stay is the state of a result that its site has kept. A Commit has the first two fields.
 type Stay struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6818,7 +6964,7 @@ type Stay struct {
 
 func (x *Stay) Reset() {
 	*x = Stay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +6976,7 @@ func (x *Stay) String() string {
 func (*Stay) ProtoMessage() {}
 
 func (x *Stay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +6989,7 @@ func (x *Stay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stay.ProtoReflect.Descriptor instead.
 func (*Stay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Stay) GetDigest() string {
@@ -6922,7 +7068,7 @@ type ChangeStay struct {
 
 func (x *ChangeStay) Reset() {
 	*x = ChangeStay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7080,7 @@ func (x *ChangeStay) String() string {
 func (*ChangeStay) ProtoMessage() {}
 
 func (x *ChangeStay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7093,7 @@ func (x *ChangeStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeStay.ProtoReflect.Descriptor instead.
 func (*ChangeStay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ChangeStay) GetJob() string {
@@ -6994,7 +7140,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7006,7 +7152,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7019,7 +7165,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Commit) GetJob() string {
@@ -7090,7 +7236,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7102,7 +7248,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7115,7 +7261,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -7227,7 +7373,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7239,7 +7385,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7252,7 +7398,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Stop) GetManifest() *Manifest {
@@ -7282,7 +7428,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7294,7 +7440,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7307,7 +7453,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Checkpoint) GetEpoch() uint64 {
@@ -7352,7 +7498,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7364,7 +7510,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7377,7 +7523,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -7430,7 +7576,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7442,7 +7588,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7455,7 +7601,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -7515,7 +7661,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7527,7 +7673,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7540,7 +7686,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AddSite) GetName() string {
@@ -7588,7 +7734,7 @@ type LimitPersonalSites struct {
 
 func (x *LimitPersonalSites) Reset() {
 	*x = LimitPersonalSites{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7600,7 +7746,7 @@ func (x *LimitPersonalSites) String() string {
 func (*LimitPersonalSites) ProtoMessage() {}
 
 func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7613,7 +7759,7 @@ func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitPersonalSites.ProtoReflect.Descriptor instead.
 func (*LimitPersonalSites) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LimitPersonalSites) GetLimit() int32 {
@@ -7635,7 +7781,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7647,7 +7793,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7660,7 +7806,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -7694,7 +7840,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7706,7 +7852,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7719,7 +7865,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -7741,7 +7887,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7753,7 +7899,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7766,7 +7912,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -7801,7 +7947,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7813,7 +7959,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7826,7 +7972,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -7854,7 +8000,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7866,7 +8012,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7879,7 +8025,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -7907,7 +8053,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7919,7 +8065,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7932,7 +8078,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Announcement) GetText() string {
@@ -7961,7 +8107,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7973,7 +8119,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7986,7 +8132,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StartTests) GetSite() string {
@@ -8026,7 +8172,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8038,7 +8184,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8051,7 +8197,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *EndTests) GetSite() string {
@@ -8113,7 +8259,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8125,7 +8271,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8138,7 +8284,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -8159,7 +8305,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +8317,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,7 +8330,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -8212,7 +8358,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8224,7 +8370,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8237,7 +8383,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -8270,7 +8416,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8428,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8441,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Retract) GetEntity() string {
@@ -8336,7 +8482,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8348,7 +8494,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8361,7 +8507,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -8381,7 +8527,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8393,7 +8539,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8406,7 +8552,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Names) GetNames() []string {
@@ -8435,7 +8581,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8447,7 +8593,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8460,7 +8606,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SaveUser) GetName() string {
@@ -8545,7 +8691,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8557,7 +8703,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8570,7 +8716,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -8644,7 +8790,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8656,7 +8802,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8669,7 +8815,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -8735,7 +8881,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8747,7 +8893,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8760,7 +8906,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AddToken) GetId() string {
@@ -8852,7 +8998,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8864,7 +9010,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8877,7 +9023,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -8905,7 +9051,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8917,7 +9063,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8930,7 +9076,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -8962,7 +9108,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8974,7 +9120,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8987,7 +9133,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -9045,7 +9191,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9057,7 +9203,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9070,7 +9216,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -9112,7 +9258,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9124,7 +9270,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9137,7 +9283,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -9166,7 +9312,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9178,7 +9324,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9191,7 +9337,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -9228,7 +9374,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9240,7 +9386,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9253,7 +9399,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -9303,7 +9449,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9315,7 +9461,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9328,7 +9474,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StartSession) GetId() string {
@@ -9405,7 +9551,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9417,7 +9563,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9430,7 +9576,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -9458,7 +9604,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9470,7 +9616,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9483,7 +9629,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -9506,7 +9652,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +9664,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +9677,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -9573,7 +9719,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9585,7 +9731,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9598,7 +9744,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Notice) GetJob() string {
@@ -9628,7 +9774,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9640,7 +9786,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9653,7 +9799,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -9688,7 +9834,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9700,7 +9846,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9713,7 +9859,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -9744,7 +9890,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9756,7 +9902,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9769,7 +9915,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ShareJob) GetId() string {
@@ -9821,7 +9967,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9833,7 +9979,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9846,7 +9992,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *AddLink) GetJob() string {
@@ -9895,7 +10041,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9907,7 +10053,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9920,7 +10066,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -9952,7 +10098,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9964,7 +10110,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9977,7 +10123,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -10026,7 +10172,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10038,7 +10184,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10051,7 +10197,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *PutFirst) GetId() string {
@@ -10081,7 +10227,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10239,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10252,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Value) GetName() string {
@@ -10151,7 +10297,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10163,7 +10309,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10176,7 +10322,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -10226,7 +10372,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10238,7 +10384,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10251,7 +10397,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -10287,7 +10433,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10299,7 +10445,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10312,7 +10458,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -10350,7 +10496,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10362,7 +10508,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10375,7 +10521,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -10434,7 +10580,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10446,7 +10592,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10459,7 +10605,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -10606,7 +10752,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10618,7 +10764,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10631,7 +10777,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -10708,7 +10854,7 @@ type SweepLimits struct {
 
 func (x *SweepLimits) Reset() {
 	*x = SweepLimits{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10866,7 @@ func (x *SweepLimits) String() string {
 func (*SweepLimits) ProtoMessage() {}
 
 func (x *SweepLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10879,7 @@ func (x *SweepLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
 func (*SweepLimits) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SweepLimits) GetParallel() uint32 {
@@ -10760,7 +10906,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10772,7 +10918,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10785,7 +10931,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PassSweep) GetId() string {
@@ -10809,7 +10955,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10821,7 +10967,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10834,7 +10980,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ResetRows) GetId() string {
@@ -10877,7 +11023,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10889,7 +11035,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10902,7 +11048,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StartRows) GetId() string {
@@ -10938,7 +11084,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10950,7 +11096,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10963,7 +11109,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -10998,7 +11144,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11010,7 +11156,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11023,7 +11169,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -11067,7 +11213,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11079,7 +11225,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11092,7 +11238,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -11211,7 +11357,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11223,7 +11369,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11236,7 +11382,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -11265,7 +11411,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11277,7 +11423,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11290,7 +11436,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *StageImport) GetJob() string {
@@ -11326,7 +11472,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11338,7 +11484,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11351,7 +11497,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -11389,7 +11535,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11401,7 +11547,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11414,7 +11560,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ImportUser) GetName() string {
@@ -11458,7 +11604,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11470,7 +11616,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11483,7 +11629,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *FormerUser) GetName() string {
@@ -11526,7 +11672,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11538,7 +11684,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11551,7 +11697,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -11587,7 +11733,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11599,7 +11745,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11612,7 +11758,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -11647,7 +11793,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11659,7 +11805,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11672,7 +11818,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -11701,7 +11847,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11713,7 +11859,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11726,7 +11872,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -11755,7 +11901,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11767,7 +11913,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11780,7 +11926,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SignScript) GetName() string {
@@ -11816,7 +11962,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11828,7 +11974,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11841,7 +11987,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -11876,7 +12022,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11888,7 +12034,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11901,7 +12047,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -11936,7 +12082,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11948,7 +12094,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11961,7 +12107,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -11995,7 +12141,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12007,7 +12153,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12020,7 +12166,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -12620,7 +12766,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xfd\x05\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xbc\x06\n" +
 	"\x05Facts\x12!\n" +
 	"\fbatch_system\x18\x01 \x01(\tR\vbatchSystem\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x12\n" +
@@ -12645,9 +12791,19 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"acceptedUs\x12\x1a\n" +
 	"\x05notes\x18\x13 \x03(\tB\x04\x80\xb5\x18\vR\x05notes\x12B\n" +
 	"\n" +
-	"site_files\x18\xbc\x05 \x03(\v2\x1c.consort.command.v1.SiteFileB\x04\x80\xb5\x18\fR\tsiteFilesB\f\n" +
+	"site_files\x18\xbc\x05 \x03(\v2\x1c.consort.command.v1.SiteFileB\x04\x80\xb5\x18\fR\tsiteFiles\x12=\n" +
+	"\x05files\x18\xa0\x06 \x01(\v2 .consort.command.v1.AttemptFilesB\x04\x80\xb5\x18\rR\x05filesB\f\n" +
 	"\n" +
-	"_exit_code\"\x95\x01\n" +
+	"_exit_code\"w\n" +
+	"\fAttemptFiles\x12\x17\n" +
+	"\akept_in\x18\x01 \x01(\tR\x06keptIn\x12\x19\n" +
+	"\ball_sent\x18\x02 \x01(\bR\aallSent\x123\n" +
+	"\x04home\x18\x03 \x01(\v2\x1f.consort.command.v1.HomeArchiveR\x04home\"e\n" +
+	"\vHomeArchive\x12\x16\n" +
+	"\x06sha256\x18\x01 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x14\n" +
+	"\x05files\x18\x03 \x01(\x03R\x05files\x12\x14\n" +
+	"\x05paths\x18\x04 \x03(\tR\x05paths\"\x95\x01\n" +
 	"\bSiteFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x12\n" +
@@ -12680,7 +12836,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x05R\x04part\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd9\x02\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x81\x03\n" +
 	"\x06Output\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -12695,7 +12851,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tformer_id\x18\xd2\x01 \x01(\tB\x04\x80\xb5\x18\vR\bformerId\x12&\n" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tB\x04\x80\xb5\x18\vR\n" +
 	"formerHash\x123\n" +
-	"\x04stay\x18\xe8\x02 \x01(\v2\x18.consort.command.v1.StayB\x04\x80\xb5\x18\vR\x04stay\"\xe2\x01\n" +
+	"\x04stay\x18\xe8\x02 \x01(\v2\x18.consort.command.v1.StayB\x04\x80\xb5\x18\vR\x04stay\x12&\n" +
+	"\vmodified_ns\x18\xa0\x06 \x01(\x03B\x04\x80\xb5\x18\rR\n" +
+	"modifiedNs\"\xe2\x01\n" +
 	"\x04Stay\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12!\n" +
 	"\fkeep_seconds\x18\x02 \x01(\x03R\vkeepSeconds\x12\x12\n" +
@@ -13186,7 +13344,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 134)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 136)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -13250,88 +13408,90 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*Software)(nil),                      // 59: consort.command.v1.Software
 	(*Config)(nil),                        // 60: consort.command.v1.Config
 	(*Facts)(nil),                         // 61: consort.command.v1.Facts
-	(*SiteFile)(nil),                      // 62: consort.command.v1.SiteFile
-	(*ReportAttempt)(nil),                 // 63: consort.command.v1.ReportAttempt
-	(*File)(nil),                          // 64: consort.command.v1.File
-	(*StageManifest)(nil),                 // 65: consort.command.v1.StageManifest
-	(*Output)(nil),                        // 66: consort.command.v1.Output
-	(*Stay)(nil),                          // 67: consort.command.v1.Stay
-	(*ChangeStay)(nil),                    // 68: consort.command.v1.ChangeStay
-	(*Commit)(nil),                        // 69: consort.command.v1.Commit
-	(*FailAttempt)(nil),                   // 70: consort.command.v1.FailAttempt
-	(*Stop)(nil),                          // 71: consort.command.v1.Stop
-	(*Checkpoint)(nil),                    // 72: consort.command.v1.Checkpoint
-	(*Manifest)(nil),                      // 73: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),                  // 74: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                       // 75: consort.command.v1.AddSite
-	(*LimitPersonalSites)(nil),            // 76: consort.command.v1.LimitPersonalSites
-	(*EnrolSite)(nil),                     // 77: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),                    // 78: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                      // 79: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),                  // 80: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),                // 81: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),                  // 82: consort.command.v1.Announcement
-	(*StartTests)(nil),                    // 83: consort.command.v1.StartTests
-	(*EndTests)(nil),                      // 84: consort.command.v1.EndTests
-	(*RequestTests)(nil),                  // 85: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),                 // 86: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),                // 87: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                       // 88: consort.command.v1.Retract
-	(*MarkSeen)(nil),                      // 89: consort.command.v1.MarkSeen
-	(*Names)(nil),                         // 90: consort.command.v1.Names
-	(*SaveUser)(nil),                      // 91: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),                 // 92: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),                     // 93: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                      // 94: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),            // 95: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),                   // 96: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),                     // 97: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),                   // 98: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),                   // 99: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),                    // 100: consort.command.v1.InviteUser
-	(*SetPassword)(nil),                   // 101: consort.command.v1.SetPassword
-	(*StartSession)(nil),                  // 102: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),                // 103: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),                   // 104: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),                  // 105: consort.command.v1.MarkNotified
-	(*Notice)(nil),                        // 106: consort.command.v1.Notice
-	(*SetWebhook)(nil),                    // 107: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),                     // 108: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                      // 109: consort.command.v1.ShareJob
-	(*AddLink)(nil),                       // 110: consort.command.v1.AddLink
-	(*RevokeLink)(nil),                    // 111: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 112: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 113: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 114: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 115: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 116: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 117: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 118: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 119: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 120: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 121: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 122: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 123: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 124: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 125: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 126: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 127: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 128: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 129: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 130: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 131: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 132: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 133: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 134: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 135: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 136: consort.command.v1.FolderPart
-	(*SignScript)(nil),                    // 137: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 138: consort.command.v1.ExpireScript
-	(*ResetRows_Row)(nil),                 // 139: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 140: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 141: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 142: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 143: google.protobuf.EnumValueOptions
+	(*AttemptFiles)(nil),                  // 62: consort.command.v1.AttemptFiles
+	(*HomeArchive)(nil),                   // 63: consort.command.v1.HomeArchive
+	(*SiteFile)(nil),                      // 64: consort.command.v1.SiteFile
+	(*ReportAttempt)(nil),                 // 65: consort.command.v1.ReportAttempt
+	(*File)(nil),                          // 66: consort.command.v1.File
+	(*StageManifest)(nil),                 // 67: consort.command.v1.StageManifest
+	(*Output)(nil),                        // 68: consort.command.v1.Output
+	(*Stay)(nil),                          // 69: consort.command.v1.Stay
+	(*ChangeStay)(nil),                    // 70: consort.command.v1.ChangeStay
+	(*Commit)(nil),                        // 71: consort.command.v1.Commit
+	(*FailAttempt)(nil),                   // 72: consort.command.v1.FailAttempt
+	(*Stop)(nil),                          // 73: consort.command.v1.Stop
+	(*Checkpoint)(nil),                    // 74: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                      // 75: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),                  // 76: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                       // 77: consort.command.v1.AddSite
+	(*LimitPersonalSites)(nil),            // 78: consort.command.v1.LimitPersonalSites
+	(*EnrolSite)(nil),                     // 79: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),                    // 80: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                      // 81: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),                  // 82: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),                // 83: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),                  // 84: consort.command.v1.Announcement
+	(*StartTests)(nil),                    // 85: consort.command.v1.StartTests
+	(*EndTests)(nil),                      // 86: consort.command.v1.EndTests
+	(*RequestTests)(nil),                  // 87: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),                 // 88: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),                // 89: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                       // 90: consort.command.v1.Retract
+	(*MarkSeen)(nil),                      // 91: consort.command.v1.MarkSeen
+	(*Names)(nil),                         // 92: consort.command.v1.Names
+	(*SaveUser)(nil),                      // 93: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),                 // 94: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),                     // 95: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                      // 96: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),            // 97: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),                   // 98: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),                     // 99: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),                   // 100: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),                   // 101: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),                    // 102: consort.command.v1.InviteUser
+	(*SetPassword)(nil),                   // 103: consort.command.v1.SetPassword
+	(*StartSession)(nil),                  // 104: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),                // 105: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),                   // 106: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),                  // 107: consort.command.v1.MarkNotified
+	(*Notice)(nil),                        // 108: consort.command.v1.Notice
+	(*SetWebhook)(nil),                    // 109: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),                     // 110: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                      // 111: consort.command.v1.ShareJob
+	(*AddLink)(nil),                       // 112: consort.command.v1.AddLink
+	(*RevokeLink)(nil),                    // 113: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),                     // 114: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 115: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 116: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 117: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 118: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 119: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 120: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 121: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 122: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 123: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 124: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 125: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 126: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 127: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 128: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 129: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),                  // 130: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 131: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 132: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 133: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 134: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 135: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 136: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 137: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 138: consort.command.v1.FolderPart
+	(*SignScript)(nil),                    // 139: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 140: consort.command.v1.ExpireScript
+	(*ResetRows_Row)(nil),                 // 141: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 142: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 143: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 144: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 145: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -13354,92 +13514,92 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	47,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
 	48,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
 	49,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	63,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	65,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	69,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	70,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	74,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	65,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	67,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	71,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	72,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	76,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
 	54,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	75,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	77,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	78,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	80,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	81,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	82,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	83,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	84,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	85,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	86,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	87,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	77,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	79,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	80,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	82,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	83,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	84,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	85,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	86,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	87,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	88,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	89,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	68,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	115, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	116, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	117, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	88,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	89,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	91,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	92,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	93,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	94,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	96,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	97,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	101, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	102, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	103, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	100, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	109, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	110, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	111, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	98,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	99,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	104, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	105, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	107, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	108, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	112, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	113, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	70,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	117, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	118, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	119, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	90,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	91,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	93,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	94,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	95,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	96,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	98,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	99,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	103, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	104, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	105, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	102, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	111, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	112, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	113, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	100, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	101, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	106, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	107, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	109, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	110, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	114, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	115, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	133, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	134, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	135, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	137, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	138, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	76,  // 74: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	135, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	136, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	137, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	139, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	140, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	78,  // 74: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
 	31,  // 75: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	32,  // 76: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	118, // 77: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	119, // 78: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	120, // 79: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	122, // 80: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	123, // 81: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	124, // 82: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	120, // 77: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	121, // 78: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	122, // 79: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	124, // 80: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	125, // 81: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	126, // 82: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
 	51,  // 83: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
 	52,  // 84: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	95,  // 85: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	126, // 86: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	129, // 87: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	131, // 88: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	97,  // 85: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	128, // 86: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	131, // 87: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	133, // 88: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	19,  // 89: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	39,  // 90: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	40,  // 91: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 92: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	130, // 93: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	132, // 93: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	12,  // 94: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 95: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	21,  // 96: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
 	28,  // 97: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	136, // 98: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	138, // 98: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
 	2,   // 99: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	3,   // 100: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
 	33,  // 101: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
 	30,  // 102: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
 	29,  // 103: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
 	29,  // 104: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	64,  // 105: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	66,  // 105: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
 	28,  // 106: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
 	38,  // 107: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
 	28,  // 108: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
@@ -13447,7 +13607,7 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	35,  // 110: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
 	37,  // 111: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
 	41,  // 112: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	125, // 113: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	127, // 113: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
 	28,  // 114: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
 	29,  // 115: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
 	35,  // 116: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
@@ -13459,64 +13619,66 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	57,  // 122: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
 	59,  // 123: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
 	60,  // 124: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	62,  // 125: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	61,  // 126: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	64,  // 127: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	67,  // 128: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 129: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	64,  // 130: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	73,  // 131: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 132: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 133: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 134: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 135: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	73,  // 136: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	71,  // 137: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 138: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	73,  // 139: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	72,  // 140: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	66,  // 141: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	114, // 142: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 143: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 144: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	73,  // 145: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	79,  // 146: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 147: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	90,  // 148: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	90,  // 149: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 150: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	106, // 151: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 152: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 153: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	64,  // 154: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	64,  // 155: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	64,  // 156: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 157: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	121, // 158: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	109, // 159: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	121, // 160: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	139, // 161: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 162: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	140, // 163: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	127, // 164: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 165: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 166: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	66,  // 167: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	128, // 168: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	64,  // 169: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	128, // 170: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 171: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	132, // 172: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	94,  // 173: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	64,  // 174: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	141, // 175: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	142, // 176: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	143, // 177: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	178, // [178:178] is the sub-list for method output_type
-	178, // [178:178] is the sub-list for method input_type
-	178, // [178:178] is the sub-list for extension type_name
-	176, // [176:178] is the sub-list for extension extendee
-	0,   // [0:176] is the sub-list for field type_name
+	64,  // 125: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	62,  // 126: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	63,  // 127: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	61,  // 128: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	66,  // 129: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	69,  // 130: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 131: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	66,  // 132: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	75,  // 133: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 134: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 135: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 136: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 137: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	75,  // 138: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	73,  // 139: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 140: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	75,  // 141: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	74,  // 142: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	68,  // 143: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	116, // 144: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 145: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 146: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	75,  // 147: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	81,  // 148: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 149: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	92,  // 150: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	92,  // 151: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 152: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	108, // 153: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 154: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 155: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	66,  // 156: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	66,  // 157: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	66,  // 158: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 159: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	123, // 160: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	111, // 161: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	123, // 162: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	141, // 163: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 164: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	142, // 165: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	129, // 166: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 167: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 168: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	68,  // 169: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	130, // 170: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	66,  // 171: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	130, // 172: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 173: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	134, // 174: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	96,  // 175: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	66,  // 176: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	143, // 177: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	144, // 178: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	145, // 179: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	180, // [180:180] is the sub-list for method output_type
+	180, // [180:180] is the sub-list for method input_type
+	180, // [180:180] is the sub-list for extension type_name
+	178, // [178:180] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -13621,19 +13783,19 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[85].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[97].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[111].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[112].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[99].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[113].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[114].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[115].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   134,
+			NumMessages:   136,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -39,6 +39,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 		files = addFiles(addInputs(files, job.GetRequest().GetInputs()), job.Logs)
 		files = addFiles(files, job.GetLastPart().GetFiles())
 	}
+	files = addFiles(files, []*HomeArchive{c.facts().GetFiles().GetHome()})
 	return addFiles(files, c.facts().GetLogs())
 }
 

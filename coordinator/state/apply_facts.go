@@ -19,6 +19,9 @@ func checkFacts(j *Job, f *command.Facts) *command.Result {
 			return refuseJob(j, command.Result_INVALID, "log %.64q: its SHA-256 or size is malformed", l.Name)
 		}
 	}
+	if home := f.GetFiles().GetHome(); home != nil && (!ids.ValidSHA256(home.Sha256) || home.Size < 0) {
+		return refuseJob(j, command.Result_INVALID, "the SHA-256 or size of the home directory is malformed")
+	}
 	return nil
 }
 
@@ -43,6 +46,12 @@ func (t *tx) mergeFacts(j *Job, a *Attempt, f *command.Facts) {
 		return true
 	})
 	a.adjustClock(t.now)
+	if home := f.Files.GetHome(); home != nil { // it lives as long as the logs, and counts for the quota
+		if !t.has(keyReference(home.Sha256, logHolder(a.Job, a.Epoch))) {
+			a.ExtraBytes += home.Size
+		}
+		t.addReference(logHolder(a.Job, a.Epoch), home.Sha256, home.Size)
+	}
 	for _, l := range f.Logs {
 		if ids.IsPersonal(a.Site) && !t.has(keyReference(l.Sha256, logHolder(a.Job, a.Epoch))) {
 			a.ExtraBytes += l.Size

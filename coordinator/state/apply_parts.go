@@ -113,8 +113,9 @@ func (t *tx) stopsEarlyTooOften(a *Attempt) bool {
 // countPartLogs adds the logs of an attempt that has ended to the bytes of a job that runs in parts. An attempt that may
 // resume ends again. The caller saves the job.
 func (t *tx) countPartLogs(j *Job, a *Attempt) {
-	if ids.IsPersonal(a.Site) { // all its logs count
-		j.PartLogBytes, a.ExtraBytes = j.PartLogBytes+a.ExtraBytes, 0
+	j.PartLogBytes += a.ExtraBytes
+	a.ExtraBytes = 0
+	if ids.IsPersonal(a.Site) { // all its logs were among these bytes
 		return
 	}
 	if a.Part == 0 || a.MayResume || levelOf(t.batch.meta) < command.LevelThirdRelease {

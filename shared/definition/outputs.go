@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/shared/filelist"
 )
@@ -40,6 +41,8 @@ type MatchedFile struct {
 	Size   int64  // bytes
 	Name   string // the path at the site, if it had to be escaped
 	Target string // the regular file to which the path leads, if there is a link on the way
+
+	Modified time.Time // only of a script's file
 }
 
 // LeftOut is a path that matches an output and is not delivered.
@@ -310,6 +313,9 @@ func (m *matcher) add(c candidate, found *Match) bool {
 	} else {
 		f.Size = c.info.Size()
 		m.files++
+		if m.d.Script != nil {
+			f.Modified = c.info.ModTime()
+		}
 	}
 	if c.real != c.path {
 		f.Target = c.real

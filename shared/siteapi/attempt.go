@@ -62,6 +62,8 @@ type Facts struct {
 	Notes []string `json:"notes,omitempty"`
 	// SiteFiles are what a script uses in place, as it was when the job was prepared.
 	SiteFiles []SiteFile `json:"siteFiles,omitempty"`
+	// Files says where the files are that are no results.
+	Files *AttemptFiles `json:"files,omitempty"`
 	// Processor is the model on which the code ran. It is kept only in the Fragment.
 	Processor string `json:"processor,omitempty"`
 }
@@ -213,8 +215,8 @@ type ManifestFile struct {
 	FileState
 }
 
-// FileState is what a checkpoint keeps of a file or folder besides its content. It is zero for all other files, and if
-// an older program has handled the checkpoint. No hash covers it.
+// FileState is what a checkpoint keeps of a file or folder besides its content. The results of a script have only
+// the time. It is zero for all other files, and if an older program has handled them. No hash covers it.
 type FileState struct {
 	Mode       uint32 `json:"mode,omitempty"`       // permission bits
 	ModifiedNs int64  `json:"modifiedNs,omitempty"` // since 1970, by the clock of the site

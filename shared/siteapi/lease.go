@@ -50,6 +50,9 @@ type Lease struct {
 
 	Row   string `json:"row,omitempty"`   // its name in a sweep; only for personal sites
 	Sweep string `json:"sweep,omitempty"` // the id of that sweep
+
+	// TakesFiles is set for scripts and at personal sites, if the coordinators store Facts.Files.
+	TakesFiles bool `json:"takesFiles,omitempty"`
 }
 
 // SavedFile is a file or a folder of a checkpoint.

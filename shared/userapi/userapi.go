@@ -69,6 +69,17 @@ type Job struct {
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 
 	Command string `json:"command,omitempty"` // of a script, as it was typed
+
+	// Home has what a script has saved in its temporary home directory. Only the job's owner sees it.
+	Home *HomeArchive `json:"home,omitempty"`
+}
+
+// HomeArchive is a tar file with the files of a temporary home directory, without caches.
+type HomeArchive struct {
+	URL    string `json:"url"`
+	Files  int64  `json:"files"`
+	Size   int64  `json:"size"` // of the tar file
+	SHA256 string `json:"sha256"`
 }
 
 // Settings returns the settings that the job has.
@@ -182,6 +193,8 @@ type Result struct {
 	Folder      bool   `json:"folder,omitempty"` // the collection is one folder, whose name is FileName
 	Files       int64  `json:"files,omitempty"`
 	Stay        *Stay  `json:"stay,omitempty"` // if it has stayed at its site, and the coordinators do not have it
+
+	Modified time.Time `json:"modified,omitzero"` // when a script has written the file, by the clock of its site
 }
 
 // Member is one file of a collection.
@@ -191,6 +204,8 @@ type Member struct {
 	SHA256      string `json:"sha256"`
 	Size        int64  `json:"size"`
 	ContentType string `json:"contentType,omitempty"`
+
+	Modified time.Time `json:"modified,omitzero"` // when a script has written the file, by the clock of its site
 }
 
 // MemberList is one page of GET /api/v1/jobs/{id}/results/{result}/members?cursor=.
@@ -240,6 +255,12 @@ type Attempt struct {
 	Checkpoint     *Checkpoint `json:"checkpoint,omitempty"`     // that it has left, if that was new
 
 	SiteFiles []siteapi.SiteFile `json:"siteFiles,omitempty"` // what a script has used in place
+
+	// CollectsAll is set if the site also collects what a script writes above its working directory and in its home
+	// directory, and returns a changed Zarr store or casacore table as a whole.
+	CollectsAll bool `json:"collectsAll,omitempty"`
+	// KeptIn is the directory at a personal site that has undelivered files of this attempt. Only the job's owner sees it.
+	KeptIn string `json:"keptIn,omitempty"`
 }
 
 // Checkpoint describes the files in which a code has saved its state.

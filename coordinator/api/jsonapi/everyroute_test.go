@@ -28,6 +28,7 @@ func TestEveryRoute(t *testing.T) {
 	c.useProvenance(job)
 	c.useSweeps()
 	c.useUploads()
+	c.useHome()
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
 	operator.useScripts()
@@ -198,6 +199,21 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 	c.call(204, "DELETE /aliases/tiny", "")
 	c.call(204, "PUT /closed", `{"kind":"definition","name":"small","closed":true}`)
 	c.call(204, "PUT /access", `{"kind":"definition","name":"small","users":["alice"]}`)
+}
+
+func (c *contract) useHome() {
+	id := c.create(`{"definition":"trial"}`).ID
+	c.call(200, "POST /jobs/"+id+"/run", "")
+	a := c.Site.TakeLease()
+	archive := coordtest.Output{Path: siteapi.HomePath, Data: []byte("tar")}
+	a.PushOutputs(archive)
+	var sealed siteapi.SealResponse
+	c.Site.Call(a.Path()+"/seal", siteapi.SealRequest{Files: []siteapi.File{{Path: archive.Path, SHA256: archive.SHA256(), Size: 3}}}, &sealed)
+
+	home := &siteapi.HomeArchive{SHA256: archive.SHA256(), Size: 3, Proof: sealed.Proofs[0], Files: 1, Paths: []string{"a"}}
+	a.Fail(definition.ClassUser, "wrong", siteapi.Facts{Files: &siteapi.AttemptFiles{Home: home}})
+	c.call(200, "GET /jobs/"+a.Job, "")
+	c.call(200, "GET /jobs/"+a.Job+"/home", "")
 }
 
 func (c *contract) useScripts() {

@@ -44,6 +44,8 @@ func (h *Handlers) jobRoutes() []*route.Route {
 			With(byCursor).Gives(userapi.MemberList{}),
 		route.New("GET /jobs/:id/results/:result/tar", "getMembers", h.getMembersTar, "Download a collection").
 			With(route.Integer("offset", "files to skip"), route.Integer("limit", "files to send")).GivesFile(userapi.TarType),
+		route.New("GET /jobs/:id/home", "getHome", h.getHome, "Download a script's temporary home directory").
+			Note("Only the job's owner gets this tar file.").GivesFile(userapi.TarType),
 		route.New("PUT /jobs/:id/notify", "setNotify", h.setNotify, "Ask for a notice when a job is done").
 			Takes(userapi.Notify{}).GivesNothing(),
 	}
@@ -121,6 +123,7 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 		return view, err
 	}
 	view.Notes, view.Outdated = append(outdated, view.Notes...), len(outdated) > 0
+	h.addOwnFiles(c, &view, j, attempts)
 	view.NewerVersion = h.Jobs.NewerVersion(request.Principal(c), j)
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
 	view.Progress = userapi.Progress(h.Jobs.Progress(j.Job))

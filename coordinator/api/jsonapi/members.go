@@ -64,10 +64,17 @@ func (h *Handlers) listMembers(c *fiber.Ctx) error {
 	for _, f := range filesFrom(members, skip, maxMembers) {
 		list.Members = append(list.Members, userapi.Member{
 			Path: f.Path, URL: base + request.EscapePath("results", out.Id, f.Path), SHA256: f.Sha256, Size: f.Size,
-			ContentType: f.ContentType,
+			ContentType: f.ContentType, Modified: modifiedTime(f.ModifiedNs),
 		})
 	}
 	return c.JSON(list)
+}
+
+func modifiedTime(ns int64) time.Time {
+	if ns == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, ns).UTC()
 }
 
 // filesFrom returns at most limit files of a collection, after the first skip.

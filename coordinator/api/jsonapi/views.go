@@ -76,7 +76,7 @@ func resultView(c *fiber.Ctx, j *jobs.Job, o *command.Output) userapi.Result {
 		ID: o.Id, URL: jobURL(c, j.Job) + request.EscapePath("results", o.Id), FileName: o.FileName,
 		ContentType: o.ContentType,
 		Size:        o.Size, SHA256: o.Sha256, Collection: o.Collection, Folder: o.Folder, Files: o.Files,
-		Stay: stayView(j, o.Stay),
+		Stay: stayView(j, o.Stay), Modified: modifiedTime(o.ModifiedNs),
 	}
 }
 
@@ -108,7 +108,7 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		MaxRSSBytes: f.GetUsage().GetMaxRssBytes(), NodeMemoryBytes: f.GetUsage().GetNodeMemoryBytes(),
 
 		Part: int(a.Part), Continues: a.Continues, EarlierSeconds: float64(a.EarlierPartsMs) / 1000,
-		Checkpoint: checkpointView(a.Checkpoint),
+		Checkpoint: checkpointView(a.Checkpoint), CollectsAll: f.GetFiles() != nil,
 	}
 	for _, s := range f.GetSiteFiles() {
 		view.SiteFiles = append(view.SiteFiles, siteapi.SiteFile{

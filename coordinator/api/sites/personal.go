@@ -39,6 +39,23 @@ func (h *Handlers) admitPersonal(site string, r *siteapi.PollRequest) (leave fun
 	return func() { open.Add(-1) }, nil
 }
 
+func (h *Handlers) kept(c *fiber.Ctx) error {
+	const bytesOfAttempt = 200
+	site, err := h.authenticate(c)
+	if err != nil {
+		return err
+	}
+	var r siteapi.KeptRequest
+	if err := request.JSON(c, siteapi.MaxKept*bytesOfAttempt, &r); err != nil {
+		return err
+	}
+	answer, err := h.Attempts.Kept(request.Context(c), site, r)
+	if err != nil {
+		return err
+	}
+	return c.JSON(answer)
+}
+
 func (h *Handlers) answerQuestion(c *fiber.Ctx) error {
 	site, err := h.authenticate(c)
 	if err != nil {

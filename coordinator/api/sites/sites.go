@@ -59,6 +59,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post(siteapi.PollPath, h.poll)
 	r.Post(siteapi.ConfirmPath, h.confirm)
 	r.Post(siteapi.FilesPath, h.answerQuestion)
+	r.Post(siteapi.KeptPath, h.kept)
 	r.Post(siteapi.StaysPath, h.stays)
 	r.Post(siteapi.StayChangesPath, h.stays)
 	a := r.Group("/sites/v1/attempts/:job/:epoch")

@@ -54,7 +54,7 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	}
 	h.Newer = v.Jobs.NewerVersion(v.user, d.Job)
 	outdated, _ := v.Jobs.Outdated(v.user, d.Job) // the job was just read from the same state
-	for _, note := range outdated {
+	for _, note := range append(outdated, v.Jobs.OwnFileNotes(v.user, d.Job, d.attempts)...) {
 		h.Outdated = append(h.Outdated, page.Sentence(note))
 	}
 	if ids.IsDraft(d.DefinitionVersion) {

@@ -1,0 +1,76 @@
+package jobs
+
+import (
+	"fmt"
+	"strings"
+
+	"consort/coordinator/attempts"
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/ids"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// This file is about the files of a job that are no results; see siteapi.AttemptFiles. They can hold logins, so they
+// are for the owner alone, like the keys in URLs.
+
+func (s *Service) hasOwnFiles(p auth.Principal, j *Job) bool {
+	return uws.Phase(j.Phase) != uws.Archived && s.cfg.Guard.Allow(p, auth.UseKeys, auth.Job(j.Job)) == nil
+}
+
+// Home returns what a script has saved in its temporary home directory, or nil.
+func (s *Service) Home(p auth.Principal, j *Job) *command.HomeArchive {
+	if !s.hasOwnFiles(p, j) {
+		return nil
+	}
+	return j.Attempt.GetFacts().GetFiles().GetHome()
+}
+
+// OpenHome opens Home as a tar file. The caller closes it.
+func (s *Service) OpenHome(p auth.Principal, j *Job) (*File, error) {
+	home := s.Home(p, j)
+	if home == nil {
+		return nil, fmt.Errorf("%w: the job has no files of a temporary home directory that you can read", command.ErrNotFound)
+	}
+	return s.openFile(j, "home-"+j.Id+".tar", home.Sha256, home.Size, userapi.TarType)
+}
+
+// KeptIn returns the directory in which a personal site keeps undelivered files of an attempt, or "".
+func (s *Service) KeptIn(p auth.Principal, j *Job, a *state.Attempt) string {
+	hasRun := a.ClosedUs != 0 && a.State != state.AttemptReturned
+	if !hasRun || !ids.IsPersonal(a.Site) || !s.hasOwnFiles(p, j) {
+		return ""
+	}
+	files := a.GetFacts().GetFiles()
+	if !attempts.NeedsFolder(j.Job, a.Epoch, files.GetAllSent()) {
+		return ""
+	}
+	return files.GetKeptIn()
+}
+
+// OwnFileNotes says where these files are, and until when. Unlike Notes, it is no part of the provenance.
+func (s *Service) OwnFileNotes(p auth.Principal, j *Job, all []*state.Attempt) (notes []string) {
+	until := "until the job is deleted or expires"
+	if j.DestructionUs > 0 {
+		until += " on " + state.Time(j.DestructionUs).Format("2006-01-02")
+	}
+
+	for _, a := range all {
+		if dir := s.KeptIn(p, j, a); dir != "" {
+			notes = append(notes, fmt.Sprintf("the files of attempt %d that were not delivered stay at %s %s; "+
+				"log in there, and copy them from %s", a.Epoch, a.Site, until, dir))
+		}
+	}
+
+	if home := s.Home(p, j); home != nil {
+		list := "~/" + strings.Join(home.Paths, ", ~/")
+		if more := home.Files - int64(len(home.Paths)); more > 0 {
+			list += fmt.Sprintf(" and %d more", more)
+		}
+		notes = append(notes, fmt.Sprintf("the script has saved files in its temporary home directory (%s), which are "+
+			"kept %s; download them with: consort job home %s", list, until, j.Id))
+	}
+	return notes
+}
