@@ -42,6 +42,7 @@ import (
 	"consort/agent/client"
 	"consort/agent/environment"
 	"consort/agent/journal"
+	"consort/agent/kept"
 	"consort/agent/staging"
 	"consort/agent/stay"
 	"consort/agent/transfer"
@@ -194,6 +195,10 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 
+	if a.cfg.IsPersonal() {
+		rt.Kept = kept.New()
+	}
+
 	// After openWorkFolder, because it reads the attempts' folders.
 	a.rt = rt
 	if err := a.openBatch(state("batch"), &opened); err != nil {
@@ -265,6 +270,9 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
 	a.wg.Go(func() { a.watchSuspects(ctx) })
 	a.wg.Go(func() { a.watchEnvironments(ctx) })
+	if a.rt.Kept != nil {
+		a.wg.Go(func() { a.rt.Kept.Run(ctx, a.client, a.logger) })
+	}
 	a.wg.Go(func() {
 		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
 	})

@@ -9,12 +9,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"consort/agent/inplace"
 	"consort/agent/login"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
@@ -134,16 +137,9 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 		return all
 	}
 	to := a.resultFolder(d.OwnSite())
-	err := to.Begin()
-	for i := 0; i < len(all) && err == nil; i++ {
-		err = ctx.Err()
-		if err == nil {
-			err = a.leaveFile(to, d.Script.Directory, &all[i])
-		}
-	}
-	if to.Replaced != "" {
-		a.notef("the files that its outputs have replaced are now in %s", to.Replaced)
-	}
+	outputs := to.Delivery(ctx, a.outputsToLeave(d.Script.Directory, all))
+	report, err := outputs.Run(ctx)
+	a.noteDelivery(outputs, report)
 	if err != nil {
 		if ctx.Err() == nil {
 			a.notef(siteapi.DoubtNote+"%s has not got all outputs, so they were sent to the server: %v", to.Dir, err)
@@ -153,19 +149,36 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 	return slices.DeleteFunc(all, func(f sentFile) bool { return f.Output == d.Main().Name })
 }
 
-func (a *Attempt) leaveFile(to *inplace.Folder, directory string, f *sentFile) error {
-	name, _ := filepath.Rel("/"+directory, "/"+f.Path) // both are absolute
-	if !filepath.IsLocal(name) {
-		name = filepath.Join("outside", f.Path)
+func (a *Attempt) outputsToLeave(directory string, all []sentFile) (outputs []inplace.Output) {
+	for _, f := range all {
+		o := inplace.Output{Name: script.ResultPathWithin(directory, f.Path), Size: f.Size}
+		if !filelist.IsFolder(f.Path) {
+			o.Original = filepath.Join(a.work(), f.localPath())
+			o.Modified = time.Unix(0, f.ModifiedNs)
+		} else if script.IsFrame(directory, f.Path) {
+			continue
+		}
+		outputs = append(outputs, o)
 	}
-	if filelist.IsFolder(f.Path) {
-		return os.MkdirAll(filepath.Join(to.Dir, name), 0o777)
+	return outputs
+}
+
+func (a *Attempt) noteDelivery(d *delivery.Delivery, report delivery.Report) {
+	if _, err := os.Stat(d.BackupDir()); err == nil { // the report lacks what was done before a restart of the agent
+		a.notef("the files that its outputs have replaced are now in %s", d.BackupDir())
 	}
-	original := filepath.Join(a.dir.work(), f.localPath())
-	from, _, err := a.dir.open(original)
-	if err != nil {
-		return err
+
+	note := func(about string, paths []string) {
+		var names []string
+		for _, p := range paths {
+			names = append(names, strconv.Quote(strings.TrimPrefix(p, d.Dir+"/")))
+		}
+		a.noteList(about, names, "")
 	}
-	defer from.Close()
-	return to.Put(from, original, name)
+	note(delivery.BesideProtected.String(), report[delivery.BesideProtected])
+	note(delivery.Leftover.String(), report[delivery.Leftover])
+
+	outside := filepath.Join(d.Dir, script.OutsideDir) + "/"
+	note("what the script has written above its working directory is in", slices.DeleteFunc(report[delivery.Written],
+		func(p string) bool { return !strings.HasPrefix(p, outside) }))
 }

@@ -16,6 +16,8 @@
 //   - failure.go: whether the attempt failed, and in which class; node.go: what that says about its node
 //   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
 //   - outputs.go, upload.go: find the outputs, compare them with the limits, upload and seal them
+//   - workdir.go, written.go, home.go: what a script has written, also above its files and in its home directory
+//   - undelivered.go, interrupted.go: files that a personal site keeps, and gives to the next attempt
 //   - finish.go, cancel.go: the last message about the attempt
 //   - recall.go: the coordinators want the attempt back, unless its code has started
 //   - contact.go, stall.go: no coordinator answers, or none accepts the outputs

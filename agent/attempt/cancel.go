@@ -92,7 +92,7 @@ func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error
 	}
 
 	a.addUsage(ctx)
-	facts := a.facts()
+	facts := a.finalFacts(left)
 	facts.Logs = logs
 	fragment, err := a.signFragment(outcomeCancelled, left.hash, facts)
 	return siteapi.CloseRequest{Parts: left.parts, Hash: left.hash, Facts: facts, Fragment: fragment}, err

@@ -36,7 +36,7 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, left
 					err = fmt.Errorf("the name of the file %q cannot be stored", f.Name)
 				}
 				line := siteapi.ManifestFile{Output: definition.CheckpointOutput, Path: f.Path, Size: f.Size}
-				all = append(all, sentFile{line, []byte(f.Target)})
+				all = append(all, sentFile{ManifestFile: line, Local: []byte(f.Target)})
 			}
 		}
 		all = withFolders(all, d.Checkpoint)

@@ -113,11 +113,11 @@ func (a *Attempt) sendAndKeep(ctx context.Context, lines []sentFile) ([]sentFile
 func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 	room := a.rt.Cache.RoomForResults()
 	for _, m := range files[:min(len(files), maxKeptResults)] {
-		if m.Size > room {
+		if m.Size > room || isHomeArchive(m) {
 			continue
 		}
 		room -= m.Size
-		f, _, err := a.dir.open(filepath.Join(a.dir.work(), m.localPath()))
+		f, _, err := a.dir.open(filepath.Join(a.work(), m.localPath()))
 		if err == nil {
 			err = errors.Join(a.rt.Cache.Keep(ctx, m.SHA256, m.Size, f), f.Close())
 		}

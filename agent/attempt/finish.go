@@ -43,7 +43,7 @@ func (a *Attempt) finalMessage(into any) (bool, error) {
 // prepareCommit signs the fragment and saves the commit.
 func (a *Attempt) prepareCommit(ctx context.Context, sent manifest) error {
 	a.addUsage(ctx)
-	facts := a.facts()
+	facts := a.finalFacts(sent)
 	fragment, err := a.signFragment(outcomeCommitted, sent.hash, facts)
 	if err != nil {
 		return err
@@ -117,6 +117,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	if failure.Class == definition.ClassStopped {
 		failure, outcome = new(*failure), outcomeStopped
 		incomplete, err = a.sendCheckpoint(ctx, failure)
+		incomplete.isCheckpoint = true
 	} else if !slices.Contains(a.lease.RetryClasses, failure.Class) { // otherwise another attempt follows
 		incomplete, err = a.sendIncompleteOutputs(ctx)
 	}
@@ -131,7 +132,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	}
 
 	a.addUsage(ctx)
-	facts := a.facts()
+	facts := a.finalFacts(incomplete)
 	facts.Logs = logs
 	message := siteapi.FailRequest{
 		Class: failure.Class, Message: failure.Message, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
@@ -157,10 +158,10 @@ func (a *Attempt) needsNoReport() bool {
 	return a.data.NoReport || a.order == orderForget
 }
 
-// forget removes everything of the attempt.
+// forget removes everything of the attempt, except undelivered files at a personal site.
 func (a *Attempt) forget(ctx context.Context) error {
 	a.leaveBatchJob()
-	if err := awaitRemoval(ctx, a.removeFolder); err != nil {
+	if err := awaitRemoval(ctx, a.releaseFolder); err != nil {
 		return err
 	}
 	if err := a.rt.Journal.Delete(a.lease.Job, a.lease.Epoch); err != nil {

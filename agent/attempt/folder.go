@@ -14,7 +14,7 @@ import (
 // folder is the path of an attempt's private folder. All of its directories have mode 0700:
 //
 //	own/   attempt.json, manifest.json, inputs: the agent's own; a code in a sandbox cannot see them
-//	work/  the working directory: inputs, files, configuration; outputs are matched only here
+//	work/  the working directory: inputs, files, configuration; outputs are matched only here; see scriptNest
 //	meta/  wrapper, started, exit, stdout, stderr, params.json, secrets.json, error, report-0, …
 //	home/  HOME
 //	tmp/   TMPDIR
@@ -23,6 +23,8 @@ import (
 // secrets.json. The agent opens, writes and removes files only through package jobfile, because the code can replace
 // them, and without a sandbox the codes of other attempts can, too.
 type folder string
+
+var subfolders = []string{"own", "meta", "work", "home", "tmp"}
 
 func dirName(ref siteapi.AttemptRef) string { return fmt.Sprintf("%s-%d", ref.Job, ref.Epoch) }
 
@@ -96,7 +98,7 @@ func (dir folder) createMissing() error {
 		return fmt.Errorf("create the attempt's folder: %w", err)
 	}
 	defer work.Close()
-	for _, d := range []string{"own", "meta", "work", "home", "tmp"} {
+	for _, d := range subfolders {
 		if err := work.MkdirAll(filepath.Join(name, d), 0o700); err != nil {
 			return fmt.Errorf("create the attempt's folder: %w", err)
 		}

@@ -44,12 +44,15 @@ func asInputTime(t time.Time) time.Time { return t.Truncate(givenGap).Add(givenG
 
 // dateGivenFiles sets the times of all that is in the working directory before the code runs, and returns the time of
 // the inputs. The files of the definition are older, and configuration files newer, as a program like make expects.
-func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder) (time.Time, error) {
+func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder, earlier *interrupted) (time.Time, error) {
 	inputTime, err := a.chooseInputTime()
 	if err != nil {
 		return inputTime, err
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	if earlier != nil { // its outputs must stay newer
+		inputTime = earlier.inputTime
+	}
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {
 		return inputTime, err
 	}

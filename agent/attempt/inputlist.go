@@ -25,7 +25,7 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if !a.hasOpenPaths(d) {
 		return 0, nil
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {
 		return 0, err
 	}

@@ -39,7 +39,7 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 		return err
 	}
 	named := chooseNames(bundle, all, given.Values)
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {
 		return err
 	}

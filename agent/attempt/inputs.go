@@ -78,7 +78,7 @@ func (a *Attempt) placeInputs(
 			placed.paths[def.Name] = append(placed.paths[def.Name], at)
 		}
 		all = append(all, &input{
-			Input: in, def: def, permission: &permission, budget: budget, path: filepath.Join(a.dir.work(), at),
+			Input: in, def: def, permission: &permission, budget: budget, path: filepath.Join(a.work(), at),
 		})
 	}
 

@@ -21,18 +21,19 @@ import (
 // scriptCommand returns a command that starts a script in its directory, and as its #SBATCH lines say. The shell reads
 // none of the arguments.
 func scriptCommand(shell string, d *definition.Definition, argv []string) []string {
-	switch b := d.JobScript(); {
-	case b != nil:
+	if d.Script == nil {
+		return argv
+	}
+	start := filepath.Join(scriptNest, d.Script.Directory)
+	if b := d.JobScript(); b != nil {
 		line := `consort_meta=${PWD%/*}/meta && cd "./$1" && export SLURM_SUBMIT_DIR="$PWD" SLURM_JOB_NAME="$2" && shift 2 && ` +
 			linkLog(b.Error, stderrFile, b, argv) + linkLog(b.Output, stdoutFile, b, argv) + `exec "$@"`
 		if b.Output != "" && cmp.Or(b.Error, b.Output) == b.Output {
 			line += " 2>&1"
 		}
-		return slices.Concat([]string{shell, "-c", line, "consort", d.Script.Directory, b.JobName}, argv)
-	case d.Script != nil && d.Script.Directory != "":
-		return slices.Concat([]string{shell, "-c", `cd "./$1" && shift && exec "$@"`, "consort", d.Script.Directory}, argv)
+		return slices.Concat([]string{shell, "-c", line, "consort", start, b.JobName}, argv)
 	}
-	return argv
+	return slices.Concat([]string{shell, "-c", `cd "./$1" && shift && exec "$@"`, "consort", start}, argv)
 }
 
 // ownArguments completes the paths in the command of a script that is bound to this site.
@@ -46,7 +47,7 @@ func (a *Attempt) ownArguments(d *definition.Definition, argv []string) error {
 	for i, word := range argv {
 		info, err := os.Stat(word)
 		if !filepath.IsAbs(word) {
-			info, err = os.Stat(filepath.Join(a.dir.work(), d.Script.Directory, word))
+			info, err = os.Stat(filepath.Join(a.work(), d.Script.Directory, word))
 		}
 		if startsOthers.MatchString(filepath.Base(word)) || i > 0 && (err != nil || !info.Mode().IsRegular()) {
 			continue
@@ -100,7 +101,7 @@ func (a *Attempt) folderOfLog(d *definition.Definition, name string) (*os.Root, 
 	if filepath.IsAbs(name) && d.OwnSite().Name != "" {
 		return os.OpenRoot(filepath.Dir(name))
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {
 		return nil, err
 	}

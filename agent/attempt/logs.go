@@ -33,7 +33,7 @@ func (a *Attempt) logFiles() []logFile {
 	return []logFile{
 		{stdoutFile, a.dir.metaFile(stdoutFile), partOfLog},
 		{stderrFile, a.dir.metaFile(stderrFile), partOfLog},
-		{siteapi.LogProvenance, filepath.Join(a.dir.work(), siteapi.ProvenanceFile), partOfProvenance},
+		{siteapi.LogProvenance, filepath.Join(a.work(), siteapi.ProvenanceFile), partOfProvenance},
 	}
 }
 

@@ -252,6 +252,9 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 		if !ok || known[ref] {
 			continue
 		}
+		if rt.Kept != nil && rt.Kept.Find(filepath.Join(rt.Dir, f.Name()), ref) {
+			continue
+		}
 		if len(all) == maxUnclaimed {
 			rt.Logger.Warn("the work folder has too many folders of unknown attempts; the others stay until the next start",
 				"folder", rt.Dir, "limit", maxUnclaimed)

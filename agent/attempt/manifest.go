@@ -123,6 +123,10 @@ func (a *Attempt) sendManifestThenCommit(ctx context.Context) error {
 type manifest struct {
 	parts int
 	hash  string
+	home  *siteapi.HomeArchive
+
+	isWhole      bool // it has all outputs that were found
+	isCheckpoint bool
 }
 
 // parallelParts is how many parts of a manifest are sent at a time.
@@ -130,6 +134,7 @@ const parallelParts = 8
 
 // sendManifest sends the list of outputs in parts.
 func (a *Attempt) sendManifest(ctx context.Context, files []sentFile) (manifest, error) {
+	files, home := cutHomeArchive(files)
 	all := manifestParts(files)
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelParts)
@@ -150,7 +155,7 @@ func (a *Attempt) sendManifest(ctx context.Context, files []sentFile) (manifest,
 	if err := g.Wait(); err != nil {
 		return manifest{}, err
 	}
-	return manifest{parts: len(all), hash: siteapi.ManifestHash(all)}, nil
+	return manifest{parts: len(all), hash: siteapi.ManifestHash(all), home: home, isWhole: true}, nil
 }
 
 // manifestParts divides a manifest so that each part fits into a command of the coordinators, also with long paths.
@@ -160,7 +165,7 @@ func manifestParts(files []sentFile) (parts [][]siteapi.ManifestFile) {
 	size := 0
 	for _, f := range files {
 		line := perLine + len(f.Output) + len(f.Path) + len(f.ContentType)
-		if f.Mode != 0 {
+		if f.FileState != (siteapi.FileState{}) {
 			line += perState
 		}
 		if len(parts) == 0 || len(parts[len(parts)-1]) == siteapi.MaxManifestPart || size+line > siteapi.MaxManifestBytes {

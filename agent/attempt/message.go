@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/agent/attempt/cause"
@@ -49,7 +50,7 @@ func (a *Attempt) general(message string) string {
 		slices.SortFunc(job.Dirs, func(a, b string) int { return len(b) - len(a) })
 	}
 
-	message = job.General(message)
+	message = job.General(strings.ReplaceAll(message, "/work/"+scriptNest, "/work"))
 	if len(message) > maxMessage {
 		message = usertext.ShortenBytes(message, maxMessage-len("…"))
 	}

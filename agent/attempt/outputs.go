@@ -19,6 +19,8 @@ import (
 type sentFile struct {
 	siteapi.ManifestFile
 	Local []byte `json:"local,omitempty"` // in the working directory, if it differs from Path; may be no UTF-8
+
+	Home *siteapi.HomeArchive `json:"home,omitempty"` // only for isHomeArchive
 }
 
 func (f *sentFile) localPath() string { return cmp.Or(string(f.Local), f.Path) }
@@ -60,6 +62,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 		matches, missing = d.MatchOutputs(work, values)
 		a.noteDeliveredInputs(d, work, values, matches)
 		a.noteLackingResults(d, values)
+		a.checkLeftOut(work.FS, matches, missing)
 	})
 	if err != nil {
 		return nil, nil, err
@@ -76,7 +79,10 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 			if !filelist.IsFolder(f.Path) {
 				line.ContentType = d.Output(m.Output).TypeOf(f.Path)
 			}
-			all = append(all, sentFile{line, []byte(cmp.Or(f.Target, f.Name))})
+			if !f.Modified.IsZero() {
+				line.ModifiedNs = f.Modified.UnixNano()
+			}
+			all = append(all, sentFile{ManifestFile: line, Local: []byte(cmp.Or(f.Target, f.Name))})
 		}
 	}
 	return all, missing, nil
@@ -89,7 +95,7 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 		return err
 	}
 
-	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	root, err := jobfile.OpenFolder(string(a.dir), a.work())
 	switch {
 	case errors.Is(err, jobfile.ErrIrregular):
 		return failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")
@@ -100,12 +106,12 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 	}
 	defer root.Close()
 
-	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.dir.work()}, Inputs: a.inputPaths(d)}
+	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.work()}, Inputs: a.inputPaths(d)}
 	work.Placed = a.placedPaths(d)
 	a.mu.Lock()
 	work.Endings = a.data.Endings
 	a.mu.Unlock()
-	if real, err := filepath.EvalSymlinks(a.dir.work()); err == nil {
+	if real, err := filepath.EvalSymlinks(a.work()); err == nil {
 		work.Paths = append(work.Paths, real)
 	}
 	read(work, given.Values)
@@ -182,8 +188,11 @@ func (a *Attempt) trySendIncomplete(ctx context.Context) (manifest, error) {
 		return manifest{}, err
 	}
 	outputs, _, err := a.matchWritten(ctx, bundle)
-	if err != nil || len(outputs) == 0 {
+	if err != nil {
 		return manifest{}, err
+	}
+	if len(outputs) == 0 {
+		return manifest{isWhole: true}, nil
 	}
 	if err := a.checkOutputLimits(outputs); err != nil {
 		return manifest{}, err

@@ -89,7 +89,7 @@ func (a *Attempt) signInRequest(given definition.ArgvContext, site *Permission) 
 
 	for _, paths := range given.Inputs {
 		for _, path := range paths[:min(len(paths), maxSearchedInputs)] {
-			if sign := sharing.Sign(a.dir.readSmallInput(path)); sign != "" {
+			if sign := sharing.Sign(a.readSmallInput(path)); sign != "" {
 				return sign
 			}
 		}
@@ -104,7 +104,7 @@ func (a *Attempt) signInFolder(folder script.Folder) string {
 		if i == maxFiles || f.Executable && f.Size > maxSearchedInput {
 			return "a large folder or program"
 		}
-		if sign := sharing.SignInProgram(a.dir.readSmallInput(f.Path)); sign != "" {
+		if sign := sharing.SignInProgram(a.readSmallInput(f.Path)); sign != "" {
 			return sign
 		}
 	}
@@ -112,8 +112,8 @@ func (a *Attempt) signInFolder(folder script.Folder) string {
 }
 
 // readSmallInput returns nothing for a large file, a folder, or a link to a data folder.
-func (dir folder) readSmallInput(path string) []byte {
-	f, size, err := dir.open(filepath.Join(dir.work(), path))
+func (a *Attempt) readSmallInput(path string) []byte {
+	f, size, err := a.dir.open(filepath.Join(a.work(), path))
 	if err != nil {
 		return nil
 	}

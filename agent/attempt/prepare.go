@@ -149,7 +149,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 
-	if err := a.dir.create(); err != nil {
+	if err := a.createFolder(bundle.Definition); err != nil {
 		return nil, preparationFailure(err)
 	}
 
@@ -197,7 +197,15 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
-	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder)
+	earlier := a.findInterrupted(bundle.Definition)
+	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder, earlier)
+	if err != nil {
+		return nil, preparationFailure(err)
+	}
+	err = a.continueFrom(ctx, earlier, in.folder)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	if err != nil {
 		return nil, preparationFailure(err)
 	}
@@ -216,7 +224,9 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		readOnly = append(readOnly, in.packages)
 	}
 	hidden := a.hiddenPackages(&permission)
+	files := a.initialFiles(bundle.Definition)
 	return func(d *entryData) {
+		d.Facts.Files = files
 		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
@@ -280,7 +290,7 @@ func (a *Attempt) placeDefinitionFiles(bundle *definition.Bundle) error {
 		} else if isProgram {
 			mode = 0o500
 		}
-		file, err := jobfile.Create(string(a.dir), filepath.Join(a.dir.work(), f.Path), mode)
+		file, err := jobfile.Create(string(a.dir), filepath.Join(a.work(), f.Path), mode)
 		if err == nil {
 			err = errors.Join(f.CopyTo(file), file.Close())
 		}
@@ -361,7 +371,7 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 		if err != nil {
 			return nil, failf(definition.ClassUser, "%v", err)
 		}
-		if err := a.dir.writeNew(filepath.Join(a.dir.work(), c.File), text, 0o600); err != nil {
+		if err := a.dir.writeNew(filepath.Join(a.work(), c.File), text, 0o600); err != nil {
 			return nil, preparationFailure(err)
 		}
 		sum := sha256.Sum256(text)
@@ -383,7 +393,7 @@ func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvCo
 	}
 	p.Notice, p.IsLocal = a.notice(d), a.rt.IsLocal
 	if stdin := d.Stdin(given); stdin != "" {
-		p.Stdin = filepath.Join(a.dir.work(), stdin)
+		p.Stdin = filepath.Join(a.work(), stdin)
 	}
 	_, err := batch.WriteWrapper(a.dir.meta(), p)
 	if errors.Is(err, batch.ErrProgram) {

@@ -34,7 +34,7 @@ func (a *Attempt) placeCheckpoint(
 	if err := a.checkSaved(d, endings); err != nil {
 		return restored, err
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {
 		return restored, preparationFailure(err)
 	}

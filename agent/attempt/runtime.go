@@ -13,6 +13,7 @@ import (
 	"consort/agent/client"
 	"consort/agent/environment"
 	"consort/agent/journal"
+	"consort/agent/kept"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
@@ -52,6 +53,7 @@ type Runtime struct {
 	Pusher      Pusher
 	Cache       *staging.Cache
 	Stays       *stay.Store
+	Kept        *kept.Folders // nil at a shared site
 	Downloader  *staging.Downloader
 	Fragments   *FragmentChain
 	Definitions *Definitions

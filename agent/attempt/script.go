@@ -1,21 +1,13 @@
 package attempt
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
 	"consort/agent/jobfile"
-	"consort/agent/staging"
 	"consort/shared/definition"
-	"consort/shared/filelist"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 )
@@ -85,7 +77,7 @@ func (a *Attempt) placeScript(ctx context.Context, b *definition.Bundle, all []*
 	if err != nil {
 		return failf(definition.ClassDefinition, "the folder of the script: %v", err)
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {
 		return preparationFailure(err)
 	}
@@ -118,57 +110,4 @@ func (p *placedInputs) seenFrom(s *definition.Script) {
 			paths[i], _ = filepath.Rel("/"+s.Directory, "/"+paths[i]) // both are absolute
 		}
 	}
-}
-
-// matchWritten is matchOutputs without what a script has found and left as it was.
-func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all []sentFile, missing, err error) {
-	a.copyLogs(b.Definition)
-	var unchanged []string
-	folder, _, err := a.scriptFolder(ctx, b)
-	if len(folder) > 0 {
-		err = cmp.Or(a.readWork(b.Definition, func(work definition.WorkFolder, _ definition.Values) {
-			unchanged = a.unchanged(ctx, work.FS, folder)
-		}), context.Cause(ctx))
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	if all, missing, err = a.matchOutputs(b.Definition, unchanged...); err != nil {
-		return nil, nil, err
-	}
-	return a.leaveAtSite(ctx, b.Definition, all), missing, context.Cause(ctx)
-}
-
-// unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed.
-func (a *Attempt) unchanged(ctx context.Context, work fs.FS, folder script.Folder) (paths []string) {
-	a.mu.Lock()
-	placed := a.data.InputTime
-	a.mu.Unlock()
-
-	var removed []string
-	for _, f := range folder {
-		switch info, err := fs.Lstat(work, strings.TrimSuffix(f.Path, "/")); {
-		case filelist.IsFolder(f.Path):
-			paths = append(paths, f.Path)
-		case errors.Is(err, fs.ErrNotExist):
-			removed = append(removed, strconv.Quote(f.Path))
-		case err == nil && info.Mode().IsRegular() && isUnwritten(ctx, work, f, placed):
-			paths = append(paths, f.Path)
-		}
-	}
-	a.noteList("the script has removed or renamed files, which stay in your folder", removed, "")
-	return paths
-}
-
-// isUnwritten compares the time, because a file that was written with the same content is a result. It also compares
-// the content, because programs can set times. Only an open file has a current time on NFS.
-func isUnwritten(ctx context.Context, work fs.FS, f script.File, placed time.Time) bool {
-	file, err := work.Open(f.Path)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	return err == nil && (placed.IsZero() || info.ModTime().Before(placed.Add(-writtenGap))) &&
-		staging.CopyVerified(ctx, io.Discard, file.(*os.File), f.SHA256) == nil
 }

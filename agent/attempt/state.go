@@ -51,6 +51,8 @@ type entryData struct {
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
 	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
 	Recall        recallState       `json:"recall,omitempty"`
+	Nest          string            `json:"nest,omitempty"`       // scriptNest for a script
+	LeftBehind    bool              `json:"leftBehind,omitempty"` // see leaveBehind
 }
 
 func (a *Attempt) stage() journal.Stage {

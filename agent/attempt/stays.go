@@ -27,7 +27,7 @@ func (a *Attempt) keepAtSite(ctx context.Context, lines []sentFile) ([]sentFile,
 		var fileLines []*sentFile
 		for i := range lines {
 			if f := &lines[i]; f.Output == o.Name && !filelist.IsFolder(f.Path) {
-				path := filepath.Join(a.dir.work(), f.localPath())
+				path := filepath.Join(a.work(), f.localPath())
 				files, fileLines = append(files, stay.File{Folder: string(a.dir), Path: path, Size: f.Size}), append(fileLines, f)
 			}
 		}

@@ -54,7 +54,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 	}
 	end := a.copyLogsUntilEnd(ctx, log)
 	a.ending(end)(&a.data)
-	tried := &Tried{WorkDir: a.dir.work(), Command: a.data.Argv, Software: a.data.Facts.Software}
+	tried := &Tried{WorkDir: a.work(), Command: a.data.Argv, Software: a.data.Facts.Software}
 	bundle, err := a.loadDefinition(ctx)
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return tried, err
@@ -76,7 +76,7 @@ func (a *Attempt) checkTried(ctx context.Context, end batch.Record, d *definitio
 		return err
 	}
 	for _, o := range outputs {
-		tried.Outputs = append(tried.Outputs, TriedOutput{o.Output, a.dir.work() + "/" + o.Path, o.Size})
+		tried.Outputs = append(tried.Outputs, TriedOutput{o.Output, a.work() + "/" + o.Path, o.Size})
 	}
 	defer func() { tried.Notes = a.facts().Notes }()
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {

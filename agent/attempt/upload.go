@@ -233,7 +233,7 @@ func (a *Attempt) isUploaded(
 		return false, nil
 	}
 	var err error
-	f.SHA256, err = a.dir.hash(ctx, filepath.Join(a.dir.work(), local))
+	f.SHA256, err = a.dir.hash(ctx, filepath.Join(a.work(), local))
 	return f.SHA256 == hash, err
 }
 
@@ -270,7 +270,7 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int
 		o := outputs[i]
 		left += o.Size
 		up.Files = append(up.Files, staging.File{
-			Folder: string(a.dir), Local: filepath.Join(a.dir.work(), o.localPath()), Remote: o.Path, Size: o.Size,
+			Folder: string(a.dir), Local: filepath.Join(a.work(), o.localPath()), Remote: o.Path, Size: o.Size,
 		})
 	}
 	verb := "sent"

@@ -260,3 +260,13 @@ func (c *Client) Answer(ctx context.Context, answer siteapi.FileAnswer) error {
 	}
 	return c.repeatCall(ctx, r, new(struct{}))
 }
+
+// Kept asks once which folders of ended attempts a personal site can remove.
+func (c *Client) Kept(ctx context.Context, kept siteapi.KeptRequest) (answer siteapi.KeptResponse, _ error) {
+	r, err := jsonRequest(siteapi.KeptPath, kept, smallTimeout)
+	if err != nil {
+		return answer, err
+	}
+	err = c.call(ctx, r, &answer)
+	return answer, err
+}

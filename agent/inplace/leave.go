@@ -1,112 +1,135 @@
 package inplace
 
 import (
-	"cmp"
+	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 )
 
-const replaced = definition.ReservedDir + "-replaced"
-
-// Folder is where a job leaves its outputs.
+// Folder is where a job leaves its outputs. For a row, it implements delivery.Row.
 type Folder struct {
 	Dir, Job string
 	Sweep    string // of a row, whose folder belongs to its job alone
-	Replaced string // the folder to which Begin or Put have moved earlier files, or ""
+}
+
+// Output is a file or an empty directory of a job.
+type Output struct {
+	Name     string // below the Folder
+	Original string // absolute; empty for a directory
+	Size     int64
+	Modified time.Time
 }
 
 // Check makes the folder, and fails if the job could not leave anything there.
 func (f *Folder) Check() error {
-	if err := cmp.Or(os.MkdirAll(f.Dir, 0o777), unix.Access(f.Dir, unix.W_OK)); err != nil {
+	if err := os.MkdirAll(f.Dir, 0o777); err != nil {
 		return err
 	}
-	content, err := os.ReadDir(f.Dir)
-	if f.Sweep != "" && len(content) > 0 && f.markedJob() == "" {
-		return errors.New("it exists, and has no results of this sweep; choose another folder with -d")
+	if err := unix.Access(f.Dir, unix.W_OK); err != nil {
+		return err
 	}
-	return err
+	if f.Sweep != "" && f.markedJob() == "" {
+		return delivery.CheckUnused(f.Dir)
+	}
+	return nil
 }
 
 func (f *Folder) markedJob() string {
 	text, _ := os.ReadFile(filepath.Join(f.Dir, definition.RowMark))
-	if job, isOwn := strings.CutSuffix(string(text), " "+f.Sweep+"\n"); isOwn && filepath.IsLocal(job) {
+	if job, isOwn := strings.CutSuffix(string(text), " "+f.Sweep+"\n"); isOwn {
 		return job
 	}
 	return ""
 }
 
-// Begin moves the files of a row's earlier job away, which would pass for results of this one.
-func (f *Folder) Begin() error {
-	if err := f.Check(); err != nil || f.Sweep == "" {
-		return err
+func (f *Folder) mark(job string) error {
+	return atomicfile.Write(filepath.Join(f.Dir, definition.RowMark), []byte(job+" "+f.Sweep+"\n"), 0o644)
+}
+
+// Begin implements delivery.Row. The folder never counts as delivered: a job can have several attempts.
+func (f *Folder) Begin() (isDelivered bool, _ error) {
+	if err := f.Check(); err != nil {
+		return false, err
 	}
-	if earlier := f.markedJob(); earlier != "" && earlier != f.Job {
-		f.Replaced = filepath.Join(filepath.Dir(f.Dir), replaced)
-		if err := cmp.Or(move(f.Dir, filepath.Join(f.Replaced, earlier)), f.Check()); err != nil {
-			return err
+	return false, f.mark("unfinished")
+}
+
+// Finish implements delivery.Row.
+func (f *Folder) Finish() error { return f.mark(f.Job) }
+
+// Delivery returns the delivery of outputs into the folder. The originals stay, so that an agent can repeat it after a
+// restart.
+func (f *Folder) Delivery(ctx context.Context, outputs []Output) *delivery.Delivery {
+	d := &delivery.Delivery{Job: f.Job, Dir: f.Dir, Durable: true}
+	if f.Sweep != "" {
+		d.Row = f
+	}
+
+	originals := map[*delivery.File]string{}
+	for _, o := range outputs {
+		path := filepath.Join(f.Dir, o.Name)
+		if o.Original == "" {
+			d.Folders = append(d.Folders, path)
+			continue
 		}
+		hash := sync.OnceValue(func() string { return delivery.Hash(ctx, o.Original) })
+		file := &delivery.File{Path: path, Size: o.Size, Modified: o.Modified, SHA256: hash}
+		d.Files = append(d.Files, file)
+		originals[file] = o.Original
 	}
-	return atomicfile.Write(filepath.Join(f.Dir, definition.RowMark), []byte(f.Job+" "+f.Sweep+"\n"), 0o644)
-}
 
-func move(from, to string) error {
-	return cmp.Or(os.MkdirAll(filepath.Dir(to), 0o777), os.Rename(from, to))
-}
-
-// keepEarlier moves away a file that an output is about to replace.
-func (f *Folder) keepEarlier(name string) error {
-	if info, _ := os.Lstat(filepath.Join(f.Dir, name)); info == nil || info.IsDir() || f.Sweep != "" {
+	d.Fetch = func(_ string, files []*delivery.File) error {
+		for _, file := range files {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if err := stage(originals[file], file.Staged); err != nil {
+				return err
+			}
+		}
 		return nil
 	}
-	f.Replaced = filepath.Join(f.Dir, replaced, f.Job)
-	if _, err := os.Lstat(filepath.Join(f.Replaced, name)); err == nil { // before a restart of the agent
-		return nil
-	}
-	return move(filepath.Join(f.Dir, name), filepath.Join(f.Replaced, name))
+	return d
 }
 
-// Put makes a file appear in one step. The original stays, so that a restart of the agent can repeat all.
-func (f *Folder) Put(from *os.File, original, name string) error {
-	to := filepath.Join(f.Dir, name)
-	part := filepath.Join(filepath.Dir(to), definition.ReservedDir+"-"+f.Job+".part")
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(to), 0o777), os.RemoveAll(part)); err != nil {
+func stage(original, staged string) error {
+	if err := os.RemoveAll(staged); err != nil {
 		return err
 	}
-	defer os.Remove(part)
-	if !mayLink(original, filepath.Dir(to)) || os.Link(original, part) != nil {
-		if err := copyTo(part, from); err != nil {
-			return err
-		}
+	if mayLink(original, filepath.Dir(staged)) && os.Link(original, staged) == nil {
+		return nil
 	}
-	if err := f.keepEarlier(name); err != nil {
+
+	from, err := os.Open(original)
+	if err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(part, to), atomicfile.SyncDir(filepath.Dir(to)))
+	defer from.Close()
+	info, err := from.Stat()
+	if err != nil {
+		return err
+	}
+	to, err := os.OpenFile(staged, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666|info.Mode()&0o111)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	return errors.Join(err, to.Sync(), to.Close())
 }
 
 // mayLink reports whether a file has the group that it would get in a folder, and is not private to its job.
 func mayLink(file, dir string) bool {
 	var a, b unix.Stat_t
 	return unix.Lstat(file, &a) == nil && unix.Stat(dir, &b) == nil && a.Gid == b.Gid && a.Mode&0o040 != 0
-}
-
-func copyTo(path string, from *os.File) error {
-	info, err := from.Stat()
-	if err != nil {
-		return err
-	}
-	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666|info.Mode()&0o111)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, from)
-	return cmp.Or(err, to.Sync(), to.Close())
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"consort/agent"
+	"consort/agent/attempt"
 	"consort/agent/doctor"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
@@ -111,7 +112,7 @@ func (f Folder) start(ctx context.Context, state string) (on string, isNew bool,
 	return "", false, fmt.Errorf("the agent has not started; the end of %s:\n%s", f.log(), log[max(0, len(log)-600):])
 }
 
-// Remove ends the agent, and deletes its service and all its files.
+// Remove ends the agent, and deletes its service and all its files, except undelivered files of jobs.
 func (f Folder) Remove(ctx context.Context, out io.Writer) error {
 	_ = login.Adopt(ctx) // only scrontab may need its PATH
 	f.endRestart(ctx, out)
@@ -126,10 +127,28 @@ func (f Folder) Remove(ctx context.Context, out io.Writer) error {
 		}
 	}
 	if large := f.setting(largeFile); strings.HasPrefix(filepath.Base(large), largePrefix) {
+		if err := f.rescueFiles(large, out); err != nil {
+			return err
+		}
 		if err := jobfile.RemoveAll(large, large); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		fmt.Fprintln(out, "Removed", large)
 	}
 	return nil // NFS keeps a program while it runs, so the caller deletes the folder
+}
+
+// rescueFiles moves the undelivered files of jobs out of the large folder.
+func (f Folder) rescueFiles(large string, out io.Writer) error {
+	parent := filepath.Dir(large)
+	if parent == string(f) {
+		parent = filepath.Dir(parent)
+	}
+	to := filepath.Join(parent, "undelivered-"+filepath.Base(large))
+
+	count, err := attempt.Rescue(filepath.Join(large, "jobs"), to)
+	if count > 0 {
+		fmt.Fprintf(out, "Some jobs have files that were not delivered. They are now in %s; delete it when you are done.\n", to)
+	}
+	return err
 }

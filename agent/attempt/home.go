@@ -1,0 +1,169 @@
+package attempt
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/agent/jobfile"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// This file collects what a script has saved in its temporary home directory; see siteapi.HomeArchive.
+
+func isHomeArchive(f sentFile) bool { return f.Output == "" && f.Path == siteapi.HomePath }
+
+// withHomeArchive adds the archive to the outputs, if the script has saved anything. A problem does not fail the job.
+func (a *Attempt) withHomeArchive(ctx context.Context, outputs []sentFile) []sentFile {
+	home, err := jobfile.OpenFolder(string(a.dir), a.dir.home())
+	if err != nil { // the script has removed it
+		return outputs
+	}
+	defer home.Close()
+
+	paths, bytes, err := savedFiles(home)
+	if err == nil && len(paths) == 0 {
+		return outputs
+	}
+
+	archive := sentFile{ManifestFile: siteapi.ManifestFile{Path: siteapi.HomePath, Size: bytes}}
+	if err == nil {
+		archive.Size, err = a.packHome(ctx, home, paths, append(outputs, archive))
+	}
+	if err == nil {
+		err = a.checkOutputLimits(append(outputs, archive))
+	}
+	if err != nil {
+		a.noteLostHome(ctx, err)
+		return outputs
+	}
+
+	archive.Home = &siteapi.HomeArchive{Files: int64(len(paths)), Paths: paths[:min(len(paths), siteapi.MaxHomePaths)]}
+	return append(outputs, archive)
+}
+
+func (a *Attempt) noteLostHome(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	if withPath, found := errors.AsType[*fs.PathError](err); found { // all readers of the job see the note
+		err = withPath.Err
+	}
+	a.leaveBehind()
+	a.notef("the files that the script has saved in its temporary home directory are not stored: %v", err)
+}
+
+// savedFiles returns the regular files of a home directory without caches, hidden ones last.
+func savedFiles(home *os.Root) (paths []string, bytes int64, _ error) {
+	var hidden []string
+	err := fs.WalkDir(jobfile.FS(home), ".", func(p string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if e.IsDir() && isCache(home, p) {
+			return fs.SkipDir
+		}
+		info, err := e.Info()
+		if err != nil {
+			return err
+		}
+		if e.Type() != fs.ModeSymlink && info.Mode()&0o400 == 0 {
+			_ = home.Chmod(p, 0o700) // otherwise reading it fails
+		}
+
+		switch {
+		case !e.Type().IsRegular():
+			return nil
+		case len(paths)+len(hidden) == definition.MaxOutputFiles:
+			return definition.ErrTooManyOutputs
+		case strings.HasPrefix(p, "."):
+			hidden = append(hidden, p)
+		default:
+			paths = append(paths, p)
+		}
+		bytes += info.Size()
+		return nil
+	})
+	return slices.Concat(paths, hidden), bytes, err
+}
+
+// caches matches the hidden directories in which programs keep what they can download or compile again.
+var caches = regexp.MustCompile(`(?i)^\.(.*[/._-])?caches?$|(^|/)__pycache__$|` +
+	`^\.(nv|npm|theano|pytensor|local/lib|(conda|mamba)/pkgs|casa/data|julia/(artifacts|compiled|packages|registries))$`)
+
+func isCache(home *os.Root, dir string) bool {
+	_, err := home.Lstat(path.Join(dir, "CACHEDIR.TAG"))
+	return err == nil && dir != "." || caches.MatchString(dir)
+}
+
+// packHome writes the archive, and returns its size. expected are all outputs with an estimate for the archive.
+func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, expected []sentFile) (int64, error) {
+	if !a.lease.TakesFiles {
+		return 0, errors.New("that needs coordinators with feature level 13")
+	}
+	if err := a.checkOutputLimits(expected); err != nil {
+		return 0, err
+	}
+
+	name := filepath.Join(a.work(), siteapi.HomePath)
+	if err := a.dir.remove(name); err != nil {
+		return 0, err
+	}
+	f, err := jobfile.Create(string(a.dir), name, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+
+	archive := tar.NewWriter(f)
+	for _, p := range paths {
+		if err := context.Cause(ctx); err != nil {
+			return 0, err
+		}
+		if err := addToArchive(archive, home, p); err != nil {
+			return 0, err
+		}
+	}
+	if err := archive.Close(); err != nil {
+		return 0, err
+	}
+	if err := f.Sync(); err != nil {
+		return 0, err
+	}
+	return f.Seek(0, io.SeekCurrent)
+}
+
+func addToArchive(archive *tar.Writer, home *os.Root, p string) error {
+	f, info, err := jobfile.OpenIn(home, p)
+	if err != nil {
+		return jobfile.ErrIrregular
+	}
+	defer f.Close()
+
+	header := &tar.Header{Name: p, Size: info.Size(), Mode: 0o600, ModTime: info.ModTime(), Format: tar.FormatPAX}
+	if err := archive.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err = io.CopyN(archive, f, info.Size())
+	return err
+}
+
+// cutHomeArchive takes the archive out of the sealed outputs.
+func cutHomeArchive(sealed []sentFile) ([]sentFile, *siteapi.HomeArchive) {
+	i := slices.IndexFunc(sealed, isHomeArchive)
+	if i < 0 || sealed[i].Home == nil {
+		return sealed, nil
+	}
+	f := sealed[i]
+	home := &siteapi.HomeArchive{SHA256: f.SHA256, Size: f.Size, Proof: f.Proof, Files: f.Home.Files, Paths: f.Home.Paths}
+	return slices.Delete(slices.Clone(sealed), i, i+1), home
+}

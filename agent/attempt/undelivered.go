@@ -1,0 +1,130 @@
+package attempt
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"consort/agent/batch"
+	"consort/agent/environment"
+	"consort/agent/jobfile"
+	"consort/agent/journal"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// This file decides whether the folder of an ended attempt has the only copy of a file; see package kept.
+
+// initialFiles returns siteapi.Facts.Files for an attempt that is prepared.
+func (a *Attempt) initialFiles(d *definition.Definition) *siteapi.AttemptFiles {
+	switch {
+	case ids.IsPersonal(a.rt.Site):
+		return &siteapi.AttemptFiles{KeptIn: a.work()}
+	case d.Script != nil:
+		return new(siteapi.AttemptFiles)
+	}
+	return nil
+}
+
+// leaveBehind records that the outputs lack a file that the code has written. The next save writes that to the journal.
+func (a *Attempt) leaveBehind() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.LeftBehind = true
+}
+
+// checkLeftOut calls leaveBehind if a path that is not delivered has content, unlike a link or a pipe.
+func (a *Attempt) checkLeftOut(work fs.FS, matches []definition.Match, missing error) {
+	if errors.Is(missing, definition.ErrTooManyOutputs) {
+		a.leaveBehind()
+	}
+	for _, m := range matches {
+		for _, l := range m.LeftOut {
+			info, err := fs.Lstat(work, l.Path)
+			if err != nil || info.IsDir() || info.Mode().IsRegular() {
+				a.leaveBehind()
+				return
+			}
+		}
+	}
+}
+
+// finalFacts returns the facts for the last message, which has a manifest. The next save writes them to the journal.
+func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
+	facts := a.facts()
+	if facts.Files == nil && sent.home == nil && !ids.IsPersonal(a.rt.Site) {
+		return facts
+	}
+
+	a.mu.Lock()
+	files := &siteapi.AttemptFiles{AllSent: sent.isWhole && !a.data.LeftBehind, Home: sent.home}
+	a.mu.Unlock()
+	hasNothingToLose := files.AllSent && (sent.parts == 0 || sent.isCheckpoint)
+	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.dir.hasStarted() {
+		files.KeptIn = a.work()
+	}
+	if files.KeptIn != "" && !files.AllSent && !a.lease.TakesFiles { // otherwise the coordinators say it, with a date
+		a.notef("files that were not delivered stay at the site, in %s", files.KeptIn)
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Facts.Files = files
+	return a.data.Facts
+}
+
+// hasStarted reports whether the code may have written files.
+func (dir folder) hasStarted() bool {
+	_, _ = jobfile.Refresh(dir.meta()) // NFS also remembers that a file is absent
+	_, err := jobfile.Refresh(dir.metaFile(batch.StartedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	_, err = os.Lstat(dir.metaFile(stdoutFile)) // the agent also creates the marker, to block a start
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// releaseFolder deletes the attempt's folder, unless a personal site must keep it.
+func (a *Attempt) releaseFolder() error {
+	if a.rt.Kept == nil || a.rt.Keep || !a.dir.hasStarted() {
+		return a.removeFolder()
+	}
+
+	files := a.facts().Files
+	allSent := files != nil && files.AllSent
+	if allSent && files.KeptIn == "" {
+		return a.removeFolder()
+	}
+	if files == nil && a.stage() == journal.Committed { // an older agent has sent the results
+		allSent = true
+	}
+
+	// Even after a commit, only the coordinators know that they have the files: they may come from a backup by now.
+	environment.Release(string(a.dir))
+	return a.rt.Kept.Keep(string(a.dir), a.Ref(), allSent)
+}
+
+// Rescue moves the folders of all attempts that may have undelivered files out of a work folder that is about to be
+// removed. It returns their number.
+func Rescue(work, to string) (count int, _ error) {
+	entries, err := os.ReadDir(work)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	for _, e := range entries {
+		dir := folder(filepath.Join(work, e.Name()))
+		if _, isAttempt := parseDirName(e.Name()); !isAttempt || !dir.hasStarted() {
+			continue
+		}
+		if err := os.MkdirAll(to, 0o700); err != nil {
+			return count, err
+		}
+		if err := os.Rename(string(dir), filepath.Join(to, e.Name())); err != nil {
+			return count, err
+		}
+		count++
+	}
+	return count, nil
+}

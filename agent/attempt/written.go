@@ -1,0 +1,150 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/script"
+)
+
+// matchWritten is matchOutputs. For a script, it finds all that the script has written, and nothing else.
+func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all []sentFile, missing, err error) {
+	d := b.Definition
+	if d.Script == nil {
+		return a.matchOutputs(d)
+	}
+
+	a.copyLogs(d)
+	a.collectAbove()
+	folder, _, err := a.scriptFolder(ctx, b)
+	if err != nil {
+		return nil, nil, err
+	}
+	var unchanged []string
+	err = a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
+		unchanged = a.unchanged(ctx, work.FS, folder, d.Script.Directory)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if ctx.Err() != nil {
+		return nil, nil, context.Cause(ctx)
+	}
+
+	if all, missing, err = a.matchOutputs(d, unchanged...); err != nil {
+		return nil, nil, err
+	}
+	all = a.leaveAtSite(ctx, d, all)
+	if d.Reproduction == nil {
+		all = a.withHomeArchive(ctx, all)
+	}
+	return all, missing, context.Cause(ctx)
+}
+
+// unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed. A dataset with any change is
+// a result as a whole: only then is it complete in another directory, and only then can its old files be told apart.
+func (a *Attempt) unchanged(ctx context.Context, work fs.FS, folder script.Folder, directory string) (paths []string) {
+	a.mu.Lock()
+	placed := a.data.InputTime
+	a.mu.Unlock()
+
+	var removed []string
+	for _, f := range folder {
+		switch info, err := fs.Lstat(work, strings.TrimSuffix(f.Path, "/")); {
+		case filelist.IsFolder(f.Path):
+			paths = append(paths, f.Path)
+		case errors.Is(err, fs.ErrNotExist):
+			removed = append(removed, f.Path)
+		case err == nil && info.Mode().IsRegular() && isUnwritten(ctx, work, f, placed):
+			paths = append(paths, f.Path)
+		}
+	}
+
+	changed := changedDatasets(work, folder, directory, paths, removed)
+	isInChanged := func(p string) bool { return datasetOf(p, changed) != "" }
+	var quoted []string
+	for _, p := range slices.DeleteFunc(removed, isInChanged) {
+		quoted = append(quoted, strconv.Quote(script.ResultPath(directory, p)))
+	}
+	a.noteList("the script has removed or renamed files, which stay in your folder", quoted, "")
+	return slices.DeleteFunc(paths, isInChanged)
+}
+
+// changedDatasets returns the datasets of a folder that still exist, and in which a file was written or removed.
+func changedDatasets(work fs.FS, folder script.Folder, directory string, unchanged, removed []string) map[string]bool {
+	isLeft := map[string]bool{}
+	for _, f := range folder {
+		isLeft[f.Path] = true
+	}
+	for _, p := range removed {
+		delete(isLeft, p)
+	}
+	datasets := map[string]bool{}
+	for p := range isLeft {
+		dir := path.Dir(p)
+		if !script.IsFrame(directory, dir) && delivery.IsDataset(func(name string) bool { return isLeft[dir+"/"+name] }) {
+			datasets[dir] = true
+		}
+	}
+
+	changed := map[string]bool{}
+	for _, p := range removed {
+		changed[datasetOf(p, datasets)] = true
+	}
+	isUnchanged := map[string]bool{}
+	for _, p := range unchanged {
+		isUnchanged[p] = true
+	}
+	for dir := range datasets {
+		if datasetOf(dir, datasets) == "" && hasWrittenFile(work, dir, isUnchanged) {
+			changed[dir] = true
+		}
+	}
+	return changed
+}
+
+// datasetOf returns the outermost of some directories that has a path, or "".
+func datasetOf(p string, datasets map[string]bool) string {
+	for i, c := range p {
+		if c == '/' && datasets[p[:i]] {
+			return p[:i]
+		}
+	}
+	return ""
+}
+
+func hasWrittenFile(work fs.FS, dir string, isUnchanged map[string]bool) (found bool) {
+	_ = fs.WalkDir(work, dir, func(p string, e fs.DirEntry, err error) error { // matchOutputs names what is unreadable
+		if err == nil && !e.IsDir() && !isUnchanged[p] && e.Name() != delivery.TableLock {
+			found = true
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
+}
+
+// isUnwritten compares the time, because a file that was written with the same content is a result. It also compares
+// the content, because programs can set times. Only an open file has a current time on NFS.
+func isUnwritten(ctx context.Context, work fs.FS, f script.File, placed time.Time) bool {
+	file, err := work.Open(f.Path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	return err == nil && (placed.IsZero() || info.ModTime().Before(placed.Add(-writtenGap))) &&
+		staging.CopyVerified(ctx, io.Discard, file.(*os.File), f.SHA256) == nil
+}
