@@ -104,6 +104,7 @@ soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader
 	CONSORT_REQUIRE_ALL=1 $(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
 soak-model:
 	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300
+	$(SOAK) -v=false -run TestNoContentIsLost ./cmd/consort/cli/ownscript -seed $(SEED) -histories 3000
 soak-kills:
 	$(SOAK) -v=false -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
 soak-race:
@@ -136,7 +137,7 @@ soak-nfs:
 soak-sites:
 	$(SOAKWORLD) -run 'TestSlurms|TestCutUpload|TestRebound'
 
-mutants: $(TESTRUN) ## thirteen deliberate mistakes, each of which a test must catch; needs root
+mutants: $(TESTRUN) ## deliberate mistakes, each of which a test must catch; needs root
 	$(TESTRUN) scripts/mutants/run $(ARGS)
 
 vet:

@@ -22,6 +22,7 @@ func (a *App) jobCommand() *cobra.Command {
 		a.resultsListCommand(), a.resultsGetCommand())
 	children := []*cobra.Command{
 		a.submitCommand(), a.jobListCommand(), a.jobGetCommand(), a.waitCommand(), a.logsCommand(), results,
+		a.jobHomeCommand(),
 		a.jobRunCommand(), a.jobAbortCommand(), a.jobDeleteCommand(), a.jobNotifyCommand(),
 		a.jobShareCommand(), a.jobKeepCommand(), a.jobPriorityCommand(), a.jobFirstCommand(), a.jobWhyCommand(),
 	}

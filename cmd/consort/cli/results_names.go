@@ -9,13 +9,11 @@ import (
 	"strings"
 	"sync"
 	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/text/cases"
-)
 
-// maxLocalName is the length of a name that file systems allow, in bytes.
-const maxLocalName = 255
+	"consort/shared/filelist"
+)
 
 // localNames chooses the paths of downloaded files. A name changes only if the disk cannot have it, or if it is taken.
 // Equal calls in the same order give equal paths, so an interrupted download finds its files again.
@@ -56,9 +54,9 @@ func (n *localNames) folder(parent, relative string) string {
 // add returns the local path of a new file or folder directly in parent.
 func (n *localNames) add(parent, name string) string {
 	allowed, why := n.system.possibleName(allowedName(name)), "that name is not possible here"
-	local := path.Join(parent, withSuffix(allowed, ""))
+	local := path.Join(parent, filelist.WithSuffix(allowed, ""))
 	for number := 2; !n.take(local); number++ {
-		local, why = path.Join(parent, withSuffix(allowed, "-"+strconv.Itoa(number))), "that name is taken"
+		local, why = path.Join(parent, filelist.WithSuffix(allowed, "-"+strconv.Itoa(number))), "that name is taken"
 	}
 
 	if path.Base(local) != name {
@@ -89,20 +87,6 @@ func allowedName(name string) string {
 		}
 		return r
 	}, name)
-}
-
-// withSuffix puts a suffix before the ending of a name, and shortens the name if it is too long.
-func withSuffix(name, suffix string) string {
-	ending := path.Ext(name)
-	if ending == name || len(ending) > maxLocalName/2 {
-		ending = ""
-	}
-	stem := strings.TrimSuffix(name, ending)
-	for len(stem)+len(suffix)+len(ending) > maxLocalName {
-		_, size := utf8.DecodeLastRuneInString(stem)
-		stem = stem[:len(stem)-size]
-	}
-	return stem + suffix + ending
 }
 
 // ignoresCase reports whether names that differ only in case are the same file in a folder, as on many network disks.

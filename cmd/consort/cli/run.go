@@ -38,6 +38,8 @@ type scriptRun struct {
 	project *solve.Project
 	job     userapi.Submission // its resources and settings
 	again   bool
+	holder  string // under which the server keeps the uploaded files
+	hasSent bool
 }
 
 const runHelp = `Run a script as it is, but at a site. Options of this command come before the script; all after it belongs to the
@@ -48,7 +50,8 @@ arguments name. Only what the server lacks is sent. Its packages are those of it
 requirements.txt. An argument consort:JOB/RESULT or sweep:NAME/RESULT becomes the path of that result.
 
 You see its log, and then get its new and changed files, also after a failure. A file that you have edited meanwhile is
-kept. Hidden files and code come back only with --fetch. Ctrl-C asks whether to abort the job.
+kept, and other files that would be lost move to .consort-replaced. Hidden files, code and files outside the project come
+back only with --fetch. Ctrl-C asks whether to abort the job.
 
 With --name and --each or --rows, it is a sweep: {NAME} in an argument is the value of a row. "consort sweep submit
 --help" explains the values. Each row gets a folder below NAME or -d, and its values.json goes into the table. The same
@@ -151,7 +154,10 @@ func (r *scriptRun) checkFlags() error {
 }
 
 func (r *scriptRun) run(ctx context.Context) (err error) {
-	if err := cmp.Or(r.checkFlags(), r.readSettings()); err != nil {
+	if err := r.checkFlags(); err != nil {
+		return err
+	}
+	if err := r.readSettings(); err != nil {
 		return err
 	}
 	if r.c, err = r.client(); err != nil {
@@ -169,10 +175,15 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer r.watchOwnSites(ctx)()
+	start := r.runJob
 	if r.asked.Sweep != "" {
-		return r.runSweep(ctx)
+		start = r.runSweep
 	}
-	return r.runJob(ctx)
+	for {
+		if err := start(ctx); !errors.Is(err, errFewerFiles) {
+			return err
+		}
+	}
 }
 
 func (r *scriptRun) readSettings() (err error) {
@@ -183,7 +194,10 @@ func (r *scriptRun) readSettings() (err error) {
 		}
 	}
 	r.job.Settings, err = readSettingFlags(r.cmd)
-	return cmp.Or(err, addParameters(r.cmd, r.flags.parameters, &r.job))
+	if err != nil {
+		return err
+	}
+	return addParameters(r.cmd, r.flags.parameters, &r.job)
 }
 
 func (r *scriptRun) readScript(ctx context.Context) (err error) {
@@ -215,7 +229,10 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 		}
 	}
 	asked.Dir, err = os.Getwd()
-	if err := cmp.Or(err, r.readRows(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := r.readRows(ctx); err != nil {
 		return err
 	}
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -22,6 +23,8 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
+	"consort/shared/errno"
+	"consort/shared/shellword"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -46,7 +49,7 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if err != nil || r.flags.dryRun {
 		return err
 	}
-	if err := r.saveOrigin(made.ID); err != nil {
+	if err := r.saveOrigin(made.ID, &r.script.Origin); err != nil {
 		r.notify("Warning: --attach will not work for this job: %v", err)
 	}
 	if r.warnAboutJob(&made); r.flags.reuse {
@@ -84,6 +87,9 @@ func (r *scriptRun) grantText(j *userapi.Job) string {
 }
 
 func adviseAttaching(err error, id string) error {
+	if errno.IsDiskFull(err) { // the usual advice, to repeat the command, would compute the job again
+		return &advice{errors.New(err.Error()), "Free some disk space, and get the job's files with: consort run --attach " + id}
+	}
 	return &advice{err, "Get its log and its files with: consort run --attach " + id}
 }
 
@@ -92,7 +98,7 @@ func (r *scriptRun) originFile(job string) string {
 }
 
 // saveOrigin also removes the notes of jobs that have long been forgotten.
-func (r *scriptRun) saveOrigin(job string) error {
+func (r *scriptRun) saveOrigin(job string, origin *ownscript.Origin) error {
 	const life = 400 * 24 * time.Hour
 	dir := filepath.Dir(r.originFile(job))
 	notes, _ := os.ReadDir(dir) // ids sort by time
@@ -101,8 +107,11 @@ func (r *scriptRun) saveOrigin(job string) error {
 			break
 		}
 	}
-	text, err := json.Marshal(r.script.Origin)
-	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
+	text, err := json.Marshal(origin)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	return atomicfile.Write(r.originFile(job), text, 0o600)
@@ -119,6 +128,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 			"Get its files with: consort job results get " + job.ID + " -d FOLDER"}
 	}
 	r.account.AsWritten = origin.AsWritten
+	origin.OnlyAsked = origin.IsDelivered && r.asked.Fetch != nil && r.asked.Results == ""
 	origin.Fetch = append(origin.Fetch, r.asked.Fetch...)
 	if r.asked.Results != "" {
 		origin.Results, err = filepath.Abs(r.asked.Results)
@@ -143,7 +153,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 				return err
 			}
 			r.notify("Waiting for the files that it has left.")
-			return r.copyLog(ctx, r.c, id, "stderr", logFlags{follow: true}, io.Discard) // it ends with the attempt
+			return r.awaitFiles(ctx, id)
 		})
 		defer stop()
 	}
@@ -153,18 +163,47 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	back := &scriptFiles{scriptRun: r, origin: origin, said: map[string][]string{}}
 	if err == nil {
 		r.warnAll(warningsOf(job))
-		_, err = back.fetch(ctx, job, origin.Results, nil)
+		err = back.fetch(ctx, job, origin.Results)
 	}
-	if back.report("consort run --attach " + id + " --fetch PATTERN"); err != nil {
+	back.report()
+	if err != nil {
 		return adviseAttaching(err, id)
 	}
-	if uws.Phase(job.Phase).Final() && !back.hasLeftFiles && r.attach == "" {
+
+	switch {
+	case len(back.withheld) > 0:
+		r.adviseFetching(job, origin, back.withheld)
+	case uws.Phase(job.Phase).Final() && r.attach == "":
 		_ = os.Remove(r.originFile(id)) // or saveOrigin does it later
 	}
 	if r.output == jsonFormat {
-		err = r.printJSON(job)
+		if err := r.printJSON(job); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, endOfScript(job))
+	return endOfScript(job)
+}
+
+// adviseFetching prints the command that delivers the withheld files of a job.
+func (r *scriptRun) adviseFetching(job *userapi.Job, origin *ownscript.Origin, withheld []ownscript.Withheld) {
+	line := "consort run --attach " + job.ID + " " + ownscript.FetchOptions(withheld)
+	if r.attach != "" && r.asked.Results != "" {
+		line += " -d " + shellword.Quote(r.asked.Results)
+	} else {
+		origin.IsDelivered = true
+		_ = r.saveOrigin(job.ID, origin) // otherwise that command also delivers the other files again
+	}
+
+	until := "the job is deleted"
+	if !job.Destruction.IsZero() {
+		until = job.Destruction.Format(time.DateOnly)
+	}
+	r.notifyLine("The server keeps these files until %s. Download them with: %s", until, line)
+}
+
+// awaitFiles waits until the site has sent what an aborted job has left.
+func (r *scriptRun) awaitFiles(ctx context.Context, job string) error {
+	return r.copyLog(ctx, r.c, job, "stderr", logFlags{follow: true}, io.Discard) // it ends with the attempt
 }
 
 // offerAbort is called after a signal. If the user wants the abort, it returns a context that the next Ctrl-C ends.
@@ -182,8 +221,8 @@ func (r *scriptRun) offerAbort(
 
 // follow says what a job waits for, and copies its logs until it has ended or is HELD.
 func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	var logs errgroup.Group
 	var hasEnded atomic.Bool
 	startLogs := sync.OnceFunc(func() {
@@ -193,7 +232,13 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
 			}
 			f := logFlags{follow: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
 			out, closeOut := forRawBytes(to)
-			logs.Go(func() error { return errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut()) })
+			logs.Go(func() error {
+				err := errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut())
+				if _, isLocal := errors.AsType[*fs.PathError](err); isLocal {
+					cancel(err)
+				}
+				return err
+			})
 		}
 	})
 
@@ -212,7 +257,8 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
 		}
 	}})
 	if hasEnded.Store(true); err != nil || !doc.Phase.Final() || doc.Phase == uws.Archived {
-		cancel()
+		err = cmp.Or(context.Cause(ctx), err)
+		cancel(nil)
 		_ = logs.Wait() // they have been stopped
 		return err
 	}

@@ -35,7 +35,12 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
-	if back.report("--fetch PATTERN"); err == nil && r.output == jsonFormat {
+	back.report()
+	if len(back.withheld) > 0 {
+		r.notifyLine("The server keeps these files until their jobs expire. To download them, repeat the command with: %s",
+			ownscript.FetchOptions(back.withheld))
+	}
+	if err == nil && r.output == jsonFormat {
 		err = r.printJSON(change)
 	}
 	if err != nil {
@@ -76,6 +81,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 
 	folders := newLocalNames(root, f.system, func(message string) { f.notify("%s", safeLine(message)) })
 	ends := make([]error, len(rows))
+	isOfRow := map[string]bool{}
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(parallelCompares)
 	for i, row := range rows {
@@ -83,52 +89,81 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 			row.Name = "_" + row.Name
 		}
 		dir := filepath.Join(f.origin.Results, folders.add("", row.Name))
-		work.Go(func() (err error) {
-			job := &userapi.Job{ID: row.Job, Phase: row.Phase, Reason: row.Reason}
-			known := ownscript.ReadRowFolder(dir)
-			isFetched := known.IsWhole(dir, row.Job) && (f.origin.Fetch == nil || row.Expired)
-			if row.Job != "" && !row.Expired && (!isFetched || row.Phase != string(uws.Completed)) {
-				job, err = f.c.Job(ctx, row.Job)
+		isOfRow[dir] = true
+		work.Go(func() error {
+			job, err := f.fetchRow(ctx, row, dir)
+			if err == nil {
+				ends[i] = endOfScript(job)
 			}
-			if ends[i] = endOfScript(job); err != nil || isFetched {
-				return err
-			}
-			return f.fetchRow(ctx, job, dir, known, row.Expired)
+			return err
 		})
 	}
+	f.nameOtherRows(isOfRow)
 	return ends, work.Wait()
 }
 
-// fetchRow also removes the files of the row's earlier job, which would pass for results of this one.
-func (f *scriptFiles) fetchRow(ctx context.Context, job *userapi.Job, dir string, known ownscript.RowFolder, isExpired bool) error {
-	if isExpired {
-		f.say("Warning: the files of these rows have expired", dir)
-		return nil
-	}
-	if content, _ := os.ReadDir(dir); known.Sweep != f.asked.Sweep && len(content) > 0 {
-		return fmt.Errorf("%s exists, and has no results of this sweep; choose another folder with -d", f.origin.Shown(dir))
-	}
-	if known.Sweep == "" {
-		if err := (ownscript.RowFolder{Sweep: f.asked.Sweep}).Save(dir); err != nil {
-			return err
+const earlierRows = "Warning: these folders have the files of earlier jobs, which are no results of this sweep"
+
+// nameOtherRows reports the folders of an earlier sweep for which this sweep has no row.
+func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
+	entries, _ := os.ReadDir(f.origin.Results) // the delivery reports an error
+	for _, e := range entries {
+		dir := filepath.Join(f.origin.Results, e.Name())
+		if !isOfRow[dir] && ownscript.ReadRowFolder(dir).Sweep != "" {
+			f.say(earlierRows, dir)
 		}
 	}
+}
+
+// fetchRow delivers the files of a row unless its folder has them, and returns its job.
+func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir string) (*userapi.Job, error) {
+	job := &userapi.Job{ID: row.Job, Phase: row.Phase, Reason: row.Reason}
+	known := ownscript.ReadRowFolder(dir)
+	isFetched := known.IsWhole(dir, row.Job)
+	if row.Job == "" || row.Expired {
+		if row.Expired && !isFetched {
+			f.say("Warning: the files of these rows have expired", dir)
+		}
+		if known.Sweep != "" && known.Job != row.Job {
+			f.say(earlierRows, dir)
+		}
+		return job, nil
+	}
+	isDone := isFetched && f.origin.Fetch == nil
+	if isDone && row.Phase == string(uws.Completed) {
+		return job, nil
+	}
+
+	if row.Phase == string(uws.Aborted) && !isFetched {
+		if err := f.awaitFiles(ctx, row.Job); err != nil {
+			return nil, err
+		}
+	}
+	job, err := f.c.Job(ctx, row.Job)
+	if err != nil || isDone {
+		return job, err
+	}
+
+	f.sayNotes(job, dir)
+	if !uws.Phase(job.Phase).Final() { // the folder must not pass for complete
+		if known.Sweep != "" {
+			f.say(earlierRows, dir)
+		}
+		return job, nil
+	}
+	return job, f.fetch(ctx, job, dir)
+}
+
+// sayNotes reports the notes of a row. Many notes name their job, so only the first ones are shown.
+func (f *scriptFiles) sayNotes(job *userapi.Job, dir string) {
+	const mostTopics = 20
 	for _, note := range warningsOf(job) {
-		f.say("Warning: "+safeLine(note)+"; rows", dir)
-	}
-	files, err := f.fetch(ctx, job, dir, known.Files)
-	for p, sum := range known.Files {
-		switch local := filepath.Join(dir, p); {
-		case err != nil || files[p] != "" || known.Job == job.ID || !filepath.IsLocal(p):
-		case f.origin.FateOf(local, sum, "") == ownscript.IsThere:
-			err = os.Remove(local)
-			f.say("Removed, because the new job of its row has no such file", local)
-		case f.origin.FateOf(local, sum, "") != ownscript.Write:
-			f.say("Warning: you have changed these files of earlier jobs, so they stay", local)
+		topic := "Warning: " + safeLine(note) + "; rows"
+		f.mu.Lock()
+		if len(f.said) >= mostTopics && strings.Contains(note, job.ID) {
+			topic = `Warning: more rows have files that were kept or moved ("consort job get JOB" says where)`
 		}
+		f.mu.Unlock()
+		f.say(topic, dir)
 	}
-	if err != nil {
-		return err
-	}
-	return ownscript.RowFolder{Sweep: f.asked.Sweep, Job: job.ID, Files: files}.Save(dir)
 }

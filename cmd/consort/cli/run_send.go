@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -37,9 +39,8 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 	if err != nil {
 		return err
 	}
-	holder := userapi.FolderPrefix + filelist.Hash([]byte(r.job.Key + b.Digest))[:16]
-	hasSent, err := r.sendFolder(ctx, holder)
-	if err != nil || r.flags.dryRun {
+	r.holder = cmp.Or(r.holder, userapi.FolderPrefix+filelist.Hash([]byte(r.job.Key + b.Digest))[:16])
+	if err := r.sendFolder(ctx); err != nil || r.flags.dryRun {
 		return err
 	}
 
@@ -49,24 +50,24 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 	if err == nil {
 		err = submit()
 	}
-	if hasSent && err == nil {
-		r.c.ReleaseFiles(ctx, holder)
-	} else if hasSent {
-		r.notify("What was sent is kept for a day. To free its space sooner: consort upload rm %s", holder)
+	if r.hasSent && err == nil {
+		r.c.ReleaseFiles(ctx, r.holder)
+	} else if r.hasSent {
+		r.notify("What was sent is kept for a day. To free its space sooner: consort upload rm %s", r.holder)
 	}
 	return err
 }
 
 // sendFolder sends what the server lacks.
-func (r *scriptRun) sendFolder(ctx context.Context, holder string) (hasSent bool, _ error) {
+func (r *scriptRun) sendFolder(ctx context.Context) error {
 	contents := r.script.Contents()
 	var all []userapi.SweepFile
 	for _, e := range contents {
 		all = append(all, userapi.SweepFile{SHA256: e.SHA256, Size: e.Size})
 	}
-	answer, err := r.c.MissingFiles(ctx, holder, all)
+	answer, err := r.c.MissingFiles(ctx, r.holder, all)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if r.resend {
 		answer = all
@@ -79,16 +80,35 @@ func (r *scriptRun) sendFolder(ctx context.Context, holder string) (hasSent bool
 		}
 	}
 	if err := r.announce(ctx, files, len(all)); err != nil || r.flags.dryRun || len(files) == 0 {
-		return false, err
+		return err
 	}
 
-	held := userapi.HeldFiles{Holder: holder, Title: r.script.Name(), Open: func(e filelist.Entry) (filelist.File, error) {
+	held := userapi.HeldFiles{Holder: r.holder, Title: r.script.Name(), Open: func(e filelist.Entry) (filelist.File, error) {
 		return os.Open(contents[e.SHA256].Path)
 	}}
+	r.hasSent = true
 	if err := r.Send(ctx, held, missing); err != nil {
-		return true, &advice{err, "The same command continues within a day. To free what has arrived: consort upload rm " + holder}
+		return r.explainUpload(ctx, err, files)
 	}
-	return true, nil
+	return nil
+}
+
+// errFewerFiles means that the script has lost files that it does not need, so the command begins again without them.
+var errFewerFiles = errors.New("files were removed during the upload")
+
+// explainUpload looks for the cause of a failed upload among the local files.
+func (r *scriptRun) explainUpload(ctx context.Context, err error, files filelist.List) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		hasVanished, needed := r.script.LeaveOutVanished()
+		if hasVanished {
+			r.yes = true // the user has agreed to more
+			return errFewerFiles
+		}
+		err = cmp.Or(needed, err)
+	} else if changed := r.script.CheckUnchanged(files); changed != nil && ctx.Err() == nil && !userapi.IsTemporary(err) {
+		err = fmt.Errorf("%w (%w)", changed, err)
+	}
+	return &advice{err, "The same command continues within a day. To free what has arrived: consort upload rm " + r.holder}
 }
 
 // announce says which of all files are sent, the largest first, and asks if that is much.

@@ -169,5 +169,13 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 
 // warningsOf returns the notes of a job without those that only record what its command has asked for.
 func warningsOf(job *userapi.Job) []string {
-	return slices.DeleteFunc(slices.Clone(job.Notes), siteapi.IsOwnNote)
+	notes := slices.DeleteFunc(slices.Clone(job.Notes), siteapi.IsOwnNote)
+	if len(job.Attempts) == 0 {
+		return notes
+	}
+	if last := job.Attempts[len(job.Attempts)-1]; !last.Running.IsZero() && !last.CollectsAll {
+		notes = append(notes, "the site "+last.Site+" or the server needs an upgrade: files that a script saves above its "+
+			"working directory or in a temporary home directory can be lost, and so can the order of the outputs by time")
+	}
+	return notes
 }

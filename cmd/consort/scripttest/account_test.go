@@ -123,7 +123,12 @@ func TestPastedSite(t *testing.T) {
 	u.want(3, "cd ~/.consort/*/*; ./consort-agent run")
 
 	u.ok("consort --token " + coordtest.Operator + " user set alice --max-size 1MB")
-	u.want(125, "consort run sh -c 'echo begun; head -c 2000000 /dev/urandom >large'", "begun", "more than your 1")
+	said := u.want(125, "consort run sh -c 'echo begun; head -c 2000000 /dev/urandom >large'", "begun", "more than your 1")
+	kept, job := u.keptFolder(said)
+	u.until("ls ~/.consort/*/*/*/jobs/" + job + "-1/own/kept")
+	u.ok(stopAgents+"; bash ~/lines", "has started")
 	u.ok("consort run -d desk:~/out sh -c 'head -c 2000000 /dev/urandom >large'; ls ~/out/large")
+	u.ok("wc -c "+kept+"/large; consort job rm --yes "+job, "2000000")
+	u.until("! ls -d ~/.consort/*/*/*/jobs/j0*")
 	u.ok(stopAgents+"; consort run --detach cat desk:~/lines", "start its agent again with: consort site connect desk")
 }

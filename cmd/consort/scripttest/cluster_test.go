@@ -87,6 +87,8 @@ func TestOwnCluster(t *testing.T) {
 		}
 	})
 
+	c.survivesNodeFailure(u, c.ada)
+
 	// The laptop goes offline, and the agent is killed, while a job runs.
 	c.ada.ok("mkfifo ~/go")
 	u.ok(`mkdir wait; cd wait; consort run --memory 200MiB sh -c 'echo begun | tee -a ~/runs; cat ~/go >got' >~/log 2>&1 &
@@ -104,7 +106,8 @@ func TestOwnCluster(t *testing.T) {
 		"has started on login2", "!trusts the server")
 	u.ok("consort job submit probe --site tycho --wait")
 	pid := c.ada.ok("echo " + agentPID)
-	u.ok("consort site disconnect tycho; consort site ls", "is removed", "!online", "!revoked")
+	u.ok("consort site disconnect tycho; consort site ls", "is removed", "!online", "!revoked", "were not delivered")
+	c.ada.ok("find ~/scratch/undelivered-* -name snapshot | xargs cat; rm -r ~/scratch/undelivered-*", "first")
 	c.ada.ok("ls -A ~ ~/scratch; squeue", "!consort-", "!.consort", "!agent-of")
 	c.ada.until("! grep -q personal /proc/" + pid + "/cmdline")
 

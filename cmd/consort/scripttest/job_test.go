@@ -23,7 +23,7 @@ func TestWhatIsSent(t *testing.T) {
 		"Sending 2 of 5 files", "<../data/y>", "<./raw>", "!<./raw/", "more\nmore")
 
 	u.ok(`consort run sh -c 'echo 1 >$1; echo 2 >../out/other' - ~/study/out/named; ls ../out | tr '\n' /`,
-		"\nnamed/", "!other/", "outside this folder: ../out/other")
+		"\nnamed/", "!other/", "outside the project: ../out/other")
 	u.ok(`touch -d 2001-01-01 big.log; touch -d 2002-01-01 empty; consort run test empty -nt big.log
 		touch big.log; consort run test empty -ot big.log`)
 	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was sent")
@@ -40,7 +40,7 @@ func TestWhatComesBack(t *testing.T) {
 	u.want(7, "echo mine >notes; cd /; consort run --attach "+job,
 		"hidden: .bashrc", "code: helper.py, json.py, numpy/__init__.py\n", `stay in your folder: "gone"`, "notes."+job)
 	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", job+":new", "./kept:new", "./deep/file:new", "./helper.py:old",
-		"./ignored:new", "replaced/ignored."+job+":old", "!.bashrc:", "!json.py:", "!__init__.py:", "!.pyc:")
+		"./ignored:new", "replaced/"+job+"/ignored:old", "!.bashrc:", "!json.py:", "!__init__.py:", "!.pyc:")
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Fetched: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
 	u.ok(`consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`, "which did the same")
@@ -50,11 +50,11 @@ func TestSecretsStayAndOriginalsAreKept(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; ln -s ../common .; ln -s ../common/a link
 		(umask 77; : >token); echo old | tee common/{a,b,secret,.env} >frozen; chmod -w frozen; echo >setup.env
-		echo '. ./setup.env; chmod +w *; echo new | tee link common/b frozen setup.env ../new >>job; exit' >job`)
+		echo '. ./setup.env; chmod +w *; echo new | tee link common/b frozen setup.env ../../new >>job; exit' >job`)
 	u.ok(`consort run --token-file token --with ~/.config find ../.. -type f -printf '<%f>'`,
 		"<a>", "!<token>", "!<ed25519.pem>", "!<secret>", "!<.env>")
-	u.ok(`consort run --fetch 'n*' sh job ..; grep -r . frozen ../common; test ! -e ../new`,
-		"code: job, setup.env", "frozen:old", "common/a:old", "common/b:new", "replaced/b.j")
+	u.ok(`consort run --fetch 'n*' sh job ..; grep -r . frozen ../common .consort-replaced; test ! -e ../../new`,
+		"code: job, setup.env", "frozen:old", "common/a:old", "common/b:new", "/common/b:old")
 }
 
 func TestRecordOfScript(t *testing.T) {

@@ -3,6 +3,7 @@ package ownscript
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,16 +16,19 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 	"consort/shared/filelist"
+	"consort/shared/ids"
 )
 
 // file is a file or a folder that is sent.
 type file struct {
-	info    fs.FileInfo
-	sha256  string
-	start   []byte // enough to recognise a program
-	isOfRow bool   // only some rows get it
-	isNamed bool   // by the command
+	info     fs.FileInfo
+	sha256   string
+	start    []byte // enough to recognise a program
+	isOfRow  bool   // only some rows get it
+	isNamed  bool   // by the command
+	isUnread bool   // it was absent when it was to be hashed
 }
 
 const notSent = "Not sent"
@@ -39,6 +43,24 @@ func (s *Script) checkOptions(context.Context) error {
 	}
 	if info, err := os.Stat(s.Origin.Results); err == nil && !info.IsDir() {
 		return fmt.Errorf("%s is a file, so it cannot get the results; choose a folder with -d", s.Results)
+	}
+	return s.checkWritable()
+}
+
+// checkWritable tries to create a file where the results go. A script that only prints needs none, so a failure is
+// only a warning.
+func (s *Script) checkWritable() error {
+	dir := s.Origin.Results
+	for !s.exists(dir) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	f, err := os.CreateTemp(dir, definition.ReservedDir+"-")
+	if err == nil {
+		f.Close()
+		return os.Remove(f.Name())
+	}
+	if s.Account.Results == "" {
+		s.Notef("Warning: %s cannot get the job's files: %v. Choose another folder with -d.", dir, errors.Unwrap(err))
 	}
 	return nil
 }
@@ -137,6 +159,9 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 	switch {
 	case len(s.files) > 2*filelist.MaxFiles || ctx.Err() != nil:
 		return cmp.Or(ctx.Err(), errTooMany)
+	case errors.Is(err, fs.ErrNotExist) && !isLink(s.local(p)):
+		s.note(notSent+ofVanished, p)
+		return nil
 	case err != nil, info.Mode().Type()&^(fs.ModeIrregular|fs.ModeDir) != 0, slices.ContainsFunc(above, isIt):
 		s.note(notSent+", because it is a broken or circular link, a pipe or a device", p)
 		return nil
@@ -160,6 +185,10 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 
 func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above []fs.FileInfo) error {
 	content, err := os.ReadDir(s.local(dir))
+	if errors.Is(err, fs.ErrNotExist) && !isNamed {
+		delete(s.files, dir)
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("%w; leave it out with --without", err)
 	}
@@ -168,6 +197,9 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 		p := path.Join(dir, e.Name())
 		if isAncestor(dir) {
 			p = s.relative(p)
+		}
+		if job := delivery.UnfinishedJob(e.Name()); ids.ValidJob(job) && dir == "." {
+			s.Notef("Warning: only some files of job %s have arrived here. Get the others with: consort run --attach %[1]s", job)
 		}
 		switch why := s.whyLeftOut(p, e, isNamed); {
 		case why == ofOwnRows || why == ofOtherRows:
@@ -203,9 +235,6 @@ const (
 	ofOtherRows = ", the results of another sweep; add them with --with"
 )
 
-// ofZarr are hidden names without which such a store cannot be read.
-var ofZarr = []string{".zarray", ".zattrs", ".zgroup", ".zmetadata"}
-
 // whyLeftOut continues notSent, or returns "".
 func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	name := e.Name()
@@ -224,7 +253,7 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 		}
 	}
 	switch {
-	case strings.HasPrefix(name, ".") && !slices.Contains(ofZarr, name):
+	case strings.HasPrefix(name, ".") && !delivery.IsMetadata(name):
 		return ", because it is hidden; add it with --with"
 	case isNamed:
 	case e.IsDir() && (s.exists(p+"/pyvenv.cfg") || s.exists(p+"/conda-meta")):

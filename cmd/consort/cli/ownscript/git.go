@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"consort/shared/delivery"
 )
 
 // askGit adds what git ignores in a folder. If git cannot say that, the user decides.
 func (s *Script) askGit(ctx context.Context, dir string) {
-	local := withoutLinks(s.local(dir))
-	hasRepository := isInRepository(local)
+	local := delivery.WithoutLinks(s.local(dir))
+	hasRepository := repositoryOf(local) != ""
 	if hasRepository && !s.exists(dir+"/.git") &&
 		exec.CommandContext(ctx, "git", "-C", filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
 		hasRepository = false
@@ -38,9 +40,28 @@ func (s *Script) askGit(ctx context.Context, dir string) {
 	}
 }
 
-func isInRepository(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, ".git"))
-	return err == nil || dir != filepath.Dir(dir) && isInRepository(filepath.Dir(dir))
+// repositoryOf returns the top of the git repository that has a directory, or "".
+func repositoryOf(dir string) string {
+	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
+		return dir
+	}
+	if dir == filepath.Dir(dir) {
+		return ""
+	}
+	return repositoryOf(filepath.Dir(dir))
+}
+
+// projectLevels returns Origin.ProjectLevels. A repository that has the home directory is no project.
+func (o *Origin) projectLevels() int {
+	top := repositoryOf(o.Here)
+	home, err := os.UserHomeDir()
+	if top == "" || err != nil {
+		return 0
+	}
+	if below, err := filepath.Rel(top, delivery.WithoutLinks(home)); err == nil && filepath.IsLocal(below) {
+		return 0
+	}
+	return levelsUp(o.Shown(top))
 }
 
 func listIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {

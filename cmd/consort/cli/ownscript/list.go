@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -42,6 +44,11 @@ func (s *Script) hashFiles(ctx context.Context) error {
 	if err := work.Wait(); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(slices.Collect(maps.Values(s.files)), func(f *file) bool { return f.isUnread }) {
+		if _, err := s.LeaveOutVanished(); err != nil {
+			return err
+		}
+	}
 	s.listFolder()
 	_, err := s.Folder.List()
 	return err
@@ -51,6 +58,10 @@ func (s *Script) hashFiles(ctx context.Context) error {
 func (f *file) read(ctx context.Context, local string) error {
 	const startSize, piece = 64, 64 << 20
 	content, err := os.Open(local)
+	if errors.Is(err, fs.ErrNotExist) {
+		f.isUnread = true
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -70,6 +81,7 @@ func (f *file) read(ctx context.Context, local string) error {
 func errChanged(p string) error { return fmt.Errorf("%s has changed while it was read; try again", p) }
 
 func (s *Script) listFolder() {
+	s.Folder = nil
 	up := 0
 	for _, p := range s.Origin.Named {
 		up = max(up, levelsUp(p))

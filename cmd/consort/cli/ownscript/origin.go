@@ -2,9 +2,6 @@ package ownscript
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -14,7 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"consort/shared/definition"
+	"consort/shared/delivery"
+	"consort/shared/script"
 )
 
 // Origin is what this machine must remember to take the files of a job. A server could send any file, so none of this
@@ -30,6 +28,10 @@ type Origin struct {
 	Fetch     []string          `json:"fetch"`               // patterns
 	AsWritten bool              `json:"asWritten,omitempty"` // see definition.ScriptSite
 	AtSite    string            `json:"atSite,omitempty"`    // the folder there that gets the files
+
+	ProjectLevels int  `json:"projectLevels,omitempty"` // how far the top of its git repository is above Here
+	IsDelivered   bool `json:"isDelivered,omitempty"`   // Results has got all files that were not withheld
+	OnlyAsked     bool `json:"-"`                       // only the files that Fetch matches are delivered
 }
 
 func (o *Origin) local(p string) string {
@@ -64,8 +66,16 @@ var afterStem = regexp.MustCompile(`^[._\d-][^/]*$`)
 func (o *Origin) isAsked(p string) bool {
 	return slices.ContainsFunc(o.Fetch, func(pattern string) bool {
 		pattern = filepath.ToSlash(pattern)
-		return matches(pattern, p) && (isHidden(pattern) || !isHidden(p)) && levelsUp(pattern) == levelsUp(p)
+		return matches(pattern, p) && (isHidden(pattern) || !isHiddenOutput(p)) && levelsUp(pattern) == levelsUp(p)
 	})
+}
+
+// isHiddenOutput is isHidden, except for the metadata of a dataset.
+func isHiddenOutput(p string) bool {
+	if delivery.IsMetadata(path.Base(p)) {
+		p = path.Dir(p)
+	}
+	return isHidden(p)
 }
 
 func isLink(local string) bool {
@@ -91,23 +101,24 @@ func isSetup(p string) bool {
 const (
 	whyHidden  = "it is hidden"
 	whyCode    = "it would replace or shadow code"
-	whyOutside = "it is outside this folder"
+	whyOutside = "it is outside the project"
 )
 
 // Target returns where a stored path of a job is written below dir, or why it is not. The path has no "..".
 func (o *Origin) Target(dir, stored string) (local, why string) {
-	p, _ := filepath.Rel(filepath.FromSlash("/"+o.Directory), filepath.FromSlash("/"+stored))
-	p = filepath.ToSlash(p)
-	if local = filepath.Join(dir, p); dir != o.Here && levelsUp(p) > 0 {
-		local = filepath.Join(dir, "outside", stored)
+	p := script.ResultPath(o.Directory, stored)
+	local = filepath.Join(dir, p)
+	if dir != o.Here {
+		local = filepath.Join(dir, script.ResultPathWithin(o.Directory, stored))
 	}
+
 	switch {
 	case o.isAsked(p):
-	case isHidden(p):
+	case isHiddenOutput(p):
 		return local, whyHidden
-	case dir == o.Here && levelsUp(p) > 0 && !o.isNamed(p), o.hasOtherLink(dir, local):
+	case dir == o.Here && levelsUp(p) > o.ProjectLevels && !o.isNamed(p), o.hasOtherLink(dir, local):
 		return local, whyOutside
-	case o.touchesCode(local), o.touchesCode(withoutLinks(local)):
+	case o.touchesCode(local), o.touchesCode(delivery.WithoutLinks(local)):
 		return local, whyCode
 	}
 	return local, ""
@@ -125,18 +136,9 @@ func (o *Origin) hasOtherLink(dir, local string) bool {
 	return false
 }
 
-// withoutLinks resolves as much of a path as exists.
-func withoutLinks(local string) string {
-	real, err := filepath.EvalSymlinks(local)
-	if err == nil || filepath.Dir(local) == local {
-		return cmp.Or(real, local)
-	}
-	return filepath.Join(withoutLinks(filepath.Dir(local)), filepath.Base(local))
-}
-
 func (o *Origin) touchesCode(local string) bool {
 	p := strings.ToLower(o.Shown(local))
-	isSearched := func(dir string) bool { return dir == "." || o.Code[dir+"/"] }
+	isSearched := func(dir string) bool { return isAncestor(dir) || o.Code[dir+"/"] }
 	if o.Code[p] || isSetup(p) && isSearched(path.Dir(p)) {
 		return true
 	}
@@ -145,73 +147,4 @@ func (o *Origin) touchesCode(local string) bool {
 	}
 	start, err := readStart(local, 4)
 	return isModule(p) || err == nil && isCode(p, start)
-}
-
-// Fate is what happens to a file that comes back.
-type Fate int
-
-// The fates of files.
-const (
-	Write     Fate = iota
-	IsThere        // with the same content
-	Edited         // the user's file is kept
-	Unseen         // it replaces a file that the script has not got, or one in a linked folder
-	Protected      // the user's link or read-only file is kept
-)
-
-// FateOf compares a file of a job with what is at its Target. before is the SHA-256 that this should have, if known.
-func (o *Origin) FateOf(local, sha256, before string) Fate {
-	info, err := os.Stat(local)
-	if errors.Is(err, fs.ErrNotExist) {
-		return Write
-	}
-	f := &file{info: info}
-	switch {
-	case err != nil || !info.Mode().IsRegular() || f.read(context.Background(), local) != nil:
-		return Edited
-	case f.sha256 == sha256:
-		return IsThere
-	case isLink(local) || info.Mode()&0o200 == 0: // here, the script might have replaced only the link, or have failed
-		return Protected
-	case f.sha256 != before && (before != "" || info.ModTime().After(o.Started)):
-		return Edited
-	case f.sha256 == before && (withoutLinks(local) == local || o.Results != o.Here):
-		return Write
-	}
-	return Unseen
-}
-
-// Move replaces a file in one step, also on another disk or behind a link. A new program becomes executable.
-func Move(from, to string) error {
-	to = withoutLinks(to)
-	info, err := os.Stat(from)
-	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(to), 0o777)); err != nil {
-		return err
-	}
-	mode := info.Mode()
-	if old, err := os.Stat(to); err == nil {
-		mode = old.Mode()
-	} else if start, _ := readStart(from, 4); definition.IsProgram(start) {
-		mode |= mode & 0o444 >> 2
-	}
-	if _ = os.Chmod(from, mode); os.Rename(from, to) == nil { // not all disks have modes
-		return nil
-	}
-
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	copied, err := os.CreateTemp(filepath.Dir(to), definition.ReservedDir+"-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(copied.Name())
-	_, err = io.Copy(copied, source)
-	_ = copied.Chmod(mode)
-	if err := errors.Join(err, copied.Close()); err != nil {
-		return err
-	}
-	return os.Rename(copied.Name(), to)
 }

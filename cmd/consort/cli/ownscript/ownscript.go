@@ -8,7 +8,7 @@
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
 //   - rows.go: what varies in a sweep; requests.go: what is signed for each row
 //   - site.go: what it uses of a personal site; jobscript.go: its #SBATCH lines
-//   - origin.go: which files come back; rowfolder.go: the folders of rows
+//   - origin.go: which files come back; outputs.go: their delivery; rowfolder.go: the folders of rows
 package ownscript
 
 import (
@@ -87,6 +87,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 		Origin: Origin{Here: here, Started: time.Now(), Fetch: c.Fetch, Sent: map[string]string{}, Code: map[string]bool{}},
 	}
 	s.Origin.Results = s.local(s.relative(c.Results))
+	s.Origin.ProjectLevels = s.Origin.projectLevels()
 	for _, step := range []func(context.Context) error{
 		s.checkOptions, s.readSiteColumns, s.findProgram, s.addFolder, s.readArguments, s.bindOptions, s.obeyDirectives,
 		s.addRows, s.hashFiles, s.readSource, s.checkPrograms,

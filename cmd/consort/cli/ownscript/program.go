@@ -98,10 +98,12 @@ func (s *Script) findProgram(ctx context.Context) error {
 	}
 	for _, p := range append(s.modules(text), s.main) {
 		if p == s.main || levelsUp(p) > 0 && !s.isExcluded(p) {
-			err = cmp.Or(err, s.addNamed(ctx, p))
+			if err := s.addNamed(ctx, p); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *Script) modules(text []byte) (paths []string) {
@@ -172,13 +174,19 @@ var pathAbove = regexp.MustCompile(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
 
 // readSource chooses what the provenance keeps: the script, its modules, and the code that these name.
 func (s *Script) readSource(context.Context) error {
-	err := s.addSource(s.main)
+	if err := s.addSource(s.main); err != nil {
+		return err
+	}
 	for _, p := range s.modules(s.source[s.main]) {
-		err = cmp.Or(err, s.addSource(p))
+		if err := s.addSource(p); err != nil {
+			return err
+		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(s.files)) {
 		if isCode(p, s.files[p].start) && s.isMentioned(p) {
-			err = cmp.Or(err, s.addSource(p))
+			if err := s.addSource(p); err != nil {
+				return err
+			}
 		}
 	}
 	for _, text := range s.source {
@@ -186,12 +194,12 @@ func (s *Script) readSource(context.Context) error {
 			s.Origin.addCode(path.Clean(string(m[1])))
 		}
 		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
-			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.isNamed(p) {
-				s.note("Warning: the script names paths above this folder, which are sent and fetched only with --with", p)
+			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.isNamed(p) && s.exists(p) {
+				s.note("Warning: the script names paths above this folder, which are uploaded only with --with", p)
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *Script) addSource(p string) (err error) {

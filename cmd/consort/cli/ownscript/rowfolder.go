@@ -2,11 +2,13 @@ package ownscript
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 )
 
 const rowFile = definition.ReservedDir + "-row.json"
@@ -27,12 +29,8 @@ func ReadRowFolder(dir string) (r RowFolder) {
 	return r
 }
 
-// Save creates the folder, and marks it.
-func (r RowFolder) Save(dir string) error {
+func (r RowFolder) save(dir string) error {
 	text, _ := json.Marshal(r) // it has only texts
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
 	return atomicfile.Write(filepath.Join(dir, rowFile), text, 0o644)
 }
 
@@ -45,3 +43,24 @@ func (r RowFolder) IsWhole(dir, job string) bool {
 	}
 	return r.Job == job
 }
+
+// rowMarker implements delivery.Row. The id of the job decides, because a later sweep can have the same name.
+type rowMarker struct {
+	RowFolder // after the delivery
+	dir       string
+}
+
+func (m *rowMarker) Begin() (isDelivered bool, _ error) {
+	known := ReadRowFolder(m.dir)
+	if known.Job == m.Job {
+		return true, nil
+	}
+	if known.Sweep != m.Sweep {
+		if err := delivery.CheckUnused(m.dir); err != nil {
+			return false, fmt.Errorf("%s: %w", m.dir, err)
+		}
+	}
+	return false, RowFolder{Sweep: m.Sweep}.save(m.dir)
+}
+
+func (m *rowMarker) Finish() error { return m.save(m.dir) }

@@ -14,6 +14,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/rocrate"
 	"consort/shared/sbatch"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -149,18 +150,32 @@ func logPattern(d *definition.Definition, file string) string {
 	return ""
 }
 
+// uncollected returns a function that reports whether the original job's agent may have left out a result that agents
+// collect now: an unchanged file of a changed dataset, or a file above the working directory.
+func uncollected(folder script.Folder, original map[string]userapi.RecordFile) func(userapi.RecordFile) bool {
+	isAbove := func(f userapi.RecordFile) bool { return strings.HasPrefix(f.Path, script.AboveDir+"/") }
+	hasAbove := slices.ContainsFunc(slices.Collect(maps.Values(original)), isAbove)
+	return func(f userapi.RecordFile) bool {
+		isGiven := func(given script.File) bool { return given.Path == f.Path && given.SHA256 == f.SHA256 }
+		return isAbove(f) && !hasAbove || slices.ContainsFunc(folder, isGiven)
+	}
+}
+
 // compareJobs returns the worst verdict on the files of two jobs.
 func (r *Run) compareJobs(
 	ctx context.Context, v *Verdict, row string, old, j *userapi.JobRecord,
 ) (worst samedata.Result, err error) {
 	d := r.Crate.Source(old.Code).Definition
 	before, now := byName(old, d), byName(j, d)
+	wasUncollected := uncollected(r.Crate.Source(old.Code).Folder, before)
 	worst.Verdict = samedata.SameBytes
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))))) {
 		a, b := before[name], now[name]
 		var result samedata.Result
 		where := strings.TrimPrefix(row+", "+cmp.Or(a.Path, b.Path), ", ")
 		switch {
+		case a.Path == "" && wasUncollected(b):
+			continue
 		case a.Path == "":
 			result.Reason = "only the new job has made it"
 		case b.Path == "":

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/atomicfile"
+	"consort/shared/definition"
+	"consort/shared/delivery"
+	"consort/shared/userapi"
+)
+
+func (a *App) jobHomeCommand() *cobra.Command {
+	var dir string
+	cmd := command("home JOB", "Download what a script has saved in its home directory",
+		`At most sites, a script of "consort run" has a temporary home directory. This command downloads the files that the
+script has saved there, except caches. They can hold logins, so only the job's owner gets them.
+
+Files that they replace move to .consort-replaced.`,
+		"  consort job home j01ke5nz\n  consort job home j01ke5nz -d saved", argumentCount(1, 1),
+		a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+			job, err := a.findJob(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if job.Home == nil {
+				return fmt.Errorf("job %s has no files of a temporary home directory that you can read", job.ID)
+			}
+			id := a.system.possibleName(allowedName(job.ID))
+			to, err := filepath.Abs(cmp.Or(dir, "home-"+id))
+			if err != nil {
+				return err
+			}
+			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, IsSupplement: true})
+		}))
+	cmd.Flags().StringVarP(&dir, "dir", "d", "", "`folder` to write to (default: home-JOB)")
+	must(cmd.MarkFlagDirname("dir"))
+	return cmd
+}
+
+func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.HomeArchive, d *delivery.Delivery) error {
+	const name = "home.tar"
+	private := filepath.Join(d.Dir, definition.ReservedDir+"-home-"+d.Job)
+	if err := os.MkdirAll(private, 0o700); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(private)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	_, err = c.Download(ctx, root, userapi.Download{URL: home.URL, SHA256: home.SHA256, Size: home.Size, Name: name, Replace: true})
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(private)
+	archive, err := root.Open(name)
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+
+	names := newLocalNames(root, a.system, func(message string) { a.notifyLine("%s", message) })
+	if err := addArchive(d, archive, names); err != nil {
+		return fmt.Errorf("read the archive of the home directory: %w", err)
+	}
+	report, err := d.Run(ctx)
+	for outcome := delivery.Written; outcome <= delivery.Leftover; outcome++ {
+		if paths := report[outcome]; len(paths) > 0 {
+			a.notify("%s: %s", topicOf(outcome), ownscript.Some(paths))
+		}
+	}
+	if err == nil && a.output == jsonFormat {
+		return a.printJSON(home)
+	}
+	return err
+}
+
+// addArchive makes the files of a tar file those of a delivery.
+func addArchive(d *delivery.Delivery, archive *os.File, names *localNames) error {
+	offsets := map[*delivery.File]int64{}
+	d.Fetch = func(_ string, files []*delivery.File) error {
+		for _, f := range files {
+			err := atomicfile.WriteWith(f.Staged, 0o600, func(w io.Writer) error {
+				_, err := io.Copy(w, io.NewSectionReader(archive, offsets[f], f.Size))
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	for entries := tar.NewReader(archive); ; {
+		header, err := entries.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		offset, err := archive.Seek(0, io.SeekCurrent)
+		if err != nil {
+			return err
+		}
+
+		f := &delivery.File{Path: filepath.Join(d.Dir, names.file("", header.Name)), Size: header.Size, Modified: header.ModTime}
+		f.SHA256 = func() string {
+			sum := sha256.New()
+			_, _ = io.Copy(sum, io.NewSectionReader(archive, offset, f.Size)) // Fetch meets the same error
+			return hex.EncodeToString(sum.Sum(nil))
+		}
+		d.Files = append(d.Files, f)
+		offsets[f] = offset
+	}
+}
