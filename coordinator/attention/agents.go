@@ -22,6 +22,8 @@ var silentFaults = []struct {
 	{definition.LevelSecondRelease, definition.LevelThirdRelease, "an input can take the path of an output"},
 	{definition.LevelSecondRelease, definition.LevelThirdRelease,
 		"a data file that changes during a job goes unnoticed"},
+	{definition.LevelThirdRelease, definition.LevelFourthRelease,
+		"what a script saves above its working directory or in its home directory is deleted"},
 }
 
 // oldAgentLines returns the line of a site whose agent has silent faults. It is never urgent: the site works, and
