@@ -87,7 +87,7 @@ func (c *cluster) survivesNodeFailure(u, ada *user) {
 	c.Run("scontrol", "update", node, "state=down", "reason=test")
 
 	said := u.ok("cd down; consort run --attach "+job+"; cat step snapshot .consort-replaced/*/step", "was interrupted", "2\nfirst\n0")
-	c.Run("scontrol", "update", node, "state=resume")
+	c.Run("sh", "-c", "scontrol update $0 state=resume || true", node) // it may have returned by itself
 	dir, _ := u.keptFolder(said)
 	ada.ok("cat "+dir+"/{step,snapshot}", "1\nfirst")
 }

@@ -69,8 +69,8 @@ func TestSameTreeAsDirectly(t *testing.T) {
 func TestSameDatasetsAsDirectly(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Need(t, "git")
-	if exec.Command("/usr/bin/python3", "-c", "import zarr, casacore").Run() != nil {
-		testenv.Skip(t, "needs python3-zarr and python3-casacore")
+	if exec.Command("/usr/bin/python3", "-c", "import zarr, casacore.images as i; i.image('', shape=[2, 2])").Run() != nil {
+		testenv.Skip(t, "needs python3-zarr, python3-casacore and casacore-data-observatories")
 	}
 	u := atDev(t)
 	const script = `/usr/bin/python3 - "$@" <<-'END'

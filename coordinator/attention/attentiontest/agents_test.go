@@ -28,6 +28,7 @@ func TestOldAgents(t *testing.T) {
 		}{
 			{definition.LevelFirstRelease, "results lack links", "checkpoints"},
 			{definition.LevelSecondRelease, "packed jobs share scratch folders", "DataLink"},
+			{definition.LevelThirdRelease, "above its working directory", "checkpoints"},
 		} {
 			pollAt(c.level)
 			wantLines(t, n, coordtest.Operator, "site-agent paris")
