@@ -331,7 +331,8 @@ func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 		a.mu.Lock()
 		delete(a.attempts, at.Ref())
 		a.mu.Unlock()
-		if err != nil { // the journal cannot be written to any more
+		a.reofferSlots() // an attempt that was recalled before its submit has kept its slot until now
+		if err != nil {  // the journal cannot be written to any more
 			a.stop(fmt.Errorf("stop the agent, so that no result is lost: %w", err))
 		}
 	})
