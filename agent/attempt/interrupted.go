@@ -77,7 +77,7 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 
 	err := copyChanges(ctx, earlier.dir.work(), func(from string) string {
 		stored, _ := filepath.Rel(before, from) // both are absolute
-		if strings.HasPrefix(stored, script.AboveDir+"/") {
+		if script.IsAbove(stored) {
 			stored = script.ResultPath("", stored)
 		}
 		if stored == script.AboveDir || stored == siteapi.HomePath {

@@ -15,7 +15,8 @@ import (
 
 // scriptNest is the path of a script's files below work/. Scripts write to paths such as ../../figures. The empty
 // directories on the way catch these files, which would otherwise land among those of the agent and of other jobs.
-const scriptNest = "_/_/_/_/_/_/_/work"
+// The last name must be one that no project has: ../work would otherwise lead back to the script's own files.
+const scriptNest = "_/_/_/_/_/_/_/consort-work"
 
 // work returns the working directory of the code, in which its outputs are matched.
 func (a *Attempt) work() string {
@@ -75,6 +76,9 @@ func (a *Attempt) collectAbove() {
 func moveWithin(root *os.Root, from, to string, isDir bool) error {
 	if isDir {
 		_ = root.Chmod(from, 0o700) // a read-only directory cannot move; Rename reports what matters
+	}
+	if _, err := root.Lstat(to); err == nil {
+		return fs.ErrExist
 	}
 	if err := root.MkdirAll(path.Dir(to), 0o700); err != nil {
 		return err

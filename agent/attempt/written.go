@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/script"
+	"consort/shared/siteapi"
 )
 
 // matchWritten is matchOutputs. For a script, it finds all that the script has written, and nothing else.
@@ -34,7 +36,8 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	}
 	var unchanged []string
 	err = a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
-		unchanged = a.unchanged(ctx, work.FS, folder, d.Script.Directory)
+		unchanged = a.unchanged(ctx, work, folder, d.Script.Directory)
+		unchanged = append(unchanged, siteapi.ProvenanceFile, siteapi.HomePath) // they travel apart from the results
 	})
 	if err != nil {
 		return nil, nil, err
@@ -55,7 +58,8 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 
 // unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed. A dataset with any change is
 // a result as a whole: only then is it complete in another directory, and only then can its old files be told apart.
-func (a *Attempt) unchanged(ctx context.Context, work fs.FS, folder script.Folder, directory string) (paths []string) {
+func (a *Attempt) unchanged(ctx context.Context, found definition.WorkFolder, folder script.Folder, directory string) (paths []string) {
+	work := found.FS
 	a.mu.Lock()
 	placed := a.data.InputTime
 	a.mu.Unlock()
@@ -72,8 +76,11 @@ func (a *Attempt) unchanged(ctx context.Context, work fs.FS, folder script.Folde
 		}
 	}
 
-	changed := changedDatasets(work, folder, directory, paths, removed)
-	isInChanged := func(p string) bool { return datasetOf(p, changed) != "" }
+	inputs, unwritten := chainedInputs(found, directory, placed)
+	paths = append(paths, unwritten...)
+
+	changed := changedDatasets(work, slices.Concat(folder, inputs), directory, paths, removed)
+	isInChanged := func(p string) bool { return changed.Of(p) != "" }
 	var quoted []string
 	for _, p := range slices.DeleteFunc(removed, isInChanged) {
 		quoted = append(quoted, strconv.Quote(script.ResultPath(directory, p)))
@@ -82,8 +89,33 @@ func (a *Attempt) unchanged(ctx context.Context, work fs.FS, folder script.Folde
 	return slices.DeleteFunc(paths, isInChanged)
 }
 
+// chainedInputs returns what is left of the results of other jobs that a script got, and the paths of those that still
+// have the time at which they were placed.
+func chainedInputs(work definition.WorkFolder, directory string, placed time.Time) (all script.Folder, unwritten []string) {
+	prefix := path.Join(directory, script.InputsDir) + "/"
+	for p := range work.Inputs {
+		if !strings.HasPrefix(p, prefix) {
+			continue
+		}
+		info, err := fs.Lstat(work.FS, p)
+		if err != nil {
+			continue
+		}
+
+		rounded := placed.Sub(info.ModTime()) // some file systems keep only seconds
+		if info.IsDir() {
+			p += "/"
+		}
+		if !info.Mode().IsRegular() || rounded >= 0 && rounded < writtenGap {
+			unwritten = append(unwritten, p)
+		}
+		all = append(all, script.File{Entry: filelist.Entry{Path: p}})
+	}
+	return all, unwritten
+}
+
 // changedDatasets returns the datasets of a folder that still exist, and in which a file was written or removed.
-func changedDatasets(work fs.FS, folder script.Folder, directory string, unchanged, removed []string) map[string]bool {
+func changedDatasets(work fs.FS, folder script.Folder, directory string, unchanged, removed []string) delivery.Datasets {
 	isLeft := map[string]bool{}
 	for _, f := range folder {
 		isLeft[f.Path] = true
@@ -91,38 +123,23 @@ func changedDatasets(work fs.FS, folder script.Folder, directory string, unchang
 	for _, p := range removed {
 		delete(isLeft, p)
 	}
-	datasets := map[string]bool{}
-	for p := range isLeft {
-		dir := path.Dir(p)
-		if !script.IsFrame(directory, dir) && delivery.IsDataset(func(name string) bool { return isLeft[dir+"/"+name] }) {
-			datasets[dir] = true
-		}
-	}
+	datasets := delivery.FindDatasets(slices.Collect(maps.Keys(isLeft)))
+	maps.DeleteFunc(datasets, func(dir string, _ bool) bool { return script.IsFrame(directory, dir) })
 
-	changed := map[string]bool{}
+	changed := delivery.Datasets{}
 	for _, p := range removed {
-		changed[datasetOf(p, datasets)] = true
+		changed[datasets.Of(p)] = true
 	}
 	isUnchanged := map[string]bool{}
 	for _, p := range unchanged {
 		isUnchanged[p] = true
 	}
 	for dir := range datasets {
-		if datasetOf(dir, datasets) == "" && hasWrittenFile(work, dir, isUnchanged) {
+		if datasets.Of(dir) == "" && hasWrittenFile(work, dir, isUnchanged) {
 			changed[dir] = true
 		}
 	}
 	return changed
-}
-
-// datasetOf returns the outermost of some directories that has a path, or "".
-func datasetOf(p string, datasets map[string]bool) string {
-	for i, c := range p {
-		if c == '/' && datasets[p[:i]] {
-			return p[:i]
-		}
-	}
-	return ""
 }
 
 func hasWrittenFile(work fs.FS, dir string, isUnchanged map[string]bool) (found bool) {

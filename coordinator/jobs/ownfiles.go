@@ -65,7 +65,7 @@ func (s *Service) OwnFileNotes(p auth.Principal, j *Job, all []*state.Attempt) (
 	}
 
 	if home := s.Home(p, j); home != nil {
-		list := "~/" + strings.Join(home.Paths, ", ~/")
+		list := "~/" + strings.ReplaceAll(strings.Join(home.Paths, ", ~/"), "\n", `\n`)
 		if more := home.Files - int64(len(home.Paths)); more > 0 {
 			list += fmt.Sprintf(" and %d more", more)
 		}

@@ -23,7 +23,7 @@ type WorkFolder struct {
 	Endings map[string]string // the path of each input that keeps its ending
 
 	Placed map[string][]string // the paths of the files of each input from which an output has its name
-	// Unchanged has the folders of a script, with "/" at their ends, and the files that it has not written.
+	// Unchanged has the folders of a script, with "/" at their ends, and the files and inputs that it has not written.
 	Unchanged []string
 }
 
@@ -194,6 +194,9 @@ func (m *matcher) skipMatch(c candidate, o *Output, isGlob bool, found *Match) b
 func (m *matcher) skipGiven(c candidate, found *Match) bool {
 	if m.d.Script != nil && strings.Contains("/"+c.path+"/", "/__pycache__/") {
 		return true
+	}
+	if m.d.Script != nil && m.work.Inputs != nil { // all that it writes is a result, also among its inputs
+		return m.given[c.path]
 	}
 	in := m.inputOf(c.path)
 	if in != "" && m.work.Inputs != nil && !m.work.Inputs[c.path] {

@@ -1,6 +1,9 @@
 package delivery
 
-import "slices"
+import (
+	"path"
+	"slices"
+)
 
 // zarrMetadata are the hidden files without which a Zarr store cannot be read.
 var zarrMetadata = []string{".zarray", ".zattrs", ".zgroup", ".zmetadata"}
@@ -18,4 +21,34 @@ func IsDataset(has func(name string) bool) bool {
 		return true
 	}
 	return slices.ContainsFunc([]string{".zarray", ".zgroup", "zarr.json"}, has)
+}
+
+// Datasets is a set of relative directories, with "/" between their names.
+type Datasets map[string]bool
+
+// FindDatasets returns the datasets in a list of such paths. The working directory and those above it are none.
+func FindDatasets(paths []string) Datasets {
+	exists := map[string]bool{}
+	for _, p := range paths {
+		exists[p] = true
+	}
+
+	found := Datasets{}
+	for _, p := range paths {
+		dir := path.Dir(p)
+		if dir != "." && path.Base(dir) != ".." && IsDataset(func(name string) bool { return exists[dir+"/"+name] }) {
+			found[dir] = true
+		}
+	}
+	return found
+}
+
+// Of returns the outermost dataset that has a path, or "".
+func (d Datasets) Of(p string) string {
+	for i, c := range p {
+		if c == '/' && d[p[:i]] {
+			return p[:i]
+		}
+	}
+	return ""
 }

@@ -36,8 +36,10 @@ type Delivery struct {
 	RanToEnd bool
 	// HasWholeDatasets means that Files also has the unchanged files of each dataset that the job has changed.
 	HasWholeDatasets bool
-	// IsSupplement means that the other files of the job were delivered earlier.
-	IsSupplement bool
+	// Others are outputs of the job that are no part of this delivery. They do not count as files of an earlier run.
+	Others []string
+	// LeftOut are the parts of received datasets that the job did not get. They stay, because it cannot have removed them.
+	LeftOut map[string]bool
 	// Started is when the job got its files. Files that are newer keep their names. Zero: no file counts as newer.
 	Started time.Time
 	// Row is set if Dir belongs to one row of a sweep.
@@ -92,7 +94,7 @@ func (o Outcome) String() string {
 		BesideProtected: "links, read-only files and files of another type are kept; the job's versions are",
 		BackedUp:        "the job's outputs have replaced files; the previous versions are",
 		MovedAway:       "files of an earlier run that this job has not written were moved to",
-		Leftover:        "these older files are next to the job's outputs, but the job has neither received nor written them",
+		Leftover:        "these older files are in the place for the job's outputs, but the job has neither received nor written them",
 	}[o]
 }
 
@@ -112,12 +114,22 @@ type run struct {
 	datasets map[string]bool      // the directories that are replaced as a whole
 	known    map[string]*existing // saves reading a file twice
 	changed  map[string]bool      // directories with new names
+	written  map[string]bool      // files, by this run
+	others   map[string]bool      // Others, and the directories that they are in
 }
+
+// isSupplement reports whether the directory of a row has got the files of this job before.
+func (r *run) isSupplement() bool { return r.Row != nil && !r.ownsDir }
 
 // Run delivers the files. It can be repeated after an error or a crash. The report is also valid with an error.
 func (d *Delivery) Run(ctx context.Context) (Report, error) {
-	r := &run{Delivery: new(*d), ctx: ctx, report: Report{}, known: map[string]*existing{}, changed: map[string]bool{}}
-	if len(d.Files)+len(d.Folders) == 0 && d.Row == nil {
+	r := &run{
+		Delivery: d, ctx: ctx, report: Report{},
+		known: map[string]*existing{}, changed: map[string]bool{}, written: map[string]bool{},
+	}
+	r.listOutputs()
+	if len(d.Files)+len(d.Folders) == 0 && d.Row == nil { // the directory need not be writable
+		r.nameLeftovers(d.Dir)
 		return r.report, nil
 	}
 
@@ -142,14 +154,15 @@ func (r *run) begin() error {
 			return err
 		}
 		r.ownsDir = !isDelivered
-		r.IsSupplement = isDelivered
+		if isDelivered { // only missing files are added
+			r.datasets = nil
+		}
 	}
 
 	for i, f := range r.Files {
 		f.Staged = filepath.Join(r.staging(), strconv.Itoa(i))
 		f.isFetched = false
 	}
-	r.listOutputs()
 	return os.MkdirAll(r.staging(), 0o777)
 }
 

@@ -14,7 +14,7 @@ import (
 
 // This file keeps the files of earlier runs from passing for results of this job.
 
-// listOutputs fills outputs, byPath, kinds and datasets.
+// listOutputs fills outputs, others, byPath, kinds and datasets.
 func (r *run) listOutputs() {
 	r.byPath = map[string]*File{}
 	r.outputs = map[string]bool{}
@@ -27,6 +27,7 @@ func (r *run) listOutputs() {
 			dir = filepath.Dir(dir)
 		}
 	}
+	addDirs(r.Dir)
 	for _, dir := range r.Folders {
 		addDirs(dir)
 	}
@@ -36,14 +37,21 @@ func (r *run) listOutputs() {
 		addDirs(filepath.Dir(f.Path))
 	}
 
+	r.others = map[string]bool{}
+	for _, path := range r.Others {
+		for ; !r.others[path]; path = filepath.Dir(path) {
+			r.others[path] = true
+		}
+	}
+
 	r.datasets = map[string]bool{}
 	r.kinds = map[string]bool{}
 	for path, isDir := range r.outputs {
-		r.kinds[kindOf(path, isDir)] = true
-		if !isDir || isWithin(r.Dir, path) || r.IsSupplement {
+		if isWithin(r.Dir, path) {
 			continue
 		}
-		if IsDataset(func(name string) bool { return r.isOutput(filepath.Join(path, name)) }) {
+		r.kinds[kindOf(path, isDir)] = true
+		if isDir && IsDataset(func(name string) bool { return r.isOutput(filepath.Join(path, name)) }) {
 			r.datasets[path] = true
 		}
 	}
@@ -73,7 +81,7 @@ func (r *run) isInDataset(path string) bool {
 
 // clear moves away or names what is next to the outputs, and is not from this job.
 func (r *run) clear() error {
-	if r.IsSupplement {
+	if r.isSupplement() {
 		return nil
 	}
 	if r.ownsDir {
@@ -119,6 +127,9 @@ func (r *run) moveOthers(dir string, copiesIdentical bool) error {
 		switch {
 		case isOwn(e.Name()), !isOutput && filelist.IsDesktopFile(e.Name()):
 		case !isOutput && isReceived && !r.HasWholeDatasets: // the job may have left it unchanged
+		case !isOutput && r.others[path] && !r.ownsDir:
+		case !isOutput && r.LeftOut[path]:
+			r.tell(Leftover, path)
 		case !isOutput, getsDir && !e.IsDir():
 			err = r.backUp(path, MovedAway)
 		case getsDir:
@@ -151,7 +162,7 @@ func (r *run) needsBackup(dir string) bool {
 			return err
 		}
 		old := r.look(path)
-		if old == nil || r.isUnaffected(path) || r.isSuperseded(old) {
+		if old == nil || r.LeftOut[path] || r.isUnaffected(path) || r.isSuperseded(old) {
 			return nil
 		}
 		return errFound
@@ -167,7 +178,7 @@ func (r *run) nameLeftovers(dir string) {
 		path := filepath.Join(dir, e.Name())
 		_, isReceived := r.Received[path]
 		switch {
-		case isReceived, r.isOutput(path), isWithin(r.Dir, path):
+		case isReceived, r.isOutput(path), r.others[path], isWithin(r.Dir, path):
 		case strings.HasPrefix(e.Name(), "."), e.Name() == "__pycache__", filelist.IsDesktopFile(e.Name()):
 		case isProject && !r.kinds[kindOf(path, e.IsDir())]: // most files there have nothing to do with the job
 		default:

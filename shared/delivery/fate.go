@@ -29,7 +29,7 @@ func (r *run) fateOf(f *File, old *existing) fate {
 		return create
 	case r.isIdentical(f, old):
 		return keepIdentical
-	case r.ownsDir:
+	case r.ownsDir, r.written[old.path]: // two paths of a job can be one here
 		return replace
 	case r.isSuperseded(old):
 		return overwrite
@@ -59,7 +59,7 @@ func (r *run) isReceived(old *existing) bool {
 
 func (r *run) isEdited(old *existing) bool {
 	switch {
-	case r.Row != nil: // the job's file was there already
+	case r.isSupplement(): // the job's file was there already
 		return true
 	case r.Received[old.path] != "":
 		return !r.isReceived(old)

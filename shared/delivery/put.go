@@ -106,7 +106,10 @@ func (r *run) putAt(f *File, path string, modified time.Time) error {
 			return err
 		}
 	}
-	_ = os.Chtimes(path, time.Time{}, modified) // an identical file may belong to another user
+	if action != keepIdentical || !r.isSupplement() {
+		_ = os.Chtimes(path, time.Time{}, modified) // an identical file may belong to another user
+	}
+	r.written[path] = true
 	r.changed[filepath.Dir(path)] = true
 	r.tell(outcome, path)
 	return nil

@@ -16,10 +16,16 @@ const AboveDir = definition.ReservedDir + "-above"
 // OutsideDir takes the place of ".." in a directory for results, which nothing may leave.
 const OutsideDir = "outside"
 
+// InputsDir is the directory in which a script finds the results of other jobs.
+const InputsDir = "consort-inputs"
+
 // AbovePath returns the stored path for an entry of the directory that is some levels above the Folder.
 func AbovePath(levels int, name string) string {
 	return path.Join(AboveDir, strconv.Itoa(levels), name)
 }
+
+// IsAbove reports whether a stored path is below AboveDir.
+func IsAbove(stored string) bool { return strings.HasPrefix(stored, AboveDir+"/") }
 
 // cutAbove is the reverse of AbovePath. Other paths have the level 0.
 func cutAbove(stored string) (levels int, rest string) {

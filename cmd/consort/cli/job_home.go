@@ -41,11 +41,28 @@ Files that they replace move to .consort-replaced.`,
 			if err != nil {
 				return err
 			}
-			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, IsSupplement: true})
+			if err := createHomeFolder(to); err != nil {
+				return err
+			}
+			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, Received: map[string]string{}})
 		}))
 	cmd.Flags().StringVarP(&dir, "dir", "d", "", "`folder` to write to (default: home-JOB)")
 	must(cmd.MarkFlagDirname("dir"))
 	return cmd
+}
+
+// createHomeFolder keeps a new directory out of git and of later jobs, from where its files could be published.
+func createHomeFolder(dir string) error {
+	if _, err := os.Stat(dir); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, ownscript.HomeMarker), nil, 0o600)
 }
 
 func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.HomeArchive, d *delivery.Delivery) error {

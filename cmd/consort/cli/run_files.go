@@ -51,7 +51,7 @@ func topicOf(o delivery.Outcome) string {
 
 // fetch delivers the files of a job into dir.
 func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) error {
-	if job.Phase == string(uws.Archived) || len(job.Results) == 0 && f.asked.Sweep == "" {
+	if job.Phase == string(uws.Archived) {
 		return nil
 	}
 	if allowedName(job.ID) != job.ID || strings.Contains(job.ID, `\`) {
@@ -81,6 +81,10 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 // list returns the outputs of a job, with names that are possible in dir. The members of its collection come first.
 func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (ownscript.Outputs, error) {
 	out := ownscript.Outputs{Job: job}
+	out.Download = func(string, map[int]string) error { return nil }
+	if len(job.Results) == 0 {
+		return out, nil
+	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return out, err
 	}

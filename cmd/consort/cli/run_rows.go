@@ -129,7 +129,7 @@ func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir st
 		}
 		return job, nil
 	}
-	isDone := isFetched && f.origin.Fetch == nil
+	isDone := isFetched && known.HasMetadata && f.origin.Fetch == nil
 	if isDone && row.Phase == string(uws.Completed) {
 		return job, nil
 	}

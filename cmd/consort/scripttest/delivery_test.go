@@ -28,6 +28,18 @@ func TestOnlyCopiesStay(t *testing.T) {
 	u.ok("consort job abort $(consort job ls | grep -E 'EXECUTING|QUEUED' | cut -d' ' -f1)")
 }
 
+func TestFilesInUnusualPlaces(t *testing.T) {
+	u := atDev(t)
+	first := u.ok("consort run -q --detach sh -c 'echo 1 | tee a b'")
+	u.ok("consort run sh -c 'cp $1/a $1/a.crop; sed -i s/1/5/ $1/b' - consort:"+first+"/files",
+		"Fetched: consort-inputs/earlier_1/files/a.crop, consort-inputs/earlier_1/files/b\n", "!Warning")
+	u.ok("consort run cat consort:"+first+"/files/b", "\n1", "!Fetched")
+
+	u.ok("consort run -d o touch found; consort run -d o true", "nor written them: o/found")
+	u.ok(`echo old | tee c >d; consort run sh -c 'mv c ..; echo new >c'; consort run sh -c 'mkdir ../work; echo >>../work/d'
+		cat .consort-replaced/*/[cd]`, "old\nold")
+}
+
 func TestTemporaryHome(t *testing.T) {
 	f := newFederation(t)
 	f.allow("--scripts --key " + f.alice.ok("consort key"))
@@ -36,7 +48,8 @@ func TestTemporaryHome(t *testing.T) {
 
 	job := f.alice.ok(`consort run -q --detach sh -c 'mkdir ~/fits; echo key$((6*7)) | tee ~/.netrc >~/fits/n$((6*7)); echo >a'`)
 	f.alice.ok("consort run --attach "+job, "~/fits/n42, ~/.netrc", "consort job home "+job)
-	f.alice.ok("consort job home "+job+" -d ~/got; cat ~/got/{.netrc,fits/n42}; consort prov verify "+job, "key42\nkey42")
+	f.alice.ok("consort job home "+job+"; cat home-*/{.netrc,fits/n42}; consort prov verify "+job, "key42\nkey42")
+	f.alice.ok("consort run find .", "can hold logins", "!n42")
 
 	var view userapi.Job
 	f.JSON(coordtest.Alice, "/jobs/"+job, &view)

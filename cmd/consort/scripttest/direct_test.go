@@ -35,7 +35,7 @@ const (
 var comparisons = []comparison{
 	{name: "above in a repository", before: inRepository, script: `cd ..; mkdir -p figures/empty; echo f >figures/f.txt`},
 	{name: "above without a repository", script: `cd ..; mkdir results; echo 1 >results/chain.txt; echo 2 >../high`},
-	{name: "names of the agent", before: inRepository, script: `for d in tmp home meta own; do mkdir ../$d; echo >../$d/a; done`},
+	{name: "names of the agent", before: inRepository, script: `for d in tmp home meta own work; do mkdir ../$d; echo >../$d/a; done`},
 	{name: "above a named file", before: "echo 1 >../in", script: `cp $1 ../out; cp $1 ../../high`, runs: "$RUN sh job.sh ../in"},
 	{name: "hidden and code", script: `mkdir .state; for i in $(seq 9); do echo $i | tee .state/$i >m$i.py; done`},
 	{name: "failure", before: "echo 1 >a", script: `echo 2 >a; echo 3 >../b; exit 4`, runs: "$RUN sh job.sh || [ $? = 4 ]"},
@@ -47,6 +47,13 @@ var comparisons = []comparison{
 	{name: "a plot each day", before: inRepository + "echo plots/ >.gitignore; mkdir plots", script: "echo >plots/$1", runs: twoRuns},
 	{name: "store", script: store, runs: twoRuns},
 	{name: "ignored store", before: inRepository + "echo '*.zarr' >.gitignore", script: store, runs: twoRuns},
+	{name: "store outside the project", script: "cd ..; " + store, runs: `for n in 3 2; do
+		$RUN sh job.sh $n 2>&1 | sed -n 's/.*Download them with: //p' | sh -e; done`},
+	{
+		name: "partly ignored table", script: "echo new >t/table.dat",
+		before: inRepository + "echo '*.f0' >.gitignore; mkdir t; echo old | tee t/table.{dat,info,f0}",
+	},
+	{name: "back into its directory", script: "mkdir -p ../scripts .consort; echo 1 | tee ../scripts/a .consort/b"},
 	{name: "store that grows", before: "mkdir -p m.zarr/e; echo >m.zarr/.zgroup", script: "echo >m.zarr/$1", runs: twoRuns},
 	{
 		name: "order by time", runs: twoRuns,

@@ -19,6 +19,7 @@ import (
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
 	"consort/shared/packages/wanted"
+	"consort/shared/script"
 	"consort/shared/usertext"
 )
 
@@ -168,7 +169,7 @@ func (s *Script) namedFiles() map[string]string {
 
 // earlierInput is in a folder from which Python imports nothing, because its files are not signed.
 func (s *Script) earlierInput(name, reference string) table {
-	return table{"name": name, "description": reference, "file": s.stored("consort-inputs/"+name) + "/", "from": []string{"job"}}
+	return table{"name": name, "description": reference, "file": s.stored(script.InputsDir+"/"+name) + "/", "from": []string{"job"}}
 }
 
 // References returns the results of other jobs that the arguments name, by their inputs.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bmatcuk/doublestar/v4"
 
@@ -19,6 +20,7 @@ import (
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/script"
 )
 
 // file is a file or a folder that is sent.
@@ -193,6 +195,7 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 		return fmt.Errorf("%w; leave it out with --without", err)
 	}
 	isEmpty, isForRows := true, s.Sweep != "" && isWithin(s.relative(s.Results), dir)
+	isInDataset := sync.OnceValue(func() bool { return s.isInDataset(dir) })
 	for _, e := range content {
 		p := path.Join(dir, e.Name())
 		if isAncestor(dir) {
@@ -201,7 +204,11 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 		if job := delivery.UnfinishedJob(e.Name()); ids.ValidJob(job) && dir == "." {
 			s.Notef("Warning: only some files of job %s have arrived here. Get the others with: consort run --attach %[1]s", job)
 		}
-		switch why := s.whyLeftOut(p, e, isNamed); {
+		why := s.whyLeftOut(p, e, isNamed)
+		if why != "" && isInDataset() {
+			s.Origin.LeftOut = append(s.Origin.LeftOut, p)
+		}
+		switch {
 		case why == ofOwnRows || why == ofOtherRows:
 			if isForRows = true; why == ofOtherRows {
 				s.note(notSent+why, dir)
@@ -226,6 +233,18 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 	}
 	return nil
 }
+
+func (s *Script) isInDataset(dir string) bool {
+	for dir := range withFolders(dir) {
+		if delivery.IsDataset(func(name string) bool { return s.exists(dir + "/" + name) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// HomeMarker is a file in each directory that "consort job home" has created.
+const HomeMarker = definition.ReservedDir + "-home"
 
 // Reasons of whyLeftOut that are treated specially.
 const (
@@ -255,7 +274,11 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	switch {
 	case strings.HasPrefix(name, ".") && !delivery.IsMetadata(name):
 		return ", because it is hidden; add it with --with"
+	case e.IsDir() && s.exists(p+"/"+HomeMarker):
+		return ", because the home directory of a job can hold logins; add it with --with"
 	case isNamed:
+	case p == script.InputsDir:
+		return ", because jobs get the results of other jobs there; move its files elsewhere"
 	case e.IsDir() && (s.exists(p+"/pyvenv.cfg") || s.exists(p+"/conda-meta")):
 		return ", because it is an environment of this machine"
 	case s.local(p) == s.Origin.Results && (s.ignored[p] || s.Sweep == "" && s.files[p] == nil && s.glob(p+"/*.py") == nil):

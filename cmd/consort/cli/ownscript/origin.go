@@ -29,9 +29,10 @@ type Origin struct {
 	AsWritten bool              `json:"asWritten,omitempty"` // see definition.ScriptSite
 	AtSite    string            `json:"atSite,omitempty"`    // the folder there that gets the files
 
-	ProjectLevels int  `json:"projectLevels,omitempty"` // how far the top of its git repository is above Here
-	IsDelivered   bool `json:"isDelivered,omitempty"`   // Results has got all files that were not withheld
-	OnlyAsked     bool `json:"-"`                       // only the files that Fetch matches are delivered
+	LeftOut       []string `json:"leftOut,omitempty"`       // see delivery.Delivery
+	ProjectLevels int      `json:"projectLevels,omitempty"` // how far the top of its git repository is above Here
+	IsDelivered   bool     `json:"isDelivered,omitempty"`   // Results has got all files that were not withheld
+	OnlyAsked     bool     `json:"-"`                       // only the files that Fetch matches are delivered
 }
 
 func (o *Origin) local(p string) string {
@@ -106,7 +107,7 @@ const (
 
 // Target returns where a stored path of a job is written below dir, or why it is not. The path has no "..".
 func (o *Origin) Target(dir, stored string) (local, why string) {
-	p := script.ResultPath(o.Directory, stored)
+	p := o.writtenPath(dir, stored)
 	local = filepath.Join(dir, p)
 	if dir != o.Here {
 		local = filepath.Join(dir, script.ResultPathWithin(o.Directory, stored))
@@ -122,6 +123,15 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 		return local, whyCode
 	}
 	return local, ""
+}
+
+// writtenPath returns the path under which a script has written a result that goes into dir.
+func (o *Origin) writtenPath(dir, stored string) string {
+	p := script.ResultPath(o.Directory, stored)
+	if dir == o.Here { // it may lead back into this directory
+		return o.Shown(o.local(p))
+	}
+	return p
 }
 
 // hasOtherLink reports whether a path leads through a link that the script has not got.

@@ -2,14 +2,12 @@ package ownscript
 
 import (
 	"context"
-	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"consort/shared/delivery"
 	"consort/shared/script"
-	"consort/shared/shellword"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -24,13 +22,6 @@ type Outputs struct {
 	Waiting  func() // see delivery.Delivery
 }
 
-// Withheld is a result that is not delivered unless the user asks for it.
-type Withheld struct {
-	Local string // where it would be
-	Path  string // as the script has written it
-	Why   string
-}
-
 // Deliver puts the outputs of a job into a directory. sweep is the name of a row's sweep, or "".
 func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (delivery.Report, []Withheld, error) {
 	d := o.newDelivery(dir, out.Job)
@@ -42,23 +33,26 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 		d.Started = o.Started
 	}
 
-	var withheld []Withheld
+	var held []heldFile
 	positions := map[*delivery.File]int{}
 	for i, m := range out.Files {
 		local, why := o.Target(dir, m.Path)
-		written := script.ResultPath(o.Directory, m.Path)
-		switch {
-		case why != "":
-			if sweep != "" || delivery.Hash(ctx, local) != m.SHA256 {
-				withheld = append(withheld, Withheld{Local: local, Path: written, Why: why})
-			}
-		case !d.IsSupplement || o.isAsked(written):
-			f := &delivery.File{Path: local, Size: m.Size, Modified: m.Modified, SHA256: func() string { return m.SHA256 }}
-			d.Files = append(d.Files, f)
-			positions[f] = i
-			below, _ := filepath.Rel(dir, local) // both are absolute
-			row.Files[below] = m.SHA256
+		if script.IsAbove(m.Path) { // ../scripts/a can be the file a here, but it was another one at the site
+			delete(d.Received, local)
 		}
+		if why != "" {
+			held = append(held, heldFile{Withheld{local, o.writtenPath(dir, m.Path), why}, m.SHA256})
+		}
+		if why != "" || o.OnlyAsked && !o.isAsked(o.writtenPath(dir, m.Path)) {
+			d.Others = append(d.Others, local)
+			continue
+		}
+
+		f := &delivery.File{Path: local, Size: m.Size, Modified: m.Modified, SHA256: func() string { return m.SHA256 }}
+		d.Files = append(d.Files, f)
+		positions[f] = i
+		below, _ := filepath.Rel(dir, local) // both are absolute
+		row.Files[below] = m.SHA256
 	}
 	for _, stored := range out.Folders {
 		if local, why := o.Target(dir, stored); why == "" && !script.IsFrame(o.Directory, stored) {
@@ -73,12 +67,13 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 		}
 		return out.Download(staging, names)
 	}
+	d.RanToEnd = ranToEnd(out.Job) && !o.hasInput(held)
 	report, err := d.Run(ctx)
-	return report, withheld, err
+	return report, lacking(ctx, held), err
 }
 
 func (o *Origin) newDelivery(dir string, job *userapi.Job) *delivery.Delivery {
-	d := &delivery.Delivery{Job: job.ID, Dir: dir, RanToEnd: ranToEnd(job), IsSupplement: o.OnlyAsked}
+	d := &delivery.Delivery{Job: job.ID, Dir: dir, LeftOut: map[string]bool{}}
 	if n := len(job.Attempts); n > 0 {
 		d.HasWholeDatasets = job.Attempts[n-1].CollectsAll
 	}
@@ -87,50 +82,19 @@ func (o *Origin) newDelivery(dir string, job *userapi.Job) *delivery.Delivery {
 		for p, sum := range o.Sent {
 			d.Received[o.local(p)] = sum
 		}
+		for _, p := range o.LeftOut {
+			d.LeftOut[o.local(p)] = true
+		}
 	}
 	return d
 }
 
-// ranToEnd reports whether a script has completed in one go. One that fails may lack something at the site that it has
-// here, and a further attempt may have begun with a half-written file.
+// ranToEnd reports whether a script has completed in one go, without a warning. One that fails may lack something at
+// the site that it has here, and a further attempt may have begun with a half-written file. A warning can mean that a
+// background process was killed, or that the script's own backup was not delivered.
 func ranToEnd(job *userapi.Job) bool {
 	hasFailed := func(a userapi.Attempt) bool { return a.Error != nil }
-	return job.Phase == string(uws.Completed) && !slices.ContainsFunc(job.Attempts, hasFailed)
-}
-
-// FetchOptions returns the options of "consort run" that deliver these files.
-func FetchOptions(all []Withheld) string {
-	const mostPaths = 8
-	var paths, patterns []string
-	for _, w := range all {
-		paths = append(paths, literal(w.Path))
-		patterns = append(patterns, widerPattern(w.Path))
-	}
-	slices.Sort(paths)
-	if paths = slices.Compact(paths); len(paths) <= mostPaths {
-		patterns = paths
-	}
-
-	slices.Sort(patterns)
-	var words []string
-	for _, pattern := range slices.Compact(patterns) {
-		words = append(words, "--fetch", pattern)
-	}
-	return shellword.Join(words)
-}
-
-// literal returns a pattern that matches a path. Windows has no backslash to escape with.
-var literal = strings.NewReplacer("[", "[[]", "{", "[{]", "}", "[}]", "*", "[*]", `\`, "?").Replace
-
-// widerPattern returns a pattern for a path and others like it: its top directory, or its extension.
-func widerPattern(p string) string {
-	names := strings.Split(p, "/")
-	last := max(levelsUp(p), slices.IndexFunc(names, isHiddenOutput))
-	if last < len(names)-1 {
-		return literal(path.Join(names[:last+1]...))
-	}
-	if isHiddenOutput(p) {
-		return path.Join(literal(path.Dir(p)), ".*")
-	}
-	return path.Join(literal(path.Dir(p)), "*"+literal(path.Ext(p)))
+	isWarning := func(note string) bool { return !siteapi.IsOwnNote(note) }
+	isClean := !slices.ContainsFunc(job.Attempts, hasFailed) && !slices.ContainsFunc(job.Notes, isWarning)
+	return job.Phase == string(uws.Completed) && isClean
 }

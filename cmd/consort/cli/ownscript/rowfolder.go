@@ -18,6 +18,9 @@ type RowFolder struct {
 	Sweep string            `json:"sweep"`
 	Job   string            `json:"job"`   // whose files have all been fetched
 	Files map[string]string `json:"files"` // SHA-256 by path, as they were fetched
+
+	// HasMetadata is false if the client that has fetched the files left out the hidden files of Zarr stores.
+	HasMetadata bool `json:"hasMetadata,omitempty"`
 }
 
 // ReadRowFolder returns the zero value for any other folder.
@@ -63,4 +66,7 @@ func (m *rowMarker) Begin() (isDelivered bool, _ error) {
 	return false, RowFolder{Sweep: m.Sweep}.save(m.dir)
 }
 
-func (m *rowMarker) Finish() error { return m.save(m.dir) }
+func (m *rowMarker) Finish() error {
+	m.HasMetadata = true
+	return m.save(m.dir)
+}

@@ -12,6 +12,8 @@ import (
 	"path"
 	"strings"
 
+	"consort/shared/delivery"
+	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
@@ -38,9 +40,13 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 	var asked []userapi.StudyFile
 	var names []string
 	var renamed tally
+	storeOf, taken := r.takenDatasets(root)
 	for _, f := range r.last {
 		usual := path.Clean(f.place)
-		name := strings.ReplaceAll("/"+usual, "/.", "/~.")[1:]
+		name := visibleName(usual)
+		if store := storeOf(f); taken[store] { // or it would mix two versions
+			name = visibleName(store + "." + f.Job + strings.TrimPrefix(usual, store))
+		}
 		if sum, exists := hashIn(root, name); exists && sum != f.SHA256 {
 			name = strings.TrimSuffix(name, path.Ext(name)) + "." + f.Job + path.Ext(name)
 		}
@@ -57,6 +63,31 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 	return len(r.last), readFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
 		return saveFile(root, names[i], asked[i].SHA256, from)
 	})
+}
+
+// visibleName changes the hidden names in a path, except those without which a dataset cannot be read.
+func visibleName(p string) string {
+	dir, name := path.Split(p)
+	if delivery.IsMetadata(name) {
+		return visibleName(dir) + name
+	}
+	p = strings.Replace(p, script.AboveDir+"/", script.OutsideDir+"/", 1)
+	return strings.ReplaceAll("/"+p, "/.", "/~.")[1:]
+}
+
+// takenDatasets returns a function for the dataset that has a result, and the datasets that exist in a folder already.
+func (r *Run) takenDatasets(root *os.Root) (func(lastFile) string, map[string]bool) {
+	var paths []string
+	for _, f := range r.last {
+		paths = append(paths, path.Clean(f.place))
+	}
+	datasets := delivery.FindDatasets(paths)
+
+	taken := map[string]bool{}
+	for dir := range datasets {
+		_, taken[dir] = hashIn(root, visibleName(dir))
+	}
+	return func(f lastFile) string { return datasets.Of(path.Clean(f.place)) }, taken
 }
 
 func hashIn(root *os.Root, name string) (sha string, exists bool) {

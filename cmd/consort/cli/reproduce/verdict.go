@@ -151,13 +151,15 @@ func logPattern(d *definition.Definition, file string) string {
 }
 
 // uncollected returns a function that reports whether the original job's agent may have left out a result that agents
-// collect now: an unchanged file of a changed dataset, or a file above the working directory.
+// collect now: an unchanged file of a changed dataset, or a file above the working directory or among the inputs.
 func uncollected(folder script.Folder, original map[string]userapi.RecordFile) func(userapi.RecordFile) bool {
-	isAbove := func(f userapi.RecordFile) bool { return strings.HasPrefix(f.Path, script.AboveDir+"/") }
-	hasAbove := slices.ContainsFunc(slices.Collect(maps.Values(original)), isAbove)
+	isApart := func(f userapi.RecordFile) bool {
+		return script.IsAbove(f.Path) || strings.Contains("/"+f.Path, "/"+script.InputsDir+"/")
+	}
+	hasApart := slices.ContainsFunc(slices.Collect(maps.Values(original)), isApart)
 	return func(f userapi.RecordFile) bool {
 		isGiven := func(given script.File) bool { return given.Path == f.Path && given.SHA256 == f.SHA256 }
-		return isAbove(f) && !hasAbove || slices.ContainsFunc(folder, isGiven)
+		return isApart(f) && !hasApart || slices.ContainsFunc(folder, isGiven)
 	}
 }
 

@@ -1,0 +1,96 @@
+package ownscript
+
+import (
+	"context"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/shared/delivery"
+	"consort/shared/ids"
+	"consort/shared/shellword"
+)
+
+// Withheld is a result that is not delivered unless the user asks for it.
+type Withheld struct {
+	Local string // where it would be
+	Path  string // as the script has written it
+	Why   string
+}
+
+type heldFile struct {
+	Withheld
+	sha256 string
+}
+
+// lacking returns the withheld files that are not here anyway. A dataset counts as one file.
+func lacking(ctx context.Context, held []heldFile) (all []Withheld) {
+	var paths []string
+	for _, f := range held {
+		paths = append(paths, f.Path)
+	}
+	datasets := delivery.FindDatasets(paths)
+
+	for _, f := range held {
+		dataset := datasets.Of(f.Path)
+		if dataset != "" && isHiddenOutput(dataset) == isHiddenOutput(f.Path) {
+			below := filepath.FromSlash(strings.TrimPrefix(f.Path, dataset))
+			all = append(all, Withheld{Local: strings.TrimSuffix(f.Local, below), Path: dataset, Why: f.Why})
+		} else if delivery.Hash(ctx, f.Local) != f.sha256 {
+			all = append(all, f.Withheld)
+		}
+	}
+	return slices.Compact(all)
+}
+
+// hasInput reports whether a script has saved one of its inputs in a place from which it does not come back.
+func (o *Origin) hasInput(held []heldFile) bool {
+	isWithheld := map[string]bool{}
+	for _, f := range held {
+		isWithheld[f.sha256] = f.sha256 != ids.EmptySHA256
+	}
+	for _, sum := range o.Sent {
+		if isWithheld[sum] {
+			return true
+		}
+	}
+	return false
+}
+
+// FetchOptions returns the options of "consort run" that deliver these files.
+func FetchOptions(all []Withheld) string {
+	const mostPaths = 8
+	var paths, patterns []string
+	for _, w := range all {
+		paths = append(paths, literal(w.Path))
+		patterns = append(patterns, widerPattern(w.Path))
+	}
+	slices.Sort(paths)
+	if paths = slices.Compact(paths); len(paths) <= mostPaths {
+		patterns = paths
+	}
+
+	slices.Sort(patterns)
+	var words []string
+	for _, pattern := range slices.Compact(patterns) {
+		words = append(words, "--fetch", pattern)
+	}
+	return shellword.Join(words)
+}
+
+// literal returns a pattern that matches a path. Windows has no backslash to escape with.
+var literal = strings.NewReplacer("[", "[[]", "{", "[{]", "}", "[}]", "*", "[*]", `\`, "?").Replace
+
+// widerPattern returns a pattern for a path and others like it: its top directory, or its extension.
+func widerPattern(p string) string {
+	names := strings.Split(p, "/")
+	last := max(levelsUp(p), slices.IndexFunc(names, isHiddenOutput))
+	if last < len(names)-1 {
+		return literal(path.Join(names[:last+1]...))
+	}
+	if isHiddenOutput(p) {
+		return path.Join(literal(path.Dir(p)), ".*")
+	}
+	return path.Join(literal(path.Dir(p)), "*"+literal(path.Ext(p)))
+}
