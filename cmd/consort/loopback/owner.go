@@ -64,11 +64,14 @@ func (o *Owner) Made(conn net.Conn) bool {
 		return false
 	}
 
-	s := findSocket(client, conn.LocalAddr().(*net.TCPAddr))
+	server := conn.LocalAddr().(*net.TCPAddr)
+	s := findSocket(client, server)
 	if s.inode == 0 || int(s.uid) != os.Geteuid() {
 		return false
 	}
-	return o.holders.has(s.inode, o.actsForOwner)
+	return o.holders.has(s.inode, func(pid int) bool {
+		return o.actsForOwner(pid) && !servesStrangers(pid, s.uid, server)
+	})
 }
 
 func (o *Owner) actsForOwner(pid int) bool {

@@ -90,3 +90,42 @@ func TestOwnConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestForwarder(t *testing.T) {
+	ln, front := listen(t, "127.0.0.1"), listen(t, "127.0.0.1")
+	server := ln.Addr().(*net.TCPAddr)
+	caller, err := net.Dial("tcp", front.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted, err := accept(t, front).(*net.TCPConn).File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer accepted.Close()
+
+	forwarder := exec.Command("bash", "-c", fmt.Sprintf("exec 4<>/dev/tcp/127.0.0.1/%d; read <&4", server.Port))
+	forwarder.ExtraFiles = []*os.File{accepted}
+	if err := forwarder.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = forwarder.Wait() }) // its read fails
+	conn := accept(t, ln)
+
+	if !new(Owner).Made(conn) {
+		t.Error("want a process that serves only the owner, like a Jupyter kernel, to pass for the owner")
+	}
+	if !servesStrangers(forwarder.Process.Pid, uint32(os.Geteuid()+1), server) {
+		t.Error("want the caller to be a stranger to another account")
+	}
+
+	e := ends{caller.LocalAddr().(*net.TCPAddr).AddrPort(), caller.RemoteAddr().(*net.TCPAddr).AddrPort()}
+	if socketsInTables()[e].inode == 0 {
+		t.Errorf("want %v in the tables of /proc", e)
+	}
+
+	caller.Close() // now no process here has the other end, as with a caller on another machine
+	if new(Owner).Made(conn) {
+		t.Error("want a process that serves an unknown caller to be a guest")
+	}
+}

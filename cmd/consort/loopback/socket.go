@@ -42,7 +42,10 @@ type (
 		ID                     socketID
 	}
 	diagAnswer struct {
-		Header              unix.NlMsghdr
+		Header unix.NlMsghdr
+		Socket diagSocket
+	}
+	diagSocket struct {
 		_                   [4]byte
 		ID                  socketID
 		_, _, _, UID, Inode uint32
@@ -92,8 +95,8 @@ func askKernel(client, server *net.TCPAddr) (_ socket, found bool) {
 	}
 
 	// If the connection is gone, the kernel reports a listener on the client's port instead.
-	found = answer.Header.Type == unix.SOCK_DIAG_BY_FAMILY && answer.ID.PeerPort == request.ID.PeerPort
-	return socket{answer.UID, answer.Inode}, found
+	found = answer.Header.Type == unix.SOCK_DIAG_BY_FAMILY && answer.Socket.ID.PeerPort == request.ID.PeerPort
+	return socket{answer.Socket.UID, answer.Socket.Inode}, found
 }
 
 func readTables(client, server *net.TCPAddr) socket {
