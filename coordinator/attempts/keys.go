@@ -3,7 +3,6 @@ package attempts
 import (
 	"context"
 	"errors"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -57,16 +56,18 @@ func (s *Service) addKeysOfScript(keys *redact.Secrets, v *state.View, job strin
 	for _, element := range d.Run.Command {
 		texts = append(texts, element.List...)
 	}
+	columns := study.KeyColumns(d)
 	for _, p := range spec.Parameters {
+		if slices.Contains(columns, p.Name) {
+			keys.Add(p.Values...)
+		}
 		texts = append(texts, p.Values...)
 	}
 
-	for _, address := range study.KeyedURLs(strings.Join(texts, " ")) {
-		keys.AddKeys(address)
-		if u, err := url.Parse(address); err == nil {
-			password, _ := u.User.Password()
-			keys.Add(password)
-		}
+	passwords, queries := study.Keys(strings.Join(texts, "\n"))
+	keys.Add(passwords...)
+	for _, query := range queries {
+		keys.AddKeys(query)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -42,13 +43,34 @@ func (s *Service) recordFor(v *state.View, p auth.Principal, j *state.Job) *stat
 	if !mayQuoteScript(v, j) || s.readsKeys(p, auth.Job(j)) {
 		return j
 	}
-	return recordWithoutKeys(j)
+	return recordWithoutKeys(j, s.keyColumns(j.Definition, j.DefinitionVersion))
 }
 
-func recordWithoutKeys(j *state.Job) *state.Job {
+// keyColumns is study.KeyColumns for a stored definition.
+func (s *Service) keyColumns(name, version string) []string {
+	if !ids.IsScript(name) {
+		return nil
+	}
+	d, err := s.cfg.Definitions.OfJob(name, version)
+	if err != nil {
+		return nil // a definition stays as long as its jobs
+	}
+	return study.KeyColumns(d)
+}
+
+func recordWithoutKeys(j *state.Job, keyColumns []string) *state.Job {
 	shown := proto.CloneOf(j)
 	shown.Label = study.TitleWithoutKeys(j.Label)
 	shown.Row = study.RowWithoutKeys(j.Row, int(j.RowIndex))
+	if j.Row != "" && len(keyColumns) > 0 { // older versions named the row after the key itself
+		shown.Row = study.HiddenRow(int(j.RowIndex))
+	}
+
+	sweep, row, hasRow := strings.Cut(strings.TrimSuffix(j.Label, "…"), " ")
+	if shown.Row != j.Row && hasRow && strings.HasPrefix(j.Row, row) {
+		shown.Label = study.WithoutKeys(sweep) + " " + shown.Row
+	}
+
 	shown.Reason = study.WithoutKeys(j.Reason)
 	if j.Failure != nil {
 		shown.Failure.Message = study.WithoutKeys(j.Failure.Message)
@@ -68,8 +90,9 @@ func (j *Job) WithoutKeys() *Job {
 		return j
 	}
 
+	keyColumns := study.KeyColumns(j.Definition)
 	shown := *j
-	shown.Job = recordWithoutKeys(j.Job)
+	shown.Job = recordWithoutKeys(j.Job, keyColumns)
 	shown.Definition = study.ScriptWithoutKeys(j.Definition)
 	shown.Spec = proto.CloneOf(j.Spec)
 
@@ -82,7 +105,7 @@ func (j *Job) WithoutKeys() *Job {
 		shown.Hidden.Keys = true
 	}
 
-	if ids.IsScript(j.Job.Definition) && removeKeys(shown.Spec.Parameters) {
+	if ids.IsScript(j.Job.Definition) && removeKeys(shown.Spec.Parameters, keyColumns) {
 		shown.Hidden.Keys = true
 		shown.setValues()
 	}
@@ -94,10 +117,13 @@ func namesKeyedRow(in *command.Input) bool {
 }
 
 // removeKeys removes the keys from the values of parameters, and reports whether there were any.
-func removeKeys(parameters []*command.Parameter) (found bool) {
+func removeKeys(parameters []*command.Parameter, keyColumns []string) (found bool) {
 	for _, p := range parameters {
 		for i, text := range p.Values {
 			p.Values[i] = study.WithoutKeys(text)
+			if slices.Contains(keyColumns, p.Name) {
+				p.Values[i] = ""
+			}
 			found = found || p.Values[i] != text
 		}
 	}

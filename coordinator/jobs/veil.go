@@ -26,6 +26,7 @@ type Veil struct {
 
 	showsSources bool
 	hidesKeys    bool
+	keyColumns   []string
 
 	hidden sync.Map // bool by the id of a job, or by the id or name of a sweep
 }
@@ -35,6 +36,9 @@ func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
 	w := &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
 	w.showsSources = s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil
 	w.hidesKeys = sweepMayQuoteScript(r) && !s.readsKeys(p, auth.Sweep(r))
+	if w.hidesKeys {
+		w.keyColumns = s.keyColumns(r.Definition, r.DefinitionVersion)
+	}
 	if w.showsSources && !w.hidesKeys {
 		return nil
 	}
@@ -49,8 +53,22 @@ func (w *Veil) Value(text string) string {
 	return study.WithoutKeys(text)
 }
 
+// Cell is Value for a parameter of a row that has run with the definition d.
+func (w *Veil) Cell(d *definition.Definition, column, text string) string {
+	if w == nil || !w.hidesKeys {
+		return text
+	}
+	if slices.Contains(w.keyColumns, column) || slices.Contains(study.KeyColumns(d), column) {
+		return ""
+	}
+	return w.Value(text)
+}
+
 // Row is Text for the name of the row with an index.
 func (w *Veil) Row(name string, index int) string {
+	if w != nil && len(w.keyColumns) > 0 {
+		return study.HiddenRow(index)
+	}
 	if w != nil && w.hidesKeys {
 		name = study.RowWithoutKeys(name, index)
 	}

@@ -73,16 +73,17 @@ func (s *Service) read(v *state.View, p auth.Principal, id string) (*record, err
 		return nil, err
 	}
 
-	lease := shape.Request(r.ran.Job, r.ran.Spec, r.code)
+	public := r.ran.WithoutKeys()
+	lease := shape.Request(r.ran.Job, public.Spec, r.code)
 	r.Created, r.Started, r.Ended = lease.Created, state.Time(r.ran.StartedUs), state.Time(r.ran.EndedUs)
-	r.Site, r.Label, r.RunLimit = r.ran.Site, study.WithoutKeys(r.ran.WithoutKeys().Label), r.ran.RunLimitSeconds
+	r.Site, r.Label, r.RunLimit = r.ran.Site, study.WithoutKeys(public.Label), r.ran.RunLimitSeconds
 	r.Resources, r.Values = lease.Resources, lease.Parameters
 	for value := range r.ran.Values.All() {
 		if !value.Secret && !slices.ContainsFunc(r.Values, func(p siteapi.Parameter) bool { return p.Name == value.Name }) {
 			r.Defaults = append(r.Defaults, siteapi.Parameter{Name: value.Name, Values: value.Values})
 		}
 	}
-	r.Redacted = r.ran.Hidden.Keys
+	r.Redacted = public.Hidden.Keys
 	r.removeKeys(r.Defaults)
 	if r.removeKeys(r.Values); r.Redacted && r.Row != "" { // a row is named after its values
 		r.Row, r.Label = fmt.Sprint(j.RowIndex+1), ""
@@ -231,7 +232,34 @@ func (r *record) complete(v *state.View, before *record) error {
 		}
 		r.Results = append(r.Results, files)
 	}
+	r.hideKeysInResults()
 	return r.addSignature(v)
+}
+
+// hideKeysInResults renames files such as "m31.fits?token=abc", as wget saves them. The signature covers the names, so
+// the record loses it.
+func (r *record) hideKeysInResults() {
+	uses := map[string]int{}
+	for _, files := range r.Results {
+		for i, f := range files {
+			if !study.HasKeys(f.Path) {
+				continue
+			}
+
+			parts := strings.Split(f.Path, "/")
+			for n := range parts {
+				parts[n] = study.WithoutKeys(parts[n])
+			}
+			path := strings.Join(parts, "/")
+
+			uses[path]++
+			if uses[path] > 1 {
+				path = fmt.Sprintf("%s#%d", path, uses[path])
+			}
+			files[i].Path = path
+			r.Redacted = true
+		}
+	}
 }
 
 // listOf returns nil for a single file, and if the list is gone.

@@ -32,6 +32,8 @@ type axis struct {
 	isPaired   bool   // it is joined with the other such axes by its tags
 	// fileTags has the tags of each column of an input. It is nil if the choices have their tags.
 	fileTags [][]string
+
+	keyColumns []string // see study.KeyColumns
 }
 
 type choice struct {

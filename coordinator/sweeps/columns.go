@@ -120,7 +120,7 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 			return strings.Join(defaultOf(d, name), " ")
 		case 1:
 			if !c.IsInput {
-				return s.veil.Value(items[0].Text)
+				return s.veil.Cell(d, name, items[0].Text)
 			}
 			return s.veil.Reference(items[0].Text)
 		default:

@@ -16,6 +16,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/prov"
+	"consort/shared/study"
 	"consort/shared/usertext"
 )
 
@@ -59,6 +60,7 @@ func namesFiles(d *definition.Definition, column string) bool {
 
 // nameAfterValues prepares the tags of choices that the user has not named. typed returns a cell as the user gave it.
 func (e *expansion) nameAfterValues(a *axis, typed func(row, column int) string) {
+	a.keyColumns = study.KeyColumns(e.definition)
 	a.fileTags = make([][]string, len(a.columns))
 	for column, name := range a.columns {
 		if !namesFiles(e.definition, name) {
@@ -89,7 +91,9 @@ func (a *axis) tag(row int) string {
 		if a.fileTags[column] != nil {
 			it.Text = a.fileTags[column][row]
 		}
-		if onlyResources || !isResource(a.columns[column]) { // so that a row stays the same with more memory
+		if slices.Contains(a.keyColumns, a.columns[column]) { // names spread to labels, files and other sweeps
+			parts = append(parts, withHash(study.KeyTag, it.Text))
+		} else if onlyResources || !isResource(a.columns[column]) { // so that a row stays the same with more memory
 			parts = append(parts, safeTag(it.Text))
 		}
 	}

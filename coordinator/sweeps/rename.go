@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"consort/shared/study"
 )
 
 // keepNames gives the rows of a request the names that rows with the same paths and values have in the sweep. The name
@@ -13,7 +15,8 @@ import (
 // this, a wider pattern would add a row twice. The columns must be aligned.
 func (m *merger) keepNames() {
 	hasFiles := slices.ContainsFunc(m.next.Columns, func(name string) bool { return namesFiles(m.definition, name) })
-	if m.hasOwnNames || !hasFiles {
+	hasKeys := len(study.KeyColumns(m.definition)) > 0 // older versions named such rows after the key itself
+	if m.hasOwnNames || !hasFiles && !hasKeys {
 		return
 	}
 	isTaken := map[string]bool{}

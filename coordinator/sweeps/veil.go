@@ -32,7 +32,7 @@ func (s *Sheet) texts(name string, items []item) []string {
 		if s.Definition.Input(name) != nil {
 			texts[i] = s.veil.Reference(texts[i])
 		} else {
-			texts[i] = s.veil.Value(texts[i])
+			texts[i] = s.veil.Cell(s.Definition, name, texts[i])
 		}
 	}
 	return texts

@@ -38,7 +38,7 @@ func withoutSecrets(query string) string {
 			separator = rest[end : end+1]
 		}
 		name, _, assigned := strings.Cut(rest[:end], "=")
-		if assigned && grantsAccess(name) {
+		if assigned && GrantsAccess(name) {
 			b.WriteString(name + "=")
 		} else {
 			b.WriteString(rest[:end])
@@ -53,13 +53,13 @@ func withoutSecrets(query string) string {
 // without hyphens and underscores.
 var (
 	secretNames = map[string]bool{"key": true, "sig": true, "sas": true, "auth": true, "authorization": true,
-		"pass": true, "pwd": true, "jwt": true, "session": true, "sessionid": true}
+		"authz": true, "pass": true, "pwd": true, "jwt": true, "session": true, "sessionid": true}
 	secretParts  = []string{"token", "secret", "passw", "signature", "credential", "apikey", "accesskey", "privatekey"}
 	secretStarts = []string{"xamz", "xgoog", "oauth"}
 )
 
-// grantsAccess reports whether a query parameter grants access. The name may be percent-encoded.
-func grantsAccess(escaped string) bool {
+// GrantsAccess reports whether a query parameter grants access. The name may be percent-encoded.
+func GrantsAccess(escaped string) bool {
 	name, err := url.QueryUnescape(escaped)
 	if err != nil {
 		name = escaped

@@ -50,7 +50,7 @@ func FuzzPublicURL(f *testing.F) {
 			t.Errorf("%q becomes %q: %v", raw, public, err)
 		}
 		for _, pair := range strings.FieldsFunc(u.RawQuery, func(r rune) bool { return r == '&' || r == ';' }) {
-			if name, value, _ := strings.Cut(pair, "="); value != "" && grantsAccess(name) {
+			if name, value, _ := strings.Cut(pair, "="); value != "" && GrantsAccess(name) {
 				t.Errorf("%q keeps the value of %q", public, name)
 			}
 		}

@@ -18,7 +18,8 @@ import (
 // CreditOf returns what a definition states about itself.
 func CreditOf(d *definition.Definition) userapi.Credit {
 	c := userapi.Credit{
-		Title: WithoutKeys(d.Title), Command: WithoutKeys(d.CommandLine()), Doc: WithoutKeys(d.Doc), Cite: d.Cite,
+		Title: WithoutKeys(d.Title), Command: WithoutKeys(ScriptWithoutKeys(d).CommandLine()),
+		Doc: WithoutKeys(d.Doc), Cite: d.Cite,
 		CodeLicence: d.Licence.Code, ResultsLicence: d.Licence.Results,
 	}
 	if c.Units = map[string]string{}; c.Command != "" {

@@ -23,11 +23,12 @@ const (
 func TestKeysOfScripts(t *testing.T) {
 	f := newFederation(t)
 	f.alice.env = append(f.alice.env, "URL="+keylessURL+plantedKey+"key",
+		"ODD=root://a.invalid/NGC 1300?name='M31'&authz="+plantedKey,
 		"LONG=https://ada:"+strings.Repeat(plantedKey, 40)+"@archive.example.org/a") // titles end within its password
 	f.allow("--scripts --key " + f.alice.ok(`echo 'echo done >out; [ "${1%2}" = "$1" ]' >get.sh; consort key`))
 	f.alice.until("consort run --dry-run true")
 
-	single := f.alice.ok(`consort run -q --detach get.sh "$URL" "$LONG"`)
+	single := f.alice.ok(`consort run -q --detach get.sh "$URL" "$ODD" "$LONG"`)
 	f.alice.want(1, `consort run --name s --each "u=${URL}1,${URL}2,$LONG" get.sh {u} "$URL"`)
 	f.alice.ok("consort job wait " + single + "; consort job share --user bob " + single + "; consort sweep share s --user bob")
 
@@ -53,6 +54,14 @@ func TestKeysOfScripts(t *testing.T) {
 	f.JSON(coordtest.Alice, "/sweeps/next/rows", &table)
 	maps.Copy(paths, f.pathsAbout(next, []string{table.Rows[0].Job, table.Rows[1].Job, gathering}))
 
+	// A column fills the place of a key.
+	var filled userapi.Sweep
+	f.alice.ok(`consort run --name filled --each t=PLANTEDa,PLANTEDb --each u=davs://a.invalid/f get.sh '{u}?token={t}'`)
+	f.alice.ok("consort sweep share filled --user bob")
+	f.JSON(coordtest.Alice, "/sweeps/filled", &filled)
+	f.JSON(coordtest.Alice, "/sweeps/filled/rows", &table)
+	maps.Copy(paths, f.pathsAbout(filled, []string{table.Rows[0].Job}))
+
 	for path, mayFail := range paths {
 		f.wantNoKey(coordtest.Bob, path)
 		if status := f.wantNoKey(coordtest.Operator, path); status != http.StatusOK && !mayFail {
@@ -67,7 +76,7 @@ func TestKeysOfScripts(t *testing.T) {
 	}
 
 	for _, u := range []*user{f.alice, f.bob, f.operator} {
-		for _, target := range []string{single, "sweep:" + next.ID} {
+		for _, target := range []string{single, "sweep:" + next.ID, "sweep:" + filled.ID} {
 			u.want(3, export+target+"; consort reproduce --check ~/s.crate.zip", "is consistent", "no signature")
 			crate, err := os.ReadFile(u.home + "/s.crate.zip")
 			if err != nil {
@@ -76,6 +85,16 @@ func TestKeysOfScripts(t *testing.T) {
 			wantNoKeyIn(t, "the crate of "+target, crate)
 		}
 	}
+
+	// wget names a file after the end of its URL.
+	saving := f.alice.ok(`echo 'echo >"${1##*/}"' >save.sh; consort run -q --detach save.sh "$URL"`)
+	f.alice.ok("consort job wait " + saving)
+	f.alice.want(3, export+saving+" 2>&1; consort reproduce --check ~/s.crate.zip", "is consistent", "names of results")
+	crate, err := os.ReadFile(f.alice.home + "/s.crate.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantNoKeyIn(t, "the crate of a file with a key in its name", crate)
 
 	// A search must not confirm a guess.
 	for _, filter := range []string{"--search PLANT", "--label '*token=P*'"} {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/shared/config"
@@ -242,6 +243,11 @@ func (e *Export) noteJob(j rocrate.JobItems) error {
 	}
 	if j.Redacted {
 		e.leftOut.add("keys in URLs, unless a code has written them into its results", "values"+where)
+	}
+	for _, item := range j.Items {
+		if j.Redacted && item.Kind == rocrate.OfResult && study.HasKeys(strings.ReplaceAll(item.Path, "=", "=x")) {
+			e.leftOut.add("keys in the names of results, which readers of the job on the server still see", item.Path)
+		}
 	}
 	if j.Signed == "" {
 		e.leftOut.add("signatures that do not exist, or that would show what is left out", "job "+j.ID)

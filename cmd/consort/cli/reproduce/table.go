@@ -23,6 +23,12 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 			return err
 		}
 		isUsed[j.ID] = true
+
+		for _, p := range j.Values {
+			if j.Redacted && slices.Contains(p.Values, "") { // a whole cell is a key, which keyFilter cannot recognise
+				return e.writeRecordedTable(step, to, "has a column of keys")
+			}
+		}
 	}
 	f, err := e.Files.write(func(to io.Writer) error {
 		_, err := e.Client.SweepTable(ctx, e.study.Steps[step].ID, userapi.TableQuery{Format: "ecsv"}, to)
@@ -43,7 +49,7 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 	if err := study.EditTable(io.Discard, f.reader(), choose); err != nil {
 		return err
 	} else if found < len(isUsed) {
-		return e.writeRecordedTable(step, to)
+		return e.writeRecordedTable(step, to, "has got newer jobs since")
 	}
 	return study.EditTable(keyFilter{to}, f.reader(), choose)
 }
@@ -56,8 +62,8 @@ func (f keyFilter) Write(line []byte) (int, error) {
 	return len(line), err
 }
 
-// writeRecordedTable is for a sweep whose own table has newer jobs than the study.
-func (e *Export) writeRecordedTable(step int, to io.Writer) error {
+// writeRecordedTable is for a sweep whose own table has newer jobs than the study, or a column of keys.
+func (e *Export) writeRecordedTable(step int, to io.Writer, reason string) error {
 	var rows []map[string]string
 	isText := map[string]bool{"row": true, "job": true}
 	for j, err := range e.study.Jobs(step) {
@@ -81,7 +87,7 @@ func (e *Export) writeRecordedTable(step int, to io.Writer) error {
 		heading[name] = name
 		fmt.Fprintf(to, "# - {name: %+q, datatype: %s}\n", name, map[bool]string{true: "string", false: "float64"}[isText[name]])
 	}
-	io.WriteString(to, "# meta: {comments: [\"made from the records, because the sweep has got newer jobs since\"]}\n")
+	io.WriteString(to, "# meta: {comments: [\"made from the records, because the sweep "+reason+"\"]}\n")
 	for _, row := range slices.Insert(rows, 0, heading) {
 		var cells []string
 		for _, name := range names {
