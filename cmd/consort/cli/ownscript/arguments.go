@@ -95,7 +95,7 @@ func leavesFolder(typed string) bool {
 
 // readPath adds what a text names if it is a path, and returns the text for the site. It can have placeholders.
 func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
-	if typed == "" || strings.Contains(typed, "://") {
+	if typed == "" || strings.Contains(typed, "://") || s.isOtherText(typed) {
 		return typed, nil
 	}
 	forSite := typed
@@ -123,6 +123,20 @@ func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
 		}
 	}
 	return forSite, nil
+}
+
+// pathPattern matches a path with wildcards or with the values of rows.
+var pathPattern = regexp.MustCompile(`^[^\s'"(;<>|]*[{*?][^\s'"(;<>|]*$`)
+
+// isOtherText reports whether an argument with ".." is no path here, like the text for sh -c. To simplify it as a path
+// would change the command.
+func (s *Script) isOtherText(typed string) bool {
+	end := strings.LastIndex(filepath.ToSlash(typed)+"/", "/../")
+	if end <= 0 || pathPattern.MatchString(typed[:end]) {
+		return false
+	}
+	before := typed[:end]
+	return s.isOtherText(before) || !s.exists(s.relative(before))
 }
 
 // isOfSite reports whether an absolute path is meant for the machine on which the script runs.
