@@ -77,7 +77,7 @@ func savedFiles(home *os.Root) (paths []string, bytes int64, _ error) {
 			return err
 		}
 		if e.Type() != fs.ModeSymlink && info.Mode()&0o400 == 0 {
-			_ = home.Chmod(p, 0o700) // otherwise reading it fails
+			_ = home.Chmod(p, readable(info)) // otherwise reading it fails
 		}
 
 		switch {

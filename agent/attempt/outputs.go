@@ -60,6 +60,9 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
 		work.Unchanged = unchanged
 		matches, missing = d.MatchOutputs(work, values)
+		for depth := 0; d.Script != nil && depth < filelist.MaxDepth && a.unlockOutputs(matches); depth++ {
+			matches, missing = d.MatchOutputs(work, values)
+		}
 		a.noteDeliveredInputs(d, work, values, matches)
 		a.noteLackingResults(d, values)
 		a.checkLeftOut(work.FS, matches, missing)

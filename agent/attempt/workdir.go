@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"consort/agent/jobfile"
 	"consort/shared/definition"
@@ -84,4 +85,42 @@ func moveWithin(root *os.Root, from, to string, isDir bool) error {
 		return err
 	}
 	return root.Rename(from, to)
+}
+
+// noteNamesOfNest warns of outputs that a script has named after its working directory.
+func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
+	var named []string
+	for _, f := range outputs {
+		if strings.Contains(path.Base(f.Path), path.Base(scriptNest)) {
+			named = append(named, strconv.Quote(script.ResultPath("", f.Path)))
+		}
+	}
+	a.noteList("these outputs have the name of the job's working directory, which differs from yours", named, "")
+}
+
+// unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there
+// was anything.
+func (a *Attempt) unlockOutputs(matches []definition.Match) (hasUnlocked bool) {
+	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	if err != nil {
+		return false
+	}
+	defer work.Close()
+
+	for _, m := range matches {
+		for _, l := range m.LeftOut {
+			info, err := work.Lstat(l.Path)
+			if err == nil && info.Mode()&0o400 == 0 && work.Chmod(l.Path, readable(info)) == nil {
+				hasUnlocked = true
+			}
+		}
+	}
+	return hasUnlocked
+}
+
+func readable(info fs.FileInfo) fs.FileMode {
+	if info.IsDir() {
+		return 0o700
+	}
+	return 0o600
 }

@@ -49,6 +49,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	if all, missing, err = a.matchOutputs(d, unchanged...); err != nil {
 		return nil, nil, err
 	}
+	a.noteNamesOfNest(all)
 	all = a.leaveAtSite(ctx, d, all)
 	if d.Reproduction == nil {
 		all = a.withHomeArchive(ctx, all)
@@ -80,7 +81,8 @@ func (a *Attempt) unchanged(ctx context.Context, found definition.WorkFolder, fo
 	paths = append(paths, unwritten...)
 
 	changed := changedDatasets(work, slices.Concat(folder, inputs), directory, paths, removed)
-	isInChanged := func(p string) bool { return changed.Of(p) != "" }
+	databases := changedDatabases(work, folder, paths)
+	isInChanged := func(p string) bool { return changed.Of(p) != "" || databases[p] || databases[delivery.DatabaseOf(p)] }
 	var quoted []string
 	for _, p := range slices.DeleteFunc(removed, isInChanged) {
 		quoted = append(quoted, strconv.Quote(script.ResultPath(directory, p)))
@@ -137,6 +139,27 @@ func changedDatasets(work fs.FS, folder script.Folder, directory string, unchang
 	for dir := range datasets {
 		if datasets.Of(dir) == "" && hasWrittenFile(work, dir, isUnchanged) {
 			changed[dir] = true
+		}
+	}
+	return changed
+}
+
+// changedDatabases returns the SQLite databases that still exist, were received with a journal, and of which any
+// file has changed.
+func changedDatabases(work fs.FS, folder script.Folder, unchanged []string) map[string]bool {
+	isUnchanged := map[string]bool{}
+	for _, p := range unchanged {
+		isUnchanged[p] = true
+	}
+
+	changed := map[string]bool{}
+	for _, f := range folder {
+		database := delivery.DatabaseOf(f.Path)
+		if database == "" || isUnchanged[f.Path] && isUnchanged[database] {
+			continue
+		}
+		if info, err := fs.Lstat(work, database); err == nil && info.Mode().IsRegular() {
+			changed[database] = true
 		}
 	}
 	return changed

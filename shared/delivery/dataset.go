@@ -3,6 +3,7 @@ package delivery
 import (
 	"path"
 	"slices"
+	"strings"
 )
 
 // zarrMetadata are the hidden files without which a Zarr store cannot be read.
@@ -48,6 +49,20 @@ func (d Datasets) Of(p string) string {
 	for i, c := range p {
 		if c == '/' && d[p[:i]] {
 			return p[:i]
+		}
+	}
+	return ""
+}
+
+// journalSuffixes end the names of the files that belong to an SQLite database. SQLite applies an old journal to a new
+// database, so these files are replaced together.
+var journalSuffixes = []string{"-wal", "-shm", "-journal"}
+
+// DatabaseOf returns the path of the database whose journal a file would be, or "".
+func DatabaseOf(p string) string {
+	for _, suffix := range journalSuffixes {
+		if database, found := strings.CutSuffix(p, suffix); found {
+			return database
 		}
 	}
 	return ""

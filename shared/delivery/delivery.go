@@ -107,15 +107,16 @@ type run struct {
 	ctx    context.Context
 	report Report
 
-	ownsDir  bool            // whatever else is in Dir is from an earlier job
-	outputs  map[string]bool // has all paths that are delivered; true for a directory
-	byPath   map[string]*File
-	kinds    map[string]bool      // kindOf all outputs
-	datasets map[string]bool      // the directories that are replaced as a whole
-	known    map[string]*existing // saves reading a file twice
-	changed  map[string]bool      // directories with new names
-	written  map[string]bool      // files, by this run
-	others   map[string]bool      // Others, and the directories that they are in
+	ownsDir   bool            // whatever else is in Dir is from an earlier job
+	outputs   map[string]bool // has all paths that are delivered; true for a directory
+	byPath    map[string]*File
+	kinds     map[string]bool      // kindOf all outputs
+	datasets  map[string]bool      // the directories that are replaced as a whole
+	databases map[string]bool      // the files that are replaced with their journals
+	known     map[string]*existing // saves reading a file twice
+	changed   map[string]bool      // directories with new names
+	written   map[string]bool      // files, by this run
+	others    map[string]bool      // Others, and the directories that they are in
 }
 
 // isSupplement reports whether the directory of a row has got the files of this job before.
@@ -156,6 +157,7 @@ func (r *run) begin() error {
 		r.ownsDir = !isDelivered
 		if isDelivered { // only missing files are added
 			r.datasets = nil
+			r.databases = nil
 		}
 	}
 

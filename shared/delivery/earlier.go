@@ -14,7 +14,7 @@ import (
 
 // This file keeps the files of earlier runs from passing for results of this job.
 
-// listOutputs fills outputs, others, byPath, kinds and datasets.
+// listOutputs fills outputs, others, byPath, kinds, datasets and databases.
 func (r *run) listOutputs() {
 	r.byPath = map[string]*File{}
 	r.outputs = map[string]bool{}
@@ -45,12 +45,16 @@ func (r *run) listOutputs() {
 	}
 
 	r.datasets = map[string]bool{}
+	r.databases = map[string]bool{}
 	r.kinds = map[string]bool{}
 	for path, isDir := range r.outputs {
 		if isWithin(r.Dir, path) {
 			continue
 		}
 		r.kinds[kindOf(path, isDir)] = true
+		if r.byPath[DatabaseOf(path)] != nil {
+			r.databases[DatabaseOf(path)] = true
+		}
 		if isDir && IsDataset(func(name string) bool { return r.isOutput(filepath.Join(path, name)) }) {
 			r.datasets[path] = true
 		}
@@ -97,10 +101,36 @@ func (r *run) clear() error {
 			}
 		default:
 			delete(r.datasets, dir) // or a server could replace any directory, by calling it a dataset
+			if err := r.moveJournals(dir); err != nil {
+				return err
+			}
 			r.nameLeftovers(dir)
 		}
 	}
 	return nil
+}
+
+// moveJournals moves away the journals that do not belong to the job's version of a database.
+func (r *run) moveJournals(dir string) error {
+	entries, _ := os.ReadDir(dir) // most directories are new
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		mayBeUnchanged := r.Received[path] != "" && !r.HasWholeDatasets
+		if r.byPath[DatabaseOf(path)] == nil || !e.Type().IsRegular() || r.isOutput(path) || mayBeUnchanged {
+			continue
+		}
+
+		r.databases[DatabaseOf(path)] = true
+		if err := r.backUp(path, MovedAway); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOfDatabase reports whether a path is a database that has a journal, or such a journal.
+func (r *run) isOfDatabase(path string) bool {
+	return r.databases[path] || r.databases[DatabaseOf(path)]
 }
 
 func (r *run) hasDataset(dir string) bool {

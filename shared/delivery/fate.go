@@ -33,7 +33,7 @@ func (r *run) fateOf(f *File, old *existing) fate {
 		return replace
 	case r.isSuperseded(old):
 		return overwrite
-	case r.isInDataset(f.Path): // a file under another name would leave a mixture of two versions
+	case r.isInDataset(f.Path), r.isOfDatabase(f.Path): // another name would leave a mixture of two versions
 		return replace
 	case old.isProtected():
 		return besideProtected

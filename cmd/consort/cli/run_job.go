@@ -198,7 +198,7 @@ func (r *scriptRun) adviseFetching(job *userapi.Job, origin *ownscript.Origin, w
 	if !job.Destruction.IsZero() {
 		until = job.Destruction.Format(time.DateOnly)
 	}
-	r.notifyLine("The server keeps these files until %s. Download them with: %s", until, line)
+	r.insist("The server keeps the other files until %s. Download them with: %s", until, line)
 }
 
 // awaitFiles waits until the site has sent what an aborted job has left.

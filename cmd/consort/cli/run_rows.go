@@ -37,7 +37,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 	}
 	back.report()
 	if len(back.withheld) > 0 {
-		r.notifyLine("The server keeps these files until their jobs expire. To download them, repeat the command with: %s",
+		r.insist("The server keeps the other files until their jobs expire. To download them, repeat the command with: %s",
 			ownscript.FetchOptions(back.withheld))
 	}
 	if err == nil && r.output == jsonFormat {

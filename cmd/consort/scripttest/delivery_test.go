@@ -35,6 +35,7 @@ func TestFilesInUnusualPlaces(t *testing.T) {
 		"Fetched: consort-inputs/earlier_1/files/a.crop, consort-inputs/earlier_1/files/b\n", "!Warning")
 	u.ok("consort run cat consort:"+first+"/files/b", "\n1", "!Fetched")
 
+	u.ok(`consort run sh -c 'touch $(basename $PWD).fits'`, "differs from yours")
 	u.ok("consort run -d o touch found; consort run -d o true", "nor written them: o/found")
 	u.ok(`echo old | tee c >d; consort run sh -c 'mv c ..; echo new >c'; consort run sh -c 'mkdir ../work; echo >>../work/d'
 		cat .consort-replaced/*/[cd]`, "old\nold")

@@ -54,6 +54,10 @@ var comparisons = []comparison{
 		before: inRepository + "echo '*.f0' >.gitignore; mkdir t; echo old | tee t/table.{dat,info,f0}",
 	},
 	{name: "back into its directory", script: "mkdir -p ../scripts .consort; echo 1 | tee ../scripts/a .consort/b"},
+	{name: "dots in a command", runs: `$RUN sh -c 'echo 1 > ../a; echo 2 > ../../b'`},
+	{name: "journal of a database", before: "echo 1 | tee r.db{,-wal,-shm}", script: "echo 2 >r.db; rm r.db-wal"},
+	{name: "unreadable", script: "mkdir d; echo 1 >d/a; chmod 0 d/a d", runs: "$RUN sh job.sh; chmod -R u+rwX d"},
+	{name: "quiet", script: "echo >../a", runs: "${RUN:+$RUN -q} sh job.sh"},
 	{name: "store that grows", before: "mkdir -p m.zarr/e; echo >m.zarr/.zgroup", script: "echo >m.zarr/$1", runs: twoRuns},
 	{
 		name: "order by time", runs: twoRuns,
