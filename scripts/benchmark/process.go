@@ -121,9 +121,9 @@ type server struct {
 	client  *userapi.Client
 }
 
-// dev starts "consort dev" with its data in dir.
+// dev starts "consort dev" with its data in dir. It is open, because requests through a relay would be a guest's.
 func (b *bench) dev(dir string, args ...string) (*server, error) {
-	return b.serve(dir, append([]string{"dev", "--data", dir, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0"},
+	return b.serve(dir, append([]string{"dev", "--open", "--data", dir, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0"},
 		args...)...)
 }
 

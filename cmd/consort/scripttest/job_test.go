@@ -68,7 +68,13 @@ func TestRecordOfScript(t *testing.T) {
 	u.ok("consort prov export --format rocrate " + first + " >crate.zip")
 	u.want(1, "consort prov diff "+first+" "+second, "seed4711", "./stars.dat")
 
-	page, err := http.Get(u.ok("echo $CONSORT_SERVER") + "/jobs/" + first)
+	// In parallel tests, this process serves other accounts. So it needs the token.
+	request, err := http.NewRequest(http.MethodGet, u.ok("echo $CONSORT_SERVER")+"/jobs/"+first, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+u.ok("cat ~/.local/state/consort/dev/coordinator/owner-token"))
+	page, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ origins = [%q]
 name = "alice"
 sha256 = %q
 `, base, listed.URL, auth.HashToken(aliceToken)))
-	server := launch(t, "", consort, "dev", "--config", config, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0")
+	server := launch(t, "", consort, "dev", "--open", "--config", config, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0")
 	target, err := url.Parse(server.waitReady()["http"] + "/opus")
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,8 @@ func newDev(t *testing.T, failpoint string, more ...string) *dev {
 func (d *dev) launch(t testing.TB, failpoint string) {
 	t.Helper()
 	argv := []string{programs(t).Consort, "dev", "--data", filepath.Join(d.dir, "data"), "--http", d.http,
-		"--sftp", d.sftp, "--log-level", "debug", "--publish"}
+		"--sftp", d.sftp, "--log-level", "debug", "--publish",
+		"--open"} // parallel tests run relays in this process, which makes it a guest
 	for _, folder := range append([]string{d.definitions}, d.more...) {
 		argv = append(argv, "--definitions", folder)
 	}
