@@ -59,6 +59,9 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 	var matches []definition.Match
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
 		work.Unchanged = unchanged
+		if d.Script != nil {
+			work.CopiesLink = func(p string) bool { return isPartOfDataset(work.FS, p) }
+		}
 		matches, missing = d.MatchOutputs(work, values)
 		for depth := 0; d.Script != nil && depth < filelist.MaxDepth && a.unlockOutputs(matches); depth++ {
 			matches, missing = d.MatchOutputs(work, values)

@@ -165,6 +165,14 @@ func changedDatabases(work fs.FS, folder script.Folder, unchanged []string) map[
 	return changed
 }
 
+// isPartOfDataset reports whether a path is directly in a dataset, like the linked subtables of a measurement set.
+func isPartOfDataset(work fs.FS, p string) bool {
+	return delivery.IsDataset(func(name string) bool {
+		_, err := fs.Lstat(work, path.Join(path.Dir(p), name))
+		return err == nil
+	})
+}
+
 func hasWrittenFile(work fs.FS, dir string, isUnchanged map[string]bool) (found bool) {
 	_ = fs.WalkDir(work, dir, func(p string, e fs.DirEntry, err error) error { // matchOutputs names what is unreadable
 		if err == nil && !e.IsDir() && !isUnchanged[p] && e.Name() != delivery.TableLock {

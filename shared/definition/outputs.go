@@ -25,6 +25,8 @@ type WorkFolder struct {
 	Placed map[string][]string // the paths of the files of each input from which an output has its name
 	// Unchanged has the folders of a script, with "/" at their ends, and the files and inputs that it has not written.
 	Unchanged []string
+	// CopiesLink reports whether a link to a folder is delivered as a copy of that folder. It may be nil.
+	CopiesLink func(path string) bool
 }
 
 // Match has what was found for one output.
@@ -282,12 +284,15 @@ func (m *matcher) addFile(c candidate, found *Match) {
 		found.leaveOut(c.path, "it is a link, or behind one, which needs format = 2 in the definition")
 		return
 	}
+	mayCopy := m.work.CopiesLink != nil && c.real == c.path // not behind another link, which could form a circle
 	if isLink && c.problem == "" {
 		c = m.follow(c)
 	}
 	switch {
 	case c.problem != "":
 		found.leaveOut(c.path, c.problem)
+	case c.info.IsDir() && mayCopy && m.work.CopiesLink(c.path):
+		m.addFolder(c, false, found)
 	case c.info.IsDir():
 		found.leaveOut(c.path, "it is a link to a folder")
 	case !c.info.Mode().IsRegular():

@@ -54,13 +54,13 @@ func (d Datasets) Of(p string) string {
 	return ""
 }
 
-// journalSuffixes end the names of the files that belong to an SQLite database. SQLite applies an old journal to a new
+// JournalSuffixes end the names of the files that belong to an SQLite database. SQLite applies an old journal to a new
 // database, so these files are replaced together.
-var journalSuffixes = []string{"-wal", "-shm", "-journal"}
+var JournalSuffixes = []string{"-wal", "-shm", "-journal"}
 
 // DatabaseOf returns the path of the database whose journal a file would be, or "".
 func DatabaseOf(p string) string {
-	for _, suffix := range journalSuffixes {
+	for _, suffix := range JournalSuffixes {
 		if database, found := strings.CutSuffix(p, suffix); found {
 			return database
 		}

@@ -115,7 +115,7 @@ type run struct {
 	databases map[string]bool      // the files that are replaced with their journals
 	known     map[string]*existing // saves reading a file twice
 	changed   map[string]bool      // directories with new names
-	written   map[string]bool      // files, by this run
+	precious  map[string]bool      // files that need a backup, whatever the job has received
 	others    map[string]bool      // Others, and the directories that they are in
 }
 
@@ -126,7 +126,7 @@ func (r *run) isSupplement() bool { return r.Row != nil && !r.ownsDir }
 func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	r := &run{
 		Delivery: d, ctx: ctx, report: Report{},
-		known: map[string]*existing{}, changed: map[string]bool{}, written: map[string]bool{},
+		known: map[string]*existing{}, changed: map[string]bool{}, precious: map[string]bool{},
 	}
 	r.listOutputs()
 	if len(d.Files)+len(d.Folders) == 0 && d.Row == nil { // the directory need not be writable

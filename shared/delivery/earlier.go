@@ -121,6 +121,9 @@ func (r *run) moveJournals(dir string) error {
 		}
 
 		r.databases[DatabaseOf(path)] = true
+		if journal := r.look(path); journal != nil && !r.isReceived(journal) { // it is useless without its database
+			r.precious[DatabaseOf(path)] = true
+		}
 		if err := r.backUp(path, MovedAway); err != nil {
 			return err
 		}

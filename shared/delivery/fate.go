@@ -29,7 +29,7 @@ func (r *run) fateOf(f *File, old *existing) fate {
 		return create
 	case r.isIdentical(f, old):
 		return keepIdentical
-	case r.ownsDir, r.written[old.path]: // two paths of a job can be one here
+	case r.ownsDir, r.precious[old.path]:
 		return replace
 	case r.isSuperseded(old):
 		return overwrite

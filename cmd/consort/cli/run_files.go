@@ -36,21 +36,17 @@ func (f *scriptFiles) say(topic, local string) {
 func (f *scriptFiles) report() {
 	for _, topic := range slices.Sorted(maps.Keys(f.said)) {
 		slices.SortFunc(f.said[topic], sweep.CompareNames)
-		f.notify("%s: %s", topic, ownscript.Some(f.said[topic]))
+		show := f.notify
+		if strings.HasPrefix(topic, "Warning") {
+			show = f.insist
+		}
+		show("%s: %s", topic, ownscript.Some(f.said[topic]))
 	}
 }
 
-// insist prints a line even with --quiet, because the files that it is about would otherwise expire unnoticed.
+// insist prints a line even with --quiet, because it is about files that are missing, cut or out of date.
 func (r *scriptRun) insist(format string, args ...any) {
 	fmt.Fprintln(r.Err, safeLine(fmt.Sprintf(format, args...)))
-}
-
-// insistOnKeptFiles takes the place of the warnings about a job's other files, which --quiet hides.
-func (r *scriptRun) insistOnKeptFiles(job *userapi.Job) {
-	isKept := func(a userapi.Attempt) bool { return a.KeptIn != "" }
-	if r.quiet && (job.Home != nil || slices.ContainsFunc(job.Attempts, isKept)) {
-		r.insist("Some files of the job were not delivered. See where they are with: consort job get %s", job.ID)
-	}
 }
 
 // topicOf returns the beginning of the line that lists the files with an outcome.
@@ -87,7 +83,6 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.insistOnKeptFiles(job)
 	f.withheld = append(f.withheld, withheld...)
 	return err
 }

@@ -162,7 +162,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	}
 	back := &scriptFiles{scriptRun: r, origin: origin, said: map[string][]string{}}
 	if err == nil {
-		r.warnAll(warningsOf(job))
+		for _, note := range r.warningsOf(job) {
+			r.insist("Warning: %s", note)
+		}
 		err = back.fetch(ctx, job, origin.Results)
 	}
 	back.report()

@@ -157,7 +157,7 @@ func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir st
 // sayNotes reports the notes of a row. Many notes name their job, so only the first ones are shown.
 func (f *scriptFiles) sayNotes(job *userapi.Job, dir string) {
 	const mostTopics = 20
-	for _, note := range warningsOf(job) {
+	for _, note := range f.warningsOf(job) {
 		topic := "Warning: " + safeLine(note) + "; rows"
 		f.mu.Lock()
 		if len(f.said) >= mostTopics && strings.Contains(note, job.ID) {

@@ -168,9 +168,9 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 }
 
 // warningsOf returns the notes of a job without those that only record what its command has asked for.
-func warningsOf(job *userapi.Job) []string {
+func (r *scriptRun) warningsOf(job *userapi.Job) []string {
 	notes := slices.DeleteFunc(slices.Clone(job.Notes), siteapi.IsOwnNote)
-	if len(job.Attempts) == 0 {
+	if len(job.Attempts) == 0 || r.quiet {
 		return notes
 	}
 	if last := job.Attempts[len(job.Attempts)-1]; !last.Running.IsZero() && !last.CollectsAll {

@@ -56,8 +56,13 @@ var comparisons = []comparison{
 	{name: "back into its directory", script: "mkdir -p ../scripts .consort; echo 1 | tee ../scripts/a .consort/b"},
 	{name: "dots in a command", runs: `$RUN sh -c 'echo 1 > ../a; echo 2 > ../../b'`},
 	{name: "journal of a database", before: "echo 1 | tee r.db{,-wal,-shm}", script: "echo 2 >r.db; rm r.db-wal"},
+	{name: "named database", before: "echo 1 | tee ../r.db{,-wal}", script: "cat $1* >rows", runs: "$RUN sh job.sh ../r.db"},
+	{
+		name: "linked subtable", script: "mkdir -p t/S/A; echo 1 | tee t/table.dat t/table.info >t/S/A/f; ln -s S/A t/A",
+		runs: "$RUN sh job.sh; cp t/A/f read; rm -r t/A",
+	},
 	{name: "unreadable", script: "mkdir d; echo 1 >d/a; chmod 0 d/a d", runs: "$RUN sh job.sh; chmod -R u+rwX d"},
-	{name: "quiet", script: "echo >../a", runs: "${RUN:+$RUN -q} sh job.sh"},
+	{name: "quiet", before: "echo >b", script: "mv b ..", runs: "${RUN:+$RUN -q} sh job.sh", differs: "scripts/b"},
 	{name: "store that grows", before: "mkdir -p m.zarr/e; echo >m.zarr/.zgroup", script: "echo >m.zarr/$1", runs: twoRuns},
 	{
 		name: "order by time", runs: twoRuns,

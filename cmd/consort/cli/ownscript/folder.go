@@ -151,6 +151,14 @@ func (s *Script) addNamed(ctx context.Context, p string) error {
 	if !s.exists(p) {
 		return nil
 	}
+	for _, suffix := range delivery.JournalSuffixes { // they can have the newest rows of a database
+		if !s.isFile(p+suffix) || s.isExcluded(p+suffix) {
+			continue
+		}
+		if err := s.add(ctx, p+suffix, false, nil); err != nil {
+			return err
+		}
+	}
 	return s.add(ctx, p, true, nil)
 }
 
@@ -216,6 +224,7 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 		case why == "":
 			if e.Type() == fs.ModeSymlink && s.exists(p) {
 				s.note("Links are sent as what they lead to", p)
+				s.links = append(s.links, p)
 			}
 			if err := s.add(ctx, p, isNamed, above); err != nil {
 				return err
@@ -230,6 +239,19 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 	}
 	if isEmpty && isForRows { // or the first results would change the script
 		delete(s.files, dir)
+	}
+	return nil
+}
+
+// checkLinks looks for the ways in which the copy of a link's target differs from the link.
+func (s *Script) checkLinks(context.Context) error {
+	for _, p := range s.links {
+		if f := s.files[p]; f != nil && f.info.IsDir() {
+			s.Origin.HasLinkedDir = true
+		}
+		if target := s.Origin.Shown(delivery.WithoutLinks(s.local(p))); s.files[target] != nil {
+			s.note("Warning: the job gets separate copies, so a change of one does not reach the other", p+" and "+target)
+		}
 	}
 	return nil
 }
@@ -283,7 +305,7 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 		return ", because it is an environment of this machine"
 	case s.local(p) == s.Origin.Results && (s.ignored[p] || s.Sweep == "" && s.files[p] == nil && s.glob(p+"/*.py") == nil):
 		return ", because it gets the results; add it with --with"
-	case s.ignored[p]:
+	case s.ignored[p] && (e.IsDir() || s.files[delivery.DatabaseOf(p)] == nil):
 		return ofGit
 	case s.Sweep != "" && (ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
 		return ", because a log that grows would be an edit of the sweep; add it with --with"

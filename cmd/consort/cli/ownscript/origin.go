@@ -30,6 +30,7 @@ type Origin struct {
 	AtSite    string            `json:"atSite,omitempty"`    // the folder there that gets the files
 
 	LeftOut       []string `json:"leftOut,omitempty"`       // see delivery.Delivery
+	HasLinkedDir  bool     `json:"hasLinkedDir,omitempty"`  // LINK/../a is another file at the site than here
 	ProjectLevels int      `json:"projectLevels,omitempty"` // how far the top of its git repository is above Here
 	IsDelivered   bool     `json:"isDelivered,omitempty"`   // Results has got all files that were not withheld
 	OnlyAsked     bool     `json:"-"`                       // only the files that Fetch matches are delivered

@@ -67,7 +67,7 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 		}
 		return out.Download(staging, names)
 	}
-	d.RanToEnd = ranToEnd(out.Job) && !o.hasInput(held)
+	d.RanToEnd = ranToEnd(out.Job) && !o.hasInput(held) && !o.HasLinkedDir
 	report, err := d.Run(ctx)
 	return report, lacking(ctx, held), err
 }

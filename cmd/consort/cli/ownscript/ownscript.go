@@ -69,6 +69,7 @@ type Script struct {
 	source   map[string][]byte
 
 	files   map[string]*file
+	links   []string            // among the files
 	ignored map[string]bool     // by git
 	visited map[string]bool     // named folders
 	used    map[string]bool     // patterns of Without
@@ -90,7 +91,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.Origin.ProjectLevels = s.Origin.projectLevels()
 	for _, step := range []func(context.Context) error{
 		s.checkOptions, s.readSiteColumns, s.findProgram, s.addFolder, s.readArguments, s.bindOptions, s.obeyDirectives,
-		s.addRows, s.hashFiles, s.readSource, s.checkPrograms,
+		s.addRows, s.checkLinks, s.hashFiles, s.readSource, s.checkPrograms,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
