@@ -129,3 +129,22 @@ func TestForwarder(t *testing.T) {
 		t.Error("want a process that serves an unknown caller to be a guest")
 	}
 }
+
+func TestRelayWithoutListener(t *testing.T) {
+	server := listen(t, "127.0.0.1").Addr().(*net.TCPAddr)
+	front := listen(t, "127.0.0.1")
+	caller, err := net.Dial("tcp", front.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer caller.Close()
+
+	accept(t, front)
+	front.Close()
+
+	for owner, want := range map[int]bool{os.Geteuid(): false, os.Geteuid() + 1: true} {
+		if got := servesStrangers(os.Getpid(), uint32(owner), server); got != want {
+			t.Errorf("the caller is a stranger to the account %d: %t, want %t", owner, got, want)
+		}
+	}
+}

@@ -36,8 +36,10 @@ func servesStrangers(pid int, uid uint32, server *net.TCPAddr) bool {
 	isOwn := func(s socket) bool { return s.inode != 0 && s.uid == uid }
 	suspects := map[string]ends{}
 	for e, s := range sockets {
-		isAccepted := s.inode != 0 && e.peer.Port() != 0 && isListening[e.local.Port()]
-		if isAccepted && !isOwn(sockets[ends{e.peer, e.local}]) {
+		peer := sockets[ends{e.peer, e.local}]
+		// A relay can close its listener after it accepts. Then either end may be the caller.
+		mayBeAccepted := isListening[e.local.Port()] || peer.inode != 0 && !isListening[e.peer.Port()]
+		if s.inode != 0 && e.peer.Port() != 0 && mayBeAccepted && !isOwn(peer) {
 			suspects[fmt.Sprintf("socket:[%d]", s.inode)] = e
 		}
 	}
