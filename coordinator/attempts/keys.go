@@ -56,7 +56,7 @@ func (s *Service) addKeysOfScript(keys *redact.Secrets, v *state.View, job strin
 	for _, element := range d.Run.Command {
 		texts = append(texts, element.List...)
 	}
-	columns := study.KeyColumns(d)
+	columns := study.KeyColumnsOfJob(d, spec.Parameters)
 	for _, p := range spec.Parameters {
 		if slices.Contains(columns, p.Name) {
 			keys.Add(p.Values...)

@@ -41,7 +41,7 @@ func (s *Service) Given(p auth.Principal, list []*state.Job) (map[string]Given, 
 			}
 		}
 		if ids.IsScript(j.Definition) && !s.readsKeys(p, auth.Job(j)) {
-			removeKeys(g.Parameters, s.keyColumns(j.Definition, j.DefinitionVersion))
+			removeKeys(g.Parameters, study.KeyColumnsOfJob(s.script(j.Definition, j.DefinitionVersion), g.Parameters))
 		}
 		given[j.Id] = g
 	}

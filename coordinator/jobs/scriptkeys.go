@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/study"
 )
@@ -43,11 +44,17 @@ func (s *Service) recordFor(v *state.View, p auth.Principal, j *state.Job) *stat
 	if !mayQuoteScript(v, j) || s.readsKeys(p, auth.Job(j)) {
 		return j
 	}
-	return recordWithoutKeys(j, s.keyColumns(j.Definition, j.DefinitionVersion))
+
+	script := s.script(j.Definition, j.DefinitionVersion)
+	if script == nil || j.Row == "" {
+		return recordWithoutKeys(j, nil)
+	}
+	spec, _ := v.Spec(j.Id) // without values, the command alone decides
+	return recordWithoutKeys(j, study.KeyColumnsOfJob(script, spec.GetParameters()))
 }
 
-// keyColumns is study.KeyColumns for a stored definition.
-func (s *Service) keyColumns(name, version string) []string {
+// script returns a stored definition, or nil if the definition is not a script.
+func (s *Service) script(name, version string) *definition.Definition {
 	if !ids.IsScript(name) {
 		return nil
 	}
@@ -55,7 +62,7 @@ func (s *Service) keyColumns(name, version string) []string {
 	if err != nil {
 		return nil // a definition stays as long as its jobs
 	}
-	return study.KeyColumns(d)
+	return d
 }
 
 func recordWithoutKeys(j *state.Job, keyColumns []string) *state.Job {
@@ -90,7 +97,7 @@ func (j *Job) WithoutKeys() *Job {
 		return j
 	}
 
-	keyColumns := study.KeyColumns(j.Definition)
+	keyColumns := study.KeyColumnsOfJob(j.Definition, j.Spec.Parameters)
 	shown := *j
 	shown.Job = recordWithoutKeys(j.Job, keyColumns)
 	shown.Definition = study.ScriptWithoutKeys(j.Definition)

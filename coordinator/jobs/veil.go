@@ -26,7 +26,7 @@ type Veil struct {
 
 	showsSources bool
 	hidesKeys    bool
-	keyColumns   []string
+	script       *definition.Definition // with its keys; nil unless they are hidden
 
 	hidden sync.Map // bool by the id of a job, or by the id or name of a sweep
 }
@@ -37,7 +37,7 @@ func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
 	w.showsSources = s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil
 	w.hidesKeys = sweepMayQuoteScript(r) && !s.readsKeys(p, auth.Sweep(r))
 	if w.hidesKeys {
-		w.keyColumns = s.keyColumns(r.Definition, r.DefinitionVersion)
+		w.script = s.script(r.Definition, r.DefinitionVersion)
 	}
 	if w.showsSources && !w.hidesKeys {
 		return nil
@@ -53,20 +53,23 @@ func (w *Veil) Value(text string) string {
 	return study.WithoutKeys(text)
 }
 
-// Cell is Value for a parameter of a row that has run with the definition d.
-func (w *Veil) Cell(d *definition.Definition, column, text string) string {
+// Cell is Value for a parameter of a row that has run with the definition d. row returns the row's values by name.
+func (w *Veil) Cell(d *definition.Definition, row func(string) string, column, text string) string {
 	if w == nil || !w.hidesKeys {
 		return text
 	}
-	if slices.Contains(w.keyColumns, column) || slices.Contains(study.KeyColumns(d), column) {
+	if w.script != nil && w.script.Version == d.Version {
+		d = w.script // the reader's copy can lack the command
+	}
+	if slices.Contains(study.KeyColumnsOfRow(d, row), column) {
 		return ""
 	}
 	return w.Value(text)
 }
 
-// Row is Text for the name of the row with an index.
-func (w *Veil) Row(name string, index int) string {
-	if w != nil && len(w.keyColumns) > 0 {
+// Row is Text for the name of the row with an index. row returns the row's values by name.
+func (w *Veil) Row(name string, index int, row func(string) string) string {
+	if w != nil && len(study.KeyColumnsOfRow(w.script, row)) > 0 {
 		return study.HiddenRow(index)
 	}
 	if w != nil && w.hidesKeys {

@@ -33,7 +33,7 @@ type axis struct {
 	// fileTags has the tags of each column of an input. It is nil if the choices have their tags.
 	fileTags [][]string
 
-	keyColumns []string // see study.KeyColumns
+	isOfScript bool
 }
 
 type choice struct {

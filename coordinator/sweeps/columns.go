@@ -120,11 +120,11 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 			return strings.Join(defaultOf(d, name), " ")
 		case 1:
 			if !c.IsInput {
-				return s.veil.Cell(d, name, items[0].Text)
+				return s.veil.Cell(d, s.plan.textsOf(row), name, items[0].Text)
 			}
 			return s.veil.Reference(items[0].Text)
 		default:
-			return strings.Join(s.texts(name, items), " ")
+			return strings.Join(s.texts(row, name, items), " ")
 		}
 	}
 	if p, asSent := s.declaring(name).Parameter(name), c.Cell; p != nil && p.Verbatim { // the column has a type

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/shared/definition"
+	"consort/shared/study"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 )
@@ -143,18 +144,25 @@ func (e *expansion) combine(p *plan) error {
 	p.Rows, e.places = make([]planRow, total), make([]string, total)
 	byName := make(map[string]int, total)
 	tags, parts := make([]string, len(e.axes)), make([]string, len(e.axes))
+	choices := make([]int, len(e.axes))
 	for i := range p.Rows {
 		step := total
 		for n, a := range e.axes {
 			step /= len(a.choices)
 			chosen := i / step % len(a.choices)
-			tags[n], parts[n] = a.tag(chosen), string(a.choices[chosen].cells)
+			choices[n], parts[n] = chosen, string(a.choices[chosen].cells)
+		}
+		p.Rows[i].Cells = cells(strings.Join(parts, ""))
+
+		keyColumns := study.KeyColumnsOfRow(e.definition, p.textsOf(i))
+		for n, a := range e.axes {
+			chosen := choices[n]
+			tags[n] = a.tag(chosen, keyColumns)
 			p.Rows[i].Kept += a.choices[chosen].kept
 			if e.places[i] += a.choices[chosen].place; len(a.choices) == total {
 				a.choices[chosen].cells = ""
 			}
 		}
-		p.Rows[i].Cells = cells(strings.Join(parts, ""))
 		name := rowName(tags)
 		if !e.take(len(name)) {
 			return e.stopped

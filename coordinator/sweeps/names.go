@@ -60,7 +60,7 @@ func namesFiles(d *definition.Definition, column string) bool {
 
 // nameAfterValues prepares the tags of choices that the user has not named. typed returns a cell as the user gave it.
 func (e *expansion) nameAfterValues(a *axis, typed func(row, column int) string) {
-	a.keyColumns = study.KeyColumns(e.definition)
+	a.isOfScript = e.definition.Script != nil
 	a.fileTags = make([][]string, len(a.columns))
 	for column, name := range a.columns {
 		if !namesFiles(e.definition, name) {
@@ -81,7 +81,7 @@ func (e *expansion) nameAfterValues(a *axis, typed func(row, column int) string)
 }
 
 // tag returns the part that a choice has in the name of a row.
-func (a *axis) tag(row int) string {
+func (a *axis) tag(row int, keyColumns []string) string {
 	if a.fileTags == nil {
 		return a.choices[row].tag
 	}
@@ -91,7 +91,8 @@ func (a *axis) tag(row int) string {
 		if a.fileTags[column] != nil {
 			it.Text = a.fileTags[column][row]
 		}
-		if slices.Contains(a.keyColumns, a.columns[column]) { // names spread to labels, files and other sweeps
+		disguisesKey := a.isOfScript && study.HasKeys(it.Text) && !study.HasKeys(safeTag(it.Text))
+		if disguisesKey || slices.Contains(keyColumns, a.columns[column]) { // names spread to labels, files and other sweeps
 			parts = append(parts, withHash(study.KeyTag, it.Text))
 		} else if onlyResources || !isResource(a.columns[column]) { // so that a row stays the same with more memory
 			parts = append(parts, safeTag(it.Text))

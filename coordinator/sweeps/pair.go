@@ -19,7 +19,7 @@ func (e *expansion) pair() {
 	}
 	for _, a := range paired {
 		for i := range a.choices {
-			a.choices[i].tag = a.tag(i)
+			a.choices[i].tag = a.tag(i, nil)
 		}
 		a.fileTags = nil
 	}

@@ -15,7 +15,8 @@ import (
 // this, a wider pattern would add a row twice. The columns must be aligned.
 func (m *merger) keepNames() {
 	hasFiles := slices.ContainsFunc(m.next.Columns, func(name string) bool { return namesFiles(m.definition, name) })
-	hasKeys := len(study.KeyColumns(m.definition)) > 0 // older versions named such rows after the key itself
+	hasKeyTag := func(r planRow) bool { return strings.Contains(r.Name, study.KeyTag+"~") }
+	hasKeys := slices.ContainsFunc(m.asked.Rows, hasKeyTag) // older versions named such rows after the key itself
 	if m.hasOwnNames || !hasFiles && !hasKeys {
 		return
 	}

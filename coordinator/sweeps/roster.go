@@ -25,7 +25,7 @@ func (s *Service) OpenRoster(ctx context.Context, p auth.Principal, name string)
 }
 
 // Name returns the name of a row.
-func (r Roster) Name(i int) string { return r.veil.Row(r.outline.Name(i), i) }
+func (r Roster) Name(i int) string { return r.veil.Row(r.outline.Name(i), i, r.plan.textsOf(i)) }
 
 // Job returns the job of a row and its phase, as Row has them.
 func (r Roster) Job(i int) (string, uws.Phase) {

@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"strings"
 	"sync"
 
 	"consort/coordinator/auth"
@@ -26,14 +27,25 @@ func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 }
 
 // texts returns the values of a parameter, input or resource as the reader may know them.
-func (s *Sheet) texts(name string, items []item) []string {
+func (s *Sheet) texts(row int, name string, items []item) []string {
 	texts := itemTexts(items)
 	for i := range texts {
 		if s.Definition.Input(name) != nil {
 			texts[i] = s.veil.Reference(texts[i])
 		} else {
-			texts[i] = s.veil.Cell(s.Definition, name, texts[i])
+			texts[i] = s.veil.Cell(s.Definition, s.plan.textsOf(row), name, texts[i])
 		}
 	}
 	return texts
+}
+
+// textsOf returns a function that looks up the values of a row by name.
+func (p *plan) textsOf(row int) func(name string) string {
+	return func(name string) string {
+		items := p.Fixed[name]
+		if row < len(p.Rows) {
+			items = p.value(&p.Rows[row], name)
+		}
+		return strings.Join(itemTexts(items), " ")
+	}
 }

@@ -72,7 +72,7 @@ func (p *plan) fileView(it item) userapi.SweepFile {
 // fixedValues returns the parameters, inputs and resources that all rows were given, and the defaults of parameters.
 func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 	for _, p := range s.Definition.Parameters {
-		v := userapi.Parameter{Name: p.Name, Values: s.texts(p.Name, s.plan.Fixed[p.Name]), Secret: p.Secret, Unit: p.Unit}
+		v := userapi.Parameter{Name: p.Name, Values: s.texts(0, p.Name, s.plan.Fixed[p.Name]), Secret: p.Secret, Unit: p.Unit}
 		isGiven := v.Values != nil ||
 			slices.ContainsFunc(s.plan.Secrets, func(given secret) bool { return given.Name == p.Name })
 		if v.Default = !isGiven; v.Default && !p.Secret {
@@ -84,7 +84,7 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.plan.Fixed)) {
 		if s.Definition.Parameter(name) == nil {
-			all = append(all, userapi.Parameter{Name: name, Values: s.texts(name, s.plan.Fixed[name])})
+			all = append(all, userapi.Parameter{Name: name, Values: s.texts(0, name, s.plan.Fixed[name])})
 		}
 	}
 	return slices.DeleteFunc(all, func(p userapi.Parameter) bool { return s.isOfSomeVersions(p.Name) })

@@ -13,11 +13,13 @@ import (
 // A text does not tell where a URL begins or ends: a URL can have blanks and quotes, and a command can put one together
 // from parts. So these patterns look only at what is next to a key. A shell writes a quote within quotes as '\”.
 var (
-	queryNames = regexp.MustCompile(`[?&;#]([\w.%\[\]-]+)=`)
-	queryValue = regexp.MustCompile(`^(?:Bearer )?(?:'\\''|['"]\w|[^\s"'<>\\&;#])+`)
+	queryNames = regexp.MustCompile(`(?:[?&;#]|\\u0026|%3[Ff]|%26)([\w.%\[\]-]+?)(?:\\*=|%3[Dd])`)
+	queryValue = regexp.MustCompile(`^(?:Bearer )?(?:'\\''|['"]+[\w{]|\\*[^\s"'<>\\&;#])+`)
 	// After a colon, anything but a port begins a password.
 	logins = regexp.MustCompile(`(\w*)://([^\s"<>/?#]*|` +
-		`[^\s"/:?\[]*:\d*[^\d\s"'/?#,{$](?:[^\s"]*|[^\n"/@]*))@(sha256:)?`)
+		`[^\s"/:?\[]*:\d*[^\d\s"'/?,{$](?:[^\s"]*|[^\n"/@]*))@(sha256:)?`)
+	// Without a scheme, only the host and the slash distinguish a login from a version, as in "debian:12@sha256:ab".
+	bareLogins = regexp.MustCompile(`(?:^|[\s'"=])([\w.-]+:[^\s'"/@]+@)(?:[A-Za-z{][\w.{}-]*|\d+(?:\.\d+){3})(?::\d+)?/`)
 	// With these schemes, a user name without a password can be a token.
 	tokenSchemes = regexp.MustCompile(`(?i)http|ftp|dav|s3`)
 
@@ -25,7 +27,7 @@ var (
 	// "@" or a "?", only a "~" with a hash remains, so any such name may have a key.
 	namesAfterURLs = regexp.MustCompile(`(?i)[a-z][a-z0-9]*___[^\s"'<>\\/]*~[^\s"'<>\\/]*|` + KeyTag + `~[0-9a-f]{8}`)
 	namesWithHash  = regexp.MustCompile(`_[^\s"'<>\\/]*~[0-9a-f]{8}`)
-	namesInRows    = regexp.MustCompile(`_([^_=]+)=`)
+	namesInRows    = regexp.MustCompile(`_([^=]+)=`)
 )
 
 // KeyTag, with a hash, stands for a value of KeyColumns in the name of a row.
@@ -33,8 +35,8 @@ const KeyTag = "key"
 
 // WithoutKeys removes passwords and keys from all URLs in a text, and the names of rows that were made of such URLs.
 func WithoutKeys(text string) string {
-	text, _ = cutLogins(text)
-	text, _ = cutQueryKeys(text)
+	text = cut(text, findLogins(text))
+	text = cut(text, findQueryKeys(text))
 	if !strings.Contains(text, "~") {
 		return text
 	}
@@ -42,8 +44,10 @@ func WithoutKeys(text string) string {
 	text = namesAfterURLs.ReplaceAllString(text, "hidden")
 	return namesWithHash.ReplaceAllStringFunc(text, func(name string) string {
 		for _, match := range namesInRows.FindAllStringSubmatch(name, -1) {
-			if prov.GrantsAccess(match[1]) {
-				return "_hidden"
+			for rest := match[1]; rest != ""; _, rest, _ = strings.Cut(rest, "_") { // any "_" may have been the "?"
+				if prov.GrantsAccess(rest) {
+					return "_hidden"
+				}
 			}
 		}
 		return name
@@ -52,36 +56,64 @@ func WithoutKeys(text string) string {
 
 // Keys returns the passwords in a text, and the query parameters with keys, each as "?name=value".
 func Keys(text string) (passwords, queries []string) {
-	text, passwords = cutLogins(text)
-	_, queries = cutQueryKeys(text)
+	found := findLogins(text)
+	for _, login := range found {
+		_, password, _ := strings.Cut(text[login.start:login.end-1], ":")
+		passwords = append(passwords, password)
+	}
+
+	text = cut(text, found)
+	for _, key := range findQueryKeys(text) {
+		queries = append(queries, "?"+key.name+"="+text[key.start:key.end])
+	}
 	return passwords, queries
 }
 
-func cutLogins(text string) (public string, passwords []string) {
-	if !strings.Contains(text, "://") || !strings.Contains(text, "@") {
-		return text, nil
-	}
-
-	public = logins.ReplaceAllStringFunc(text, func(start string) string {
-		match := logins.FindStringSubmatch(start)
-		scheme, isImage := match[1], match[3] != ""
-		_, password, hasPassword := strings.Cut(match[2], ":")
-		if isImage || !hasPassword && !tokenSchemes.MatchString(scheme) {
-			return start
-		}
-
-		passwords = append(passwords, password)
-		return scheme + "://"
-	})
-	return public, passwords
+// A span is a part of a text. If the part is the value of a parameter, the span has the parameter's name.
+type span struct {
+	start, end int
+	name       string
 }
 
-func cutQueryKeys(text string) (_ string, queries []string) {
-	if !strings.ContainsAny(text, "?&#;") {
-		return text, nil
+func (s span) overlaps(other span) bool { return max(s.start, other.start) < min(s.end, other.end) }
+
+// cut removes spans, which are sorted by their starts.
+func cut(text string, spans []span) string {
+	var public strings.Builder
+	done := 0
+	for _, s := range spans {
+		public.WriteString(text[done:max(done, s.start)])
+		done = max(done, s.end)
+	}
+	return public.String() + text[done:]
+}
+
+// findLogins finds each "user:password@".
+func findLogins(text string) (found []span) {
+	if !strings.Contains(text, ":") || !strings.Contains(text, "@") {
+		return nil
 	}
 
-	var public strings.Builder
+	for _, at := range logins.FindAllStringSubmatchIndex(text, -1) {
+		scheme, login, isImage := text[at[2]:at[3]], text[at[4]:at[5]], at[6] >= 0
+		if !isImage && (strings.Contains(login, ":") || tokenSchemes.MatchString(scheme)) {
+			found = append(found, span{start: at[4], end: at[1]})
+		}
+	}
+	for _, at := range bareLogins.FindAllStringSubmatchIndex(text, -1) {
+		found = append(found, span{start: at[2], end: at[3]})
+	}
+
+	slices.SortFunc(found, func(a, b span) int { return a.start - b.start })
+	return found
+}
+
+func findQueryKeys(text string) (found []span) {
+	if !strings.ContainsAny(text, `?&#;%\`) {
+		return nil
+	}
+
+	offset := 0
 	for line := range strings.Lines(text) {
 		beforeURL, _, _ := strings.Cut(line, "://")
 		beforeURL, _, _ = strings.Cut(beforeURL, "?")
@@ -89,19 +121,17 @@ func cutQueryKeys(text string) (_ string, queries []string) {
 		done := 0
 		for _, at := range queryNames.FindAllStringSubmatchIndex(line, -1) {
 			start, end, name := at[0], at[1], line[at[2]:at[3]]
-			isCode := start < len(beforeURL) && line[start] != '&' // such as "a=1;key=2"
+			isCode := start < len(beforeURL) && (line[start] == ';' || line[start] == '#') // such as "a=1;key=2"
 			if start < done || isCode || !prov.GrantsAccess(name) {
 				continue
 			}
 
-			value := queryValue.FindString(line[end:])
-			queries = append(queries, "?"+name+"="+value)
-			public.WriteString(line[done:end])
-			done = end + len(value)
+			done = end + len(queryValue.FindString(line[end:]))
+			found = append(found, span{offset + end, offset + done, name})
 		}
-		public.WriteString(line[done:])
+		offset += len(line)
 	}
-	return public.String(), queries
+	return found
 }
 
 // HasKeys reports whether WithoutKeys changes a text.
@@ -151,25 +181,68 @@ func ScriptWithoutKeys(d *definition.Definition) *definition.Definition {
 	return &shown
 }
 
-// KeyColumns returns the parameters of a script that fill the place of a key, like t in "?token={t}".
-func KeyColumns(d *definition.Definition) (names []string) {
-	if d.Script == nil || len(d.Parameters) == 0 {
+// KeyColumns returns the parameters of a script that fill the place of a key in every row, like t in "?token={t}".
+func KeyColumns(d *definition.Definition) []string {
+	return columnsInKeys(d, func(name string) string { return "{param." + name + "}" })
+}
+
+// KeyColumnsOfRow adds to KeyColumns the parameters whose values show a key only in the filled-in command, like
+// q = "token=abc" in "URL?{q}". WithoutKeys is enough for all other values.
+func KeyColumnsOfRow(d *definition.Definition, value func(name string) string) []string {
+	public := func(name string) string { return WithoutKeys(value(name)) }
+	return append(KeyColumns(d), columnsInKeys(d, public)...)
+}
+
+// KeyColumnsOfJob is KeyColumnsOfRow for the stored parameters of a job.
+func KeyColumnsOfJob[P interface {
+	GetName() string
+	GetValues() []string
+}](d *definition.Definition, parameters []P) []string {
+	return KeyColumnsOfRow(d, func(name string) string {
+		for _, p := range parameters {
+			if p.GetName() == name {
+				return strings.Join(p.GetValues(), " ")
+			}
+		}
+		return ""
+	})
+}
+
+func columnsInKeys(d *definition.Definition, value func(name string) string) (names []string) {
+	if d == nil || d.Script == nil || len(d.Parameters) == 0 {
 		return nil
 	}
 
 	for _, element := range d.Run.Command {
 		for _, argument := range element.List {
-			public := WithoutKeys(argument)
-			if public == argument {
+			text, places := fill(argument, value)
+			if places == nil {
 				continue
 			}
-			for _, p := range d.Parameters {
-				place := "{param." + p.Name + "}"
-				if strings.Count(public, place) < strings.Count(argument, place) {
-					names = append(names, p.Name)
+
+			keys := append(findLogins(text), findQueryKeys(text)...)
+			for _, place := range places {
+				if slices.ContainsFunc(keys, place.overlaps) {
+					names = append(names, place.name)
 				}
 			}
 		}
 	}
 	return names
+}
+
+// fill puts values into an argument, and returns where they are.
+func fill(argument string, value func(name string) string) (text string, places []span) {
+	for {
+		before, rest, _ := strings.Cut(argument, "{param.")
+		name, after, hasPlace := strings.Cut(rest, "}")
+		if !hasPlace {
+			return text + argument, places
+		}
+
+		start := len(text) + len(before)
+		text += before + value(name)
+		places = append(places, span{start, len(text), name})
+		argument = after
+	}
 }

@@ -62,6 +62,14 @@ func TestKeysOfScripts(t *testing.T) {
 	f.JSON(coordtest.Alice, "/sweeps/filled/rows", &table)
 	maps.Copy(paths, f.pathsAbout(filled, []string{table.Rows[0].Job}))
 
+	// Only the filled-in arguments show that these values have keys.
+	var joined userapi.Sweep
+	f.alice.ok(`consort run --name joined --each q=token=PLANTED --each h=u:PLANTED@a.invalid --each 'u=f?token=' ` +
+		`--each t=PLANTED get.sh 'http://a.invalid/?{q}' 'ftp://{h}/a' '{u}{t}'; consort sweep share joined --user bob`)
+	f.JSON(coordtest.Alice, "/sweeps/joined", &joined)
+	f.JSON(coordtest.Alice, "/sweeps/joined/rows", &table)
+	maps.Copy(paths, f.pathsAbout(joined, []string{table.Rows[0].Job}))
+
 	for path, mayFail := range paths {
 		f.wantNoKey(coordtest.Bob, path)
 		if status := f.wantNoKey(coordtest.Operator, path); status != http.StatusOK && !mayFail {
@@ -76,7 +84,7 @@ func TestKeysOfScripts(t *testing.T) {
 	}
 
 	for _, u := range []*user{f.alice, f.bob, f.operator} {
-		for _, target := range []string{single, "sweep:" + next.ID, "sweep:" + filled.ID} {
+		for _, target := range []string{single, "sweep:" + next.ID, "sweep:" + filled.ID, "sweep:" + joined.ID} {
 			u.want(3, export+target+"; consort reproduce --check ~/s.crate.zip", "is consistent", "no signature")
 			crate, err := os.ReadFile(u.home + "/s.crate.zip")
 			if err != nil {

@@ -38,7 +38,10 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 		return err
 	}
 	defer f.Close()
+
+	hasKeys := false // also in rows that have failed, which the study lacks
 	choose := func(row study.Row) error {
+		hasKeys = hasKeys || strings.Contains(row.Cell("row"), study.KeyTag+"~")
 		if isUsed[row.Cell("job")] {
 			found++
 		} else if row.Cell("phase") == string(uws.Completed) {
@@ -48,6 +51,8 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 	}
 	if err := study.EditTable(io.Discard, f.reader(), choose); err != nil {
 		return err
+	} else if hasKeys {
+		return e.writeRecordedTable(step, to, "has a column of keys")
 	} else if found < len(isUsed) {
 		return e.writeRecordedTable(step, to, "has got newer jobs since")
 	}
