@@ -92,10 +92,7 @@ class Sweep(Task):
         return self._renewed()
 
     def pause(self) -> None:
-        """Let the running rows finish, and start no others.
-
-        Rows at a site that is offline or has an older agent can still start. info["notes"] names these sites.
-        """
+        """Let the running rows finish, and start no others."""
         self._connection.send("POST", self._path("pause"), read_body)
         self._refresh()
 
