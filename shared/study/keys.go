@@ -14,20 +14,35 @@ import (
 // from parts. So these patterns look only at what is next to a key. A shell writes a quote within quotes as '\”.
 var (
 	queryNames = regexp.MustCompile(`(?:[?&;#]|\\u0026|%3[Ff]|%26)([\w.%\[\]-]+?)(?:\\*=|%3[Dd])`)
-	queryValue = regexp.MustCompile(`^(?:Bearer )?(?:'\\''|['"]+[\w{]|\\*[^\s"'<>\\&;#])+`)
-	// After a colon, anything but a port begins a password.
-	logins = regexp.MustCompile(`(\w*)://([^\s"<>/?#]*|` +
-		`[^\s"/:?\[]*:\d*[^\d\s"'/?,{$](?:[^\s"]*|[^\n"/@]*))@(sha256:)?`)
+	// JDBC puts braces around a value with a semicolon.
+	queryValue = regexp.MustCompile(`^(?:Bearer )?(?:\{(?:[^}\n]|\}\})*[}…]|'\\''|['"]+[\w{]|\\*[^\s"'<>\\&;#])+`)
+	// The "?" of "a?b:c" begins no query.
+	urlSigns     = regexp.MustCompile(`://|\?[^\s:=;#]*[=;#]`)
+	plainQueries = regexp.MustCompile(`://[^\s"'<>?]*\?[^\s"'<>]*`)
+
+	// The groups are the scheme, the login, and the sign of a container image.
+	logins = []*regexp.Regexp{
+		// After a colon, anything but a port begins a password. "$PORT" and "{port}" are ports if a path follows.
+		regexp.MustCompile(`(\w*)://([^\s"<>/?#]*|[^\s"/:?\[]*:\d*` +
+			`(?:[^\d\s"'/?,{$](?:[^\s"]*|[^\n"/@]*)|[',{$](?:[^\s"/?]*|[^\s"/=]*)))@(sha256:)?`),
+		regexp.MustCompile(`(\w*):\\+/\\+/([^\s"<>/?]*)@(sha256:)?`), // in JSON
+		regexp.MustCompile(`(?i)(\w*)%3A(?:%2F%2F|//)((?:[^\s"<>/?&%]|%[^23\s]|%[23][0-9A-E])*)%40(sha256%3A)?`),
+	}
+	oracleLogins = regexp.MustCompile(`jdbc:oracle:\w+:([^\s/@:]+/(?:"[^\s"]*"|[^\s@])+@)`)
+	loginParts   = regexp.MustCompile(`(?:[:/]|%3[Aa])(.*)(?:@|%40)$`)
 	// Without a scheme, only the host and the slash distinguish a login from a version, as in "debian:12@sha256:ab".
 	bareLogins = regexp.MustCompile(`(?:^|[\s'"=])([\w.-]+:[^\s'"/@]+@)(?:[A-Za-z{][\w.{}-]*|\d+(?:\.\d+){3})(?::\d+)?/`)
+	packages   = regexp.MustCompile(`^\W?(?:npm|jsr):|@(?:latest|next|stable|main|v\d+(?:\.\d+)*)/`)
 	// With these schemes, a user name without a password can be a token.
 	tokenSchemes = regexp.MustCompile(`(?i)http|ftp|dav|s3`)
 
 	// A row is named after its values, with "_" for the characters that the name of a file cannot have. Of an
-	// "@" or a "?", only a "~" with a hash remains, so any such name may have a key.
-	namesAfterURLs = regexp.MustCompile(`(?i)[a-z][a-z0-9]*___[^\s"'<>\\/]*~[^\s"'<>\\/]*|` + KeyTag + `~[0-9a-f]{8}`)
-	namesWithHash  = regexp.MustCompile(`_[^\s"'<>\\/]*~[0-9a-f]{8}`)
-	namesInRows    = regexp.MustCompile(`_([^=]+)=`)
+	// "@" or a "?", only a "~" with a hash remains, so any such name may have a key. The schemes are listed because
+	// "mag < 20" gives "___" too. A new row with a key that these patterns miss is named with KeyTag.
+	namesAfterURLs = regexp.MustCompile(`(?i)(?:https?|s?ftps?|s3|davs?|postgres(?:ql)?|mysql|mariadb|mssql|sqlserver|` +
+		`oracle|mongodb|rediss?|amqps?|smb|rsync|irods)(?:\+[a-z0-9]+)?___[^\s"'<>\\/]*~[^\s"'<>\\/]*|` + KeyTag + `~[0-9a-f]{8}`)
+	namesWithHash = regexp.MustCompile(`_[^\s"'<>\\/]*~[0-9a-f]{8}`)
+	namesInRows   = regexp.MustCompile(`_([^=]+)=+`)
 )
 
 // KeyTag, with a hash, stands for a value of KeyColumns in the name of a row.
@@ -44,6 +59,9 @@ func WithoutKeys(text string) string {
 	text = namesAfterURLs.ReplaceAllString(text, "hidden")
 	return namesWithHash.ReplaceAllStringFunc(text, func(name string) string {
 		for _, match := range namesInRows.FindAllStringSubmatch(name, -1) {
+			if strings.HasSuffix(match[0], "==") || strings.HasSuffix(match[0], "_=") { // "sig==3" or "sig>=3"
+				continue
+			}
 			for rest := match[1]; rest != ""; _, rest, _ = strings.Cut(rest, "_") { // any "_" may have been the "?"
 				if prov.GrantsAccess(rest) {
 					return "_hidden"
@@ -58,13 +76,18 @@ func WithoutKeys(text string) string {
 func Keys(text string) (passwords, queries []string) {
 	found := findLogins(text)
 	for _, login := range found {
-		_, password, _ := strings.Cut(text[login.start:login.end-1], ":")
-		passwords = append(passwords, password)
+		if parts := loginParts.FindStringSubmatch(text[login.start:login.end]); parts != nil {
+			passwords = append(passwords, parts[1])
+		}
 	}
 
 	text = cut(text, found)
 	for _, key := range findQueryKeys(text) {
-		queries = append(queries, "?"+key.name+"="+text[key.start:key.end])
+		value := text[key.start:key.end]
+		queries = append(queries, "?"+key.name+"="+value)
+		if strings.ContainsAny(value, ";&#") { // a query would end there
+			passwords = append(passwords, strings.Trim(value, "{}"))
+		}
 	}
 	return passwords, queries
 }
@@ -90,17 +113,29 @@ func cut(text string, spans []span) string {
 
 // findLogins finds each "user:password@".
 func findLogins(text string) (found []span) {
-	if !strings.Contains(text, ":") || !strings.Contains(text, "@") {
+	if !strings.Contains(text, "%40") && (!strings.Contains(text, ":") || !strings.Contains(text, "@")) {
 		return nil
 	}
 
-	for _, at := range logins.FindAllStringSubmatchIndex(text, -1) {
-		scheme, login, isImage := text[at[2]:at[3]], text[at[4]:at[5]], at[6] >= 0
-		if !isImage && (strings.Contains(login, ":") || tokenSchemes.MatchString(scheme)) {
-			found = append(found, span{start: at[4], end: at[1]})
+	for _, pattern := range logins {
+		for _, at := range pattern.FindAllStringSubmatchIndex(text, -1) {
+			scheme, login, isImage := text[at[2]:at[3]], text[at[4]:at[5]], at[6] >= 0
+			isProperty := strings.HasSuffix(text[:at[3]], "jdbc:sqlserver") // as in "host:1433;password=a@b"
+			if isImage || isProperty || login == "anonymous" {
+				continue
+			}
+
+			if loginParts.MatchString(login+"@") || tokenSchemes.MatchString(scheme) {
+				found = append(found, span{start: at[4], end: at[1]})
+			}
 		}
 	}
 	for _, at := range bareLogins.FindAllStringSubmatchIndex(text, -1) {
+		if !packages.MatchString(text[at[0]:at[1]]) {
+			found = append(found, span{start: at[2], end: at[3]})
+		}
+	}
+	for _, at := range oracleLogins.FindAllStringSubmatchIndex(text, -1) {
 		found = append(found, span{start: at[2], end: at[3]})
 	}
 
@@ -115,14 +150,21 @@ func findQueryKeys(text string) (found []span) {
 
 	offset := 0
 	for line := range strings.Lines(text) {
-		beforeURL, _, _ := strings.Cut(line, "://")
-		beforeURL, _, _ = strings.Cut(beforeURL, "?")
+		beforeURL := urlSigns.Split(line, 2)[0]
+		queries := plainQueries.FindAllStringIndex(line, -1)
 
 		done := 0
 		for _, at := range queryNames.FindAllStringSubmatchIndex(line, -1) {
 			start, end, name := at[0], at[1], line[at[2]:at[3]]
-			isCode := start < len(beforeURL) && (line[start] == ';' || line[start] == '#') // such as "a=1;key=2"
-			if start < done || isCode || !prov.GrantsAccess(name) {
+			for len(queries) > 0 && queries[0][1] <= start {
+				queries = queries[1:]
+			}
+			isInQuery := len(queries) > 0 && queries[0][0] < start
+			isComparison := !isInQuery && strings.HasPrefix(line[end:], "=")
+
+			followsAnd := strings.HasSuffix(line[:at[2]], "&&") || strings.HasSuffix(line[:at[2]], `\u0026\u0026`)
+			isCode := start < len(beforeURL) && (followsAnd || line[start] == ';' || line[start] == '#') // "a=1;key=2"
+			if start < done || isCode || isComparison || !prov.GrantsAccess(name) {
 				continue
 			}
 
@@ -138,7 +180,7 @@ func findQueryKeys(text string) (found []span) {
 func HasKeys(text string) bool { return WithoutKeys(text) != text }
 
 // cutURLs matches the end of a text that was shortened before the "@" of a URL, or before the "~" of a row's name.
-var cutURLs = regexp.MustCompile(`\w+(://|___)[^\s/]*(:[^/]*)?…$`)
+var cutURLs = regexp.MustCompile(`(\w+(:\\*/\\*/|___|(?i:%3A(%2F%2F|//)))[^\s/]*(:[^/]*)?|jdbc:oracle:[^\s@]*)…$`)
 
 // TitleWithoutKeys is WithoutKeys for a title or a label, which may have been shortened in the middle of a password.
 func TitleWithoutKeys(text string) string {

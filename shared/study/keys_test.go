@@ -22,6 +22,23 @@ func TestTitleWithoutKeys(t *testing.T) {
 		`http://h/?u=http%3A%2F%2Fh%2Fa%3Ftoken%3D«K»&b=1 http://h/?a=1\u0026token=«K»`,
 		`rsync me@h:a/b h:run@2020/a debian:12@sha256:ab mailto:me@h http://h/?q=a%26b%3D1`,
 		`python -c 'a=1;key=2'`,
+		`g.sh https://h/?id=1 'ev.fits[pi>30&&sig=={n}]' 'mag<20&pass==1'`,
+		`sh -c 'cd a&&key=2 b' 'a\u0026\u0026key=2'`,
+		`awk '{a=$1>0?1:0;key=$2}'`,
+		`npm:pkg@latest/x npm:pkg@{v}/x gh:pkg@v1.2/x`,
+		`https://h/?a=1&&token=«K»&sig=«=K»`,
+		`ftp://anonymous@h/a ftp://«anonymous:K@»h/a`,
+		`postgresql://«u:$K#x@»h/db https://«u:1$K#x@»h/a https://«u:$K?x@»h/a`,
+		`http://h:$PORT/a@b http://h:{port}?to=a@b`,
+		`https://h/?url=https%3A%2F%2F«u%3AK%40»h%2Fa&b=https%3A//«u%3AK%40»h/a`,
+		`https://h/?url=https%3A%2F%2Fh%3A80%2Fa%40b`,
+		`{"u":"https:\/\/«u:K@»h\/a","v":"http:\/\/h:80\/a@b"}`,
+		`jdbc:sqlserver://h;password=«{a;K}»;b=1 jdbc:sqlserver://h:1433;password=«{a@}};K}»`,
+		`jdbc:oracle:thin:«u/K@»//h:1521/x jdbc:oracle:thin:@//h:1521/x`,
+		`s «jdbc:oracle:thin:u/K»…`,
+		`s «https:\/\/u:K»…`,
+		`s https://h/?url=«https%3A%2F%2Fu%3AK»…`,
+		`s jdbc:«sqlserver://h;password={a;K»…`,
 	} {
 		var text, want string
 		for part := range strings.SplitSeq(marked, "»") {
@@ -35,9 +52,28 @@ func TestTitleWithoutKeys(t *testing.T) {
 	}
 }
 
+func TestPasswords(t *testing.T) {
+	for text, want := range map[string]string{
+		"https://u:K:/K@h":                  "K:/K",
+		"https%3A%2F%2Fu%3AK%40h":           "K",
+		"jdbc:oracle:thin:u/K@//h/x":        "K",
+		"jdbc:sqlserver://h;password={a;K}": "a;K",
+	} {
+		if got, _ := Keys(text); strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
 func TestRowWithoutKeys(t *testing.T) {
 	for name, want := range map[string]string{
 		"m.fits_password_1=K~0123abcd": "hidden-1",
+		"postgresql___u_K_h~0123abcd":  "hidden-1",
+		"root___h__f_authz=K~0123abcd": "hidden-1",
+		"ivo___h_a_m31~0123abcd":       "ivo___h_a_m31~0123abcd",
+		"mag___20~0123abcd":            "mag___20~0123abcd",
+		"mag_20_pass==1~0123abcd":      "mag_20_pass==1~0123abcd",
+		"mag_20_sig_=3~0123abcd":       "mag_20_sig_=3~0123abcd",
 		"m_1.fits_key=K~0123abcd":      "hidden-1",
 		"m.fits_band_1=r~0123abcd":     "m.fits_band_1=r~0123abcd",
 	} {
@@ -54,6 +90,7 @@ func TestKeyColumnsOfRow(t *testing.T) {
 		{"{param.a}{param.b}", "http://h/?token=", "K", "b"},
 		{`echo "http://h/?token="{param.a}`, "-K", "", "a"},
 		{"http://{param.a}/?{param.b}", "h:80", "band=r", ""},
+		{"ev.fits[pi>30&&sig=={param.a}]", "1", "", ""},
 		{"{param.a}", "http://h/?token=K", "", ""}, // WithoutKeys is enough
 	} {
 		d := &definition.Definition{Script: &definition.Script{}, Parameters: []definition.Parameter{{Name: "a"}, {Name: "b"}}}
