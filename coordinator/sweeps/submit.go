@@ -206,6 +206,11 @@ func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, by
 	if err := m.merge(r.Replace || r.OnlyFailed); err != nil {
 		return nil, err
 	}
+	if r.OnlyFailed && m.old != nil && m.definition.Version != m.old.Definition.Version {
+		if _, err := e.service.retryRowsAtSites(m.old, nil, true, &m.change); err != nil { // only for its warning
+			return nil, err
+		}
+	}
 	m.change.Where = m.askedRows()
 	return m, nil
 }

@@ -60,3 +60,15 @@ func TestPausedRowsRunOnce(t *testing.T) {
 		t.Errorf("the rows %s have started, want each of 1 2 3 once", starts)
 	}
 }
+
+// TestEditWarnsOfRowsAtSites changes a script while a site has a row, and cannot say whether the row has started.
+func TestEditWarnsOfRowsAtSites(t *testing.T) {
+	f := newFederation(t)
+	f.operator.env = append(f.operator.env, "CONSORT_FAILPOINT=agent-after-journal-before-submit")
+	f.addSite("oslo", "~/oslo")
+	f.operator.ok("consort-agent --config ~/oslo/agent.toml allow --yes --scripts --key " + f.alice.ok("consort key"))
+
+	f.alice.ok("consort run --detach --name s --each n=1 echo {n}")
+	f.alice.until("consort job ls -o json | grep -q '\"site\": \"oslo\"'")
+	f.alice.ok("consort run --detach --only-failed --name s --each n=1 echo new {n}", "even if their code has begun")
+}
