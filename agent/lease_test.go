@@ -262,9 +262,10 @@ func TestStoppedAgent(t *testing.T) {
 	stop := w.start()
 	w.waitPoll("a poll", func(siteapi.PollRequest) bool { return true })
 	stop()
-	polls := w.c.Polls()
-	if last := polls[len(polls)-1]; !last.Drain || last.Problem == "" {
-		t.Errorf("the last poll was %+v", last)
+	// A poll that the agent has cancelled can arrive after its last one.
+	last := slices.MaxFunc(w.c.Polls(), func(a, b siteapi.PollRequest) int { return int(a.Number) - int(b.Number) })
+	if !last.Drain || last.Problem == "" {
+		t.Errorf("the last poll was %+v, want one that drains the site", last)
 	}
 }
 
