@@ -53,7 +53,7 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 		}
 	}
 	slices.Sort(used)
-	a.noteList(ownTopic, used, "")
+	a.noteListAs(siteapi.NoteUsedSite, ownTopic, used, "")
 	return a.checkResultFolder(own)
 }
 
@@ -77,7 +77,7 @@ func (a *Attempt) describeSiteFiles(ctx context.Context, own *definition.ScriptS
 			partly = append(partly, strconv.Quote(f.Path))
 		}
 	}
-	a.noteList(ownTopic, texts, "")
+	a.noteListAs(siteapi.NoteUsedSite, ownTopic, texts, "")
 	a.noteList(fmt.Sprintf("size and time are recorded only for the first %d files of", siteapi.MaxDescribed), partly, "")
 	return all, context.Cause(ctx)
 }
@@ -142,7 +142,7 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 	a.noteDelivery(outputs, report)
 	if err != nil {
 		if ctx.Err() == nil {
-			a.notef(siteapi.DoubtNote+"%s has not got all outputs, so they were sent to the server: %v", to.Dir, err)
+			a.noteAs(siteapi.NoteDoubt, "%s has not got all outputs, so they were sent to the server: %v", to.Dir, err)
 		}
 		return all
 	}

@@ -30,11 +30,12 @@ func (a *Attempt) noteChanges(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	a.noteList(siteapi.DoubtNote+"the site's files of these inputs have changed while the job waited or ran, "+
-		"so the code may have read other bytes than their SHA-256 says", slices.Compact(changed), "")
+	a.noteListAs(siteapi.NoteDoubt,
+		siteapi.DoubtNote+"the site's files of these inputs have changed while the job waited or ran, "+
+			"so the code may have read other bytes than their SHA-256 says", slices.Compact(changed), "")
 	if imageErr != nil {
 		a.logger.Warn("the image of a job has changed", "image", a.data.Image.Path, "error", imageErr)
-		a.notef(siteapi.DoubtNote+"the site's copy of the container image has changed, and may not have been %s",
+		a.noteAs(siteapi.NoteDoubt, "the site's copy of the container image has changed, and may not have been %s",
 			a.data.Image.Digest)
 	}
 	return nil

@@ -39,7 +39,7 @@ func (f *fetcher) linkedSource(ctx context.Context, answer source, link string) 
 	c, err := f.rt.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutAccess(link))
 	switch {
 	case client.IsFinal(err) && !client.IsStale(err):
-		return s, failf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)
+		return s, failInputf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)
 	case err != nil:
 		return s, err
 	case c.Name != "":
@@ -63,7 +63,7 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 	}
 	addSecrets(&f.secrets, c)
 	addSecrets(&f.logins, c)
-	held := failf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem)
+	held := failInputf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem)
 	why, _, _ := strings.Cut(c.Problem, ";") // advice follows
 	if c.Problem == "" {
 		f.noteLinkedLogin(s)
@@ -82,7 +82,8 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 		ok && s.isLastTry && failure.Class == definition.ClassTransfer {
 		return got, held
 	} else if err == nil {
-		f.notef("input %s was fetched without the credential %s, so it lacks any rows or files that only a login shows: %s",
+		f.noteAs(siteapi.NoteInput,
+			"input %s was fetched without the credential %s, so it lacks any rows or files that only a login shows: %s",
 			f.in.Name, c.Name, why)
 	}
 	return public, err
@@ -95,7 +96,8 @@ func (f *fetcher) noteLinkedLogin(s source) {
 		if c.RequesterPays {
 			cost = ", which pays for the download"
 		}
-		f.notef("input %s: its DataLink answer leads to an address of the credential %s%s", f.in.Name, c.Name, cost)
+		f.noteAs(siteapi.NoteInput,
+			"input %s: its DataLink answer leads to an address of the credential %s%s", f.in.Name, c.Name, cost)
 	}
 }
 

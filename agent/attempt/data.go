@@ -40,7 +40,7 @@ func (a *Attempt) openData(in *input) (f *os.File, folder string, err error) {
 		problem = "has no file for"
 	}
 	// Another site may have the file, or may fetch it.
-	return nil, "", failf(definition.ClassSiteTransient, "input %s: site %s %s %s, and may not fetch it",
+	return nil, "", failInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and may not fetch it",
 		in.Name, a.rt.Site, problem, prov.PublicURL(in.URL))
 }
 
@@ -51,7 +51,7 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 		return preparationFailure(err)
 	}
 	if most := int64(in.def.MaxSize); most > 0 && info.Size() > most {
-		return failf(definition.ClassUser, "input %s: the file has %d bytes; the limit is %d", in.Name, info.Size(), most)
+		return failInputf(definition.ClassUser, "input %s: the file has %d bytes; the limit is %d", in.Name, info.Size(), most)
 	}
 
 	in.transfer.SHA256, in.transfer.Bytes, err = a.rt.Cache.HashData(ctx, f)

@@ -45,7 +45,8 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 	switch {
 	case bundle.Definition.Format < 2: // a published definition may be one that reads such tables
 		if len(links.Files) > 0 {
-			f.notef("input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
+			f.noteAs(siteapi.NoteInput,
+				"input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
 				in.Name, f.shown(links.Files[0]))
 		}
 		return nil, nil
@@ -53,9 +54,10 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 	case links.IsTransient:
 		return nil, fmt.Errorf("%w: %s", errTransientFault, links.Gap)
 	case len(links.Files) > 0 && !in.def.Multiplicity.Many():
-		f.notef("input %s: the DataLink answer names a file, but %s", in.Name, f.secrets.Remove(links.Gap))
+		f.noteAs(siteapi.NoteInput,
+			"input %s: the DataLink answer names a file, but %s", in.Name, f.secrets.Remove(links.Gap))
 	default:
-		return nil, failf(definition.ClassUser, "input %s: %s is a DataLink answer, but %s",
+		return nil, failInputf(definition.ClassUser, "input %s: %s is a DataLink answer, but %s",
 			in.Name, prov.PublicURL(address), links.Gap)
 	}
 	return links.Files, nil
@@ -64,7 +66,8 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 // followLinks fetches and places the files of a DataLink answer.
 func (f *fetcher) followLinks(ctx context.Context, answer source, links []string) error {
 	if answer.depth == maxDataLinks {
-		return failf(definition.ClassUser, "input %s: more than %d DataLink answers lead to each other", f.in.Name, maxDataLinks)
+		return failInputf(definition.ClassUser,
+			"input %s: more than %d DataLink answers lead to each other", f.in.Name, maxDataLinks)
 	}
 	if err := checkLinkedFiles(f.in.def, len(f.files)+len(links)); err != nil {
 		return err
@@ -73,7 +76,7 @@ func (f *fetcher) followLinks(ctx context.Context, answer source, links []string
 	for i := range links {
 		s, got, err := f.getLink(ctx, answer, links, i)
 		if !f.isSeveral {
-			f.notef("input %s is the file #this of a DataLink answer: %.300s", f.in.Name, f.shown(links[i]))
+			f.noteAs(siteapi.NoteInput, "input %s is the file #this of a DataLink answer: %.300s", f.in.Name, f.shown(links[i]))
 		}
 		if err == nil {
 			err = f.place(ctx, s, got)
@@ -124,8 +127,9 @@ func checkLinkedFiles(def *definition.Input, files int) error {
 		most = filelist.MaxFiles
 	}
 	if files > most {
-		return failf(definition.ClassUser, "input %s: a DataLink answer has several files with the semantics #this. That "+
-			"makes %d, and the input takes at most %d; give the access_url of each file that you want", def.Name, files, most)
+		return failInputf(definition.ClassUser,
+			"input %s: a DataLink answer has several files with the semantics #this. That "+
+				"makes %d, and the input takes at most %d; give the access_url of each file that you want", def.Name, files, most)
 	}
 	return nil
 }
@@ -148,8 +152,9 @@ func checkFileCounts(all []*input) error {
 func (f *fetcher) nextFile(got staging.Download) (*input, error) {
 	in := f.in
 	if in.transfer.Bytes += got.Size; in.transfer.Bytes > in.permission.MaxInput {
-		return nil, failf(definition.ClassSiteConfig, "input %s: the files of its DataLink answer are too large together; "+
-			"the limit is %d bytes", in.Name, in.permission.MaxInput)
+		return nil, failInputf(definition.ClassSiteConfig,
+			"input %s: the files of its DataLink answer are too large together; "+
+				"the limit is %d bytes", in.Name, in.permission.MaxInput)
 	}
 	file, name := *in, baseName(got.Name, in.Name)
 	file.path = filepath.Join(in.path, strconv.Itoa(len(f.files)))
@@ -169,10 +174,11 @@ func (f *fetcher) recordFiles() error {
 	}
 	list, err := filelist.New(f.files)
 	if err != nil {
-		return failf(definition.ClassUser, "input %s: the files of its DataLink answer: %v", f.in.Name, err)
+		return failInputf(definition.ClassUser, "input %s: the files of its DataLink answer: %v", f.in.Name, err)
 	}
 	f.in.transfer.SHA256, f.in.transfer.Files, f.in.transfer.End = list.Hash(), int64(len(list)), now()
-	f.noteList(fmt.Sprintf("input %s has the %d files #this of a DataLink answer", f.in.Name, len(list)), names, "")
+	about := fmt.Sprintf("input %s has the %d files #this of a DataLink answer", f.in.Name, len(list))
+	f.noteListAs(siteapi.NoteInput, about, names, "")
 	return nil
 }
 

@@ -87,7 +87,7 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 		return f.followLinks(ctx, s, got.links)
 	}
 	if got.Size == 0 {
-		f.notef("input %s is an empty file: %.300s has sent no bytes", f.in.Name, f.shown(s.address))
+		f.noteAs(siteapi.NoteInput, "input %s is an empty file: %.300s has sent no bytes", f.in.Name, f.shown(s.address))
 	}
 	in := f.in
 	if in.transfer.Protocol = got.Scheme; f.isSeveral {
@@ -142,7 +142,7 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	case errors.Is(err, staging.ErrDisk):
 		return got, preparationFailure(err)
 	case err != nil:
-		failure := failf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)
+		failure := failInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)
 		failure.cause = err
 		return got, failure
 	case linksErr != nil || got.links != nil:

@@ -21,6 +21,7 @@ import (
 type Failure struct {
 	Class   definition.Class `json:"class"`
 	Message string           `json:"message"`
+	Code    string           `json:"code,omitempty"` // see siteapi.FailRequest
 	// Only with ClassLost: another work folder of the site may have the files.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Only with ClassStopped: the code has saved its state.
@@ -44,18 +45,29 @@ func failf(class definition.Class, format string, args ...any) *Failure {
 	return &Failure{Class: class, Message: fmt.Sprintf(format, args...)}
 }
 
+// failInputf is failf for a failure that one of the job's inputs has caused.
+func failInputf(class definition.Class, format string, args ...any) *Failure {
+	return failf(class, format, args...).withCode(siteapi.FailureInput)
+}
+
+func (f *Failure) withCode(code string) *Failure {
+	f.Code = code
+	return f
+}
+
 // sizeLimit matches the words of batch systems for a limit on the resources or the time of one job.
 var sizeLimit = regexp.MustCompile(`(Assoc|QOS)(Max(Cpu|Node|Mem|GRES|Billing|Wall)\w*Per(Job|Node|User)|Min)|` +
 	`Partition(Time|Node)Limit|MaxMemPerLimit|Requested (node configuration is not available|time limit is invalid)|` +
 	`Memory specification can not be satisfied|More processors requested than permitted|` +
 	`Job (violates|exceeds) queue (and/or server )?resource limits|not enough resources for your request`)
 
-// refusedf is failf for a job that the batch system does not run. By the start of the message, the coordinators know a
+// refusedf is failf for a job that the batch system does not run. By the code, the coordinators know a
 // refusal that is only about this job.
 func refusedf(class definition.Class, format string, args ...any) *Failure {
 	failure := failf(class, format, args...)
 	failure.Refused = true
 	if sizeLimit.MatchString(failure.Message) {
+		failure.Code = siteapi.FailureJobSize
 		failure.Message = siteapi.AboutSize + failure.Message
 	}
 	return failure
@@ -114,11 +126,11 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteNetwork()
 	a.noteProcessor()
 	if end.Cause != batch.OutOfMemory && batch.ReadSamples(a.dir.meta()).NodeRanOut {
-		a.notef(siteapi.DoubtNote + "the node ran out of memory, and a process of this job or of another one was killed")
+		a.noteAs(siteapi.NoteDoubt, "the node ran out of memory, and a process of this job or of another one was killed")
 	}
 	end.Reason = a.general(end.Reason)
 	if doubt := batch.DoubtOfFiles(a.dir.meta()); doubt != "" {
-		a.notef("%s%s", siteapi.DoubtNote, doubt)
+		a.noteAs(siteapi.NoteDoubt, "%s", doubt)
 	}
 	exit, err := batch.ReadExit(a.dir.meta())
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
@@ -134,7 +146,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	switch end.Cause {
 	case batch.OverRunLimit:
 		whole := time.Duration(a.lease.EarlierSeconds+a.lease.RunLimitSeconds) * time.Second
-		return failf(definition.ClassRunLimit, "the job reached its run limit of %s", whole)
+		return failf(definition.ClassRunLimit, siteapi.RunLimitFailure+" of %s", whole).withCode(siteapi.FailureRunLimit)
 	case batch.Cancelled:
 		if failure := a.endedByAgent(); failure != nil {
 			return failure
@@ -142,11 +154,12 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		// A person there decided that. Another attempt could run at the same site.
 		return failf(definition.ClassSiteConfig, "the job was cancelled at the site%s", reasonSuffix(end.Reason))
 	case batch.OutOfMemory:
+		limit := fmt.Sprintf("the %d MiB it had", a.lease.Resources.MemoryBytes>>20)
 		if d.OwnSite().AsWritten {
-			return failf(definition.ClassDefinition, siteapi.MemoryFailure+" Slurm gave it%s", reasonSuffix(end.Reason))
+			limit = "Slurm gave it"
 		}
-		return failf(definition.ClassDefinition, siteapi.MemoryFailure+" the %d MiB it had%s",
-			a.lease.Resources.MemoryBytes>>20, reasonSuffix(end.Reason))
+		message := siteapi.MemoryFailure + " " + limit + reasonSuffix(end.Reason)
+		return &Failure{Class: definition.ClassDefinition, Code: siteapi.FailureMemory, Message: message}
 	case batch.NodeFailed:
 		return failf(definition.ClassSiteTransient, "the machine that ran the job failed%s", reasonSuffix(end.Reason))
 	case batch.Preempted:

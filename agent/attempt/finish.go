@@ -135,9 +135,9 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	facts := a.finalFacts(incomplete)
 	facts.Logs = logs
 	message := siteapi.FailRequest{
-		Class: failure.Class, Message: failure.Message, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
+		Class: failure.Class, Code: failure.Code, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
 		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts, Credential: failure.Credential,
-		PauseSeconds: failure.PauseSeconds,
+		PauseSeconds: failure.PauseSeconds, Message: siteapi.ReleasedMessage(failure.Code, failure.Message, a.rt.Site),
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
 		message.Fragment, err = a.signFragment(outcome, incomplete.hash, facts)

@@ -121,6 +121,7 @@ const (
 // signFragment returns this site's signed description of the attempt.
 func (a *Attempt) signFragment(outcome, manifestHash string, facts siteapi.Facts) (*siteapi.Fragment, error) {
 	facts.Files = nil
+	facts.NoteCodes = nil
 	p := siteapi.FragmentPayload{
 		Site: a.rt.Site, ClusterID: a.rt.ClusterID, Job: a.lease.Job, Epoch: a.lease.Epoch,
 		Digest: a.lease.Definition.Digest, Outcome: outcome, Argv: a.shortArgv(), ManifestHash: manifestHash, Facts: facts,

@@ -42,7 +42,7 @@ func (a *Attempt) fetchList(ctx context.Context, in *input) (filelist.List, erro
 	}
 	list, err := filelist.Parse(text.String())
 	if err != nil {
-		return nil, failf(definition.ClassTransfer, "input %s: %v", in.Name, err)
+		return nil, failInputf(definition.ClassTransfer, "input %s: %v", in.Name, err)
 	}
 	return list, nil
 }

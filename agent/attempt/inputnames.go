@@ -63,7 +63,7 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
 		}
 	}
-	a.noteList(siteapi.InputNote+"s have other names, because theirs are unsafe or taken", renamed,
+	a.noteListAs(siteapi.NoteInput, "inputs have other names, because theirs are unsafe or taken", renamed,
 		"; the code finds all in $CONSORT_INPUTS")
 	a.noteChosenPaths(bundle.Definition, named, given.Values)
 
@@ -77,8 +77,8 @@ func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput,
 		o := &d.Outputs[i]
 		chosen := d.ChosenName(o, values)
 		if slices.ContainsFunc(named, func(n *namedInput) bool { return n.Path == chosen && n.def.Writable }) {
-			a.notef("%s %q is also the file of output %s, because parameter %s names it; if the code is not to change "+
-				"it in place, choose another name", siteapi.InputNote, chosen, o.Name, o.NameFrom)
+			a.noteAs(siteapi.NoteInput, "input %q is also the file of output %s, because parameter %s names it; "+
+				"if the code is not to change it in place, choose another name", chosen, o.Name, o.NameFrom)
 		}
 	}
 }
@@ -105,8 +105,9 @@ func (a *Attempt) noteDeliveredInputs(
 			}
 		}
 	}
-	a.noteList(siteapi.InputNote+"s have the path of an output, so they are results; unless the code is to keep or edit "+
-		"them, it may have overwritten them, and they need other names", delivered, "")
+	a.noteListAs(siteapi.NoteInput,
+		"inputs have the path of an output, so they are results; unless the code is to keep or edit "+
+			"them, it may have overwritten them, and they need other names", delivered, "")
 }
 
 // maxInputsFile is how many bytes of inputsFile are read back.

@@ -203,9 +203,9 @@ func placeFailure(ctx context.Context, in *input, err error) error {
 	case errors.Is(err, staging.ErrNotCached):
 		return err // the step is repeated, and fetches the file again
 	case errors.Is(err, unpack.ErrInvalid):
-		return failf(definition.ClassUser, "%v", err)
+		return failInputf(definition.ClassUser, "%v", err)
 	case errors.Is(err, unpack.ErrTooLarge): // another site may have a higher limit
-		return failf(definition.ClassSiteTransient, "%v", err)
+		return failf(definition.ClassSiteTransient, "%v", err).withCode(siteapi.FailureInputTooLarge)
 	}
 	return preparationFailure(err)
 }

@@ -95,7 +95,7 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 		return err
 	}
 
-	a.notef(siteapi.DoubtNote+"attempt %d was interrupted, and the script has started again with the files that it "+
+	a.noteAs(siteapi.NoteDoubt, "attempt %d was interrupted, and the script has started again with the files that it "+
 		"had written by then", earlier.epoch)
 	return nil
 }

@@ -109,5 +109,6 @@ func (dir folder) launchOffset() int64 {
 
 // softwareFailure allows another attempt, because another node or site may have the software.
 func (a *Attempt) softwareFailure(reason string) *Failure {
-	return failf(a.classOfSite(), "%s%s", siteapi.SoftwareFailure(a.rt.Site), reasonSuffix(reason))
+	message := siteapi.SoftwareFailure(a.rt.Site) + reasonSuffix(reason)
+	return &Failure{Class: a.classOfSite(), Code: siteapi.FailureSoftware, Message: message}
 }

@@ -20,22 +20,36 @@ const (
 
 // notef adds a one-line note for the job's user about something that was left out, renamed, cut or ended. A step may be
 // repeated: an equal note is added only once. Any goroutine may call it; the next save writes the note to the journal.
-func (a *Attempt) notef(format string, args ...any) {
-	note := fmt.Sprintf(format, args...)
+func (a *Attempt) notef(format string, args ...any) { a.noteAs("", format, args...) }
+
+// noteAs is notef for a note with a code. If the text lacks the frozen start of such notes, noteAs adds it.
+func (a *Attempt) noteAs(code, format string, args ...any) {
+	note := siteapi.Note{Code: code, Text: fmt.Sprintf(format, args...)}
+	note.Text = note.ReleasedText()
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	notes := a.data.Facts.Notes
-	if a.entry.Stage == journal.Leased && len(notes) >= maxInputNotes && !slices.Contains(notes, note) {
-		note = "there are more such notes about other inputs"
+	facts := &a.data.Facts
+
+	isFull := a.entry.Stage == journal.Leased && len(facts.Notes) >= maxInputNotes
+	preventsReuse := code == siteapi.NoteDoubt || code == siteapi.NoteUsedSite
+	if isFull && !preventsReuse && !slices.Contains(facts.Notes, note.Text) {
+		note = siteapi.Note{Text: "there are more such notes about other inputs"}
 	}
-	if !slices.Contains(notes, note) {
-		a.data.Facts.Notes = append(slices.Clip(notes), note)
+
+	if !slices.Contains(facts.Notes, note.Text) {
+		facts.SetNotes(append(facts.CodedNotes(), note))
 	}
 }
 
 // noteList adds one note about any number of things. It returns false if it had to leave some out; then the note ends
 // with their number and the text rest.
 func (a *Attempt) noteList(about string, things []string, rest string) (complete bool) {
+	return a.noteListAs("", about, things, rest)
+}
+
+// noteListAs is noteList for a note with a code.
+func (a *Attempt) noteListAs(code, about string, things []string, rest string) (complete bool) {
 	const roomForRest = 100
 	if len(things) == 0 {
 		return true
@@ -49,11 +63,11 @@ func (a *Attempt) noteList(about string, things []string, rest string) (complete
 	}
 	switch list := strings.Join(fitting, ", "); len(fitting) {
 	case len(things):
-		a.notef("%s: %s", about, list)
+		a.noteAs(code, "%s: %s", about, list)
 	case 0:
-		a.notef("%s: %d with long names%s", about, len(things), rest)
+		a.noteAs(code, "%s: %d with long names%s", about, len(things), rest)
 	default:
-		a.notef("%s: %s and %d more%s", about, list, len(things)-len(fitting), rest)
+		a.noteAs(code, "%s: %s and %d more%s", about, list, len(things)-len(fitting), rest)
 	}
 	return len(fitting) == len(things)
 }

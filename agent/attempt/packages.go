@@ -151,6 +151,6 @@ func (a *Attempt) checkPackages(result error) error {
 	if mayBeCause {
 		return failf(definition.ClassSiteTransient, "%s; the job failed with: %s", changed, failure.Message)
 	}
-	a.notef(siteapi.DoubtNote + changed)
+	a.noteAs(siteapi.NoteDoubt, "%s", changed)
 	return result
 }

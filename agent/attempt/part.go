@@ -137,8 +137,10 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return nil
 	}
 
+	code := ""
 	stopped := "stopped " + a.whyStopped(end, notice)
 	if notice == noticeOfCode && end.Cause == batch.Exited && a.data.Part.isEarly(end) {
+		code = siteapi.FailureEarlyStop
 		stopped = siteapi.EarlyStop
 	}
 	exit, problem := a.endAfterNotice(end, d, notice)
@@ -146,7 +148,7 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	case problem != "" && (end.Cause == batch.NodeFailed || end.Cause == batch.Unknown):
 		return nil
 	case problem != "":
-		return failf(definition.ClassStopped, "%s, without a checkpoint: %s", stopped, problem)
+		return failf(definition.ClassStopped, "%s, without a checkpoint: %s", stopped, problem).withCode(code)
 	}
 
 	files, leftOut, err := a.findCheckpoint(d)
@@ -158,7 +160,7 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return nil
 	}
 	if err == nil && len(files) > 0 {
-		return &Failure{Class: definition.ClassStopped, Message: stopped + leftOut, HasCheckpoint: true}
+		return &Failure{Class: definition.ClassStopped, Code: code, Message: stopped + leftOut, HasCheckpoint: true}
 	}
 	if err == nil && notice == noticeOfCode && len(a.lease.Checkpoint) == 0 { // nothing would be lost
 		a.notef("the exit code %d means that the code has saved its state, but %v", exit, errNothingSaved)
@@ -170,7 +172,7 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return nil
 	}
 	return failf(definition.ClassStopped, "%s, without a checkpoint: %v%s", stopped,
-		cmp.Or(err, errNothingSaved), leftOut)
+		cmp.Or(err, errNothingSaved), leftOut).withCode(code)
 }
 
 // noticeOfCode is used as the notice of a code that has ended its part without one.
@@ -195,7 +197,7 @@ func (a *Attempt) doubtEnd(d *definition.Definition) error {
 	if batch.ReadSamples(a.dir.meta()).HasSteps {
 		return failf(definition.ClassSiteTransient, "%s", doubt)
 	}
-	a.notef(siteapi.DoubtNote+"%s; no step was seen, so the code counts as finished", doubt)
+	a.noteAs(siteapi.NoteDoubt, "%s; no step was seen, so the code counts as finished", doubt)
 	return nil
 }
 

@@ -101,7 +101,7 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 		return err
 	}
 	a.mu.Lock()
-	rec.Facts.Notes = a.data.Facts.Notes // see notef
+	rec.Facts.SetNotes(a.data.Facts.CodedNotes()) // see notef
 	a.entry, a.data = entry, rec
 	a.mu.Unlock()
 

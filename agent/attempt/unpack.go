@@ -6,20 +6,22 @@ import (
 	"os"
 
 	"consort/agent/unpack"
+	"consort/shared/siteapi"
 )
 
 // unpackInto unpacks an input, and adds a note on how the folder differs from the archive.
 func (a *Attempt) unpackInto(ctx context.Context, dst *os.Root, in *input, src *os.File) error {
 	changes, err := unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
 	if changes.LeftOut > 0 {
-		a.notef("input %s: the metadata of macOS (__MACOSX, .DS_Store, ._*) were not unpacked", in.Name)
+		a.noteAs(siteapi.NoteInput, "input %s: the metadata of macOS (__MACOSX, .DS_Store, ._*) were not unpacked", in.Name)
 	}
 	if changes.Composed > 0 {
-		a.notef("input %s: accents in file names were joined with their letters (Unicode NFC)", in.Name)
+		a.noteAs(siteapi.NoteInput, "input %s: accents in file names were joined with their letters (Unicode NFC)", in.Name)
 	}
 	if changes.Guessed != "" {
-		a.notef("input %s: the zip file does not say how its names are encoded; they were read as code page 437, "+
-			"such as %.100q. If the letters are wrong, pack the files with tar, or with names in UTF-8",
+		a.noteAs(siteapi.NoteInput,
+			"input %s: the zip file does not say how its names are encoded; they were read as code page 437, "+
+				"such as %.100q. If the letters are wrong, pack the files with tar, or with names in UTF-8",
 			in.Name, changes.Guessed)
 	}
 	return err

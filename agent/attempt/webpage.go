@@ -40,7 +40,7 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 	case isMeant && (got.Target == "" || !isLogin):
 		return nil
 	case mayBeMeant:
-		a.notef("input %s is a web page; if you expected data, check its URL", in.Name)
+		a.noteAs(siteapi.NoteInput, "input %s is a web page; if you expected data, check its URL", in.Name)
 		return nil
 	}
 
@@ -52,14 +52,14 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 		what = "redirects to " + got.Target + ", which " + what
 	}
 	if in.Credential != "" && (isLogin || got.Target != "") {
-		failure := failf(definition.ClassCredential, "input %s: %s %s", in.Name, prov.PublicURL(in.URL), what)
+		failure := failInputf(definition.ClassCredential, "input %s: %s %s", in.Name, prov.PublicURL(in.URL), what)
 		failure.cause = staging.ErrCredential
 		if isLogin && got.Target != "" && !strings.Contains(got.Target, "//"+asked.Host+"/") {
 			failure.cause = errOtherLogin
 		}
 		return failure
 	}
-	return failf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or store a "+
+	return failInputf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or store a "+
 		"credential if it needs a login", in.Name, prov.PublicURL(in.URL), what)
 }
 

@@ -20,6 +20,7 @@ import (
 	"consort/agent/policy"
 	"consort/agent/status"
 	"consort/shared/config"
+	"consort/shared/siteapi"
 )
 
 // Print writes one line for each result, and the advice below each problem.
@@ -57,7 +58,7 @@ func Report(cfg Config, results []Result, capacity func(agent.Config) (batch.Cap
 }
 
 // ReportStart begins every report.
-const ReportStart = "Report of consort-agent "
+const ReportStart = siteapi.DoctorReport
 
 // hidden replaces what a report must not have.
 const hidden = "(hidden)"

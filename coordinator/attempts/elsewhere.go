@@ -44,5 +44,7 @@ func (s *Service) triesElsewhere(ctx context.Context, a Attempt, r *siteapi.Fail
 	if !s.cfg.Presence.IsOnline(a.Site) { // a new leader does not know yet what sites accept
 		return false, fmt.Errorf("%w: the site has not polled yet", command.ErrChanged)
 	}
-	return s.cfg.HasOtherSite(shape.From(j, spec).AddDefinition(d), a.Site, state.IsOverLimit(r.Class, r.Message)), nil
+
+	isOverLimit := state.IsOverLimit(r.Class, siteapi.FailureCode(r.Code, r.Message, a.Site))
+	return s.cfg.HasOtherSite(shape.From(j, spec).AddDefinition(d), a.Site, isOverLimit), nil
 }

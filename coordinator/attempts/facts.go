@@ -56,6 +56,9 @@ func facts(f siteapi.Facts) *command.Facts {
 	for _, note := range first(f.Notes, siteapi.MaxNotes) {
 		c.Notes = append(c.Notes, usertext.Clip(note, siteapi.MaxNote))
 	}
+	for _, code := range first(f.NoteCodes, len(c.Notes)) {
+		c.NoteCodes = append(c.NoteCodes, siteapi.KnownNoteCode(code))
+	}
 	for _, s := range first(f.SiteFiles, definition.MaxSitePaths) {
 		c.SiteFiles = append(c.SiteFiles, &command.SiteFile{
 			Path: usertext.Clip(s.Path, definition.MaxSitePath), Files: s.Files, Size: s.Size,
@@ -103,14 +106,18 @@ func attemptFiles(f *siteapi.AttemptFiles) *command.AttemptFiles {
 
 // fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
 func fitToLevel(f *command.Facts, level uint32) {
+	if level < command.LevelFourthRelease && f != nil {
+		for i, note := range f.CodedNotes() {
+			f.Notes[i] = note.ReleasedText()
+		}
+		f.NoteCodes = nil
+		f.Files = nil
+	}
 	if level < command.LevelSecondRelease && len(f.GetNotes()) > 0 {
 		f.Reason, f.Notes = usertext.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
 	}
 	if level < command.LevelThirdRelease && f.GetUsage() != nil {
 		f.Usage.NodeMemoryBytes = 0
-	}
-	if level < command.LevelFourthRelease && f != nil {
-		f.Files = nil
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"consort/coordinator/command"
 	"consort/coordinator/shape"
@@ -20,7 +19,7 @@ var errTooLittleMemory = errors.New("it cannot give the memory that the job need
 // raiseMemory returns the memory for the next attempt, if this one was killed for memory and the job asks for more:
 // twice as much, as far as the definition and some site allow. If there is no more, the message of r gets the reason.
 func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailRequest) (*command.RaisedMemory, error) {
-	if r.Class != definition.ClassDefinition || !strings.HasPrefix(r.Message, siteapi.MemoryFailure) {
+	if r.Class != definition.ClassDefinition || siteapi.FailureCode(r.Code, r.Message, a.Site) != siteapi.FailureMemory {
 		return nil, nil
 	}
 	j, _, err := s.openAttempt(ctx, a)

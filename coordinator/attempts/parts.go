@@ -25,7 +25,7 @@ func (s *Service) stop(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 	return s.end(ctx, a, ending{facts: r.Facts, fragment: r.Fragment},
 		func(f *command.Facts, signed *command.Fragment, _ *command.Manifest) proto.Message {
 			return &command.FailAttempt{
-				Job: a.Job, Epoch: a.Epoch, Site: a.Site, Message: usertext.Clip(r.Message, maxMessage),
+				Job: a.Job, Epoch: a.Epoch, Site: a.Site, Code: r.Code, Message: usertext.Clip(r.Message, maxMessage),
 				Facts: f, Fragment: signed, Stop: stop,
 			}
 		})

@@ -62,6 +62,12 @@ func returnLease(a Attempt, reason string, hold bool) *command.ReturnLease {
 
 // Fail ends an attempt that did not complete.
 func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (siteapi.Answer, error) {
+	r.Code = siteapi.KnownFailureCode(r.Code)
+	if s.cfg.State.Level() < command.LevelFourthRelease { // the log has no place for the code
+		r.Message = siteapi.ReleasedMessage(r.Code, r.Message, a.Site)
+		r.Code = ""
+	}
+
 	if r.Class == definition.ClassStopped {
 		return s.stop(ctx, a, r)
 	}
@@ -85,7 +91,7 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
 			return &command.FailAttempt{
 				Job: a.Job, Epoch: a.Epoch, Site: a.Site,
-				Class: usertext.Clip(string(r.Class), maxText), Message: usertext.Clip(r.Message, maxMessage),
+				Class: usertext.Clip(string(r.Class), maxText), Code: r.Code, Message: usertext.Clip(r.Message, maxMessage),
 				Facts: f, Fragment: signed, Incomplete: incomplete, RaisedMemory: raised, TryElsewhere: elsewhere,
 				RetryAfterSeconds: delay, MayResume: r.Elsewhere && r.Class == definition.ClassLost, LinkedCredential: linked,
 			}
@@ -118,7 +124,8 @@ type ending struct {
 // leaveOut adds a note about a part of the report that is not stored. It comes first, because only the first notes are
 // kept.
 func (e *ending) leaveOut(what string, why error) {
-	e.facts.Notes = slices.Insert(e.facts.Notes, 0, fmt.Sprintf("%s not stored: %v", what, why))
+	note := siteapi.Note{Text: fmt.Sprintf("%s not stored: %v", what, why)}
+	e.facts.SetNotes(slices.Insert(e.facts.CodedNotes(), 0, note))
 }
 
 // end ends an attempt that did not complete, with the command that newCommand makes. It leaves out what cannot be

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -147,7 +146,7 @@ func (s *streak) add(owner string, failed *state.Attempt) {
 	const notStarted = 126 // the exit code if the site cannot start the code
 	exit := failed.Facts.GetExitCode()
 	s.certain = s.certain || failed.Class != string(definition.ClassSiteTransient) || exit == 0 || exit == notStarted
-	if isSoftware := strings.HasPrefix(failed.Message, siteapi.SoftwareFailure(failed.Site)); isSoftware || !s.software {
+	if isSoftware := failed.FailureCode() == siteapi.FailureSoftware; isSoftware || !s.software {
 		s.software, s.message = isSoftware, oneLine(failed.Message)
 	}
 }

@@ -6146,6 +6146,7 @@ type Facts struct {
 	Notes         []string               `protobuf:"bytes,19,rep,name=notes,proto3" json:"notes,omitempty"`                              // what was left out, renamed, cut or ended
 	SiteFiles     []*SiteFile            `protobuf:"bytes,700,rep,name=site_files,json=siteFiles,proto3" json:"site_files,omitempty"`
 	Files         *AttemptFiles          `protobuf:"bytes,800,opt,name=files,proto3" json:"files,omitempty"`
+	NoteCodes     []string               `protobuf:"bytes,820,rep,name=note_codes,json=noteCodes,proto3" json:"note_codes,omitempty"` // one for each note, or none; see CodedNotes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6323,6 +6324,13 @@ func (x *Facts) GetSiteFiles() []*SiteFile {
 func (x *Facts) GetFiles() *AttemptFiles {
 	if x != nil {
 		return x.Files
+	}
+	return nil
+}
+
+func (x *Facts) GetNoteCodes() []string {
+	if x != nil {
+		return x.NoteCodes
 	}
 	return nil
 }
@@ -7230,6 +7238,7 @@ type FailAttempt struct {
 	RaisedMemory     *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`             // it was killed for memory, and the job is tried again with this
 	TryElsewhere     bool          `protobuf:"varint,440,opt,name=try_elsewhere,json=tryElsewhere,proto3" json:"try_elsewhere,omitempty"`            // the site could not take the job, and another one accepts it
 	LinkedCredential string        `protobuf:"bytes,640,opt,name=linked_credential,json=linkedCredential,proto3" json:"linked_credential,omitempty"` // the file behind a DataLink answer needs it
+	Code             string        `protobuf:"bytes,820,opt,name=code,proto3" json:"code,omitempty"`                                                 // as in siteapi.FailRequest
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -7358,6 +7367,13 @@ func (x *FailAttempt) GetTryElsewhere() bool {
 func (x *FailAttempt) GetLinkedCredential() string {
 	if x != nil {
 		return x.LinkedCredential
+	}
+	return ""
+}
+
+func (x *FailAttempt) GetCode() string {
+	if x != nil {
+		return x.Code
 	}
 	return ""
 }
@@ -12766,7 +12782,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xbc\x06\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xe2\x06\n" +
 	"\x05Facts\x12!\n" +
 	"\fbatch_system\x18\x01 \x01(\tR\vbatchSystem\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x12\n" +
@@ -12792,7 +12808,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05notes\x18\x13 \x03(\tB\x04\x80\xb5\x18\vR\x05notes\x12B\n" +
 	"\n" +
 	"site_files\x18\xbc\x05 \x03(\v2\x1c.consort.command.v1.SiteFileB\x04\x80\xb5\x18\fR\tsiteFiles\x12=\n" +
-	"\x05files\x18\xa0\x06 \x01(\v2 .consort.command.v1.AttemptFilesB\x04\x80\xb5\x18\rR\x05filesB\f\n" +
+	"\x05files\x18\xa0\x06 \x01(\v2 .consort.command.v1.AttemptFilesB\x04\x80\xb5\x18\rR\x05files\x12$\n" +
+	"\n" +
+	"note_codes\x18\xb4\x06 \x03(\tB\x04\x80\xb5\x18\rR\tnoteCodesB\f\n" +
 	"\n" +
 	"_exit_code\"w\n" +
 	"\fAttemptFiles\x12\x17\n" +
@@ -12885,7 +12903,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x128\n" +
 	"\bmanifest\x18\x04 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12/\n" +
 	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\x128\n" +
-	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xd4\x04\n" +
+	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xef\x04\n" +
 	"\vFailAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -12904,7 +12922,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04stop\x18\x90\x03 \x01(\v2\x18.consort.command.v1.StopB\x04\x80\xb5\x18\vR\x04stop\x12L\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryB\x04\x80\xb5\x18\vR\fraisedMemory\x12*\n" +
 	"\rtry_elsewhere\x18\xb8\x03 \x01(\bB\x04\x80\xb5\x18\fR\ftryElsewhere\x122\n" +
-	"\x11linked_credential\x18\x80\x05 \x01(\tB\x04\x80\xb5\x18\fR\x10linkedCredential\"\x80\x01\n" +
+	"\x11linked_credential\x18\x80\x05 \x01(\tB\x04\x80\xb5\x18\fR\x10linkedCredential\x12\x19\n" +
+	"\x04code\x18\xb4\x06 \x01(\tB\x04\x80\xb5\x18\rR\x04code\"\x80\x01\n" +
 	"\x04Stop\x128\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12>\n" +
 	"\n" +

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
+
+	"consort/shared/siteapi"
 )
 
 // Log is the replicated log. Every change of the cluster's state is a command in it.
@@ -37,7 +39,7 @@ var (
 	// ErrClosed is returned for a new job of a definition that takes none at present.
 	ErrClosed = errors.New("closed")
 	// ErrStopped is returned to an author who would undo what an operator has stopped.
-	ErrStopped = errors.New("stopped by an operator")
+	ErrStopped = errors.New("stopped by " + siteapi.ByOperator)
 	// ErrIncomplete is returned when the manifest of an attempt, or one of its files, is missing.
 	ErrIncomplete = errors.New("the manifest is incomplete")
 )

@@ -19,29 +19,38 @@ const hiddenNotes = "notes about inputs are not shown, because they can name fil
 // Notes returns what the site left out, renamed, cut or ended in the job's last attempt. Reused results have the notes
 // of the attempt that made them. Before them come the rows that a gathering job lacks.
 //
-// If the job has sources that its reader may not know, the notes about inputs are left out; see siteapi.InputNote.
-func (j *Job) Notes() []string {
-	notes := j.Results.GetNotes()
-	if j.Attempt != nil {
-		notes = j.Attempt.GetFacts().GetNotes()
-	}
-	notes = slices.Concat(j.Attempt.TestNotes(), notes, j.Results.GetValueNotes())
-	if change := j.Spec.MemoryChange(j.GetRaisedMemory()); change != "" {
-		notes = append(notes, change)
-	}
-	if names := j.Spec.GetIgnoredFields(); names != "" {
-		notes = append(notes, "these fields were ignored, because the code does not declare them: "+names)
-	}
-	for _, in := range slices.Backward(j.Spec.GetInputs()) {
+// If the job has sources that its reader may not know, the notes about inputs are left out; see siteapi.NoteInput.
+func (j *Job) Notes() []string { return j.CodedNotes().Texts() }
+
+// CodedNotes returns Notes with their codes.
+func (j *Job) CodedNotes() siteapi.Notes {
+	notes := j.absentNotes()
+	for _, in := range j.Spec.GetInputs() {
 		if missing := in.Gathering.GetMissing(); missing != "" {
-			notes = slices.Concat([]string{siteapi.InputNote + " " + in.Name + ": " + missing}, notes)
+			notes = append(notes, siteapi.Note{Code: siteapi.NoteInput, Text: "input " + in.Name + ": " + missing})
 		}
 	}
-	return j.visibleNotes(append(j.absentNotes(), notes...))
+
+	ofSite := siteapi.JoinNotes(j.Results.GetNotes(), j.Results.GetNoteCodes())
+	if j.Attempt != nil {
+		ofSite = j.Attempt.GetFacts().CodedNotes()
+	}
+	ofTests := siteapi.JoinNotes(j.Attempt.TestNotes(), nil)
+	ofValues := siteapi.JoinNotes(j.Results.GetValueNotes(), nil)
+	notes = slices.Concat(notes, ofTests, ofSite, ofValues)
+
+	if change := j.Spec.MemoryChange(j.GetRaisedMemory()); change != "" {
+		notes = append(notes, siteapi.Note{Text: change})
+	}
+	if names := j.Spec.GetIgnoredFields(); names != "" {
+		text := "these fields were ignored, because the code does not declare them: " + names
+		notes = append(notes, siteapi.Note{Text: text})
+	}
+	return j.visibleNotes(notes)
 }
 
 // absentNotes names the results that the job has waited for and has not got; see isAbsent.
-func (j *Job) absentNotes() (notes []string) {
+func (j *Job) absentNotes() (notes siteapi.Notes) {
 	for _, asked := range j.Spec.GetAsked() {
 		isGot := func(in *command.Input) bool {
 			if g := asked.Gathering; g != nil {
@@ -52,8 +61,8 @@ func (j *Job) absentNotes() (notes []string) {
 		}
 		result := cmp.Or(asked.Gathering.GetResult(), asked.FromResult)
 		if asked.Awaits() != "" && !strings.Contains(result, "/") && !slices.ContainsFunc(j.Spec.Inputs, isGot) {
-			notes = append(notes, fmt.Sprintf("%s %s: the optional result %s was not made, so the job runs without it",
-				siteapi.InputNote, asked.Name, result))
+			text := fmt.Sprintf("input %s: the optional result %s was not made, so the job runs without it", asked.Name, result)
+			notes = append(notes, siteapi.Note{Code: siteapi.NoteInput, Text: text})
 		}
 	}
 	return notes
@@ -101,13 +110,15 @@ func (s *Service) whyOutdated(v *state.View, p auth.Principal, in *command.Input
 }
 
 // NotesOf returns the notes of the site on one attempt, as far as the job's reader may know them.
-func (j *Job) NotesOf(a *state.Attempt) []string { return j.visibleNotes(a.GetFacts().GetNotes()) }
+func (j *Job) NotesOf(a *state.Attempt) siteapi.Notes {
+	return j.visibleNotes(a.GetFacts().CodedNotes())
+}
 
-func (j *Job) visibleNotes(notes []string) []string {
-	if len(j.Hidden.Inputs) == 0 && j.Hidden.ReusedFrom == "" || !slices.ContainsFunc(notes, isAboutInput) {
+func (j *Job) visibleNotes(notes siteapi.Notes) siteapi.Notes {
+	if len(j.Hidden.Inputs) == 0 && j.Hidden.ReusedFrom == "" || !notes.Has(siteapi.NoteInput) {
 		return notes
 	}
-	return append(slices.DeleteFunc(slices.Clone(notes), isAboutInput), hiddenNotes)
+	return append(notes.Without(siteapi.NoteInput), siteapi.Note{Text: hiddenNotes})
 }
 
 // maxIgnored is how many ignored fields a job names.
@@ -128,5 +139,3 @@ func listIgnored(names []string) string {
 	}
 	return usertext.Clip(strings.Join(shown, ", "), 4<<10)
 }
-
-func isAboutInput(note string) bool { return strings.HasPrefix(note, siteapi.InputNote) }

@@ -166,8 +166,7 @@ func didTheSame(
 		return false, err
 	}
 	made, err := v.Attempt(j.Id, j.ResultsEpoch)
-	isDoubt := func(note string) bool { return strings.HasPrefix(note, siteapi.DoubtNote) }
-	if err != nil || slices.ContainsFunc(made.Facts.GetNotes(), isDoubt) {
+	if err != nil || made.Facts.CodedNotes().Has(siteapi.NoteDoubt) {
 		return false, ignoreNotFound(err)
 	}
 	did := work{spec.Parameters, state.ReceivedInputs(spec, made.Facts)}

@@ -111,5 +111,6 @@ func (j *Job) hideInput(i int, in *command.Input) {
 	}
 	if j.Failure != nil {
 		j.Failure.Message = hiddenReason
+		j.Failure.Code = ""
 	}
 }

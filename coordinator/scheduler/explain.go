@@ -27,6 +27,9 @@ const maxExplained = 3
 // WaitsForSlot is the explanation for a job that a site can run when it has a free slot.
 const WaitsForSlot = "waiting for a free slot at a site"
 
+// BeforeLastAttempt separates the two parts of an explanation: what a job waits for, and how its last attempt ended.
+const BeforeLastAttempt = "; the last attempt ended: "
+
 // Explain returns why a job is in its phase, in one sentence for its user; it may be empty. A job that waits for a site
 // gets what it waits for now, and how its last attempt ended.
 func (s *Scheduler) Explain(j *state.Job) string {
@@ -40,7 +43,7 @@ func (s *Scheduler) Explain(j *state.Job) string {
 	case j.Reason == "":
 		return waits
 	}
-	return waits + "; the last attempt ended: " + j.Reason
+	return waits + BeforeLastAttempt + j.Reason
 }
 
 // explainWait returns what a job waits for before a site gets it. It is empty if the job does not wait for that.

@@ -82,7 +82,7 @@ func refusersOf(v *state.View, id string, needs *shape.Needs) (names []string, e
 	}
 	attempts, err := v.Attempts(id)
 	for _, a := range attempts {
-		if needs.FailedAt(a.Site) && state.IsOverLimit(definition.Class(a.Class), a.Message) {
+		if needs.FailedAt(a.Site) && state.IsOverLimit(definition.Class(a.Class), a.FailureCode()) {
 			names = append(names, a.Site)
 		}
 	}

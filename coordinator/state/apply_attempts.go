@@ -88,6 +88,7 @@ func (t *tx) resumeAttempt(j *Job, a *Attempt) *Job {
 	after.AttemptOpen, after.Site, after.Reason, after.Failure, after.NotBeforeUs = true, a.Site, "", nil, 0
 	after.PurgedEpoch = min(after.PurgedEpoch, a.Epoch-1)
 	a.ClosedUs, a.Class, a.Message, a.MayResume = 0, "", "", false
+	a.Code = ""
 	if a.RunningUs > 0 { // the site does not report a second time that the code runs
 		a.State = AttemptRunning
 		setPhase(after, uws.Executing)
@@ -194,7 +195,7 @@ func (t *tx) commit(c *command.Commit) *command.Result {
 	t.publishResults(after, a, t.beginStays(a, c.Manifest), false)
 	t.endJob(after, uws.Completed, "")
 	after.Failure = nil
-	usesOwn := ids.IsPersonal(a.Site) && slices.ContainsFunc(a.Facts.GetNotes(), siteapi.IsOwnNote)
+	usesOwn := ids.IsPersonal(a.Site) && a.Facts.CodedNotes().Has(siteapi.NoteUsedSite)
 	if !usesOwn && !hasStays(c.Manifest.GetOutputs()) { // the only copy belongs to one job
 		after.Request = t.requestDigestOf(after, a.Facts)
 	}
@@ -240,6 +241,7 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	before, after := j, proto.CloneOf(j)
 	t.storeReport(after, a, c.Facts, c.Fragment)
 	a.Class, a.Message, a.MayResume = usertext.Clip(c.Class, maxReason), usertext.Clip(c.Message, maxReason), c.MayResume
+	a.Code = c.Code
 	if a.Cancelling || isFinal(j) {
 		ended = AttemptCancelled
 	} else if ended == AttemptStopped {
@@ -260,7 +262,7 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	retry := t.spec(j.Id).Retry
 	class, message := definition.Class(usertext.Clip(c.Class, maxReason)), usertext.Clip(c.Message, maxReason)
-	failure := &Failure{Class: string(class), Message: message}
+	failure := &Failure{Class: string(class), Code: c.Code, Message: message}
 	triesElsewhere := c.TryElsewhere && IsFaultOfSite(class) && j.MayTryElsewhere(c.Site)
 	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)

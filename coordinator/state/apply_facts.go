@@ -45,6 +45,9 @@ func (t *tx) mergeFacts(j *Job, a *Attempt, f *command.Facts) {
 		merged.Set(field, value)
 		return true
 	})
+	if len(f.Notes) > 0 { // new notes must not inherit the codes of the old ones
+		a.Facts.NoteCodes = f.NoteCodes
+	}
 	a.adjustClock(t.now)
 	if home := f.Files.GetHome(); home != nil { // it lives as long as the logs, and counts for the quota
 		if !t.has(keyReference(home.Sha256, logHolder(a.Job, a.Epoch))) {

@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"consort/coordinator/command"
@@ -74,7 +73,7 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	switch {
 	case j.RunLimitSeconds > 0 && j.StoppedPartsMs/1000 >= j.RunLimitSeconds:
 		limit := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
-		t.endJob(j, uws.Aborted, "the job reached its run limit of "+limit.Text())
+		t.endJob(j, uws.Aborted, siteapi.RunLimitFailure+" of "+limit.Text())
 		j.OverRunLimit = true
 	case j.FruitlessParts >= maxFruitlessParts:
 		holdJob(j, fmt.Sprintf("%d parts in a row left no new checkpoint; the last one was %s", j.FruitlessParts, a.Message))
@@ -99,7 +98,7 @@ func (t *tx) stopsEarlyTooOften(a *Attempt) bool {
 		return false
 	}
 	count := 0
-	for strings.HasPrefix(a.Message, siteapi.EarlyStop) {
+	for a.FailureCode() == siteapi.FailureEarlyStop {
 		count++
 		before := new(Attempt)
 		if !t.get(keyAttempt(a.Job, a.Epoch-1), before) {

@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -81,27 +80,30 @@ func IsFaultOfSite(c definition.Class) bool {
 		definition.ClassTransfer, definition.ClassLost}, c)
 }
 
-// aboutInput begins the message of a failure that is about an input.
-const aboutInput = "input "
+// FailureCode returns the code by which to treat the end of an attempt, also if its record has only a message.
+func (a *Attempt) FailureCode() string { return siteapi.FailureCode(a.Code, a.Message, a.Site) }
 
 // IsAboutJob reports whether an attempt failed because an input could not or may not be fetched, or because the job is
 // over a limit of the site. For a single owner, that says nothing about the site.
 func (a *Attempt) IsAboutJob() bool {
 	class := definition.Class(a.Class)
-	return IsOverLimit(class, a.Message) || class == definition.ClassTransfer && strings.HasPrefix(a.Message, aboutInput)
+	code := a.FailureCode()
+	return IsOverLimit(class, code) || class == definition.ClassTransfer && isAboutInput(code)
 }
 
 // IsOverLimit reports whether a failure is a site's refusal of a job's size or input, which it would repeat.
-func IsOverLimit(class definition.Class, message string) bool {
-	isInput := strings.HasPrefix(message, aboutInput)
+func IsOverLimit(class definition.Class, code string) bool {
 	switch class {
 	case definition.ClassSiteConfig:
-		return isInput || strings.HasPrefix(message, siteapi.AboutSize)
+		return code == siteapi.FailureJobSize || isAboutInput(code)
 	case definition.ClassSiteTransient:
-		return isInput && strings.Contains(message, siteapi.TooLargeHere) ||
-			strings.HasPrefix(message, siteapi.AboutSize)
+		return code == siteapi.FailureJobSize || code == siteapi.FailureInputTooLarge
 	}
 	return false
+}
+
+func isAboutInput(code string) bool {
+	return code == siteapi.FailureInput || code == siteapi.FailureInputTooLarge
 }
 
 // MayTryElsewhere reports whether a job that a site cannot take may go to another one without a retry. Each site has

@@ -40,6 +40,7 @@ func (t *tx) reuseResults(j *Job, spec *Spec, from string) *command.Result {
 	}
 	if made := new(Attempt); t.get(keyAttempt(from, old.ResultsEpoch), made) {
 		results.Notes = made.GetFacts().GetNotes()
+		results.NoteCodes = made.GetFacts().GetNoteCodes()
 	}
 	results.Epoch = epoch
 	t.put(keyResults(j.Id), results)

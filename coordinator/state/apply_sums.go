@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"consort/coordinator/command"
@@ -58,7 +57,7 @@ func (a *Attempt) hasRun() bool {
 
 // reachedCode reports whether the attempt ran, and got further than to load the software of its code.
 func (a *Attempt) reachedCode() bool {
-	return a.hasRun() && !strings.HasPrefix(a.Message, siteapi.SoftwareFailure(a.Site))
+	return a.hasRun() && a.FailureCode() != siteapi.FailureSoftware
 }
 
 // jobCountsEarlier reports whether the job counts with an earlier attempt, or will when that one is counted.

@@ -9,8 +9,13 @@ import (
 // stopWith stops the attempt of job 1 after 10 seconds, with a checkpoint of one file unless content is empty.
 func (w *testStore) stopWith(epoch uint64, content string) {
 	w.t.Helper()
+	w.stopBecause(epoch, content, "", "")
+}
+
+func (w *testStore) stopBecause(epoch uint64, content, code, message string) {
+	w.t.Helper()
 	id, site := jobID(1), w.head(jobID(1)).Site
-	stop := &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Stop: new(command.Stop),
+	stop := &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Stop: new(command.Stop), Code: code, Message: message,
 		Facts: &command.Facts{Usage: &command.Usage{WallSeconds: 10}}}
 	if content != "" {
 		files := []*command.File{{Output: ".checkpoint", Path: "state", Sha256: sha(content), Size: 1000}}

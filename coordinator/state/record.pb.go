@@ -1285,6 +1285,7 @@ type Failure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Class         string                 `protobuf:"bytes,1,opt,name=class,proto3" json:"class,omitempty"`
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Code          string                 `protobuf:"bytes,820,opt,name=code,proto3" json:"code,omitempty"` // as in siteapi.FailRequest; from level 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1329,6 +1330,13 @@ func (x *Failure) GetClass() string {
 func (x *Failure) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *Failure) GetCode() string {
+	if x != nil {
+		return x.Code
 	}
 	return ""
 }
@@ -1588,6 +1596,7 @@ type Attempt struct {
 	Facts          *command.Facts        `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
 	Class          string                `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
 	Message        string                `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Code           string                `protobuf:"bytes,820,opt,name=code,proto3" json:"code,omitempty"`                                              // from level 13; decide by FailureCode
 	Parts          int32                 `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                            // of the manifest, staged so far
 	Fragment       uint64                `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                                      // number of the site's fragment, 0 if there is none
 	MayResume      bool                  `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`                   // lost because its site did not report
@@ -1717,6 +1726,13 @@ func (x *Attempt) GetClass() string {
 func (x *Attempt) GetMessage() string {
 	if x != nil {
 		return x.Message
+	}
+	return ""
+}
+
+func (x *Attempt) GetCode() string {
+	if x != nil {
+		return x.Code
 	}
 	return ""
 }
@@ -2176,6 +2192,7 @@ type Results struct {
 	Parts         int32                  `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
 	Outputs       []*command.Output      `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
 	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`                               // only of reused results: the notes of the attempt that made them
+	NoteCodes     []string               `protobuf:"bytes,820,rep,name=note_codes,json=noteCodes,proto3" json:"note_codes,omitempty"`    // of these notes; from level 13
 	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"`                           // that the code has returned; from level 11
 	ValueNotes    []string               `protobuf:"bytes,161,rep,name=value_notes,json=valueNotes,proto3" json:"value_notes,omitempty"` // which values are left out, and why
 	unknownFields protoimpl.UnknownFields
@@ -2236,6 +2253,13 @@ func (x *Results) GetOutputs() []*command.Output {
 func (x *Results) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *Results) GetNoteCodes() []string {
+	if x != nil {
+		return x.NoteCodes
 	}
 	return nil
 }
@@ -5840,10 +5864,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04file\x18\x02 \x01(\v2\x19.consort.command.v1.InputR\x04file\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\x05R\x04part\"$\n" +
 	"\x0eImportedSecond\x12\x12\n" +
-	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
+	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"N\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xfd\x04\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x13\n" +
+	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\xfd\x04\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -5868,7 +5893,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xa9\a\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xbe\a\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5884,7 +5909,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tclosed_us\x18\t \x01(\x03R\bclosedUs\x12/\n" +
 	"\x05facts\x18\v \x01(\v2\x19.consort.command.v1.FactsR\x05facts\x12\x14\n" +
 	"\x05class\x18\f \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\r \x01(\tR\amessage\x12\x14\n" +
+	"\amessage\x18\r \x01(\tR\amessage\x12\x13\n" +
+	"\x04code\x18\xb4\x06 \x01(\tR\x04code\x12\x14\n" +
 	"\x05parts\x18\x0e \x01(\x05R\x05parts\x12\x1a\n" +
 	"\bfragment\x18\x0f \x01(\x04R\bfragment\x12\x1d\n" +
 	"\n" +
@@ -5930,12 +5956,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\acore_ms\x18\x04 \x01(\x03R\x06coreMs\x12\x17\n" +
 	"\aused_up\x18\x05 \x01(\bR\x06usedUp\">\n" +
 	"\fManifestPart\x12.\n" +
-	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd7\x01\n" +
+	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xf7\x01\n" +
 	"\aResults\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x05R\x05parts\x124\n" +
 	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\x12\x14\n" +
-	"\x05notes\x18\x04 \x03(\tR\x05notes\x122\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\x12\x1e\n" +
+	"\n" +
+	"note_codes\x18\xb4\x06 \x03(\tR\tnoteCodes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
 	"valueNotes\"\xf3\x05\n" +

@@ -57,7 +57,7 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 			continue
 		}
 		if typed == "" {
-			e.add(fmt.Sprint("column ", i+1), "", "has no name; if it is the index of pandas or R, save the table without it")
+			e.add(fmt.Sprint(userapi.ColumnPlace, i+1), "", "has no name; if it is the index of pandas or R, save the table without it")
 			continue
 		}
 		if slices.Contains(t.Keep, typed) {
@@ -68,7 +68,7 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 			e.plan.Kept, kept = append(e.plan.Kept, column), append(kept, i)
 			continue
 		}
-		a.columns, given = append(a.columns, e.varyingName(fmt.Sprint("column ", i+1), typed)), append(given, i)
+		a.columns, given = append(a.columns, e.varyingName(fmt.Sprint(userapi.ColumnPlace, i+1), typed)), append(given, i)
 	}
 	if width := len(given) + len(kept); len(t.Rows)*width > maxCells && len(e.problems) == 0 {
 		e.stop(errTooManyCells(len(t.Rows), width))

@@ -60,6 +60,8 @@ type Facts struct {
 	Configs      []Config   `json:"configs,omitempty"` // at most MaxConfigs
 	// Notes report to the user what was left out, renamed, cut or ended. There are at most MaxNotes, of one line each.
 	Notes []string `json:"notes,omitempty"`
+	// NoteCodes has the code of each note, such as NoteDoubt, or "". It is not in the Fragment. See CodedNotes.
+	NoteCodes []string `json:"noteCodes,omitempty"`
 	// SiteFiles are what a script uses in place, as it was when the job was prepared.
 	SiteFiles []SiteFile `json:"siteFiles,omitempty"`
 	// Files says where the files are that are no results.
@@ -67,12 +69,6 @@ type Facts struct {
 	// Processor is the model on which the code ran. It is kept only in the Fragment.
 	Processor string `json:"processor,omitempty"`
 }
-
-// InputNote begins each note that can name an input's files. Not every reader of a job may know them.
-const InputNote = "input"
-
-// DoubtNote begins each note which says that another run could give other results. Such a job is never reused.
-const DoubtNote = "check the results: "
 
 // Config is a configuration file that the agent wrote for an attempt. Its hash reveals no secrets: definitions must not
 // use secret parameters in templates.
@@ -237,6 +233,8 @@ type CommitRequest struct {
 type FailRequest struct {
 	Class   definition.Class `json:"class"`
 	Message string           `json:"message"`
+	// Code is the cause for programs, such as FailureMemory, or "". Read it with FailureCode.
+	Code string `json:"code,omitempty"`
 	// Elsewhere is set with definition.ClassLost if this agent does not have the attempt's work folder. An agent that
 	// has it may continue the attempt.
 	Elsewhere bool      `json:"elsewhere,omitempty"`
@@ -251,13 +249,6 @@ type FailRequest struct {
 	// PauseSeconds is for how long this site would give another attempt the same answer.
 	PauseSeconds int64 `json:"pauseSeconds,omitempty"`
 }
-
-// MemoryFailure begins the Message of an attempt that was killed for memory. Agents of all releases write it, so the
-// coordinators recognise such a kill by it.
-const MemoryFailure = "the job needed more memory than"
-
-// EarlyStop begins the Message of a part that its code has ended so soon that it cannot have advanced much.
-const EarlyStop = "stopped by the code itself, soon after its start"
 
 // CloseRequest ends a cancelled attempt. Parts and Hash are as in FailRequest.
 type CloseRequest struct {

@@ -2,17 +2,11 @@ package siteapi
 
 import (
 	"fmt"
-	"strings"
 	"time"
-
-	"consort/shared/ids"
 )
 
 // FeatureSite returns the feature that only one personal site has. Users read it after "it cannot run".
 func FeatureSite(name string) string { return "scripts that use what is at " + name }
-
-// IsOwnNote reports whether a note begins with ids.OwnNote.
-func IsOwnNote(note string) bool { return strings.HasPrefix(note, ids.OwnNote) }
 
 // SiteFile describes what a path or a pattern names at a personal site, without reading it.
 type SiteFile struct {

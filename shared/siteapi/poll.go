@@ -93,9 +93,6 @@ type Start struct {
 // Follows reports whether s is a later start from the same state folder.
 func (s Start) Follows(other Start) bool { return s.Folder == other.Folder && s.Count > other.Count }
 
-// AgentStopped ends the Problem of an agent's last poll, in all releases.
-const AgentStopped = "the agent was stopped"
-
 // TestOwner is the owner of test jobs. No user can have this name.
 const TestOwner = "consort:test"
 

@@ -74,10 +74,6 @@ const (
 // servers refuse it, and allow 256.
 const SSHHandles = "handles@consort"
 
-// SFTPOverLimit is in the message of an SFTP server that refuses outputs for good, because they exceed a limit of the
-// attempt. SFTP has no status code for that.
-const SFTPOverLimit = "the outputs exceed a limit"
-
 // Limits of the protocol.
 const (
 	MaxPollWait      = 50 * time.Second // how long a coordinator delays the answer to a poll that brings nothing new

@@ -45,6 +45,9 @@ func (u *Unreachable) Error() string {
 	return fmt.Sprintf("cannot reach %s: %v", u.Server, u.Err)
 }
 
+// IsUntrusted reports whether the TLS check of the server has failed.
+func (u *Unreachable) IsUntrusted() bool { return untrusted(u.Err) }
+
 // Unwrap returns the cause.
 func (u *Unreachable) Unwrap() error { return u.Err }
 

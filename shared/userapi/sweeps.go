@@ -81,8 +81,14 @@ func (l TableLine) Place(n int) string {
 	if l.Line == 0 {
 		return fmt.Sprint("row ", n+1)
 	}
-	return fmt.Sprint("line ", l.Line)
+	return fmt.Sprint(LinePlace, l.Line)
 }
+
+// LinePlace and ColumnPlace begin the name of a problem that is about a place in a table of rows.
+const (
+	LinePlace   = "line "
+	ColumnPlace = "column "
+)
 
 // SweepFile is a file, or a folder, of the user.
 type SweepFile struct {

@@ -72,6 +72,16 @@ type Job struct {
 
 	// Home has what a script has saved in its temporary home directory. Only the job's owner sees it.
 	Home *HomeArchive `json:"home,omitempty"`
+
+	// run-limit if the job was aborted at its time limit; otherwise absent
+	ReasonCode string `json:"reasonCode,omitempty"`
+	// one for each note: input, doubt, used-site or ""; absent if no note has a code, as with older agents
+	NoteCodes []string `json:"noteCodes,omitempty"`
+}
+
+// Warnings returns the notes of a job, except those that only record what the job was asked to use at its site.
+func (j *Job) Warnings() []string {
+	return siteapi.JoinNotes(j.Notes, j.NoteCodes).Without(siteapi.NoteUsedSite).Texts()
 }
 
 // HomeArchive is a tar file with the files of a temporary home directory, without caches.
@@ -144,7 +154,9 @@ type JobList struct {
 type Error struct {
 	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential, stopped
 	Class   string `json:"class"`
-	Message string `json:"message"`
+	Message string `json:"message"` // for people; its wording can change
+	// input, input-too-large, job-size, software, memory, run-limit; absent for other causes, and from older agents
+	Code string `json:"code,omitempty"`
 }
 
 // Parameter has the effective values of a parameter. Default is set if the user gave none. Secret parameters have no
@@ -246,6 +258,8 @@ type Attempt struct {
 
 	Logs  []StoredLog `json:"logs,omitempty"`  // when the attempt has ended
 	Notes []string    `json:"notes,omitempty"` // what the site left out, renamed, cut or ended in this attempt
+
+	NoteCodes []string `json:"noteCodes,omitempty"` // as in the job
 
 	// Part is the number of the part, from 1, in a job of which an attempt was stopped to be continued.
 	Part           int         `json:"part,omitempty"`

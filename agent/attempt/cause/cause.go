@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/shared/siteapi"
 	"consort/shared/terminal"
 )
 
@@ -42,7 +43,7 @@ func (e Exit) Message() string {
 	if m := notStarted.FindStringSubmatch(message); m != nil && (e.Status == 126 || e.Status == 127) {
 		return startProblem(m[1]) + notFound.Replace(m[2])
 	}
-	message = cmp.Or(message, join(fmt.Sprintf("the code ended with exit code %d", e.Status), log.problem))
+	message = cmp.Or(message, join(fmt.Sprintf(siteapi.AboutExit+"ended with exit code %d", e.Status), log.problem))
 
 	// Scripts end their helpers with TERM. KILL may also be the cause, because the kernel sends it for lack of memory.
 	if said == "" && (log.stopped == unix.SIGKILL || log.stopped == unix.SIGTERM && words == "") {
@@ -66,13 +67,13 @@ func (e Exit) ofSignal(signal syscall.Signal, log parts, said, words string) str
 		case isChosen && words != "":
 			return words + " (" + either + ")"
 		case isChosen:
-			return "the code ended with " + either
+			return siteapi.AboutExit + "ended with " + either
 		}
 	}
 	if said == "" && e.mayExplain(signal, words) {
 		said = words
 	}
-	return join("the code was ended by signal "+name, said)
+	return join(siteapi.AboutExit+"was ended by signal "+name, said)
 }
 
 var (

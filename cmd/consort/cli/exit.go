@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/errno"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -130,7 +131,7 @@ func adviceFor(err error, s system) []string {
 		switch {
 		case problem.Status == 401:
 			lines = append(lines, "Log in with consort login, or give an access token with --token-file or CONSORT_TOKEN.")
-		case problem.Code == codeForbidden && given == nil && !strings.Contains(problem.Detail, "an operator"):
+		case problem.Code == codeForbidden && given == nil && !strings.Contains(problem.Detail, siteapi.ByOperator):
 			lines = append(lines, "Only the owner may do this, or a user with a role that you lack. Ask an operator.")
 		case problem.Status >= 500 && problem.RequestID != "":
 			lines = append(lines, "The operator can find this request in the server's log as "+problem.RequestID+".")
@@ -157,7 +158,7 @@ func adviceFor(err error, s system) []string {
 // connectionAdvice says what to do when the server cannot be reached.
 func connectionAdvice(u *userapi.Unreachable, s system) string {
 	switch {
-	case strings.HasPrefix(u.Error(), "cannot trust"):
+	case u.IsUntrusted():
 		return "Check the server's name. For a private certificate authority, " + s.howToTrust() + "."
 	case errno.IsRefused(u) && u.Server == DefaultServer:
 		return noServerAdvice(s)

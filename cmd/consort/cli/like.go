@@ -12,6 +12,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/setting"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -111,7 +112,7 @@ func hasForeignSettings(ctx context.Context, c *userapi.Client, job *userapi.Job
 func refusedInputReference(p *userapi.Problem, s *userapi.Submission) string {
 	for _, f := range s.Fields {
 		if definition.ParseReference(f.Value).NamesInput() && strings.Contains(p.Detail, f.Name+": ") &&
-			strings.Contains(p.Detail, "must be consort:<job>/<result>") {
+			strings.Contains(p.Detail, siteapi.OnlyResultReferences) {
 			return f.Name
 		}
 	}

@@ -23,24 +23,33 @@ type scriptFiles struct {
 	origin *ownscript.Origin
 
 	mu       sync.Mutex
-	said     map[string][]string // paths by what is said about them
+	said     map[fileTopic][]string // paths by what is said about them
 	withheld []ownscript.Withheld
 }
 
-func (f *scriptFiles) say(topic, local string) {
+// fileTopic is the beginning of a line that lists files.
+type fileTopic struct {
+	text      string
+	isWarning bool // the line is printed even with --quiet
+}
+
+func warningTopic(text string) fileTopic { return fileTopic{text: "Warning: " + text, isWarning: true} }
+
+func (f *scriptFiles) say(topic fileTopic, local string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.said[topic] = append(f.said[topic], f.origin.Shown(local))
 }
 
 func (f *scriptFiles) report() {
-	for _, topic := range slices.Sorted(maps.Keys(f.said)) {
+	byText := func(a, b fileTopic) int { return strings.Compare(a.text, b.text) }
+	for _, topic := range slices.SortedFunc(maps.Keys(f.said), byText) {
 		slices.SortFunc(f.said[topic], sweep.CompareNames)
 		show := f.notify
-		if strings.HasPrefix(topic, "Warning") {
+		if topic.isWarning {
 			show = f.insist
 		}
-		show("%s: %s", topic, ownscript.Some(f.said[topic]))
+		show("%s: %s", topic.text, ownscript.Some(f.said[topic]))
 	}
 }
 
@@ -50,12 +59,12 @@ func (r *scriptRun) insist(format string, args ...any) {
 }
 
 // topicOf returns the beginning of the line that lists the files with an outcome.
-func topicOf(o delivery.Outcome) string {
+func topicOf(o delivery.Outcome) fileTopic {
 	text := o.String()
 	if o == delivery.BesideEdited || o == delivery.BesideProtected || o == delivery.Leftover {
-		return "Warning: " + text
+		return warningTopic(text)
 	}
-	return strings.ToUpper(text[:1]) + text[1:]
+	return fileTopic{text: strings.ToUpper(text[:1]) + text[1:]}
 }
 
 // fetch delivers the files of a job into dir.
@@ -78,7 +87,7 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 		}
 	}
 	for _, w := range withheld {
-		f.say("Not fetched, because "+w.Why, w.Local)
+		f.say(fileTopic{text: "Not fetched, because " + w.Why}, w.Local)
 	}
 
 	f.mu.Lock()

@@ -160,7 +160,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	if err == nil {
 		job, err = r.c.Job(ctx, id)
 	}
-	back := &scriptFiles{scriptRun: r, origin: origin, said: map[string][]string{}}
+	back := &scriptFiles{scriptRun: r, origin: origin, said: map[fileTopic][]string{}}
 	if err == nil {
 		for _, note := range r.warningsOf(job) {
 			r.insist("Warning: %s", note)
@@ -291,10 +291,11 @@ func endOfScript(job *userapi.Job) error {
 		}
 	}
 	err := fmt.Errorf("job %s is %s: %s", job.ID, job.Phase, why.Message)
+	code := siteapi.FailureCode(cmp.Or(job.ReasonCode, why.Code), why.Message, "")
 	switch {
-	case strings.Contains(why.Message, "reached its run limit"):
+	case code == siteapi.FailureRunLimit:
 		return &advice{err, "Give it more time with --duration."}
-	case strings.Contains(why.Message, siteapi.MemoryFailure):
+	case code == siteapi.FailureMemory:
 		return &advice{err, "Give it more with --memory."}
 	case job.Phase == string(uws.Held):
 		return &advice{err, fmt.Sprintf("Continue with: consort job run %s; consort run --attach %[1]s", job.ID)}

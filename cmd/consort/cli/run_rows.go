@@ -31,7 +31,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 		change.Sweep, err = last, nil
 	}
 	var ends []error
-	back := &scriptFiles{scriptRun: r, origin: &r.script.Origin, said: map[string][]string{}}
+	back := &scriptFiles{scriptRun: r, origin: &r.script.Origin, said: map[fileTopic][]string{}}
 	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
@@ -102,7 +102,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 	return ends, work.Wait()
 }
 
-const earlierRows = "Warning: these folders have the files of earlier jobs, which are no results of this sweep"
+var earlierRows = warningTopic("these folders have the files of earlier jobs, which are no results of this sweep")
 
 // nameOtherRows reports the folders of an earlier sweep for which this sweep has no row.
 func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
@@ -122,7 +122,7 @@ func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir st
 	isFetched := known.IsWhole(dir, row.Job)
 	if row.Job == "" || row.Expired {
 		if row.Expired && !isFetched {
-			f.say("Warning: the files of these rows have expired", dir)
+			f.say(warningTopic("the files of these rows have expired"), dir)
 		}
 		if known.Sweep != "" && known.Job != row.Job {
 			f.say(earlierRows, dir)
@@ -158,10 +158,10 @@ func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir st
 func (f *scriptFiles) sayNotes(job *userapi.Job, dir string) {
 	const mostTopics = 20
 	for _, note := range f.warningsOf(job) {
-		topic := "Warning: " + safeLine(note) + "; rows"
+		topic := warningTopic(safeLine(note) + "; rows")
 		f.mu.Lock()
 		if len(f.said) >= mostTopics && strings.Contains(note, job.ID) {
-			topic = `Warning: more rows have files that were kept or moved ("consort job get JOB" says where)`
+			topic = warningTopic(`more rows have files that were kept or moved ("consort job get JOB" says where)`)
 		}
 		f.mu.Unlock()
 		f.say(topic, dir)

@@ -169,7 +169,7 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 
 // warningsOf returns the notes of a job without those that only record what its command has asked for.
 func (r *scriptRun) warningsOf(job *userapi.Job) []string {
-	notes := slices.DeleteFunc(slices.Clone(job.Notes), siteapi.IsOwnNote)
+	notes := job.Warnings()
 	if len(job.Attempts) == 0 || r.quiet {
 		return notes
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"consort/shared/siteapi"
 	"consort/shared/sweep"
 	"consort/shared/table"
 	"consort/shared/ticks"
@@ -45,7 +46,7 @@ func (a *App) printShortTable(ctx context.Context, c *userapi.Client, name strin
 			break
 		}
 	}
-	a.warnAll(slices.DeleteFunc(notes, func(note string) bool { return strings.HasPrefix(note, "written as the standard") }))
+	a.warnAll(siteapi.JoinNotes(notes, nil).Without(siteapi.NoteUnits).Texts())
 	if q.Columns == nil {
 		a.notify("All columns and digits are in a pipe, or with --to FILE.")
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"consort/coordinator/api/route"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -122,7 +124,13 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 	if err != nil {
 		return view, err
 	}
-	view.Notes, view.Outdated = append(outdated, view.Notes...), len(outdated) > 0
+	view.Outdated = len(outdated) > 0
+
+	ownFiles := h.Jobs.OwnFileNotes(request.Principal(c), j, attempts)
+	notes := slices.Concat(siteapi.JoinNotes(outdated, nil), j.CodedNotes(), siteapi.JoinNotes(ownFiles, nil))
+	view.Notes = notes.Texts()
+	view.NoteCodes = notes.Codes()
+
 	h.addOwnFiles(c, &view, j, attempts)
 	view.NewerVersion = h.Jobs.NewerVersion(request.Principal(c), j)
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)

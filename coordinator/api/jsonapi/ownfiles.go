@@ -14,7 +14,6 @@ import (
 // addOwnFiles tells the owner of a job about its files that are no results.
 func (h *Handlers) addOwnFiles(c *fiber.Ctx, view *userapi.Job, j *jobs.Job, attempts []*state.Attempt) {
 	p := request.Principal(c)
-	view.Notes = append(view.Notes, h.Jobs.OwnFileNotes(p, j, attempts)...)
 	for i, a := range attempts {
 		view.Attempts[i].KeptIn = h.Jobs.KeptIn(p, j, a)
 	}

@@ -36,7 +36,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.URL, view.Version, view.Reason, view.First = jobURL(c, j.Job), j.Version, j.Reason, j.First
 	view.Created, view.Queued = state.Time(j.CreatedUs), state.Time(j.QueuedUs)
 	view.Started, view.Ended = state.Time(j.StartedUs), state.Time(j.EndedUs)
-	view.ReusedFrom, view.Incomplete, view.Notes = j.ReusedFrom, j.Incomplete, j.Notes()
+	view.ReusedFrom, view.Incomplete = j.ReusedFrom, j.Incomplete
 	view.Sweep, view.Row, view.Replaces, view.ReplacedBy = j.Sweep, j.Row, j.Replaces, j.ReplacedBy
 	view.FormerID, view.FormerBatchID = j.Former.GetId(), j.Former.GetBatchId()
 	view.Results, view.Attempts = []userapi.Result{}, []userapi.Attempt{}
@@ -44,7 +44,10 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.RaisedMemoryBytes = j.RaisedMemory.GetBytes()
 	addInputURLs(&view)
 	if j.Failure != nil {
-		view.Error = &userapi.Error{Class: j.Failure.Class, Message: j.Failure.Message}
+		view.Error = &userapi.Error{Class: j.Failure.Class, Code: j.Failure.Code, Message: j.Failure.Message}
+	}
+	if j.OverRunLimit {
+		view.ReasonCode = siteapi.FailureRunLimit
 	}
 	if j.Results != nil {
 		for _, o := range j.Results.Outputs {
@@ -55,7 +58,10 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	for i, a := range attempts {
 		view.Attempts = append(view.Attempts, attemptView(a, stages[i]))
 		view.Attempts[i].MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()
-		view.Attempts[i].Notes = j.NotesOf(a)
+
+		notes := j.NotesOf(a)
+		view.Attempts[i].Notes = notes.Texts()
+		view.Attempts[i].NoteCodes = notes.Codes()
 	}
 	return view
 }
@@ -131,7 +137,7 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		view.ExitCode = &code
 	}
 	if a.Class != "" {
-		view.Error = &userapi.Error{Class: a.Class, Message: a.Message}
+		view.Error = &userapi.Error{Class: a.Class, Code: a.Code, Message: a.Message}
 	}
 	return view
 }

@@ -155,7 +155,7 @@ func Unit(unit string) string {
 }
 
 // dialError is an error of a site that cannot connect to the server of a URL.
-var dialError = regexp.MustCompile(`fetch https?://([^/\s]+)\S*: dial tcp\b.*: ([a-z/ ]+)`)
+var dialError = regexp.MustCompile(`\w+ https?://([^/\s]+)\S*: dial tcp\b.*: ([a-z/ ]+)`)
 
 // PlainError returns a message in plain English if a part of it comes from the network.
 func PlainError(message string) string {

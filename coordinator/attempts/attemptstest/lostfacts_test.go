@@ -36,6 +36,8 @@ func checkFacts(t *testing.T, w *world, booleans bool) {
 	fill(reflect.ValueOf(&facts).Elem(), "", booleans, &number, values)
 	facts.Configs[0].Name, values[".Configs.Name"] = "model.ini", "model.ini" // others are not of this job
 	facts.Transfers[0].Name, values[".Transfers.Name"] = "data", "data"
+	facts.NoteCodes[0] = siteapi.NoteUsedSite // unknown codes are not stored
+	values[".NoteCodes"] = siteapi.NoteUsedSite
 
 	if status, e := w.Site.Call(a.Path()+"/report", siteapi.Report{State: "submitted", Facts: facts}, nil); e != nil {
 		t.Fatalf("%d %+v", status, e)

@@ -41,12 +41,15 @@ func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last fun
 		if err := errors.Join(problems...); errors.Is(err, errNoMicromamba) || ctx.Err() != nil {
 			return cmp.Or(ctx.Err(), errNoMicromamba)
 		}
-		return errors.Join(append(problems, fmt.Errorf("cannot get %s (from %s) with the bytes that %s names; "+
-			"to use what is available, run: consort definition lock %s --update %s",
+		return errors.Join(append(problems, fmt.Errorf("cannot get %s (from %s) with the bytes that %s names"+
+			UpdateAdvice+", run: consort definition lock %s --update %s",
 			pkg.File, pkg.Channel, packages.LockFile, p.Dir, pkg.Name))...)
 	}
 	return nil
 }
+
+// UpdateAdvice begins the last part of an error of Fetch. That part helps only somebody who may change the lock file.
+const UpdateAdvice = "; to use what is available"
 
 func (p *Project) fetchConda(ctx context.Context, e *packages.Environment, missing []packages.Package) error {
 	if len(missing) == 0 {

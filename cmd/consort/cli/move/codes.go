@@ -13,11 +13,9 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/opus"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
-
-// earlierReason is why a version is withdrawn. It also shows that an import did that, and no person.
-const earlierReason = "an earlier version in OPUS"
 
 // stored is a version on the server.
 type stored struct {
@@ -118,7 +116,7 @@ func (m *mover) storedVersions(ctx context.Context, name string) (have []stored,
 func (m *mover) moveCode(ctx context.Context, c *code, have []stored) error {
 	for _, v := range c.versions {
 		i := slices.IndexFunc(have, func(s stored) bool {
-			retired := s.Status == "withdrawn" && s.Reason == earlierReason
+			retired := s.Status == "withdrawn" && s.Reason == siteapi.WithdrawnByImport
 			return s.content == v.content && (v.Kind != installation.Current || !retired) &&
 				(v.Kind == installation.Unchecked || !ids.IsDraft(s.Version))
 		})
@@ -145,7 +143,7 @@ func (m *mover) moveCode(ctx context.Context, c *code, have []stored) error {
 		case v.Kind == installation.Current:
 			c.runnable, m.Current = true, append(m.Current, ref)
 		case v.Kind == installation.Earlier && !m.DryRun:
-			status := userapi.DefinitionStatus{Status: "withdrawn", Reason: earlierReason}
+			status := userapi.DefinitionStatus{Status: "withdrawn", Reason: siteapi.WithdrawnByImport}
 			if err := m.To.SetDefinitionStatus(ctx, ref, status); err != nil {
 				return err
 			}

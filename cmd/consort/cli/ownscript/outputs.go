@@ -7,7 +7,6 @@ import (
 
 	"consort/shared/delivery"
 	"consort/shared/script"
-	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -94,7 +93,6 @@ func (o *Origin) newDelivery(dir string, job *userapi.Job) *delivery.Delivery {
 // background process was killed, or that the script's own backup was not delivered.
 func ranToEnd(job *userapi.Job) bool {
 	hasFailed := func(a userapi.Attempt) bool { return a.Error != nil }
-	isWarning := func(note string) bool { return !siteapi.IsOwnNote(note) }
-	isClean := !slices.ContainsFunc(job.Attempts, hasFailed) && !slices.ContainsFunc(job.Notes, isWarning)
+	isClean := !slices.ContainsFunc(job.Attempts, hasFailed) && len(job.Warnings()) == 0
 	return job.Phase == string(uws.Completed) && isClean
 }

@@ -108,5 +108,5 @@ func (t *tableAnswer) column(name string) int {
 
 // isTablePlace reports whether the name of a problem is a place in the table, such as "line 4, column radius".
 func isTablePlace(name string) bool {
-	return strings.HasPrefix(name, "line ") || strings.HasPrefix(name, "column ")
+	return strings.HasPrefix(name, userapi.LinePlace) || strings.HasPrefix(name, userapi.ColumnPlace)
 }

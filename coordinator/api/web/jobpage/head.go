@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -126,7 +127,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		}
 	case uws.Held:
 		n.Title, n.Text = "Held: "+cmp.Or(d.Reason, "it waits for you"), adviceHeld(d)
-		if strings.HasSuffix(d.Reason, userapi.ConsentPath) && d.Owner == v.user.Owner() {
+		if strings.Contains(d.Reason, userapi.ConsentPath) && d.Owner == v.user.Owner() {
 			n.LinkText, n.URL = "Choose which credentials portals may use", v.path("account", "portals")
 		}
 	case uws.Suspended:
@@ -163,7 +164,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 			n.LinkText, n.URL = "Open the earlier job", v.path("jobs", d.ReusedFrom)
 		}
 	}
-	if n.Class != "error" || strings.HasPrefix(n.Title, "the code ") { // others are messages of the code itself
+	if n.Class != "error" || strings.HasPrefix(n.Title, siteapi.AboutExit) { // others are messages of the code itself
 		n.Title = strings.TrimSuffix(capitalise(n.Title), ".")
 	}
 	return n, nil
@@ -172,7 +173,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 // whyItWaits explains what a job in the queue waits for.
 func (v *jobView) whyItWaits(d *jobData) (title, text string) {
 	if !d.AttemptOpen {
-		waits, last, retried := strings.Cut(v.Scheduler.Explain(d.Job.Job), "; the last attempt ended: ")
+		waits, last, retried := strings.Cut(v.Scheduler.Explain(d.Job.Job), scheduler.BeforeLastAttempt)
 		usual := page.UsualTime(v.Jobs.RunStats(v.user, d.Job.Job.Definition).MedianWait)
 		if waits == scheduler.WaitsForSlot && usual != "" {
 			text = "Jobs of this code usually wait " + usual + "."

@@ -205,7 +205,7 @@ func (d *jobData) bar(i int, stages []state.Stage, now time.Time, axis timeAxis)
 	if a.Epoch == d.Epoch { // its notes and logs are those of the job
 		return b
 	}
-	for _, note := range d.NotesOf(a) {
+	for _, note := range d.NotesOf(a).Texts() {
 		b.Details = append(b.Details, fact{Name: "Note", Value: note})
 	}
 	if len(a.GetFacts().GetLogs()) > 0 && d.phase() != uws.Archived {

@@ -1,0 +1,51 @@
+package attempt
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"consort/agent/batch"
+	"consort/agent/journal"
+	"consort/agent/unpack"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+func TestFailuresHaveCodeAndReleasedWords(t *testing.T) {
+	a := newAttempt(t)
+	markStarted(t, a)
+	endedBy := func(cause batch.Cause, reason string) error {
+		return a.failureOf(batch.Record{Ended: true, Cause: cause, Reason: reason}, &definition.Definition{})
+	}
+
+	for want, err := range map[string]error{
+		"":                           endedBy(batch.NodeFailed, ""),
+		siteapi.FailureMemory:        endedBy(batch.OutOfMemory, ""),
+		siteapi.FailureRunLimit:      endedBy(batch.OverRunLimit, ""),
+		siteapi.FailureJobSize:       endedBy(batch.NeverStarts, "AssocMaxCpuPerJobLimit"),
+		siteapi.FailureSoftware:      a.softwareFailure("no module"),
+		siteapi.FailureInput:         placeFailure(t.Context(), &input{}, unpack.ErrInvalid),
+		siteapi.FailureInputTooLarge: placeFailure(t.Context(), &input{}, unpack.ErrTooLarge),
+	} {
+		f, ok := errors.AsType[*Failure](err)
+		if !ok || f.Code != want || siteapi.FailureCode("", f.Message, a.rt.Site) != want {
+			t.Errorf("got %#v, want a failure with the code %q and its frozen words", err, want)
+		}
+	}
+}
+
+func TestManyInputNotesDoNotDisplaceADoubt(t *testing.T) {
+	a := newAttempt(t)
+	a.entry.Stage = journal.Leased
+	for i := range maxInputNotes + 1 {
+		a.noteAs(siteapi.NoteInput, "input %d is empty", i)
+	}
+	a.noteAs(siteapi.NoteDoubt, "a file has changed")
+
+	facts := a.facts()
+	want := siteapi.Note{Code: siteapi.NoteDoubt, Text: "check the results: a file has changed"}
+	if got := facts.CodedNotes(); !slices.Contains(got, want) {
+		t.Errorf("got the notes %q, want %q among them", got, want)
+	}
+}
