@@ -2,7 +2,8 @@
 //
 // It checks each crate with the package ro-crate and with the SHACL shapes of CRS4's rocrate-validator. These are the
 // requirements of RO-Crate 1.1 and Process Run Crate, and the recommendations of the latter. It prints one problem on each
-// line; the exit status is then 1. It uses no network.
+// line; the exit status is then 1. It uses no network: CONSORT_SCHEMAS names the directory with the shapes and the
+// context of RO-Crate.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,16 +13,18 @@ import { Parser, Store } from 'n3'
 import SHACLValidator from 'rdf-validate-shacl'
 
 const here = dirname(fileURLToPath(import.meta.url))
+const schemas = process.env.CONSORT_SCHEMAS
+if (!schemas) throw new Error('CONSORT_SCHEMAS is not set; see docs/developers/testing.md')
 const contexts = {
-  'https://w3id.org/ro/crate/1.1/context': 'ro-crate-1.1-context.jsonld',
-  'https://w3id.org/ro/terms/workflow-run/context': 'workflow-run-context.jsonld',
+  'https://w3id.org/ro/crate/1.1/context': join(schemas, 'ro-crate-1.1-context.jsonld'),
+  'https://w3id.org/ro/terms/workflow-run/context': join(here, 'workflow-run-context.jsonld'),
 }
 
 // The package ro-crate reads the global fetch when it is loaded, so replace it before.
 globalThis.fetch = async (url) => {
   const file = contexts[url]
-  if (!file) throw new Error(`${url} is not in the folder contexts`)
-  return { ok: true, json: async () => JSON.parse(readFileSync(join(here, 'contexts', file), 'utf8')) }
+  if (!file) throw new Error(`${url} has no local copy`)
+  return { ok: true, json: async () => JSON.parse(readFileSync(file, 'utf8')) }
 }
 const { Validator } = createRequire(import.meta.url)('ro-crate')
 

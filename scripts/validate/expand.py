@@ -3,13 +3,14 @@
 usage: expand.py METADATA...
 
 These parts are SHACL Advanced Features and SHACL-SPARQL: targets and constraints in SPARQL, and rules that add triples.
-The shapes and the JSON-LD contexts are in the folders shacl and contexts; no network is used.
+The shapes and the context of RO-Crate are in the directory that CONSORT_SCHEMAS names; no network is used.
 
 For each crate, it writes a line with a JSON object: the data, with the triples of the rules; the shapes, with simple
 targets (both in N-Triples); and the violations of SPARQL constraints.
 """
 import functools
 import json
+import os
 import pathlib
 import re
 import sys
@@ -20,17 +21,18 @@ from rdflib import OWL, RDF, SH, Literal
 from rdflib.plugins.sparql import prepareQuery
 
 HERE = pathlib.Path(__file__).resolve().parent
+SCHEMAS = pathlib.Path(os.environ["CONSORT_SCHEMAS"])
 BASE = "file:///crate/"
 CONTEXTS = {
-    "https://w3id.org/ro/crate/1.1/context": "ro-crate-1.1-context.jsonld",
-    "https://w3id.org/ro/terms/workflow-run/context": "workflow-run-context.jsonld",
+    "https://w3id.org/ro/crate/1.1/context": SCHEMAS / "ro-crate-1.1-context.jsonld",
+    "https://w3id.org/ro/terms/workflow-run/context": HERE / "workflow-run-context.jsonld",
 }
 
 
 def local_only(source, *_):
     if source not in CONTEXTS:
-        sys.exit("the context %s is not in the folder contexts" % source)
-    return json.loads((HERE / "contexts" / CONTEXTS[source]).read_text())
+        sys.exit("the context %s has no local copy" % source)
+    return json.loads(CONTEXTS[source].read_text())
 
 
 jsonld_context.source_to_json = local_only
@@ -107,7 +109,7 @@ def expand(metadata, all_shapes):
 
 def main():
     shapes = rdflib.Graph()
-    for path in sorted((HERE / "shacl").rglob("*.ttl")):
+    for path in [HERE / "classes.ttl", *sorted((SCHEMAS / "shacl").rglob("*.ttl"))]:
         shapes.parse(str(path), format="turtle", publicID=BASE)
     for metadata in sys.argv[1:]:
         print(json.dumps(expand(metadata, shapes)))

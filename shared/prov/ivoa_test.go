@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,10 +53,15 @@ type vodmlRole struct {
 	Max  int    `xml:"multiplicity>maxOccurs"` // -1: any number
 }
 
-// modelClasses finds the classes of the VO-DML, with what they inherit.
+// modelClasses finds the classes of the VO-DML, with what they inherit. It returns nil without the schemas.
 func modelClasses(t testing.TB) map[string]vodmlType {
 	t.Helper()
-	text, err := schemas.FS.ReadFile("Provenance-v1.0.vo-dml.xml")
+	dir := schemas.Dir(t)
+	if dir == "" {
+		return nil
+	}
+
+	text, err := os.ReadFile(filepath.Join(dir, "Provenance-v1.0.vo-dml.xml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,6 +100,9 @@ var provOnly = []string{
 // checkModel checks a document of the IVOA model against the VO-DML: all classes and attributes exist, and attributes
 // occur as often as they may.
 func checkModel(classes map[string]vodmlType, sections map[string]map[string]map[string]any) error {
+	if classes == nil { // modelClasses has reported that
+		return nil
+	}
 	for key, statements := range sections {
 		class, known := classes[strings.ToUpper(key[:1])+key[1:]]
 		if !known && !slices.Contains(provOnly, key) {

@@ -134,6 +134,7 @@ for path in open(sys.argv[2]).read().split():
 `
 
 func TestJSONSchema(t *testing.T) {
+	schema := filepath.Join(schemas.Need(t), "prov-json.schema.json")
 	graphs := jobGraphs(t)
 	for seed := range 100 {
 		graphs = append(graphs, genGraph(true).Example(seed))
@@ -145,12 +146,7 @@ func TestJSONSchema(t *testing.T) {
 		writeFile(t, path, []byte(jsonOf(t, g)))
 		fmt.Fprintln(&list, path)
 	}
-	schema, err := schemas.FS.ReadFile("prov-json.schema.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	writeFile(t, filepath.Join(dir, "schema"), schema)
-	if valid := runPython(t, list.String(), "-c", jsonValidator, filepath.Join(dir, "schema")); len(valid) != len(graphs) {
+	if valid := runPython(t, list.String(), "-c", jsonValidator, schema); len(valid) != len(graphs) {
 		t.Errorf("%d of %d documents were validated", len(valid), len(graphs))
 	}
 }

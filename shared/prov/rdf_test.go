@@ -146,14 +146,7 @@ func TestRDF(t *testing.T) {
 		graphs = append(graphs, genGraph(false).Example(seed))
 	}
 	dir := t.TempDir()
-	for name, data := range map[string]string{"context": "prov-jsonld-context.jsonld",
-		"schema": "prov-jsonld.schema.json"} {
-		text, err := schemas.FS.ReadFile(data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		writeFile(t, filepath.Join(dir, name), text)
-	}
+	schemaDir := schemas.Dir(t)
 	var list strings.Builder
 	for i, g := range graphs {
 		path := filepath.Join(dir, strconv.Itoa(i))
@@ -165,17 +158,20 @@ func TestRDF(t *testing.T) {
 			t.Errorf("rapper refuses graph %d: %v", i, withStderr(err))
 		}
 		writeFile(t, path+".nt", out)
-		fmt.Fprintf(&list, "%[1]s.expected %[1]s.ttl turtle\n%[1]s.expected %[1]s.nt nt\n%[1]s.expected %[1]s.jsonld json-ld\n", path)
+		fmt.Fprintf(&list, "%[1]s.expected %[1]s.ttl turtle\n%[1]s.expected %[1]s.nt nt\n", path)
+		if schemaDir != "" {
+			fmt.Fprintf(&list, "%[1]s.expected %[1]s.jsonld json-ld\n", path)
+		}
 	}
-	python := exec.Command("/usr/bin/python3", "testdata/check_rdf.py", filepath.Join(dir, "context"),
-		filepath.Join(dir, "schema"))
+	python := exec.Command("/usr/bin/python3", "testdata/check_rdf.py", schemaDir)
 	python.Stdin = strings.NewReader(list.String())
 	out, err := python.Output()
 	if err != nil {
 		t.Fatalf("%v\n%s", withStderr(err), out)
 	}
-	if checked := len(strings.Fields(string(out))); checked != 3*len(graphs) {
-		t.Errorf("%d of %d documents were checked", checked, 3*len(graphs))
+	want := strings.Count(list.String(), "\n")
+	if checked := len(strings.Fields(string(out))); checked != want {
+		t.Errorf("%d of %d documents were checked", checked, want)
 	}
 }
 

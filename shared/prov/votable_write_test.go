@@ -55,6 +55,7 @@ func TestVOTableLint(t *testing.T) {
 
 // TestVOTableUtypes checks that the columns of the IVOA model have exactly the utypes of its VO-DML.
 func TestVOTableUtypes(t *testing.T) {
+	schemas.Need(t)
 	classes := modelClasses(t)
 	seen := map[string]bool{}
 	for _, table := range Tables(IVOA) {

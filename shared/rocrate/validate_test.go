@@ -4,35 +4,13 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"consort/shared/testenv"
+	"consort/shared/schemas"
 )
-
-// runValidators returns the messages of third-party validators about unpacked crates, or "" if these are valid.
-func runValidators(t *testing.T, dirs ...string) string {
-	t.Helper()
-	node := testenv.Need(t, "node", "/usr/bin/python3")[0]
-	tools, err := filepath.Abs("../../scripts/validate")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(filepath.Join(tools, "node_modules")); err != nil {
-		testenv.Skip(t, "needs the validators: run npm ci in scripts/validate")
-	}
-	if out, err := exec.Command("/usr/bin/python3", "-c", "import rdflib").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-rdflib: "+string(out))
-	}
-	out, err := exec.Command(node, append([]string{filepath.Join(tools, "crate.mjs")}, dirs...)...).CombinedOutput()
-	if (err != nil) != (len(out) > 0) {
-		t.Fatalf("the validators end with %v and say %q", err, out)
-	}
-	return string(out)
-}
 
 // unpack writes the entries of a zip file to a folder.
 func unpack(t *testing.T, entries map[string]string) string {
@@ -61,17 +39,18 @@ func unpack(t *testing.T, entries map[string]string) string {
 // lacks something recommended: its end.
 func TestValidators(t *testing.T) {
 	var dirs []string
+	running := ""
 	for name, crate := range crates {
-		if name != "in progress" {
-			dirs = append(dirs, unpack(t, unzip(t, writeCrate(t, crate()))))
+		dir := unpack(t, unzip(t, writeCrate(t, crate())))
+		dirs = append(dirs, dir)
+		if name == "in progress" {
+			running = dir
 		}
 	}
-	if out := runValidators(t, dirs...); out != "" {
-		t.Error(out)
-	}
-	out := runValidators(t, unpack(t, unzip(t, writeCrate(t, crates["in progress"]()))))
-	if strings.Count(out, "\n") != 1 || !strings.Contains(out, "endTime") {
-		t.Errorf("of a job in progress: %s", out)
+
+	out := schemas.CrateProblems(t, dirs...)
+	if strings.Count(out, "\n") != 1 || !strings.HasPrefix(out, running+": ") || !strings.Contains(out, "endTime") {
+		t.Errorf("got these problems, want only that %s lacks endTime:\n%s", running, out)
 	}
 }
 
@@ -146,7 +125,7 @@ func TestValidatorsFindErrors(t *testing.T) {
 	noJSON := unpack(t, map[string]string{"ro-crate-metadata.json": "{"})
 	dirs, wanted[noJSON], names[noJSON] = append(dirs, noJSON), "not JSON", "no JSON"
 	said := map[string]string{}
-	for line := range strings.Lines(runValidators(t, dirs...)) {
+	for line := range strings.Lines(schemas.CrateProblems(t, dirs...)) {
 		dir, problem, _ := strings.Cut(line, ": ")
 		said[dir] += problem
 	}

@@ -1,19 +1,20 @@
-// Package schemas has the XML and JSON schemas of the standards that Consort writes, so that tests can check documents
-// without a network. Only tests import it.
+// Package schemas checks documents against the schemas of the standards that Consort writes, without a network. Only
+// tests import it.
+//
+// Other people wrote these schemas, so they are not in the repository. CONSORT_SCHEMAS names their directory, and
+// docs/developers/testing.md lists their sources.
 package schemas
 
 import (
-	"bytes"
-	"embed"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"consort/shared/testenv"
-	"consort/shared/usertext"
 )
+
+// Variable names the directory of the schemas. A relative path starts at the top of the repository.
+const Variable = "CONSORT_SCHEMAS"
 
 // XML schemas for Validate.
 const (
@@ -22,49 +23,61 @@ const (
 	ProvXML = "prov.xsd"
 )
 
-// FS has all schemas. README.md lists their sources.
-//
-//go:embed *.xsd *.xml *.json *.jsonld
-var FS embed.FS
-
-// Validate checks documents against a schema with xmllint. The test fails if a document is not valid, and is skipped if
-// xmllint is not installed.
-func Validate(t testing.TB, schema string, documents ...[]byte) {
-	t.Helper()
-	xmllint := testenv.Need(t, "xmllint")[0]
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, FS); err != nil {
-		t.Fatalf("unpack schemas: %v", err)
-	}
-
-	args := []string{"--nonet", "--noout", "--schema", filepath.Join(dir, schema)}
-	for i, doc := range documents {
-		file := filepath.Join(dir, fmt.Sprintf("document-%03d.xml", i))
-		if err := os.WriteFile(file, doc, 0o600); err != nil {
-			t.Fatalf("write document: %v", err)
-		}
-		args = append(args, file)
-	}
-
-	cmd := exec.Command(xmllint, args...)
-	cmd.Env = append(os.Environ(), "XML_CATALOG_FILES=file://"+filepath.Join(dir, "uws-xml-catalog.xml"))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("xmllint against %s: %v\n%s", schema, err, usertext.Shorten(string(out), 4000)) // it quotes the document
-	}
+// Files are the files that the directory must contain.
+var Files = []string{
+	UWS, VOTable, ProvXML,
+	"prov-core.xsd", "prov-dictionary.xsd", "prov-links.xsd", "xml.xsd",
+	"prov-json.schema.json", "prov-jsonld.schema.json", "prov-jsonld-context.jsonld",
+	"Provenance-v1.0.vo-dml.xml",
+	"ro-crate-1.1-context.jsonld",
+	"shacl/prefixes.ttl",
+	"shacl/ro-crate-1.1-must/1_file-descriptor_metadata.ttl",
+	"shacl/ro-crate-1.1-must/2_root_data_entity_metadata.ttl",
+	"shacl/ro-crate-1.1-must/4_data_entity_metadata.ttl",
+	"shacl/ro-crate-1.1-must/5_web_data_entity_metadata.ttl",
+	"shacl/ro-crate-1.1-must/6_contextual_entity.ttl",
+	"shacl/process-run-crate-must/1_create_action.ttl",
+	"shacl/process-run-crate-must/2_root_data_entity_metadata.ttl",
+	"shacl/process-run-crate-should/0_software-application.ttl",
+	"shacl/process-run-crate-should/1_create_action.ttl",
+	"shacl/process-run-crate-should/2_collection.ttl",
+	"shacl/process-run-crate-should/3_container_image.ttl",
 }
 
-// LintVOTables checks documents with votlint of STILTS, with their UCDs and units. The test fails for an error, and is
-// skipped if STILTS is not installed.
-func LintVOTables(t testing.TB, documents ...[]byte) {
+// Dir returns the directory of the schemas. The test fails if one of Files is missing there. If Variable is not set,
+// Dir logs that and returns "": the caller leaves out the validation, and continues.
+func Dir(t testing.TB) string {
 	t.Helper()
-	stilts := testenv.Need(t, "stilts")[0]
-	for i, doc := range documents {
-		// Java's second compiler would cost more than it saves in so short a run.
-		cmd := exec.Command(stilts, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "votlint", "ucd=true", "unit=true", "votable=-")
-		cmd.Stdin = bytes.NewReader(doc)
-		// votlint exits with 0 even if it finds errors.
-		if out, err := cmd.CombinedOutput(); err != nil || bytes.Contains(out, []byte("ERROR")) {
-			t.Errorf("votlint of document %d: %v\n%.2000s", i, err, out)
+	dir := os.Getenv(Variable)
+	if dir == "" {
+		t.Logf("validation against schemas is skipped: %s is not set; see docs/developers/testing.md", Variable)
+		return ""
+	}
+	if !filepath.IsAbs(dir) {
+		dir = testenv.RepositoryPath(dir)
+	}
+
+	requireFiles(t, dir, Files...)
+	return dir
+}
+
+// Need is Dir for a test that does nothing but validate. If Variable is not set, the test is skipped, even with
+// CONSORT_REQUIRE_ALL.
+func Need(t testing.TB) string {
+	t.Helper()
+	dir := Dir(t)
+	if dir == "" {
+		t.SkipNow()
+	}
+	return dir
+}
+
+// requireFiles also tells Go's test cache about files that only other programs read.
+func requireFiles(t testing.TB, dir string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Fatalf("a file for validation is missing: %v; see %s in docs/developers/testing.md", err, Variable)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/schemas"
 	"consort/shared/testenv"
 )
 
@@ -121,7 +122,7 @@ func TestStrangerSeesNothing(t *testing.T) {
 
 // TestFigureRunsAgain takes a study from two sites to a machine without a network and without its software.
 func TestFigureRunsAgain(t *testing.T) {
-	node := testenv.Need(t, "node", "bwrap", "unshare", "ip")[0]
+	testenv.Need(t, "bwrap", "unshare", "ip")
 	channel := testenv.NeedChannel(t)
 	f := newFederation(t)
 	u := f.alice
@@ -142,7 +143,12 @@ func TestFigureRunsAgain(t *testing.T) {
 	u.ok("consort prov cite figure3.pdf; consort prov cite figure3.pdf --bibtex", "orbit 1 (2 jobs; doi:10.1038/s41586-020-2649-2)",
 		"orbit 2 (1 job;", "period 1 (3 jobs)", "at oslo and rome", "core hours", `velocities \& their`, "!year")
 	u.ok(export+"figure3.pdf --packages; python3 -m zipfile -e ~/s.crate.zip ~/s", "3 steps with 7 jobs", "!Left out")
-	u.ok(node + " " + testenv.RepositoryPath("scripts/validate/crate.mjs") + " ~/s")
+	unpacked := u.ok("echo ~/s")
+	t.Run("validators", func(t *testing.T) {
+		if problems := schemas.CrateProblems(t, unpacked); problems != "" {
+			t.Errorf("want a valid crate, got:\n%s", problems)
+		}
+	})
 	u.ok("cat ~/s/ro-crate-preview.html", "figure3.png", "noise = 0.25", "-1 (ERROR)")
 
 	stranger := newUser(t)

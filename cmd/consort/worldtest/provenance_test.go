@@ -154,15 +154,11 @@ func (j *validation) runOnEach(t *testing.T, extension string, argv ...string) {
 }
 
 func (j *validation) python(t *testing.T) {
-	folder := t.TempDir()
-	if err := os.CopyFS(folder, schemas.FS); err != nil {
-		t.Fatal(err)
-	}
 	var want strings.Builder
 	for _, n := range j.records {
 		fmt.Fprintln(&want, n)
 	}
-	out := runPython(t, append([]string{"testdata/check_provenance.py", folder}, j.stems...)...)
+	out := runPython(t, append([]string{"testdata/check_provenance.py", schemas.Dir(t)}, j.stems...)...)
 	if out != want.String() {
 		t.Errorf("python-prov found %q records, we did %q", out, want.String())
 	}
@@ -190,18 +186,14 @@ func (j *validation) pictures(t *testing.T) {
 
 // crates unpacks the RO-Crates and validates them.
 func (j *validation) crates(t *testing.T) {
-	const tools = "../../../scripts/validate"
-	if _, err := os.Stat(filepath.Join(tools, "node_modules")); err != nil {
-		testenv.Skip(t, "needs the validators: run npm ci in scripts/validate")
-	}
-	args := []string{filepath.Join(tools, "crate.mjs")}
+	var dirs []string
 	for i, stem := range j.stems {
 		dir := filepath.Join(t.TempDir(), strconv.Itoa(i))
 		unpack(t, stem+".rocrate", dir)
-		args = append(args, dir)
+		dirs = append(dirs, dir)
 	}
-	if out, err := exec.Command("node", args...).CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("%v\n%s", err, out)
+	if problems := schemas.CrateProblems(t, dirs...); problems != "" {
+		t.Errorf("want valid crates, got:\n%s", problems)
 	}
 }
 

@@ -1,8 +1,8 @@
 """Compare RDF documents with the statements that they were written from.
 
 Lines of standard input: expectation, document, format (turtle, nt for what raptor made of Turtle, or json-ld). An
-expectation is a JSON object with the statements of the document and of its bundles. Arguments: the JSON-LD context and the
-schema of PROV-JSONLD.
+expectation is a JSON object with the statements of the document and of its bundles. The argument is the directory with
+the context and the schema of PROV-JSONLD. It may be empty if no document is json-ld.
 """
 import json
 import logging
@@ -40,8 +40,9 @@ BARE = {
     "hadMember": ("Membership", EXT.member),
 }
 ELEMENTS = {"entity": PROV.Entity, "activity": PROV.Activity, "agent": PROV.Agent}
-CONTEXT = json.load(open(sys.argv[1]))
-VALIDATOR = jsonschema.Draft7Validator(json.load(open(sys.argv[2])))
+if sys.argv[1]:
+    CONTEXT = json.load(open(sys.argv[1] + "/prov-jsonld-context.jsonld"))
+    VALIDATOR = jsonschema.Draft7Validator(json.load(open(sys.argv[1] + "/prov-jsonld.schema.json")))
 
 
 def local_only(source, *_):

@@ -2,7 +2,7 @@
 
 Usage: check_provenance.py SCHEMAS STEM... where SCHEMAS is a folder with the schemas of PROV-JSON and PROV-JSONLD and the
 context of the latter, and STEM.json, .xml, .n (PROV-N), .ttl and .jsonld are one answer in five formats. Prints the number
-of statements of each answer.
+of statements of each answer. If SCHEMAS is empty, the checks that need these files are left out.
 """
 import json
 import os
@@ -23,9 +23,10 @@ CONTEXT_URL = "https://openprovenance.org/prov-jsonld/context.jsonld"
 CLASSES = {prov.model.ProvEntity: PROV.Entity, prov.model.ProvActivity: PROV.Activity, prov.model.ProvAgent: PROV.Agent}
 
 schemas = sys.argv[1]
-as_json = jsonschema.Draft4Validator(json.load(open(schemas + "/prov-json.schema.json")))
-as_jsonld = jsonschema.Draft7Validator(json.load(open(schemas + "/prov-jsonld.schema.json")))
-context = json.load(open(schemas + "/prov-jsonld-context.jsonld"))
+if schemas:
+    as_json = jsonschema.Draft4Validator(json.load(open(schemas + "/prov-json.schema.json")))
+    as_jsonld = jsonschema.Draft7Validator(json.load(open(schemas + "/prov-jsonld.schema.json")))
+    context = json.load(open(schemas + "/prov-jsonld-context.jsonld"))
 
 
 def local_only(source, *_):
@@ -45,18 +46,19 @@ def validate(validator, path):
 
 
 for stem in sys.argv[2:]:
-    validate(as_json, stem + ".json")
     document = load(stem + ".json")
     for extension in ".n", ".xml":
         if load(stem + extension) != document:
             sys.exit("%s%s and %s.json differ" % (stem, extension, stem))
-    validate(as_jsonld, stem + ".jsonld")
-    turtle = rdflib.Graph().parse(stem + ".ttl", format="turtle")
-    linked = rdflib.ConjunctiveGraph()
-    linked.parse(stem + ".jsonld", format="json-ld")
+    graphs = {"Turtle": rdflib.Graph().parse(stem + ".ttl", format="turtle")}
+    if schemas:
+        validate(as_json, stem + ".json")
+        validate(as_jsonld, stem + ".jsonld")
+        graphs["PROV-JSONLD"] = rdflib.ConjunctiveGraph()
+        graphs["PROV-JSONLD"].parse(stem + ".jsonld", format="json-ld")
     for kind, of_rdf in CLASSES.items():
         wanted = {r.identifier.uri for r in document.get_records(kind)}
-        for form, graph in ("Turtle", turtle), ("PROV-JSONLD", linked):
+        for form, graph in graphs.items():
             missing = wanted - {str(s) for s in graph.subjects(RDF.type, of_rdf)}
             if missing:
                 sys.exit("%s: %s lacks %s %s" % (stem, form, of_rdf, sorted(missing)[:5]))
