@@ -28,8 +28,20 @@ const (
 // noLicence is the description of the licence if the definition has none, because RO-Crate requires one.
 const noLicence = "No licence was declared for these results: ask their owner before using them."
 
+const noLicenceID = "#no-licence"
+
 // entity is an item of the JSON-LD graph. Properties without a value are left out.
 type entity map[string]any
+
+func (e entity) id() string { return e["@id"].(string) }
+
+// prose is a value in Consort's own words. The check of a crate ignores prose, so its wording can change.
+type prose string
+
+// reference is a value that names another entity.
+type reference struct {
+	ID string `json:"@id"`
+}
 
 // put sets a property, unless the text is empty.
 func (e entity) put(key, text string) {
@@ -40,12 +52,9 @@ func (e entity) put(key, text string) {
 
 // link sets a property to references. A single one is not in a list.
 func (e entity) link(key string, ids ...string) {
-	type ref struct {
-		ID string `json:"@id"`
-	}
-	refs := make([]ref, 0, len(ids))
+	refs := make([]reference, 0, len(ids))
 	for _, id := range ids {
-		refs = append(refs, ref{id})
+		refs = append(refs, reference{id})
 	}
 	switch len(refs) {
 	case 0:
@@ -88,11 +97,15 @@ func (p *plan) writeMetadata(w io.Writer) error {
 func beginMetadata(w io.Writer) *entityWriter {
 	g := &entityWriter{out: w, ids: map[string]bool{}}
 	_, g.err = fmt.Fprintf(w, "{\"@context\": [%q, %q],\n\"@graph\": [", contextCrate, contextRun)
+	g.addDescriptor()
+	return g
+}
+
+func (g *entityWriter) addDescriptor() {
 	descriptor := newEntity(metadataFile, "CreativeWork")
 	descriptor.link("about", "./")
 	descriptor.link("conformsTo", specCrate)
 	g.add(descriptor)
-	return g
 }
 
 func (g *entityWriter) end() error {
@@ -107,14 +120,15 @@ func (g *entityWriter) end() error {
 
 // entityWriter writes entities. It ignores an entity whose id was already written, and everything after an error.
 type entityWriter struct {
-	out io.Writer
-	ids map[string]bool
-	err error
+	out   io.Writer
+	visit func(entity) error // if set, it receives the entities in place of out
+	ids   map[string]bool
+	err   error
 }
 
 // add writes an entity and returns its id.
 func (g *entityWriter) add(e entity) string {
-	id := e["@id"].(string)
+	id := e.id()
 	if !g.ids[id] {
 		g.ids[g.write(e)] = true
 	}
@@ -123,8 +137,12 @@ func (g *entityWriter) add(e entity) string {
 
 // write is add for an entity that no other has the id of.
 func (g *entityWriter) write(e entity) string {
-	id := e["@id"].(string)
+	id := e.id()
 	if g.err != nil {
+		return id
+	}
+	if g.visit != nil {
+		g.err = g.visit(e)
 		return id
 	}
 
@@ -144,7 +162,7 @@ func (g *entityWriter) write(e entity) string {
 // addValue adds a PropertyValue and returns its id.
 func (g *entityWriter) addValue(id, name, value, unit string) string {
 	e := newEntity(id, "PropertyValue")
-	e["name"], e["value"] = name, value
+	e["name"], e["value"] = prose(name), value
 	e.put("unitText", unit)
 	return g.add(e)
 }
@@ -198,16 +216,16 @@ func (g *entityWriter) addRoot(e entity, licence string) {
 	if licence != "" {
 		g.addLicence(e, licence)
 	} else {
-		none := newEntity("#no-licence", "CreativeWork")
-		none["name"], none["description"] = "No licence", noLicence
+		none := newEntity(noLicenceID, "CreativeWork")
+		none["name"], none["description"] = prose("No licence"), prose(noLicence)
 		g.add(none)
-		e.link("license", "#no-licence")
+		e.link("license", noLicenceID)
 	}
 
 	g.add(e)
 
 	profile := newEntity(profileProcess, "CreativeWork")
-	profile["name"], profile["version"] = "Process Run Crate", "0.5"
+	profile["name"], profile["version"] = prose("Process Run Crate"), "0.5"
 	g.add(profile)
 }
 
@@ -234,7 +252,7 @@ func (g *entityWriter) addLicence(of entity, expression string) {
 	}
 	of.link("license", id)
 	e := newEntity(id, "CreativeWork")
-	e["name"], e["description"] = expression, "A licence, as an SPDX expression: "+expression
+	e["name"], e["description"] = expression, prose("A licence, as an SPDX expression: "+expression)
 	g.add(e)
 }
 

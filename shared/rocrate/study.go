@@ -16,8 +16,8 @@ import (
 	"consort/shared/userapi"
 )
 
-// StudyFormat is the version of the crate of a study. Check writes the metadata and the page of a crate again and
-// compares them, so a change of either, or of the paths, needs a new format.
+// StudyFormat is the version of the crate of a study. A change of the paths, or of the facts in the metadata, needs a
+// new format. Other words on the page or in prose do not.
 const StudyFormat = 1
 
 // Limits of one line of JSON. Its values need more memory than their text.
@@ -33,6 +33,9 @@ type Study struct {
 	Format int `json:"format"`
 	userapi.Study
 	LeftOut []string `json:"leftOut,omitempty"`
+
+	// PageSHA256 shows accidental edits of the page. It is here because release 822ee551 refuses further metadata.
+	PageSHA256 string `json:"pageSha256,omitempty"`
 
 	sources map[string]*Source // by name@version
 	lines   func(step int) (io.ReadCloser, error)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
 	"consort/shared/definition"
@@ -31,6 +30,9 @@ type Report struct {
 	ByOld    int            `json:"signedByOldAgents"`
 	Foreign  []string       `json:"foreign,omitempty"` // files that are no part of the crate
 	SHA256   string         `json:"sha256"`            // of its metadata, which cover all other files
+
+	Warnings   []string `json:"warnings,omitempty"` // edits that do not affect a run; each names its file
+	Unverified []string `json:"unverified"`         // files of the crate that a forger can change unnoticed
 }
 
 type checker struct {
@@ -42,11 +44,12 @@ type checker struct {
 	cells   map[string][]study.Cell // by job
 	buffer  []byte
 	listed  int // files and values in memory
+	items   int // of codes and jobs
 	loaded  int64
 }
 
 // Check reads all files. It compares them with the records, the records with what the sites have signed and with each
-// other, and all that is written for people with the records.
+// other, and the facts in the metadata with the records. It cannot verify texts for people.
 func (a *Archive) Check(ctx context.Context) (*Report, error) {
 	c := &checker{
 		Archive: a, Report: Report{Keys: map[string]int{}}, digests: map[string]string{}, seen: map[string]bool{},
@@ -81,6 +84,7 @@ func (c *checker) checkItem(item Item, to io.Writer) error {
 	if !ids.ValidSHA256(item.SHA256) || item.Size < 0 {
 		return fmt.Errorf("the record of %s is malformed", item.Place)
 	}
+	c.items++
 	if !c.hasPlace(item.Place) || c.seen[item.Place] {
 		return nil
 	}
@@ -124,7 +128,7 @@ func (c *checker) checkCode(i int) error {
 	d := c.sources[code.Ref].Definition
 	name, version := study.SplitRef(code.Ref)
 	version, _ = ids.SplitDraft(version)
-	if !sameJSON(study.CreditOf(d), code.Credit) || name != d.Name || version != d.Version && !d.IsPrivate() {
+	if !sameJSON(study.ExpectedCredit(d, code.Credit), code.Credit) || name != d.Name || version != d.Version && !d.IsPrivate() {
 		return fmt.Errorf("%s describes the code %s otherwise than its definition", studyFile, code.Ref)
 	}
 	for _, item := range c.CodeItems(i) {
@@ -162,6 +166,7 @@ func (c *checker) checkJob(j JobItems) error {
 		return errors.New("it is there twice, has no code, or has not completed")
 	}
 	c.Report.Jobs++
+	c.items += len(j.Inputs)
 	if c.listed += len(j.Items) + len(j.Values) + len(j.Returned); c.listed > 10*MaxEntries {
 		return fmt.Errorf("the jobs have more than %d files and values", 10*MaxEntries)
 	}
@@ -266,11 +271,13 @@ func (c *checker) checkTable(place string, isOfStep bool) error {
 	return nil
 }
 
+// describe reads a document, to find its size and SHA-256.
+func (c *checker) describe(place string) (file, error) {
+	c.seen[place] = true
+	return describeDocument(place, io.Discard, copyOf(func() (io.ReadCloser, error) { return c.open(place) }))
+}
+
 func (c *checker) checkDocuments() error {
-	read := func(place string) (file, error) {
-		c.seen[place] = true
-		return describeDocument(place, io.Discard, copyOf(func() (io.ReadCloser, error) { return c.open(place) }))
-	}
 	var tables, records []string
 	for step := range c.Steps {
 		if records = append(records, c.jobsFile(step)); c.hasPlace(c.TableFile(step)) {
@@ -278,19 +285,27 @@ func (c *checker) checkDocuments() error {
 		}
 	}
 	for _, place := range slices.Concat(tables, records, []string{studyFile}) {
-		f, err := read(place)
+		f, err := c.describe(place)
 		if c.documents = append(c.documents, f); err != nil {
 			return fmt.Errorf("%s: %w", place, err)
 		}
 	}
-	writers := map[string]func(io.Writer, *contents) error{metadataFile: c.writeMetadata, pageFile: c.writePage}
-	for _, place := range slices.Sorted(maps.Keys(writers)) {
-		got, readErr := read(place)
-		want, err := describeDocument(place, io.Discard, func(to io.Writer) error { return writers[place](to, &c.contents) })
-		if err := cmp.Or(readErr, err); err != nil || got.sha256 != want.sha256 {
-			return cmp.Or(err, fmt.Errorf("%s does not fit the other files: one of them was edited, added or removed", place))
+
+	metadata, err := c.describe(metadataFile)
+	if err != nil {
+		return err
+	}
+	c.SHA256 = metadata.sha256
+	c.Unverified = []string{pageFile}
+
+	for _, check := range []func() (string, error){c.checkMetadata, c.checkPage} {
+		warning, err := check()
+		if err != nil {
+			return err
 		}
-		c.SHA256 = cmp.Or(c.SHA256, got.sha256)
+		if warning != "" {
+			c.Report.Warnings = append(c.Report.Warnings, warning)
+		}
 	}
 	return nil
 }

@@ -26,11 +26,21 @@ func (s *Study) title() string {
 }
 
 func (s *Study) writeMetadata(to io.Writer, c *contents) error {
+	g := beginMetadata(to)
+	if err := s.addEntities(g, c); err != nil {
+		return err
+	}
+	return g.end()
+}
+
+// addEntities also tells Check what the metadata of any published crate must state. So mark English as prose; a change
+// of any other value needs a new StudyFormat.
+func (s *Study) addEntities(g *entityWriter, c *contents) error {
 	namespaces, err := prov.Namespaces(s.Authority)
 	if err != nil {
 		return err
 	}
-	m := &studyGraph{Study: s, contents: c, g: beginMetadata(to), names: &plan{namespaces: map[string]string{}}}
+	m := &studyGraph{Study: s, contents: c, g: g, names: &plan{namespaces: map[string]string{}}}
 	for _, ns := range namespaces {
 		m.names.namespaces[ns.Prefix] = ns.IRI
 	}
@@ -50,7 +60,9 @@ func (s *Study) writeMetadata(to io.Writer, c *contents) error {
 	for _, d := range c.documents {
 		m.parts = append(m.parts, m.g.add(fileEntity(d)))
 	}
-	m.parts = append(m.parts, m.g.add(fileEntity(file{id: pageFile, name: "A page for people", mediaType: "text/html"})))
+	page := fileEntity(file{id: pageFile, mediaType: "text/html"})
+	page["name"] = prose("A page for people")
+	m.parts = append(m.parts, m.g.add(page))
 	for _, code := range s.Codes {
 		if s.Steps[len(s.Steps)-1].Codes[code.Ref] > 0 {
 			licence = code.ResultsLicence
@@ -58,13 +70,13 @@ func (s *Study) writeMetadata(to io.Writer, c *contents) error {
 	}
 
 	root := newEntity("./", "Dataset")
-	root["name"], root["description"], root["datePublished"] = s.title(), s.Methods, timeText(s.ended())
+	root["name"], root["description"], root["datePublished"] = prose(s.title()), s.Methods, timeText(s.ended())
 	root.link("conformsTo", profileProcess)
 	root.link("author", owner)
 	root.link("mentions", m.actions...)
 	root.link("hasPart", m.parts...)
 	m.g.addRoot(root, licence)
-	return m.g.end()
+	return m.g.err
 }
 
 // addItem returns the id of a file: its place, that of the same content, or else an address that names its SHA-256.
@@ -82,6 +94,9 @@ func (m *studyGraph) addItem(item Item) string {
 		f.note = "This file is not in the crate."
 	}
 	if e := fileEntity(f); !m.g.ids[f.id] {
+		if f.note != "" {
+			e["description"] = prose(f.note)
+		}
 		if item.Input != nil {
 			e.put("contentUrl", webAddress(item.Input.URL))
 		}
@@ -142,8 +157,8 @@ func (m *studyGraph) addJob(j JobItems) string {
 	if results == nil {
 		e["@type"] = "ActivateAction"
 	}
-	e["name"] = strings.TrimSpace(study.Title(&m.Steps[j.Step]) + " " + j.Row)
-	e["description"], e["actionStatus"] = "Job "+j.ID+" of "+study.CodeName(j.Code)+".", statusCompleted
+	e["name"] = prose(strings.TrimSpace(study.Title(&m.Steps[j.Step]) + " " + j.Row))
+	e["description"], e["actionStatus"] = prose("Job "+j.ID+" of "+study.CodeName(j.Code)+"."), statusCompleted
 	e["startTime"], e["endTime"] = timeText(firstTime(j.Started, j.Created)), timeText(j.Ended)
 	owner := m.g.addPerson(m.names.iri(prov.UserID(user)), user, "")
 	if j.Site != "" {
@@ -177,7 +192,7 @@ func (m *studyGraph) addObjects(j JobItems, members map[*userapi.RecordInput][]s
 		e := entity{"@id": m.names.iri(prov.ParameterID(j.ID, p.Name)), "@type": "PropertyValue", "name": p.Name}
 		switch len(p.Values) {
 		case 0:
-			e["description"] = "A secret: its value is not recorded."
+			e["description"] = prose("A secret: its value is not recorded.")
 		case 1:
 			e["value"] = p.Values[0]
 		default:

@@ -122,7 +122,6 @@ func TestEditedCrates(t *testing.T) {
 		{table, `"2" 2 4`, `"2" 2 5`, "has y = 5"},
 		{table, "k = 0.1", "k = 0.2", "has k = 0.2"},
 		{metadataFile, "0.123", "0.124", "does not fit"},
-		{pageFile, "0.123", "0.124", "does not fit"},
 		{studyFile, "0.123", "0.124", "otherwise than the records"},
 		{studyFile, `"format":1`, `"format":2`, "newer consort"},
 		{studyFile, `"steps":[`, `"steps":[` + strings.Repeat("0,", 30_000), "too large"},

@@ -66,13 +66,18 @@ func copyChecked(to io.Writer, from io.Reader, item Item, buffer []byte) error {
 
 // AddDocument adds a table, in the order of the steps.
 func (w *StudyWriter) AddDocument(place string, write func(io.Writer) error) error {
+	written, err := w.compress(place, write)
+	w.places[place] = true
+	w.documents = append(w.documents, written)
+	return err
+}
+
+func (w *StudyWriter) compress(place string, write func(io.Writer) error) (file, error) {
 	entry, err := w.zip.CreateHeader(&zip.FileHeader{Name: place, Method: zip.Deflate, Modified: w.time})
 	if err != nil {
-		return err
+		return file{}, err
 	}
-	written, err := describeDocument(place, entry, write)
-	w.places[place], w.documents = true, append(w.documents, written)
-	return err
+	return describeDocument(place, entry, write)
 }
 
 func describeDocument(place string, to io.Writer, write func(io.Writer) error) (file, error) {
@@ -104,13 +109,17 @@ func (w *StudyWriter) Close() error {
 			return err
 		}
 	}
+
+	page, err := w.compress(pageFile, func(to io.Writer) error { return w.writePage(to, &w.contents) })
+	if err != nil {
+		return err
+	}
+	w.PageSHA256 = page.sha256
+
 	if err := w.AddDocument(studyFile, func(to io.Writer) error { return json.NewEncoder(to).Encode(w.Study) }); err != nil {
 		return err
 	}
 	if err := w.AddDocument(metadataFile, func(to io.Writer) error { return w.writeMetadata(to, &w.contents) }); err != nil {
-		return err
-	}
-	if err := w.AddDocument(pageFile, func(to io.Writer) error { return w.writePage(to, &w.contents) }); err != nil {
 		return err
 	}
 	return w.zip.Close()

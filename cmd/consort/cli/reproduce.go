@@ -158,6 +158,7 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
 	r.say("%s is consistent: %s, %s, %s. That does not show who has made it.", name,
 		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
+	r.say("Checked the records, not the page (%s) or the descriptions in the metadata.", ownscript.Some(report.Unverified))
 	for _, key := range keys {
 		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
 	}
@@ -166,6 +167,9 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	}
 	for _, text := range crate.Warnings[:min(len(crate.Warnings), most)] {
 		r.say("Its maker was warned: %s", text)
+	}
+	for _, text := range report.Warnings {
+		r.say("Warning: %s.", text)
 	}
 	if report.Foreign != nil {
 		r.say("Warning: these files are no part of it, and are not checked: %s", ownscript.Some(report.Foreign))

@@ -51,6 +51,8 @@ func TestEveryWayRunsAgain(t *testing.T) {
 	}
 	u.ok(export+"$(cat ~/last)", "5 steps with 9 jobs", "!Left out")
 
+	u.ok("consort reproduce --check "+crate, "Checked the records, not the page", "!Warning")
+
 	again := "consort reproduce --site rome " + crate
 	f.bob.want(1, again, "as scripts of bob at rome", "nothing was started")
 	f.bob.ok("consort sweep ls", "!re-")
@@ -94,7 +96,9 @@ func TestWhatACrateLeavesOut(t *testing.T) {
 		`+export+`$(cat ~/last); python3 -m zipfile -e ~/s.crate.zip ~/s; ! grep -r hush ~/s`,
 		"secrets: password", "restricted codes and drafts (--restricted): old 1", "with a credential or a key")
 	u.ok("consort prov cite $(cat ~/last)", archive.URL+"/open", "!hush", "expire on")
-	u.want(3, again, "needs the secret password", "lacks the source of old 1", "lacks its input many", "Step 3, job of total: identical")
+	u.want(3, `echo >>~/s/ro-crate-preview.html; sed -i 's/^/  /' ~/s/ro-crate-metadata.json; consort reproduce --site rome -y ~/s`,
+		"needs the secret password", "lacks the source of old 1", "lacks its input many", "Step 3, job of total: identical",
+		"Warning: ro-crate-preview.html was changed", "!ro-crate-metadata.json")
 	u.want(3, "echo /closed >own; "+export+"$(cat ~/last) --restricted --input own; "+again,
 		"Step 2, job of old: identical", "Step 4, job of total: identical")
 
