@@ -16,7 +16,12 @@ type Option struct {
 }
 
 // String returns the option as one argument.
-func (o Option) String() string { return strings.TrimSuffix("--"+o.Name+"="+o.Value, "=") }
+func (o Option) String() string {
+	if o.Value == "" {
+		return "--" + o.Name
+	}
+	return "--" + o.Name + "=" + o.Value
+}
 
 // Errorf returns an error that names the option and its line.
 func (o Option) Errorf(format string, args ...any) error {

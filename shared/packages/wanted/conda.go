@@ -37,7 +37,7 @@ func (r *reader) addConda(at place, text string, isForeign bool) {
 	text = usertext.Trim(text)
 	name, exact := packages.NameIn(text), exported.FindStringSubmatch(otherSubdir.ReplaceAllString(text, "::"))
 	switch {
-	case name == "" || strings.ContainsAny(text, "\n\x00") || strings.Contains(text, "/") && !strings.Contains(text, "::"):
+	case name == "", strings.HasPrefix(text, "-"), !isOneLine(text), strings.Contains(text, "/") && !strings.Contains(text, "::"):
 		r.refuse(at, `%.60q is no conda package such as "numpy>=2"; for a file or URL, add its channel to channels`, text)
 	case isForeign && (otherSystem.MatchString(name) || runtimes.MatchString(name)):
 		r.leaveOut(at, name)

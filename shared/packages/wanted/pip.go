@@ -58,6 +58,8 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 	name := packages.NameIn(req.Text)
 	flag, source := option.FindStringSubmatch(req.Text), bySource.FindStringSubmatch(req.Text)
 	switch {
+	case !isOneLine(req.Text):
+		r.refuse(at, "%.60q must be one line of text; write each requirement as an entry of its own", req.Text)
 	case flag != nil:
 		r.addOption(at, flag[1], strings.Trim(flag[2], `"'`), into)
 	case source != nil && buildFolder.MatchString(source[2]):

@@ -91,6 +91,9 @@ func (r *reader) accepts(at place, text string) bool {
 	return false
 }
 
+// isOneLine reports whether a solver reads a text as one entry. A further line could be an option.
+func isOneLine(text string) bool { return !strings.ContainsAny(text, "\r\n\x00") }
+
 func (r *reader) refuse(at place, format string, args ...any) {
 	if len(r.errs) < maxProblems {
 		r.errs = append(r.errs, &config.Error{File: at.file, Line: at.line, Problem: fmt.Sprintf(format, args...)})
