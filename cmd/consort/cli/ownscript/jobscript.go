@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"consort/shared/config"
 	"consort/shared/definition"
@@ -32,6 +33,12 @@ func (s *Script) readDirectives(text string) (err error) {
 		return fmt.Errorf("%s, %w", s.main, err)
 	} else if s.directives != nil && strings.Contains(text, "\r\n") {
 		return fmt.Errorf("%s has the line ends of Windows, with which it cannot run; save it with those of Unix", s.main)
+	}
+
+	for _, o := range s.directives {
+		if strings.ContainsRune(o.Value, utf8.RuneError) {
+			s.Notef("Warning: %s, %v", s.main, o.Errorf("characters that are not UTF-8 were replaced; save the script as UTF-8."))
+		}
 	}
 	return nil
 }
