@@ -98,14 +98,7 @@ func TestJobScriptAtSharedSite(t *testing.T) {
 	u.ok(script(`#SBATCH -t 3 --mem=300`)+"--memory 100MiB --duration 7m job", "run limit of 7", "\n100")
 	u.ok(script(`#SBATCH -o me.out\necho new; cp me.out seen; echo more >>me.out; exit`)+"job; grep . seen me.out",
 		"seen:new", "me.out:more", "!:300")
-	for lines, words := range map[string]string{
-		"#SBATCH -p gpu":        "line 2: #SBATCH --partition=gpu: only your own site",
-		`\n#SBATCH --exclusive`: "line 3: #SBATCH --exclusive: only your own site",
-		"#SBATCH -o ../log":     "must be in this folder",
-		"#SBATCH -t 0":          "needs a limit",
-	} {
-		u.want(125, script(lines)+"job", words, "!Sending")
-	}
+	u.want(125, script("#SBATCH -p gpu")+"job", "line 2: #SBATCH --partition=gpu: only your own site", "!Sending")
 	u.want(125, "consort run --conda astro true", "consort site connect")
 }
 

@@ -36,11 +36,6 @@ func TestFilesInUnusualPlaces(t *testing.T) {
 	u.ok("consort run cat consort:"+first+"/files/b", "\n1", "!Fetched")
 
 	u.ok(`consort run sh -c 'touch $(basename $PWD).fits'`, "differs from yours")
-	u.ok("consort run -d o touch found; consort run -d o true", "nor written them: o/found")
-	u.ok(`echo old | tee c >d; consort run sh -c 'mv c ..; echo new >c'; consort run sh -c 'mkdir ../work; echo >>../work/d'
-		cat .consort-replaced/*/[cd]`, "old\nold")
-	u.ok(`mkdir -p far/raw; ln -s far/raw .; echo mine >e; consort run sh -c 'echo >raw/../e'; cat .consort-replaced/*/e`,
-		"raw and far/raw", "\nmine")
 }
 
 func TestTemporaryHome(t *testing.T) {

@@ -9,52 +9,40 @@ import (
 	"consort/shared/testenv"
 )
 
-func TestWhatIsSent(t *testing.T) {
+// TestFilesGoAndComeBack checks the flags, the messages, and the agent's part. The cases of which files are sent and
+// which come back are in the tables of package ownscript.
+func TestFilesGoAndComeBack(t *testing.T) {
 	u := atDev(t)
-	u.ok(`git init -q; mkdir plots raw ../data ../out; printf '*.png\nraw/\n*.dat\n' >.gitignore
-		for f in .env 'a b.txt' plots/old.png raw/1 named.dat extra.dat big.log ../data/x ../data/y; do echo "$f" >"$f"; done
-		: >empty; echo 'find . ../data -printf "<%p>"; printf "[%s]" "$@"; echo more >>empty' >list.sh`)
-	u.ok(`consort run --with extra.dat --without '*.log' list.sh --in=named.dat ../data/x "$PWD/a b.txt" /no/such --help '' '{x}'`,
-		"<./a b.txt>", "<./plots>", "<./named.dat>", "<./extra.dat>", "<../data/x>", "!<./.", "<./raw>", "!<./raw/", "!<./plots/old.png>",
-		"!<./big.log>", "!<../data/y>", "[--in=named.dat][../data/x][a b.txt][/no/such][--help][][{x}]",
-		"Sending 5 of 5 files", "plots/old.png, raw", "Rewritten", "the same at the site: ../data/x", "of the site: /no/such",
-		"runs at local, with 1 core, 2 GiB of memory and a run limit of 1 h", "Fetched: empty\n")
-	u.ok(`echo '# edited' >>list.sh; rm -r .git; consort run --without '*.log' list.sh ~/study/data; cat empty`,
-		"Sending 2 of 5 files", "<../data/y>", "<./raw>", "!<./raw/", "more\nmore")
-
-	u.ok(`consort run sh -c 'echo 1 >$1; echo 2 >../out/other' - ~/study/out/named; ls ../out | tr '\n' /`,
-		"\nnamed/", "!other/", "outside the project: ../out/other")
-	u.ok(`touch -d 2001-01-01 big.log; touch -d 2002-01-01 empty; consort run test empty -nt big.log
-		touch big.log; consort run test empty -ot big.log`)
+	u.ok(`mkdir raw ../data; printf 'raw/\n*.dat\n' >.gitignore; (umask 77; : >token)
+		for f in 'a b.txt' raw/1 extra.dat big.log ../data/x; do echo "$f" >"$f"; done
+		touch -d 2001-01-01 extra.dat; touch -d 2002-01-01 empty; cat >list.sh <<-'END'
+		find . ../data ../../.config -printf "<%p>"; printf "[%s]" "$@"
+		[ empty -nt extra.dat ] && [ empty -ot 'a b.txt' ] && echo 'in order'
+		echo more >>empty; echo 1 | tee ../data/named >../data/other
+	END`)
+	const list = `consort run --token-file token --with ~/.config/consort/keys --with extra.dat --without '*.log' \
+		list.sh ../data/x "$PWD/a b.txt" ~/study/data/named /no/such --help '' '{x}'`
+	u.ok(list+"; rm ../data/named",
+		"<./a b.txt>", "<./extra.dat>", "<../data/x>", "<./raw>", "!<./raw/", "!<./.", "!<./big.log>", "!/token>", "!/ed25519.pem>",
+		"[../data/x][a b.txt][../data/named][/no/such][--help][][{x}]", "in order", "Sending 4 of 4 files", "Rewritten",
+		"runs at local, with 1 core, 2 GiB of memory and a run limit of 1 h", "Fetched: ../data/named, empty\n",
+		"outside the project: ../data/other")
+	u.ok("echo '# edited' >>list.sh; "+list+"; cat empty", "Sending 1 of 5 files", "more\nmore", "!in order")
 	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was sent")
-}
 
-func TestWhatComesBack(t *testing.T) {
-	u := atDev(t)
-	u.ok(`echo old | tee notes kept gone ignored >helper.py; echo ignored >.gitignore; cat >job.sh <<-'END'
-		mkdir -p deep/empty numpy __pycache__; rm gone; touch -r kept "$TMPDIR/time"
-		echo new | tee notes kept ignored deep/file .bashrc helper.py json.py numpy/__init__.py >__pycache__/x.pyc
+	u.ok(`rm -r ./*; echo old | tee notes kept gone >helper.py; cat >job.sh <<-'END'
+		mkdir -p deep/empty __pycache__; rm gone; touch -r kept "$TMPDIR/time"
+		echo new | tee notes kept deep/file .bashrc helper.py json.py >__pycache__/x.pyc
 		touch -r "$TMPDIR/time" kept; exit 7
 	END`)
 	job := u.ok("consort run -q --detach job.sh")
 	u.want(7, "echo mine >notes; cd /; consort run --attach "+job,
-		"hidden: .bashrc", "code: helper.py, json.py, numpy/__init__.py\n", `stay in your folder: "gone"`, "notes."+job)
-	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", job+":new", "./kept:new", "./deep/file:new", "./helper.py:old",
-		"./ignored:new", "replaced/"+job+"/ignored:old", "!.bashrc:", "!json.py:", "!__init__.py:", "!.pyc:")
+		"hidden: .bashrc", "code: helper.py, json.py\n", `stay in your folder: "gone"`, "notes."+job)
+	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", "./kept:new", "./deep/file:new", "./helper.py:old", "!.pyc:")
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Fetched: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
-	u.ok(`consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`, "which did the same")
-}
-
-func TestSecretsStayAndOriginalsAreKept(t *testing.T) {
-	u := atDev(t)
-	u.ok(`git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; ln -s ../common .; ln -s ../common/a link
-		(umask 77; : >token); echo old | tee common/{a,b,secret,.env} >frozen; chmod -w frozen; echo >setup.env
-		echo '. ./setup.env; chmod +w *; echo new | tee link common/b frozen setup.env ../../new >>job; exit' >job`)
-	u.ok(`consort run --token-file token --with ~/.config find ../.. -type f -printf '<%f>'`,
-		"<a>", "!<token>", "!<ed25519.pem>", "!<secret>", "!<.env>")
-	u.ok(`consort run --fetch 'n*' sh job ..; grep -r . frozen ../common .consort-replaced; test ! -e ../../new`,
-		"code: job, setup.env", "frozen:old", "common/a:old", "common/b:new", "/common/b:old")
+	u.ok(`touch -d 2001-01-01 out/found; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
+		"which did the same", "nor written them: out/found")
 }
 
 func TestRecordOfScript(t *testing.T) {
@@ -100,11 +88,9 @@ func TestExitStatus(t *testing.T) {
 	u.want(139, `consort run do.sh 'kill -SEGV $$'`, "SIGSEGV")
 	u.want(125, `consort run --duration 1s do.sh 'echo >partial; sleep 600'`, "--duration", "Fetched: partial")
 	u.want(125, `consort run no-such-program`, "could not be started")
-	u.want(125, `consort run missing.py`, "no file missing.py")
 	u.want(125, `consort run --no-such-flag do.sh`)
 	u.want(125, `consort run --memory much do.sh`, "must be a size")
 	u.want(125, `HOME=$PWD/.other consort run do.sh`, "allows no scripts", "Nothing was sent")
-	u.want(125, `printf '\xcf\xfa\xed\xfe' >model; echo ./model >m.sh; consort run m.sh`, "model was built for macOS", "!Sending")
 }
 
 func TestLiveLogAndCtrlC(t *testing.T) {

@@ -218,21 +218,28 @@ func (h *history) expire() {
 	}
 }
 
-func (j *playedJob) deliver(ctx context.Context, downloading, waiting func()) (delivery.Report, error) {
-	out := Outputs{Job: &j.Job, Waiting: waiting}
-	for _, p := range slices.Sorted(maps.Keys(j.outputs)) {
-		data := []byte(j.outputs[p])
+// outputsOf returns the results of a job, from their contents by stored path. Their download first calls downloading.
+func outputsOf(job *userapi.Job, files map[string]string, downloading func()) Outputs {
+	out := Outputs{Job: job}
+	for _, p := range slices.Sorted(maps.Keys(files)) {
+		data := []byte(files[p])
 		out.Files = append(out.Files, userapi.Member{Path: p, Size: int64(len(data)), SHA256: filelist.Hash(data)})
 	}
 	out.Download = func(dir string, names map[int]string) error {
 		downloading()
 		for i, name := range names {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(j.outputs[out.Files[i].Path]), 0o644); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(files[out.Files[i].Path]), 0o644); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
+	return out
+}
+
+func (j *playedJob) deliver(ctx context.Context, downloading, waiting func()) (delivery.Report, error) {
+	out := outputsOf(&j.Job, j.outputs, downloading)
+	out.Waiting = waiting
 	report, _, err := j.origin.Deliver(ctx, j.dir, j.sweep, out)
 	return report, err
 }

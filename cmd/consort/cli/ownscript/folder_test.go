@@ -1,0 +1,209 @@
+package ownscript
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"consort/shared/delivery"
+)
+
+// project is the working directory ~/study/work of a new user.
+type project struct {
+	*testing.T
+	home, dir string
+	notes     string
+}
+
+// newProject makes the files of a project with shell commands.
+func newProject(t *testing.T, commands string) *project {
+	home := delivery.WithoutLinks(t.TempDir())
+	t.Setenv("HOME", home) // git must not read the developer's own list of ignored files
+	t.Setenv("XDG_CONFIG_HOME", "")
+
+	p := &project{T: t, home: home, dir: home + "/study/work"}
+	if err := os.MkdirAll(p.dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	p.shell(commands)
+	return p
+}
+
+func (p *project) shell(commands string) {
+	p.Helper()
+	cmd := exec.Command("bash", "-ec", commands)
+	cmd.Dir = p.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		p.Fatalf("%s: %v\n%s", commands, err, out)
+	}
+}
+
+// read expands "~" in the words of a command, as a shell does. The default command is "true".
+func (p *project) read(c Command) (*Script, error) {
+	words := []string{"true"}
+	if c.Words != nil {
+		words = slices.Clone(c.Words)
+	}
+	for i, word := range words {
+		words[i] = strings.Replace(word, "~", p.home, 1)
+	}
+
+	c.Words = words
+	c.Dir = p.dir
+	c.Account = new(Account)
+	c.Resources = map[string]string{}
+	c.Notef = func(format string, args ...any) { p.notes += fmt.Sprintf(format, args...) + "\n" }
+	return Read(p.Context(), c)
+}
+
+func (p *project) mustRead(c Command) *Script {
+	p.Helper()
+	s, err := p.read(c)
+	if err != nil {
+		p.Fatalf("read the command %q: %v", c.Words, err)
+	}
+	return s
+}
+
+func TestWhatIsSent(t *testing.T) {
+	const ignored = `mkdir plots raw; printf '*.png\nraw/\n*.dat\n' >.gitignore; touch a plots/old.png raw/1 x.dat y.dat`
+	const data = "mkdir ../data; touch ../data/{x,y}"
+	for _, c := range []struct {
+		name, files string
+		command     Command
+		secrets     []string
+		sent        string   // directories end with "/"
+		arguments   []string // in the definition; nil: not checked
+		note        string
+	}{
+		{name: "plain files", files: "mkdir d e; echo 1 | tee 'a b.txt' d/f; touch empty", sent: "a b.txt, d/, d/f, e/, empty"},
+		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; add it with --with: .env"},
+		{name: "caches", files: "mkdir __pycache__; touch a __pycache__/a.pyc .DS_Store", sent: "a"},
+		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "environment of this machine: v"},
+		{name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
+		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
+		{
+			name: "ignored but named", files: ignored, command: Command{Words: []string{"cat", "--in=x.dat"}},
+			sent: "a, plots/, raw/, x.dat", arguments: []string{"--in=x.dat"},
+		},
+		{name: "with", files: ignored, command: Command{With: []string{"y.dat"}}, sent: "a, plots/, raw/, y.dat"},
+		{name: "without", files: "mkdir d; touch a big.log d/b.log", command: Command{Without: []string{"*.log"}}, sent: "a, d/"},
+		{name: "without a match", files: "touch a", command: Command{Without: []string{"b"}}, sent: "a", note: "matches no file"},
+		{name: "directory of the results", files: "mkdir out; touch a out/b", command: Command{Results: "out"}, sent: "a"},
+		{
+			name: "file above", files: data, command: Command{Words: []string{"cat", "../data/x"}},
+			sent: "../data/, ../data/x", arguments: []string{"../data/x"}, note: "the same at the site: ../data/x",
+		},
+		{
+			name: "absolute directory", files: data, command: Command{Words: []string{"ls", "~/study/data"}},
+			sent: "../data/, ../data/x, ../data/y", arguments: []string{"../data"}, note: "Rewritten",
+		},
+		{
+			name: "absolute file", files: "touch 'a b.txt'", command: Command{Words: []string{"cat", "~/study/work/a b.txt"}},
+			sent: "a b.txt", arguments: []string{"a b.txt"}, note: "Rewritten",
+		},
+		{
+			name: "absolute output", files: data, command: Command{Words: []string{"touch", "~/study/data/new"}},
+			sent: "../data/", arguments: []string{"../data/new"},
+		},
+		{
+			name: "path of the site", command: Command{Words: []string{"cat", "/no/such"}},
+			arguments: []string{"/no/such"}, note: "of the site: /no/such",
+		},
+		{
+			name: "parent directory", files: data, command: Command{Words: []string{"find", "../.."}},
+			arguments: []string{"../.."}, note: "sent only with --with",
+		},
+		{
+			name: "keys and tokens", files: "mkdir ~/.config; touch token ~/.config/{key.pem,other}",
+			command: Command{With: []string{"~/.config"}}, secrets: []string{"token", "../../.config/key.pem"},
+			sent: "../../.config/, ../../.config/other", note: "your key or a token",
+		},
+		{
+			name: "symbolic links", sent: "common/, common/a, link",
+			files: `git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; touch ../common/{a,secret,.env}
+				ln -s ../common .; ln -s ../common/a link`,
+		},
+		{name: "link and its target", files: "mkdir -p far/raw; ln -s far/raw .", sent: "far/, far/raw/, raw/", note: "raw and far/raw"},
+		{name: "no regular files", files: "ln -s none broken; ln -s . loop; mkfifo pipe", note: "broken, loop, pipe"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := newProject(t, c.files)
+			for _, name := range c.secrets {
+				info, err := os.Stat(p.dir + "/" + name)
+				if err != nil {
+					t.Fatal(err)
+				}
+				c.command.Secret = append(c.command.Secret, info)
+			}
+			s := p.mustRead(c.command)
+
+			if got := sentPaths(s); got != c.sent {
+				t.Errorf("sent %q, want %q", got, c.sent)
+			}
+			if c.arguments != nil && !slices.Equal(s.argv[1:], c.arguments) {
+				t.Errorf("got the command %q, want the arguments %q", s.argv, c.arguments)
+			}
+			if !strings.Contains(p.notes, c.note) {
+				t.Errorf("got the notes %q, want %q", p.notes, c.note)
+			}
+		})
+	}
+}
+
+// sentPaths lists the Folder of a script, relative to the working directory.
+func sentPaths(s *Script) string {
+	var paths []string
+	for _, f := range s.Folder {
+		p := s.Origin.writtenPath(s.Origin.Here, path.Clean(f.Path))
+		if isAncestor(p) {
+			continue
+		}
+		if strings.HasSuffix(f.Path, "/") {
+			p += "/"
+		}
+		paths = append(paths, p)
+	}
+	slices.Sort(paths)
+	return strings.Join(paths, ", ")
+}
+
+func TestOldestFileIsSentFirst(t *testing.T) {
+	for _, order := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		p := newProject(t, "touch -d 2001-01-01 "+order[0]+"; touch -d 2002-01-01 "+order[1])
+		if got := p.mustRead(Command{}).Folder; len(got) != 2 || got[0].Path != order[0] {
+			t.Errorf("got the files %v, want the order %v", got, order)
+		}
+	}
+}
+
+func TestRefusedScripts(t *testing.T) {
+	jobScript := func(lines string) string { return `printf '#!/bin/sh\n` + lines + `\n' >job` }
+	for _, c := range []struct{ name, files, script, want string }{
+		{"missing", "", "missing.py", "no file missing.py"},
+		{"for macOS", `printf '\xcf\xfa\xed\xfe' >model; echo ./model >m.sh`, "m.sh", "model was built for macOS"},
+		{"partition", jobScript("#SBATCH -p gpu"), "job", "line 2: #SBATCH --partition=gpu: only your own site"},
+		{"exclusive", jobScript(`\n#SBATCH --exclusive`), "job", "line 3: #SBATCH --exclusive: only your own site"},
+		{"log above", jobScript("#SBATCH -o ../log"), "job", "must be in this folder"},
+		{"no time limit", jobScript("#SBATCH -t 0"), "job", "needs a limit"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			_, err := newProject(t, c.files).read(Command{Words: []string{c.script}})
+			if err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("got the error %v, want %q", err, c.want)
+			}
+		})
+	}
+}
+
+func TestDirectiveInAnotherEncoding(t *testing.T) {
+	p := newProject(t, `printf '#!/bin/sh\n#SBATCH -o caf\xe9.log\n' >job`)
+	p.mustRead(Command{Words: []string{"job"}})
+	if !strings.Contains(p.notes, "line 2") || !strings.Contains(p.notes, "not UTF-8") {
+		t.Errorf("got the notes %q, want a warning about the encoding of line 2", p.notes)
+	}
+}
