@@ -111,6 +111,7 @@ func enrolSite(t *testing.T, program, server string) (config string) {
 // TestKillMatrix kills the agent at each failpoint and starts it again. Every job must complete, and its code must be
 // started only once.
 func TestKillMatrix(t *testing.T) {
+	t.Parallel()
 	program := testenv.Build{Failpoints: true}.Programs(t).Agent
 	for _, point := range []string{
 		"agent-after-journal-before-submit", "local-before-start", "local-after-start", "agent-after-submit-before-record",

@@ -13,10 +13,11 @@ import (
 
 // TestRuleThatSlurmRefuses: the site takes no more jobs of the rule, says why, and continues after the doctor's trial.
 func TestRuleThatSlurmRefuses(t *testing.T) {
+	t.Parallel()
 	w := &slurmWorld{cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1, NoAccounting: true})}
 	w.program = testenv.Build{Failpoints: true}.Programs(t).Agent
-	t.Setenv("SLURM_CONF", w.cluster.ConfFile)
 	s := w.newSite(t, `options = ["--constraint=avx512"]`)
+	s.changeConfig(`(?m)^\[batch\]$`, "[batch]\nenvironment.SLURM_CONF = '"+w.cluster.ConfFile+"'") // for the doctor
 	s.start("")
 	for range 3 {
 		s.run(t, agenttest.Hello, nil).wait("the refusal", func(job agenttest.Job) bool { return job.EndReported })

@@ -20,6 +20,8 @@ import (
 
 // TestSlurm runs jobs in a real Slurm while something goes wrong there. For each job it checks its phase, the words
 // that its user reads, that its code ran once, and that there was one batch job, which has ended.
+//
+// The test is not parallel, because its cluster has short timeouts.
 func TestSlurm(t *testing.T) {
 	w := &slurmWorld{}
 	w.cluster = slurmtest.Start(t, slurmtest.Options{Nodes: 6, Cores: 16, Lines: []string{
@@ -423,6 +425,7 @@ func (j *slurmJob) killProcesses() {
 
 // TestSlurmForgets kills the controller right after a submit. The job is submitted again, but only once.
 func TestSlurmForgets(t *testing.T) {
+	t.Parallel()
 	w := &slurmWorld{
 		cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1}),
 		program: testenv.Build{Failpoints: true}.Programs(t).Agent,

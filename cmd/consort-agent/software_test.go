@@ -40,6 +40,8 @@ var ownMounts = []string{"unshare", "--mount", "--propagation=private", "sh", "-
 
 // TestRealSoftware runs jobs of an ordinary account in a real Slurm: with Apptainer, Podman and Lmod, which
 // "software add" has put into the policy, and with srun and mpirun.
+//
+// The test is not parallel, because some jobs must be ready before their run limit.
 func TestRealSoftware(t *testing.T) {
 	if account, err := user.Current(); err != nil || account.Username != sitetest.Account { // AsAccount runs this again
 		testenv.NeedRoot(t, "to give Podman a mount namespace")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"flag"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -24,9 +23,7 @@ func asAuthor(t *testing.T) func(t *testing.T, text, front string) {
 	// Tests may run as root, on one core, and while other tests add and remove network interfaces.
 	script := "#!/bin/sh\nexec " + mpirun + " --allow-run-as-root --oversubscribe --bind-to none" +
 		` --mca pml ob1 --mca btl self,vader --mca oob_tcp_if_include lo "$@"` + "\n"
-	if err := os.WriteFile(filepath.Join(bin, "mpirun"), []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	dev.addScript(t, "mpirun", script)
 
 	return func(t *testing.T, text, front string) {
 		steps := snippets(t, text)
@@ -43,6 +40,7 @@ func asAuthor(t *testing.T) func(t *testing.T, text, front string) {
 }
 
 func TestGuidesForAuthors(t *testing.T) {
+	t.Parallel()
 	run := asAuthor(t)
 	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/authors/publishing.md"), "") })
 	t.Run("Checkpoints", func(t *testing.T) {
@@ -54,6 +52,7 @@ var soak = flag.Bool("soak", false, "let each recipe install its own Python")
 
 // TestRecipesForAuthors uses the Python of the machine unless -soak is given, because each installation takes a minute.
 func TestRecipesForAuthors(t *testing.T) {
+	t.Parallel()
 	run := asAuthor(t)
 	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
 		title, _, _ := strings.Cut(recipe, "\n")

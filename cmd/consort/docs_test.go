@@ -82,6 +82,8 @@ func snippets(t *testing.T, page string) []snippet {
 }
 
 // TestReadmeWorks runs the shell blocks of the README and of the tour with the real program.
+//
+// The test is not parallel, because the tour must kill the server while a short job runs.
 func TestReadmeWorks(t *testing.T) {
 	needReadmeClients(t)
 	dev := startDev(t)
@@ -164,10 +166,20 @@ func startDev(t *testing.T, flags ...string) *devServer {
 	}
 	d.url, d.metrics = m[1], m[3]
 	script := fmt.Sprintf("#!/bin/sh\nexport CONSORT_SERVER=${CONSORT_SERVER:-%s}\nexec %q \"$@\"\n", d.url, program)
-	if err := os.WriteFile(filepath.Join(d.dir, "bin", "consort"), []byte(script), 0o700); err != nil {
+	d.addScript(t, "consort", script)
+	return d
+}
+
+// addScript puts a script into bin. No test can start a process meanwhile: the process would inherit the open file,
+// and the script could fail with "text file busy".
+func (d *devServer) addScript(t *testing.T, name, script string) {
+	t.Helper()
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+
+	if err := os.WriteFile(filepath.Join(d.dir, "bin", name), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	return d
 }
 
 // interrupt sends the signal of Ctrl-C. The server must stop without an error within 10 s.
@@ -203,7 +215,7 @@ const blockEnd = "-- end of block --"
 // startShell starts a command that runs a shell.
 func startShell(t *testing.T, dir string, env []string, argv ...string) *shell {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Dir, cmd.Env = dir, env
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -19,6 +19,8 @@ var operatingPages = []string{
 
 // TestOperatingPageWorks runs every block of operatingPages on simulated hosts. Only systemd and DNS are replaced: by
 // testdata/systemctl, and by /etc/hosts.
+//
+// The test is not parallel, because a busy machine causes elections, and not every step can be repeated.
 func TestOperatingPageWorks(t *testing.T) {
 	o := newOperator(t)
 	o.setUpCluster()

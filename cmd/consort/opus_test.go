@@ -34,6 +34,7 @@ Listen %s
 
 // TestSwitchingFromOpusWorks follows docs/operators/opus.md with a real coordinator, agent and proxy.
 func TestSwitchingFromOpusWorks(t *testing.T) {
+	t.Parallel()
 	page := readPage(t, "docs/operators/opus.md")
 	for _, proxy := range opusProxies {
 		t.Run(proxy.language, func(t *testing.T) {

@@ -36,6 +36,8 @@ const movedAgent = `./consort-agent move --config ~/agent.toml /local/safe
 
 // TestSiteAdminPageWorks runs the commands of docs/sites/join.md, and of the pages that continue it, on a login node
 // of a real Slurm cluster.
+//
+// The test is not parallel, because it accepts no warning of the agent, not even about a slow machine.
 func TestSiteAdminPageWorks(t *testing.T) {
 	testenv.Need(t, "bwrap", "setpriv", "curl", "sha256sum", "jq", "systemd-analyze")
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})

@@ -53,13 +53,9 @@ func (w *stayWorld) addSite(name string, p policy.Policy, cluster *slurmtest.Clu
 	site := agent.EnrolConfig{Server: w.url, Token: invitation.Token, Version: "test", Dir: filepath.Join(w.dir, name),
 		Batch: agent.Batch{Slots: 8, Cores: 8}}
 	if cluster != nil {
-		site.Work, site.Batch = filepath.Join(cluster.Dir, name), agent.Batch{System: "slurm"}
+		site.Work, site.Batch = filepath.Join(cluster.Dir, name), slurmBatch(cluster)
 	}
-	done, err := agent.Enrol(w.Context(), site)
-	if err != nil {
-		w.Fatal(err)
-	}
-	writePolicy(w, done.PolicyFile, &p)
+	writePolicy(w, enrolAgent(w, site), &p)
 	w.startSite(name)
 	w.Cleanup(func() { w.stops[name]() })
 }
@@ -367,12 +363,12 @@ func backupHas(t *testing.T, path, content string) (found bool) {
 // TestCheckpointAtPreemption: Slurm sends TERM to all processes, and the code must get USR1. With a grace time, Slurm
 // signals only the steps: the idle one of the wrapper, and that of a script, which then ends with success.
 func TestCheckpointAtPreemption(t *testing.T) {
+	t.Parallel()
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Lines: []string{
 		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100",
 		"ProctrackType=proctrack/linuxproc",
 		"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
 	}})
-	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	w := newPartsWorld(t, os.DirFS("testdata/checkpoints"), "count")
 	w.addSite("weak", allowFor("count", 0), cluster)
 
@@ -426,6 +422,7 @@ const awaitsSignal = `    while not asked and (sim.steps_done <= 3000 or "/first
 // TestRebound stops a real integration at least three times by wall time, and moves it once. The sites limit the time
 // by their policy; with -soak, a partition of Slurm does.
 func TestRebound(t *testing.T) {
+	t.Parallel()
 	const steps = "100"
 	prefix := testenv.NeedRebound(t)
 	var cluster *slurmtest.Cluster
@@ -433,10 +430,7 @@ func TestRebound(t *testing.T) {
 	if *soak {
 		cluster = slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
 		cluster.Run("scontrol", "update", "PartitionName=main", "MaxTime=1", "DefaultTime=1")
-		t.Setenv("SLURM_CONF", cluster.ConfFile)
 		longest, notice = 0, 25*time.Second
-	} else {
-		t.Parallel()
 	}
 
 	files := readRecipe(t, notice)

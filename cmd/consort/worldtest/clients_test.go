@@ -79,6 +79,7 @@ func (w *clientWorld) completed(user, password string) string {
 // TestClients reads results with the clients that astronomers use: anonymously, by HTTP Basic, and by the cookie of a
 // login.
 func TestClients(t *testing.T) {
+	t.Parallel()
 	for name, anonymous := range map[string]bool{"login possible": true, "login required": false} {
 		t.Run(name, func(t *testing.T) {
 			w := newClientWorld(t, anonymous)
@@ -129,12 +130,17 @@ func tryCurl(t *testing.T, w *clientWorld, open, private string) {
 	}
 }
 
+// stiltsCommand runs STILTS without Java's second compiler, which costs more than it saves in a short run.
+func stiltsCommand(t *testing.T, args ...string) *exec.Cmd {
+	java := []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+	return exec.CommandContext(t.Context(), testenv.Need(t, "stilts")[0], append(java, args...)...)
+}
+
 // tryStilts reads tables with STILTS. Its version in Debian knows only Basic; later ones also know ivoa_cookie.
 func tryStilts(t *testing.T, open, private string) {
-	stilts := testenv.Need(t, "stilts")[0]
 	read := func(url string, options ...string) string {
 		args := append(options, "tpipe", "in="+url, "ifmt=votable", "ofmt=csv")
-		out, _ := exec.CommandContext(t.Context(), stilts, args...).CombinedOutput()
+		out, _ := stiltsCommand(t, args...).CombinedOutput()
 		return string(out)
 	}
 	if open != "" && read(open) != "flux\n42\n" {

@@ -12,6 +12,8 @@ import (
 )
 
 // TestCompleteness runs the example with a sweep, a step for each row and a job that gathers, with the real codes.
+//
+// The test is not parallel, because the site must install packages within waitLimit.
 func TestCompleteness(t *testing.T) {
 	testenv.Need(t, "astmkprof", "astarithmetic", "asttable")
 	const example = "../../../examples/completeness"

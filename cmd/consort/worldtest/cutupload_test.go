@@ -34,6 +34,7 @@ output = [{ name = "sum", main = true, file = "sum.txt" }]
 // The file has 96 MiB, and with -soak 5 GiB.
 func TestCutUpload(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	testenv.Need(t, "sha256sum")
 	size := int64(96 << 20)
 	if *soak {

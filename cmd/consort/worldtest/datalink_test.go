@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,8 +32,9 @@ const archiveLinks = `<?xml version="1.0"?>
 
 // TestDataLink follows descriptors with pyvo to the filled form, and checks them with STILTS.
 func TestDataLink(t *testing.T) {
+	t.Parallel()
 	needPython(t, "pyvo, requests")
-	stilts := testenv.Need(t, "stilts")[0]
+	testenv.Need(t, "stilts")
 	w := coordtest.NewWorld(t, coordtest.WithCutout)
 	job := runOneRow(w)
 	read := func(path string) string { return w.Want(http.StatusOK, w.GetAs(coordtest.Alice, path)).Text() }
@@ -60,7 +60,7 @@ func TestDataLink(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), name+".vot")
 		writeFile(t, file, c.table)
-		out, err := exec.CommandContext(t.Context(), stilts, append(c.lint, "votable="+file)...).CombinedOutput()
+		out, err := stiltsCommand(t, append(c.lint, "votable="+file)...).CombinedOutput()
 		if found := strings.TrimSpace(string(out)); err != nil || found != "" && !strings.HasSuffix(found, noProblems) {
 			t.Errorf("%s of %s: %v; want no findings:\n%s", c.lint[0], name, err, out)
 		}

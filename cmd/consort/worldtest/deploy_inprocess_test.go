@@ -3,6 +3,7 @@ package worldtest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"consort/agent"
+	"consort/agent/batch/slurm"
+	"consort/agent/batch/slurm/slurmtest"
 	"consort/agent/policy"
 	"consort/coordinator"
 	"consort/coordinator/auth"
@@ -87,13 +90,29 @@ func (p *inProcess) enrol(t testing.TB, site agent.EnrolConfig) {
 		t.Fatalf("add the site: %v", err)
 	}
 	site.Server, site.Token, site.Dir, site.Version = p.url, invitation.Token, filepath.Join(p.dir, "agent"), "test"
+	all := allowAll()
+	all.Energy = siteEnergy
+	writePolicy(t, enrolAgent(t, site), all)
+}
+
+// slurmBatch returns the settings of an agent that uses a cluster.
+func slurmBatch(cluster *slurmtest.Cluster) agent.Batch {
+	environment := map[string]string{"SLURM_CONF": cluster.ConfFile}
+	return agent.Batch{System: "slurm", Slurm: slurm.Settings{Environment: environment}}
+}
+
+// enrolAgent enrols a site, and adds the variables for Slurm's commands to its agent.toml.
+func enrolAgent(t testing.TB, site agent.EnrolConfig) (policyFile string) {
+	t.Helper()
 	done, err := agent.Enrol(t.Context(), site)
 	if err != nil {
 		t.Fatalf("enrol: %v", err)
 	}
-	all := allowAll()
-	all.Energy = siteEnergy
-	writePolicy(t, done.PolicyFile, all)
+
+	for name, value := range site.Batch.Slurm.Environment {
+		addToTable(t, filepath.Join(site.Dir, "agent.toml"), "[batch]", fmt.Sprintf("environment.%s = %q", name, value))
+	}
+	return done.PolicyFile
 }
 
 // writePolicy replaces the policy of a site.

@@ -69,6 +69,8 @@ var trialDefinitions = []string{"files", "cores", "upper", "broken"}
 // TestFaults runs jobs at three sites with Slurm, HTCondor and Grid Engine, while programs are killed, controllers are
 // down, and links are cut. No job may be lost or run twice, all results must be right, and nothing may be left at the
 // sites.
+//
+// The test is not parallel, because its faults follow the clock, and a process can have only one set of hosts.
 func TestFaults(t *testing.T) {
 	plain, packed := shortTrial, shortPackedTrial
 	if *soak {

@@ -61,6 +61,7 @@ const (
 // must complete with correct outputs, and its code must be started only once.
 func TestKillMatrix(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	for _, point := range agentPoints {
 		t.Run("agent/"+point, func(t *testing.T) {
 			t.Parallel()

@@ -161,6 +161,8 @@ func gzipped(head, text string, times int) []byte {
 func repeated(text string, times int) string { return strings.Repeat(text+",", times-1) + text }
 
 // TestMemoryCap sends small requests that can expand without end, and many large ones at once.
+//
+// The test is not parallel, because it keeps all cores busy by itself.
 func TestMemoryCap(t *testing.T) {
 	testenv.Slow(t)
 	metrics := testenv.ReserveAddress(t)

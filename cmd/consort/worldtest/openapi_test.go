@@ -14,6 +14,7 @@ import (
 // validator and the generator are programs of others.
 func TestGeneratedClient(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	testenv.Need(t, "node", "curl")
 	tools := testenv.RepositoryPath("scripts/validate/node_modules/.bin")
 	if _, err := os.Stat(filepath.Join(tools, "openapi-ts")); err != nil {

@@ -25,6 +25,8 @@ import (
 const pipeline = "../../../examples/pipeline"
 
 // TestPipeline runs the script of the example twice with the real codes, and checks results and provenance.
+//
+// The test is not parallel, because the site must install packages within waitLimit.
 func TestPipeline(t *testing.T) {
 	testenv.Need(t, "astmkprof", "astarithmetic", "astmatch")
 	d := newDev(t, "", pipeline)

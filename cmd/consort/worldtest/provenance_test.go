@@ -25,6 +25,7 @@ import (
 // TestProvenanceFormats checks the provenance of jobs that ended in different ways, in every format, with validators of
 // others. It checks the record of each job and the answers of ProvSAP.
 func TestProvenanceFormats(t *testing.T) {
+	t.Parallel()
 	needValidators(t)
 	u := newDev(t, "").userIn(t)
 	j := &validation{user: u, dir: t.TempDir()}

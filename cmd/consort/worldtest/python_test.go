@@ -14,17 +14,20 @@ import (
 // python is Debian's Python, which has the packages python3-*.
 const python = "/usr/bin/python3"
 
-func needPython(t *testing.T, modules string) {
+func needPython(t *testing.T, modules string, env ...string) {
 	t.Helper()
 	testenv.Need(t, python)
-	if out, err := exec.Command(python, "-c", "import "+modules).CombinedOutput(); err != nil {
+
+	cmd := exec.Command(python, "-c", "import "+modules)
+	cmd.Env = append(os.Environ(), env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
 		testenv.Skip(t, fmt.Sprintf("needs the Python modules %s: %s", modules, out))
 	}
 }
 
 func runPython(t *testing.T, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*waitLimit) // a script has many steps
 	defer cancel()
 	cmd := exec.CommandContext(ctx, python, args...)
 	// The test server is not behind a proxy. pyvo looks for its configuration in HOME.
@@ -40,6 +43,7 @@ func runPython(t *testing.T, args ...string) string {
 
 // TestPython runs jobs with pyvo.
 func TestPython(t *testing.T) {
+	t.Parallel()
 	d := newDev(t, "")
 	t.Run("pyvo", func(t *testing.T) {
 		needPython(t, "pyvo, requests")

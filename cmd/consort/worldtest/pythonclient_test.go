@@ -14,11 +14,12 @@ import (
 // TestPythonClient runs the tests in shared/python/tests against one coordinator with users. With -soak, the notebook
 // of the manual has all its 200 rows. PYTEST_ADDOPTS selects tests, such as "-k sweep".
 func TestPythonClient(t *testing.T) {
+	t.Parallel()
 	testenv.Need(t, "git")
 	snakemake := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages") // of scripts/snakemake-install
-	t.Setenv("PYTHONPATH", testenv.RepositoryPath("shared/python/src")+":"+snakemake)
+	pythonPath := "PYTHONPATH=" + testenv.RepositoryPath("shared/python/src") + ":" + snakemake
 	needPython(t, "importlib.util as u; assert all(map(u.find_spec, "+
-		"'pytest requests astropy pandas tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))")
+		"'pytest requests astropy pandas tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))", pythonPath)
 
 	s := newStandalone(t, "", "")
 	publish := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "--token", operatorToken,
@@ -31,7 +32,7 @@ func TestPythonClient(t *testing.T) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, python, "-m", "pytest", "-q", "--tb=short", "--durations=5", "--maxfail=3",
 		"-p", "no:cacheprovider", "-W", "error::consort.ConsortWarning", testenv.RepositoryPath("shared/python/tests"))
-	cmd.Env = append(os.Environ(), "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+aliceToken,
+	cmd.Env = append(os.Environ(), pythonPath, "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+aliceToken,
 		"CONSORT_PROGRAM="+s.programs.Consort, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*",
 		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", "CONSORT_OPERATOR_TOKEN="+operatorToken)
 	if *soak {

@@ -41,10 +41,13 @@ var scenarios = []scenario{
 }
 
 // TestInOneProcess also archives a job. Real programs do that only after they have run for three minutes.
+//
+// The test is not parallel, because it keeps all cores busy by itself.
 func TestInOneProcess(t *testing.T) {
 	runScenarios(t, newInProcess(t), scenario{"destruction", destruction})
 }
 
+// TestAsPrograms is not parallel, because it keeps all cores busy by itself.
 func TestAsPrograms(t *testing.T) { runScenarios(t, newStandalone(t, "", "").world) }
 
 // runScenarios runs all scenarios in parallel in one world, and then searches its files for secrets.

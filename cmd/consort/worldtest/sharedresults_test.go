@@ -32,6 +32,7 @@ func fitsTable() string {
 
 // TestSharedResults reads the addresses of a link with real programs, which get neither a login nor the format.
 func TestSharedResults(t *testing.T) {
+	t.Parallel()
 	programs := testenv.Need(t, "curl", "stilts")
 	needPython(t, "astropy")
 	w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.Auth.Anonymous = false })
@@ -65,7 +66,7 @@ print(*[Table.read(url)["flux"][0] for url in sys.argv[1:]])`}
 		if strings.HasSuffix(url, ".ecsv") { // Debian's STILTS has no reader for this format
 			continue
 		}
-		out, err := exec.CommandContext(t.Context(), programs[1], "tpipe", "in="+url, "ofmt=csv").CombinedOutput()
+		out, err := stiltsCommand(t, "tpipe", "in="+url, "ofmt=csv").CombinedOutput()
 		if string(out) != csv {
 			t.Errorf("stilts with %s: %q, %v; want %q", url, out, err, csv)
 		}

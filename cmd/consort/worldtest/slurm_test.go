@@ -18,10 +18,10 @@ import (
 
 // TestSlurmSite runs jobs through a coordinator and an agent in a real Slurm. The codes report what they got.
 func TestSlurmSite(t *testing.T) {
+	t.Parallel()
 	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 2, GPUs: 2, Lines: []string{"AccountingStorageTRES=gres/gpu"}})
-	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	w := newSite(t, agent.EnrolConfig{
-		Work: filepath.Join(cluster.Dir, "work"), Batch: agent.Batch{System: "slurm"},
+		Work: filepath.Join(cluster.Dir, "work"), Batch: slurmBatch(cluster),
 	})
 
 	t.Run("GPU", func(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 // TestSlurms follows an administrator at Slurms that differ: enrol, run doctor, add the lines that it prints, and run
 // the same jobs. All that happens as an ordinary account. Without -soak, -seed chooses two of the set-ups.
 func TestSlurms(t *testing.T) {
+	t.Parallel()
 	testenv.Need(t, sitetest.Slurm.Program)
 	testenv.NeedRoot(t, "to run the agent as another account")
 	setups := slices.Clone(slurmSetups)
@@ -83,7 +84,7 @@ func newSlurmRun(t *testing.T, setup slurmSetup) *slurmRun {
 	if out, err := enrol.CombinedOutput(); err != nil {
 		t.Fatalf("enroll: %v\n%s", err, out)
 	}
-	r.addAfter(t, "agent.toml", "[batch]", "query_gap = '1s'\n"+setup.chosen)
+	addToTable(t, r.file("agent.toml"), "[batch]", "query_gap = '1s'\n"+setup.chosen)
 	const rule = "[[allow]]\ndefinition = %q\nversion = ['*']\n"
 	writeFile(t, r.file("policy.toml"), "format = 1\n"+fmt.Sprintf(rule+rule, "reports", "reports-mpi"))
 	return r
@@ -109,19 +110,6 @@ func (r *slurmRun) command(words ...string) *exec.Cmd {
 	return exec.Command(words[0], words[1:]...)
 }
 
-// addAfter adds a line to each table of a name, and the table if the file has none.
-func (r *slurmRun) addAfter(t *testing.T, name, table, line string) {
-	t.Helper()
-	text, err := os.ReadFile(r.file(name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if table += "\n"; !strings.Contains(string(text), table) {
-		text = append(text, table...)
-	}
-	writeFile(t, r.file(name), strings.ReplaceAll(string(text), table, table+line+"\n"))
-}
-
 var advicePattern = regexp.MustCompile(
 	"add the line `(.*?)` to the (?:table )?(\\[\\S+\\]) (?:of|rule in) (\\w+\\.toml)")
 
@@ -135,7 +123,7 @@ func (r *slurmRun) followDoctor(t *testing.T) {
 		if m == nil || m[1] != want {
 			t.Fatalf("doctor does not begin with the advice to add %s:\n%s", want, problems)
 		}
-		r.addAfter(t, m[3], m[2], m[1])
+		addToTable(t, r.file(m[3]), m[2], m[1])
 	}
 
 	problems, passed := r.doctor(t)

@@ -69,10 +69,10 @@ cd "$XDG_CACHE_HOME/astropy" && : >a && echo "cache in $PWD"
 
 // TestSoftware runs one definition in a real Slurm, while the site provides its software in different ways.
 func TestSoftware(t *testing.T) {
+	t.Parallel()
 	testenv.Need(t, "modulecmd", "ch-run", "umoci", "busybox")
 	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 2, NoAccounting: true})
-	t.Setenv("SLURM_CONF", cluster.ConfFile)
-	w := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: agent.Batch{System: "slurm"}})
+	w := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: slurmBatch(cluster)})
 	w.userIn(t).publishSky("sky", "", "", "")
 
 	dir := t.TempDir()

@@ -58,6 +58,7 @@ func (a *archive) put(content string) (sha string) {
 // TestInputsByURL checks that a site only fetches URLs that its policy allows. If the content behind a URL changes,
 // provenance has a new entity for it.
 func TestInputsByURL(t *testing.T) {
+	t.Parallel()
 	s := newStandalone(t, "", "")
 	u := s.userIn(t)
 	a := newArchive(t)

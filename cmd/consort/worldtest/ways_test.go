@@ -30,12 +30,14 @@ func TestWaysAgree(t *testing.T) {
 }
 
 // TestWaysAgreeInSlurm is TestWaysAgree with the ways and habits that need a batch system.
+//
+// The test is not parallel, because it keeps all cores busy by itself.
 func TestWaysAgreeInSlurm(t *testing.T) {
 	cluster := startWaysCluster(t, nil)
 	compareWays(t, cluster, cluster.Dir, 4, len(otherWays))
 }
 
-// startWaysCluster starts Slurm for the agents of this process. daemons is as in slurmtest.Options.
+// startWaysCluster starts Slurm with the partitions of the ways. daemons is as in slurmtest.Options.
 func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Lines: []string{
 		"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE",
@@ -45,7 +47,6 @@ func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
 	// One core: with more, each attempt could get a runner of its own.
 	node := strings.Fields(cluster.Run("sinfo", "--noheader", "--Node", "--format=%N"))[0]
 	cluster.Run("scontrol", "update", "PartitionName=narrow", "Nodes="+node)
-	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	return cluster
 }
 
@@ -222,11 +223,9 @@ func (w *wayRun) enrol(name string, s waySite) {
 	rule := policy.Rule{Definition: "relay", Versions: []string{policy.AnyVersion}}
 	if w.round.cluster != nil {
 		site.Batch.System, rule.Partition = "slurm", s.partition
+		site.Batch.Slurm = slurmBatch(w.round.cluster).Slurm
 	}
-	done, err := agent.Enrol(w.Context(), site)
-	if err != nil {
-		w.Fatal(err)
-	}
+	policyFile := enrolAgent(w, site)
 
 	p := &policy.Policy{Format: policy.Format, Allow: []policy.Rule{rule}}
 	for _, k := range w.tasks {
@@ -241,7 +240,7 @@ func (w *wayRun) enrol(name string, s waySite) {
 	if s.keeps {
 		p.Stay = &policy.Stay{MaxSize: 16 * config.MiB}
 	}
-	writePolicy(w, done.PolicyFile, p)
+	writePolicy(w, policyFile, p)
 }
 
 func (w *wayRun) start(site string) {

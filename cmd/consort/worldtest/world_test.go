@@ -78,6 +78,19 @@ func writeFile(t testing.TB, path, text string) {
 	}
 }
 
+// addToTable adds a line to each table of a name, and the table if the TOML file has none.
+func addToTable(t testing.TB, path, table, line string) {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if table += "\n"; !strings.Contains(string(text), table) {
+		text = append(text, table...)
+	}
+	writeFile(t, path, strings.ReplaceAll(string(text), table, table+line+"\n"))
+}
+
 // user is the user of a world within one test.
 type user struct {
 	*testing.T
