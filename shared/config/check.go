@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/pelletier/go-toml/v2/unstable"
 )
@@ -18,7 +19,6 @@ var textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 // check checks every key of a text, and the type of its value, against the Go type into which it will be decoded.
 func check(file string, where *Positions, into reflect.Type) Errors {
 	var errs Errors
-	known := keys{}
 	var bad [][]string // paths with a problem; keys below them are not reported
 	ignored := 0
 	for _, e := range where.entries {
@@ -28,7 +28,7 @@ func check(file string, where *Positions, into reflect.Type) Errors {
 		if slices.ContainsFunc(bad, func(b []string) bool { return hasPrefix(e.path, b) }) {
 			continue
 		}
-		problem, unknown := known.checkEntry(e, into)
+		problem, unknown := checkEntry(e, into)
 		isIgnored := unknown > 0 && unknown < len(e.path) && !where.Has(pathString(e.path[:unknown]))
 		if problem == "" || isIgnored && ignored == maxErrors {
 			continue
@@ -55,7 +55,7 @@ func hasPrefix(path, prefix []string) bool {
 
 // checkEntry returns the problem of a key or its value, or "". If a part of the key does not exist, unknown is its
 // number, from 1.
-func (k keys) checkEntry(e entry, into reflect.Type) (problem string, unknown int) {
+func checkEntry(e entry, into reflect.Type) (problem string, unknown int) {
 	t := into
 	for i, part := range e.path {
 		t = deref(t)
@@ -65,7 +65,7 @@ func (k keys) checkEntry(e entry, into reflect.Type) (problem string, unknown in
 		case t.Kind() == reflect.Map, t.Kind() == reflect.Slice, t.Kind() == reflect.Array:
 			t = t.Elem()
 		case t.Kind() == reflect.Struct:
-			f, allowed := k.field(t, part)
+			f, allowed := field(t, part)
 			if f == nil {
 				return "unknown key; allowed: " + strings.Join(allowed, ", "), i + 1
 			}
@@ -148,8 +148,8 @@ func kindName(k unstable.Kind) string {
 	return "a date or time"
 }
 
-// keys caches the TOML keys of struct types, because listing them by reflection is slow.
-type keys map[reflect.Type][]key
+// keysByType caches the TOML keys of struct types, because listing them by reflection is slow.
+var keysByType sync.Map // reflect.Type to []key
 
 type key struct {
 	name string
@@ -157,23 +157,26 @@ type key struct {
 }
 
 // field returns the type of the field for a TOML key. If there is none, it returns nil and all keys of the struct.
-func (k keys) field(t reflect.Type, name string) (reflect.Type, []string) {
-	known, ok := k[t]
-	if !ok {
-		known = keysOf(t)
-		k[t] = known
-	}
-	allowed := make([]string, len(known))
-	for i, f := range known {
+func field(t reflect.Type, name string) (reflect.Type, []string) {
+	known := keysOf(t)
+	for _, f := range known {
 		if f.name == name {
 			return f.typ, nil
 		}
+	}
+
+	allowed := make([]string, len(known))
+	for i, f := range known {
 		allowed[i] = f.name
 	}
 	return nil, allowed
 }
 
 func keysOf(t reflect.Type) []key {
+	if cached, ok := keysByType.Load(t); ok {
+		return cached.([]key)
+	}
+
 	var all []key
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
@@ -185,5 +188,6 @@ func keysOf(t reflect.Type) []key {
 		}
 		all = append(all, key{name, f.Type})
 	}
+	keysByType.Store(t, all)
 	return all
 }

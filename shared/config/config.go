@@ -139,24 +139,46 @@ func Load(path string, into any) error {
 // error is of type Errors, and file is the name of the text in it. It lists all unknown keys and wrong values; if the
 // text is not TOML, only the first problem.
 func Decode(file string, data []byte, into any) error {
+	text, err := Parse(file, data)
+	if err != nil {
+		return err
+	}
+	return text.Decode(into)
+}
+
+// Parsed is a TOML text with valid syntax.
+type Parsed struct {
+	Positions *Positions
+
+	file string
+	data []byte
+}
+
+// Parse is the first step of Decode, for callers that need the positions too, or decode a text more than once.
+func Parse(file string, data []byte) (*Parsed, error) {
 	if len(data) > MaxFile {
-		return Errors{{File: file, Problem: fmt.Sprintf("the file is larger than %s", Size(MaxFile))}}
+		return nil, Errors{{File: file, Problem: fmt.Sprintf("the file is larger than %s", Size(MaxFile))}}
 	}
 	if usertext.Mark(data) == "UTF-16" {
-		return Errors{{File: file, Problem: "the file is in UTF-16; TOML must be saved as UTF-8"}}
+		return nil, Errors{{File: file, Problem: "the file is in UTF-16; TOML must be saved as UTF-8"}}
 	}
 	if line, ok := invalidUTF8(data); !ok {
-		return Errors{{File: file, Line: line, Problem: "not UTF-8 text; save the file as UTF-8"}}
+		return nil, Errors{{File: file, Line: line, Problem: "not UTF-8 text; save the file as UTF-8"}}
 	}
 	data = usertext.TrimMark(data)
 	where, err := Locate(data)
 	if err != nil {
-		return Errors{where.toError(file, err)}
+		return nil, Errors{where.toError(file, err)}
 	}
-	errs := check(file, where, reflect.TypeOf(into))
-	err = toml.NewDecoder(bytes.NewReader(data)).Decode(into) // ignores unknown keys, which check has reported
+	return &Parsed{Positions: where, file: file, data: data}, nil
+}
+
+// Decode is the second step of the function Decode.
+func (p *Parsed) Decode(into any) error {
+	errs := check(p.file, p.Positions, reflect.TypeOf(into))
+	err := toml.NewDecoder(bytes.NewReader(p.data)).Decode(into) // ignores unknown keys, which check has reported
 	if err != nil && (len(errs) == 0 || onlyUnknown(errs)) {
-		errs = append(errs, fromDecoder(file, where, err))
+		errs = append(errs, fromDecoder(p.file, p.Positions, err))
 	}
 	return errs.Err()
 }

@@ -43,7 +43,8 @@ type entry struct {
 // positions before it.
 func Locate(data []byte) (*Positions, error) {
 	data = usertext.TrimMark(data)
-	p := &Positions{byPath: map[string]int{}, lines: []int{0}}
+	expected := min(bytes.Count(data, []byte("\n")), 1000) // about one key per line
+	p := &Positions{entries: make([]entry, 0, expected), byPath: make(map[string]int, expected), lines: []int{0}}
 	for i, c := range data {
 		if c == '\n' {
 			p.lines = append(p.lines, i+1)
@@ -238,7 +239,7 @@ func (w *walker) checkLimits(path []string, at int) error {
 		return &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
 	case len(w.entries) >= maxEntries:
 		return &syntaxError{at, fmt.Sprintf("the file has more than %d keys and values", maxEntries)}
-	case len(pathString(path)) > maxKey:
+	case pathLen(path) > maxKey:
 		return &syntaxError{at, fmt.Sprintf("a key is longer than %d bytes", maxKey)}
 	}
 	return nil
@@ -259,6 +260,7 @@ func index(i int) string { return "[" + strconv.Itoa(i) + "]" }
 // pathString returns a path in the form of Error.Key.
 func pathString(path []string) string {
 	var b strings.Builder
+	b.Grow(pathLen(path))
 	for i, part := range path {
 		if i > 0 && !strings.HasPrefix(part, "[") {
 			b.WriteByte('.')
@@ -266,6 +268,18 @@ func pathString(path []string) string {
 		b.WriteString(part)
 	}
 	return b.String()
+}
+
+// pathLen returns the length of pathString(path).
+func pathLen(path []string) int {
+	n := 0
+	for i, part := range path {
+		if i > 0 && !strings.HasPrefix(part, "[") {
+			n++
+		}
+		n += len(part)
+	}
+	return n
 }
 
 // tooDeep returns the offset at which brackets are nested too deeply, or -1. It runs before the parser, which is

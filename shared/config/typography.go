@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
@@ -34,7 +35,7 @@ var latexPattern = regexp.MustCompile(`(?:^|[^\\])(?:\\\\)*(\\(?:` +
 
 // lostLaTeX returns the first such command in a TOML string with its quotes, or "".
 func lostLaTeX(raw []byte) string {
-	if len(raw) == 0 || raw[0] != '"' {
+	if len(raw) == 0 || raw[0] != '"' || !bytes.ContainsRune(raw, '\\') {
 		return ""
 	}
 	if m := latexPattern.FindSubmatch(raw); m != nil {

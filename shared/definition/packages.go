@@ -20,19 +20,19 @@ type withPackages struct {
 }
 
 // decode keeps "packages" unknown in format 1: the first release has published definitions with unknown tables.
-func decode(file string, text []byte, doc *document) error {
+func decode(text *config.Parsed, doc *document) error {
 	var head struct {
 		Format  int          `toml:"format"`
 		Repeats Reproduction `toml:"reproduction"`
 	}
-	if _ = config.Decode(file, text, &head); head.Format != 1 || userkey.Valid(head.Repeats.Key) {
+	if _ = text.Decode(&head); head.Format != 1 || userkey.Valid(head.Repeats.Key) {
 		var full withPackages
-		err := config.Decode(file, text, &full)
+		err := text.Decode(&full)
 		*doc = full.document
 		doc.Packages, doc.Script, doc.Reproduction = full.Table, full.OfScript, full.Repeats
 		return err
 	}
-	err := config.Decode(file, text, doc)
+	err := text.Decode(doc)
 	for _, e := range config.List(err) {
 		if e.Key == "packages" {
 			e.Problem = "needs format = 2"

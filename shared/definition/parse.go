@@ -73,21 +73,22 @@ func Parse(file string, text []byte, paths ...string) (*Definition, error) {
 
 // parse returns the definition with its problems so far. It returns an error only if the text cannot be decoded.
 func parse(file string, text []byte, files fileSource, isNew bool) (*Definition, *lint, error) {
+	parsed, err := config.Parse(file, text)
+	if err != nil {
+		return nil, nil, err
+	}
+
 	l := &lint{file: file, isNew: isNew}
 	var doc document
-	ignored, err := config.SplitIgnored(decode(file, text, &doc))
+	ignored, err := config.SplitIgnored(decode(parsed, &doc))
 	if err != nil {
 		l.errs = config.List(err)
 		if slices.ContainsFunc(l.errs, func(e *config.Error) bool { return !e.Unknown }) {
 			return nil, nil, err
 		}
 	}
-	where, err := config.Locate(text)
-	if err != nil {
-		return nil, nil, fmt.Errorf("locate keys of %s: %w", file, err)
-	}
-	l.where, l.newSpellings = where, usertext.Mark(text) != ""
-	for _, e := range where.LaTeX(file) {
+	l.where, l.newSpellings = parsed.Positions, usertext.Mark(text) != ""
+	for _, e := range l.where.LaTeX(file) {
 		l.warnings = append(l.warnings, e.Key+": "+e.Problem)
 	}
 	d := l.convert(&doc)
