@@ -44,16 +44,16 @@ type run struct {
 	excused    bool // it has failed, but not because of its node
 }
 
-func (r run) hasSucceeded() bool { return !r.failed && !r.end.IsZero() }
+func (r *run) hasSucceeded() bool { return !r.failed && !r.end.IsZero() }
 
 // history has the last ends of equal jobs, the oldest first.
 type history struct {
-	ends    []run
+	ends    []*run
 	changed bool // since the last review
 }
 
 func (h *history) add(r run) {
-	h.ends, h.changed = append(slices.Delete(h.ends, 0, max(0, len(h.ends)+1-keptEnds)), r), true
+	h.ends, h.changed = append(slices.Delete(h.ends, 0, max(0, len(h.ends)+1-keptEnds)), &r), true
 }
 
 func (h *history) last() time.Time { return h.ends[len(h.ends)-1].end }
@@ -90,7 +90,7 @@ func (h *history) excuse(machine string) {
 
 // streak is the failures on one node that have started after the last job which did well there.
 type streak struct {
-	failures []run
+	failures []*run
 	since    time.Time     // the first start
 	longest  time.Duration // that one of them has run
 	didWell  bool          // the node ran such jobs well until then, so the values of the later ones may be the cause
@@ -98,10 +98,10 @@ type streak struct {
 
 // outlives reports whether a job still runs long after the time in which the others have failed. It counts as doing
 // well: its success may be hours away, and until then a broken node would take all waiting jobs.
-func (s *streak) outlives(r run) bool { return r.end.IsZero() && r.Ran > 2*s.longest+3*time.Second }
+func (s *streak) outlives(r *run) bool { return r.end.IsZero() && r.Ran > 2*s.longest+3*time.Second }
 
-func (s *streak) startedAfter(t time.Time) []run {
-	return slices.DeleteFunc(slices.Clone(s.failures), func(r run) bool { return !r.start.After(t) })
+func (s *streak) startedAfter(t time.Time) []*run {
+	return slices.DeleteFunc(slices.Clone(s.failures), func(r *run) bool { return !r.start.After(t) })
 }
 
 func (s *streak) owners() int {
@@ -113,9 +113,9 @@ func (s *streak) owners() int {
 }
 
 // newStreak returns the streak in the runs of one node, or nil.
-func newStreak(runs []run) *streak {
+func newStreak(runs []*run) *streak {
 	s := &streak{}
-	s.failures = slices.DeleteFunc(slices.Clone(runs), func(r run) bool { return !r.failed || r.excused })
+	s.failures = slices.DeleteFunc(slices.Clone(runs), func(r *run) bool { return !r.failed || r.excused })
 	if len(s.failures) == 0 {
 		return nil
 	}
@@ -136,7 +136,7 @@ func newStreak(runs []run) *streak {
 	if s.failures = s.startedAfter(lastStart); len(s.failures) == 0 {
 		return nil
 	}
-	s.since = slices.MinFunc(s.failures, func(a, b run) int { return a.start.Compare(b.start) }).start
+	s.since = slices.MinFunc(s.failures, func(a, b *run) int { return a.start.Compare(b.start) }).start
 	s.didWell = s.didWell || lastEnd.After(s.since.Add(-justBefore))
 	return s
 }
@@ -150,12 +150,12 @@ func later(a, b time.Time) time.Time {
 
 // evidence is all that is known about equal jobs.
 type evidence struct {
-	runs    []run
+	runs    []*run
 	streaks map[string]*streak // by machine
 }
 
-func newEvidence(runs []run) evidence {
-	byMachine := map[string][]run{}
+func newEvidence(runs []*run) evidence {
+	byMachine := map[string][]*run{}
 	for _, r := range runs {
 		byMachine[r.machine] = append(byMachine[r.machine], r)
 	}
@@ -193,7 +193,7 @@ func (e evidence) failsAlone(machine string) bool {
 // before a time. So it is likely that their values were alike.
 func (e evidence) didWellBeside(machine string, before time.Time) bool {
 	since := e.streaks[machine].since.Add(-sameStart)
-	return slices.ContainsFunc(e.runs, func(r run) bool {
+	return slices.ContainsFunc(e.runs, func(r *run) bool {
 		return r.hasSucceeded() && r.machine != machine && r.start.After(since) && r.start.Before(before)
 	})
 }

@@ -189,10 +189,10 @@ func (w *Watch) Review(running func() []Job) {
 	if len(due) == 0 {
 		return
 	}
-	now, runs := time.Now(), map[group][]run{}
+	now, runs := time.Now(), map[group][]*run{}
 	for _, j := range running() {
 		for _, g := range j.groups() {
-			runs[g] = append(runs[g], run{Job: &j, machine: machine(j.Node), start: now.Add(-j.Ran)})
+			runs[g] = append(runs[g], &run{Job: &j, machine: machine(j.Node), start: now.Add(-j.Ran)})
 		}
 	}
 	w.mu.Lock()
@@ -213,7 +213,7 @@ func (w *Watch) due() (due []group) {
 	maps.DeleteFunc(w.spokeUp, isOld)
 	w.drop("no job has failed there for a day", func(s *suspicion) bool { return time.Since(s.Last) > forgetAfter })
 	for g, h := range w.groups {
-		h.ends = slices.DeleteFunc(h.ends, func(r run) bool { return time.Since(r.end) > forgetAfter })
+		h.ends = slices.DeleteFunc(h.ends, func(r *run) bool { return time.Since(r.end) > forgetAfter })
 		if len(h.ends) == 0 {
 			delete(w.groups, g)
 			continue
