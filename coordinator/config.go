@@ -72,6 +72,7 @@ type Config struct {
 	Dial      peer.Dialer
 	// The other fields are for tests. Their defaults are in the packages that use them.
 	NoMerges      bool // see state.Config
+	SegmentBytes  int  // see replica.Config
 	SpaceLimits   content.SpaceLimits
 	OfflineAfter  time.Duration // silence after which a site counts as offline; default 90 s
 	SilenceLimits attempts.SilenceLimits

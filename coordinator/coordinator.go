@@ -241,6 +241,7 @@ func (s *Server) openReplica(context.Context) (err error) {
 		Registerer:    s.registry,
 		SnapshotBytes: int64(s.cfg.Cluster.SnapshotEvery), TrailingLogs: s.cfg.Cluster.LogEntries,
 		ElectionTimeout: time.Duration(s.cfg.Cluster.ElectionTimeout),
+		SegmentBytes:    s.cfg.SegmentBytes,
 	})
 	if err != nil {
 		return err

@@ -39,8 +39,9 @@ type Node struct {
 
 // NewConfig returns the configuration of a coordinator with an empty data folder. Anonymous callers can create jobs.
 func NewConfig(t testing.TB, change ...func(*coordinator.Config)) coordinator.Config {
+	dir := t.TempDir()
 	cfg := coordinator.Config{
-		Dir:  t.TempDir(),
+		Dir:  dir,
 		HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0",
 		Definitions: []definitions.Folder{{Name: "examples", FS: examples.FS}},
 		Auth: auth.Config{Anonymous: true, Tokens: []auth.Token{
@@ -55,6 +56,11 @@ func NewConfig(t testing.TB, change ...func(*coordinator.Config)) coordinator.Co
 	}
 	for _, c := range change {
 		c(&cfg)
+	}
+
+	// Small files of the log are quicker to allocate. Another folder may have files of the usual size already.
+	if cfg.Dir == dir {
+		cfg.SegmentBytes = 2 << 20
 	}
 	return cfg
 }

@@ -29,7 +29,7 @@ func (r *Replica) Erase(ctx context.Context) error {
 		return fmt.Errorf("list the files of the Raft log: %w", err)
 	}
 	select {
-	case <-r.logStore.padNext(r.cfg.segmentBytes):
+	case <-r.logStore.padNext(r.cfg.SegmentBytes):
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -114,7 +114,7 @@ func (r *Replica) openWAL(dir string) (err error) {
 			err = fmt.Errorf("%w: wal-meta.db or another file is cut off or damaged", ErrCorrupt)
 		}
 	}()
-	r.wal, err = wal.Open(dir, wal.WithSegmentSize(r.cfg.segmentBytes), wal.WithLogger(newHCLog(r.cfg.Logger)))
+	r.wal, err = wal.Open(dir, wal.WithSegmentSize(r.cfg.SegmentBytes), wal.WithLogger(newHCLog(r.cfg.Logger)))
 	return err
 }
 

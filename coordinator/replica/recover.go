@@ -66,7 +66,7 @@ func BeginNewLog(cfg Config) error {
 
 // withLog calls use with a replica that has log, snapshots and state, but no Raft.
 func withLog(cfg Config, use func(*Replica) error) (err error) {
-	setDefault(&cfg.segmentBytes, defaultSegmentBytes)
+	setDefault(&cfg.SegmentBytes, defaultSegmentBytes)
 	r := &Replica{cfg: cfg, failed: make(chan struct{})}
 	defer func() { err = errors.Join(err, r.closeOpened(context.Background())) }()
 	if err := r.openStorage(); err != nil {

@@ -116,9 +116,10 @@ type Config struct {
 	// TrailingLogs is how many entries before a snapshot stay in the log, for slow followers. 0 means 200,000.
 	TrailingLogs uint64
 
-	// segmentBytes is the size of the log's files, which are allocated in advance. 0 means 16 MiB, which is small
-	// enough for small clusters. Tests use less, because only whole files are removed.
-	segmentBytes int
+	// SegmentBytes is the size of the log's files, which are allocated in advance. 0 means 16 MiB, which is small
+	// enough for small clusters. Tests use less, because only whole files are removed. Erase needs the size
+	// with which the last file was created.
+	SegmentBytes int
 }
 
 func (c *Config) setDefaults() error {
@@ -137,7 +138,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.ElectionTimeout, time.Second)
 	setDefault(&c.SnapshotBytes, 4<<20)
 	setDefault(&c.TrailingLogs, 200_000)
-	setDefault(&c.segmentBytes, defaultSegmentBytes)
+	setDefault(&c.SegmentBytes, defaultSegmentBytes)
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func shortLog(c *Config) { c.TrailingLogs, c.segmentBytes = 1, 4096 }
+func shortLog(c *Config) { c.TrailingLogs, c.SegmentBytes = 1, 4096 }
 
 // proposeMany proposes commands of a kilobyte, which begin with "NAME 0 ", "NAME 1 " and so on.
 func proposeMany(t *testing.T, r *Replica, name string) {
