@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/coordinator/openid"
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -52,7 +52,7 @@ func (f *File) providerTables() (tables []providerTable) {
 	return tables
 }
 
-var validProviderName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,39}$`)
+var validProviderName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_-]{0,39}$`)
 
 // checkOpenID checks the tables of the providers.
 func (f *File) checkOpenID(path string) error {

@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -35,7 +35,7 @@ const workIDFile = "ID"
 const maxEntryFile = 8 << 20
 
 // workIDPattern matches the ids that rand.Text returns.
-var workIDPattern = regexp.MustCompile(`^[A-Z2-7]{26}\n$`)
+var workIDPattern = lazyregexp.New(`^[A-Z2-7]{26}\n$`)
 
 // EnsureWorkFolderID returns the id of the work folder dir. It gives a new folder a new id, even if there was another
 // folder at the same path, for example because a file system is not mounted. before is the id of the last start, or

@@ -9,11 +9,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/jobfile"
+	"consort/shared/lazyregexp"
 )
 
 // Each native array has a folder arrays/NAME in the work folder, with its index file, its script and LogFile.
@@ -43,7 +43,7 @@ type member struct {
 	Dir  string `json:"dir"`  // Spec.Dir, relative to the work folder
 }
 
-var arrayPattern = regexp.MustCompile(`^consort-array-[0-9a-f]{32}$`)
+var arrayPattern = lazyregexp.New(`^consort-array-[0-9a-f]{32}$`)
 
 // IsArrayName reports whether a name in the batch system is that of an array.
 func IsArrayName(name string) bool { return arrayPattern.MatchString(name) }

@@ -7,10 +7,11 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"consort/shared/lazyregexp"
 )
 
 const (
@@ -34,7 +35,7 @@ type Redirector interface {
 	Redirect(ctx context.Context, spec Spec, refs []Ref) error
 }
 
-var nodePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
+var nodePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 // ValidNode reports whether s can be the name of one node. Such a name needs no quotes in any batch system.
 func ValidNode(s string) bool { return nodePattern.MatchString(s) }

@@ -15,12 +15,12 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -104,7 +104,7 @@ func (p Placement) Key() string {
 	return strings.Join(parts, "\x00")
 }
 
-var namePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,127}$`)
+var namePattern = lazyregexp.New(`^[A-Za-z][A-Za-z0-9._-]{0,127}$`)
 
 // ValidName reports whether s can be the name of a batch job: a letter, then at most 127 letters, digits, dots,
 // underscores and hyphens.

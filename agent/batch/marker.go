@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"consort/agent/jobfile"
+	"consort/shared/lazyregexp"
 )
 
 // ErrMarker means that a file of the wrapper is incomplete or was changed. Even an incomplete file started means that
@@ -83,11 +83,11 @@ func (e *Exit) Code() int {
 }
 
 var (
-	jobPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
-	hostPattern = regexp.MustCompile(`^[][A-Za-z0-9.,_-]{1,255}$`)
-	idPattern   = regexp.MustCompile(`^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$`)
-	bootPattern = regexp.MustCompile(`^(-|[0-9a-f-]{36})$`)
-	cpuPattern  = regexp.MustCompile(`^([0-9]{1,7})m([0-9]{1,2})[.,]([0-9]{1,9})s$`)
+	jobPattern  = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
+	hostPattern = lazyregexp.New(`^[][A-Za-z0-9.,_-]{1,255}$`)
+	idPattern   = lazyregexp.New(`^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$`)
+	bootPattern = lazyregexp.New(`^(-|[0-9a-f-]{36})$`)
+	cpuPattern  = lazyregexp.New(`^([0-9]{1,7})m([0-9]{1,2})[.,]([0-9]{1,9})s$`)
 )
 
 func isJobID(s string) bool { return jobPattern.MatchString(s) }
@@ -198,7 +198,7 @@ func (l *lineParser) fail(what string) {
 	}
 }
 
-func (l *lineParser) value(key string, pattern *regexp.Regexp) string {
+func (l *lineParser) value(key string, pattern *lazyregexp.Regexp) string {
 	value, found := strings.CutPrefix(l.next(), key+" ")
 	if !found || !pattern.MatchString(value) {
 		l.fail("the line " + key + " is missing or not valid")
@@ -207,7 +207,7 @@ func (l *lineParser) value(key string, pattern *regexp.Regexp) string {
 	return value
 }
 
-var digits = regexp.MustCompile(`^[0-9]{1,19}$`)
+var digits = lazyregexp.New(`^[0-9]{1,19}$`)
 
 func (l *lineParser) number(key string, most uint64) uint64 {
 	value := l.value(key, digits)
@@ -277,9 +277,9 @@ func parseStarted(data []byte) (*Started, error) {
 	return s, nil
 }
 
-var errorPattern = regexp.MustCompile(`^(-|workdir|stdin|stdout|stderr|signal|sync)$`)
+var errorPattern = lazyregexp.New(`^(-|workdir|stdin|stdout|stderr|signal|sync)$`)
 
-var causePattern = regexp.MustCompile(`^(-|run-limit|out-of-memory|signal)$`)
+var causePattern = lazyregexp.New(`^(-|run-limit|out-of-memory|signal)$`)
 
 // causes maps the words of the wrapper to causes.
 var causes = map[string]Cause{

@@ -5,12 +5,12 @@ import (
 	_ "embed"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/shared/failpoint"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -58,9 +58,9 @@ const (
 )
 
 var (
-	packPattern   = regexp.MustCompile(`^consort-(pack|node)-[0-9a-f]{24}-[0-9]{1,10}$`)
-	familyPattern = regexp.MustCompile(`^consort-(pack|node)-[0-9a-f]{24}$`)
-	ticketPattern = regexp.MustCompile(`^[0-9]{19},([0-9]{1,10}),([A-Za-z0-9-]+\.[0-9]+)(,[A-Za-z0-9_-]+)+$`)
+	packPattern   = lazyregexp.New(`^consort-(pack|node)-[0-9a-f]{24}-[0-9]{1,10}$`)
+	familyPattern = lazyregexp.New(`^consort-(pack|node)-[0-9a-f]{24}$`)
+	ticketPattern = lazyregexp.New(`^[0-9]{19},([0-9]{1,10}),([A-Za-z0-9-]+\.[0-9]+)(,[A-Za-z0-9_-]+)+$`)
 )
 
 func isPackName(name string) bool { return packPattern.MatchString(name) }

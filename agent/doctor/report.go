@@ -20,6 +20,7 @@ import (
 	"consort/agent/policy"
 	"consort/agent/status"
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -83,16 +84,16 @@ func describeMachine() string {
 
 var (
 	// ofBatchSystem matches the variables that can change what the agent or a batch system does.
-	ofBatchSystem = regexp.MustCompile(
+	ofBatchSystem = lazyregexp.New(
 		`(?i)^(PATH|\w+_PROXY|_?CONDOR_\w+|(SLURM|SBATCH|SRUN|SQUEUE|SACCT|SINFO|SGE|PBS|OAR|APPTAINER|SINGULARITY)_\w+)$`)
 	// harmless matches the variables whose values a report shows.
-	harmless = regexp.MustCompile(`(?i)^(\w*PATH|NO_PROXY|SLURM_(CONF|CONF_SERVER|CLUSTERS)|` +
+	harmless = lazyregexp.New(`(?i)^(\w*PATH|NO_PROXY|SLURM_(CONF|CONF_SERVER|CLUSTERS)|` +
 		`SBATCH_(ACCOUNT|PARTITION|QOS)|CONDOR_CONFIG|SGE_(ROOT|CELL)|PBS_(CONF_FILE|SERVER|DEFAULT))$`)
 	// secretName matches other variables of this process that a message must not repeat.
-	secretName = regexp.MustCompile(`(?i)TOKEN|SECRET|PASSW|JWT|CREDENTIAL|KEY$`)
+	secretName = lazyregexp.New(`(?i)TOKEN|SECRET|PASSW|JWT|CREDENTIAL|KEY$`)
 	// urlUser and urlQuery match the parts of a URL that can have a password.
-	urlUser  = regexp.MustCompile(`://[^\s'"@]*:[^\s'"]*@|://[^/\s]*@`)
-	urlQuery = regexp.MustCompile(`(://[^\s?'"]*\?)[^\s'"]+`)
+	urlUser  = lazyregexp.New(`://[^\s'"@]*:[^\s'"]*@|://[^/\s]*@`)
+	urlQuery = lazyregexp.New(`(://[^\s?'"]*\?)[^\s'"]+`)
 )
 
 func (r *report) addEnvironment(environment []string) {
@@ -166,9 +167,9 @@ func isHarmless(name, value string) bool {
 }
 
 var (
-	optionName = regexp.MustCompile(`^(-[\w-]+[= ]?|[\w+]+ = )?`)
+	optionName = lazyregexp.New(`^(-[\w-]+[= ]?|[\w+]+ = )?`)
 	// placing matches the options that choose nodes or how tasks start.
-	placing = regexp.MustCompile(
+	placing = lazyregexp.New(
 		`^(--(constraint|exclusive|gres|hint|mpi|property|queue|reservation|type)=|-l |requirements = )`)
 )
 

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -71,8 +71,8 @@ const notAPath = "%q is not an absolute path without colons; ~ and $NAME are not
 func isPath(s string) bool { return filepath.IsAbs(s) && !strings.ContainsAny(s, ":\x00") }
 
 var (
-	moduleName = regexp.MustCompile(`^[\w./][[:graph:]]*$`)
-	imageName  = regexp.MustCompile(`^[a-z0-9][\w./:-]*$`)
+	moduleName = lazyregexp.New(`^[\w./][[:graph:]]*$`)
+	imageName  = lazyregexp.New(`^[a-z0-9][\w./:-]*$`)
 )
 
 func (p *Policy) softwareProblems() (all []problem) {
@@ -137,7 +137,7 @@ func (s Software) containerProblems() []problem {
 // maxVersion is the greatest length in bytes of a software's version.
 const maxVersion = 100
 
-var imageDigest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+var imageDigest = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
 
 func printable(s string) bool {
 	return len(s) <= maxVersion && utf8.ValidString(s) &&

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 
 	"consort/shared/failover"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -28,8 +28,8 @@ func (e setupError) Error() string      { return string(e) }
 func (setupError) Is(target error) bool { return target == ErrCredential || target == ErrNotExpired }
 
 var (
-	s3Code   = regexp.MustCompile(`<Code>([A-Za-z]{1,64})</Code>`)
-	s3Region = regexp.MustCompile(`(?:^|<Region>)([A-Za-z0-9_-]{1,64})(?:$|</Region>)`)
+	s3Code   = lazyregexp.New(`<Code>([A-Za-z]{1,64})</Code>`)
+	s3Region = lazyregexp.New(`(?:^|<Region>)([A-Za-z0-9_-]{1,64})(?:$|</Region>)`)
 	// s3KeyProblems are the codes with the status 400 that are about the keys.
 	s3KeyProblems = []string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "AuthorizationHeaderMalformed"}
 )

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/prov"
 )
 
@@ -99,7 +100,7 @@ func (v *remoteVersion) ignoreQuery(resp *http.Response) {
 	}
 }
 
-var hashTag = regexp.MustCompile(`[0-9a-fA-F]{32}`)
+var hashTag = lazyregexp.New(`[0-9a-fA-F]{32}`)
 
 // isPersonal reports whether the file at an address may be for its owner alone.
 func (r *Rules) isPersonal(address string) bool {
@@ -122,7 +123,7 @@ func (r *Rules) cacheKey(address string) string {
 // The parameters of signed URLs at Amazon S3, CloudFront, Google, Azure and Swift. A short "sig" may be a sigma.
 var (
 	signature   = regexp.MustCompile(`(?i)^((x-amz-|x-goog-)?signature=|temp_url_sig=|sig=.{20})`)
-	signingTerm = regexp.MustCompile(`(?i)^(x-amz-|x-goog-|temp_url_|` +
+	signingTerm = lazyregexp.New(`(?i)^(x-amz-|x-goog-|temp_url_|` +
 		`(expires|awsaccesskeyid|googleaccessid|key-pair-id|policy|s[et]|sk[et])=)`)
 )
 

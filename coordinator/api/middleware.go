@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -27,13 +26,14 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/failover"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/telemetry"
 	"consort/shared/userapi"
 )
 
 const requestIDHeader = "X-Request-Id"
 
-var validRequestID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+var validRequestID = lazyregexp.New(`^[A-Za-z0-9._-]{1,64}$`)
 
 // handleRequest is the outermost middleware. It gives the request an id, answers with the errors of handlers, logs the
 // request and measures it.
@@ -95,7 +95,7 @@ func (s *Server) logRequest(c *fiber.Ctx, took time.Duration) {
 		"client", request.Client(c), "principal", telemetry.Safe(request.Principal(c).Name))
 }
 
-var validHost = regexp.MustCompile(`^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9._-]{1,253})(:[0-9]{1,5})?$`)
+var validHost = lazyregexp.New(`^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9._-]{1,253})(:[0-9]{1,5})?$`)
 
 // isValidHost reports whether a host is well formed. Most requests name the same one as the request before.
 func (s *Server) isValidHost(host []byte) bool {

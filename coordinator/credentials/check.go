@@ -3,7 +3,6 @@ package credentials
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/failover"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -66,7 +66,7 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 	return c, setServer(c, usertext.Trim(r.Endpoint), usertext.Trim(r.Region))
 }
 
-var regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{0,64}$`)
+var regionName = lazyregexp.New(`^[A-Za-z0-9_-]{0,64}$`)
 
 // setServer checks and sets the object store of a credential.
 func setServer(c *command.Credential, endpoint, region string) error {
@@ -114,8 +114,8 @@ func hasUser(kind string) bool {
 
 var (
 	// headerName matches what people copy together with a token or a cookie.
-	headerName = regexp.MustCompile(`(?i)^((authorization:\s*)?bearer\s+|cookie:\s*)`)
-	cookieList = regexp.MustCompile(`^[^=;\s]+=`)
+	headerName = lazyregexp.New(`(?i)^((authorization:\s*)?bearer\s+|cookie:\s*)`)
+	cookieList = lazyregexp.New(`^[^=;\s]+=`)
 )
 
 // cleanSecret checks the secret of a credential, and removes what was copied with it. A password stays as it is.

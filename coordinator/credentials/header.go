@@ -4,14 +4,15 @@ import (
 	"regexp"
 
 	"consort/coordinator/command"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
 var (
 	// headerForm has no room for a token as the scheme, because the header is stored and shown without encryption.
-	headerForm = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,39} *(: *[A-Za-z-]{0,12})?$`)
+	headerForm = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_-]{0,39} *(: *[A-Za-z-]{0,12})?$`)
 	// reservedHeader matches the headers that steer a download or a proxy, or that servers write to their logs.
-	reservedHeader = regexp.MustCompile(`(?i)^(host|cookie|range|connection|keep-alive|te|trailer|transfer-encoding|` +
+	reservedHeader = lazyregexp.New(`(?i)^(host|cookie|range|connection|keep-alive|te|trailer|transfer-encoding|` +
 		`upgrade|expect|referer|user-agent|via|forwarded|metadata|x-real-ip|accept|` +
 		`(accept|content|if|proxy|metadata|x-forwarded|x-http-method|x-original|x-rewrite)-.*)$`)
 )

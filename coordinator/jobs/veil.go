@@ -3,7 +3,6 @@ package jobs
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/study"
 )
 
@@ -101,7 +101,7 @@ func (w *Veil) hides(source string) bool {
 	return !readable
 }
 
-var jobIDs = regexp.MustCompile(`j[0-7][0-9a-hjkmnp-tv-z]{25}`)
+var jobIDs = lazyregexp.New(`j[0-7][0-9a-hjkmnp-tv-z]{25}`)
 
 // Text replaces the ids of hidden jobs. Texts that differ stay different, because they can be the names of rows.
 func (w *Veil) Text(text string) string {

@@ -18,11 +18,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
 	"consort/shared/atomicfile"
+	"consort/shared/lazyregexp"
 )
 
 var (
@@ -45,7 +45,7 @@ const (
 // validFrom is the begin of all certificates. A node whose clock is behind must reach its peers, to find that out.
 var validFrom = time.Unix(0, 0)
 
-var idPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,61}[a-z0-9]$`)
+var idPattern = lazyregexp.New(`^[a-z0-9][a-z0-9-]{0,61}[a-z0-9]$`)
 
 // NewID returns a new random id for a cluster or a node: 16 lower-case letters and digits, valid in a host name.
 func NewID() string { return strings.ToLower(rand.Text()[:16]) }

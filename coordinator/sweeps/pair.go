@@ -2,11 +2,11 @@ package sweeps
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // pair joins the axes of files and of rows of other sweeps into the first of them.
@@ -123,7 +123,7 @@ func withoutCommonWords(names []string) []string {
 	return names
 }
 
-var word = regexp.MustCompile(`\pL+|\d+|.`)
+var word = lazyregexp.New(`\pL+|\d+|.`)
 
 // withoutLastWord removes endings such as "_sci", for a side whose only name does not show what varies.
 func withoutLastWord(names []string) []string {
@@ -133,4 +133,4 @@ func withoutLastWord(names []string) []string {
 	return names
 }
 
-var lastWord = regexp.MustCompile(`[-_.]\pL{3,}$`) // a band such as "_g" is a part of the name
+var lastWord = lazyregexp.New(`[-_.]\pL{3,}$`) // a band such as "_g" is a part of the name

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"math/big"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 	"consort/shared/value"
 )
@@ -35,11 +35,11 @@ var durationUnits = []struct {
 const amountPattern = `([0-9]{1,19}(?:\.[0-9]{1,12})?|\.[0-9]{1,12})`
 
 var (
-	durationPart = regexp.MustCompile(`^` + amountPattern + ` ?(\pL+)(?:,? )?`)
+	durationPart = lazyregexp.New(`^` + amountPattern + ` ?(\pL+)(?:,? )?`)
 	// Slurm's forms are hours:minutes:seconds and days-hours[:minutes[:seconds]].
-	slurmClock   = regexp.MustCompile(`^([0-9]{1,9}):([0-5]?[0-9]):([0-5]?[0-9])$`)
-	slurmDays    = regexp.MustCompile(`^([0-9]{1,3})-([01]?[0-9]|2[0-3])(?::([0-5]?[0-9]))?(?::([0-5]?[0-9]))?$`)
-	twoPartClock = regexp.MustCompile(`^[0-9]{1,9}:[0-9]{1,2}$`)
+	slurmClock   = lazyregexp.New(`^([0-9]{1,9}):([0-5]?[0-9]):([0-5]?[0-9])$`)
+	slurmDays    = lazyregexp.New(`^([0-9]{1,3})-([01]?[0-9]|2[0-3])(?::([0-5]?[0-9]))?(?::([0-5]?[0-9]))?$`)
+	twoPartClock = lazyregexp.New(`^[0-9]{1,9}:[0-9]{1,2}$`)
 )
 
 // ParseDuration parses numbers with units, such as "2h30m", "1.5 h" or "1 d 30 min", and Slurm's "01:00:00" and

@@ -3,10 +3,11 @@ package definition
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // Programs of level 1 round a float to 32 bits, and write numbers from a million with an exponent. This file
@@ -91,19 +92,19 @@ func (d *Definition) ValuesLevel(values Values) int {
 }
 
 var (
-	exponentPattern      = regexp.MustCompile(`[0-9.][eE][+-]?[0-9]`)
-	exponentWithoutPoint = regexp.MustCompile(`(^| )-?[0-9]e`)
+	exponentPattern      = lazyregexp.New(`[0-9.][eE][+-]?[0-9]`)
+	exponentWithoutPoint = lazyregexp.New(`(^| )-?[0-9]e`)
 
-	firstDuration = regexp.MustCompile(`^(0|([0-9]+(d|h|ms|m|us|ns|s))+)$`)
-	firstSize     = regexp.MustCompile(`^(0|[0-9]+(\.[0-9]{1,9})? ?(?i:([kmgt]i?)?b))$`)
-	firstNumbers  = regexp.MustCompile(`^\s*([+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?(\s+|$))*$`)
-	firstWholes   = regexp.MustCompile(`^\s*([+-]?[0-9]+(\s+|$))*$`)
-	firstBooleans = regexp.MustCompile(`^\s*((?i:true|t|1|false|f|0)(\s+|$))*$`)
+	firstDuration = lazyregexp.New(`^(0|([0-9]+(d|h|ms|m|us|ns|s))+)$`)
+	firstSize     = lazyregexp.New(`^(0|[0-9]+(\.[0-9]{1,9})? ?(?i:([kmgt]i?)?b))$`)
+	firstNumbers  = lazyregexp.New(`^\s*([+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?(\s+|$))*$`)
+	firstWholes   = lazyregexp.New(`^\s*([+-]?[0-9]+(\s+|$))*$`)
+	firstBooleans = lazyregexp.New(`^\s*((?i:true|t|1|false|f|0)(\s+|$))*$`)
 )
 
 // checkSpellings finds sizes and durations that programs of level 1 cannot read.
 func (l *lint) checkSpellings(d *Definition) {
-	check := func(first *regexp.Regexp, key string, parts ...string) {
+	check := func(first *lazyregexp.Regexp, key string, parts ...string) {
 		for _, part := range parts {
 			if text, ok := l.where.Text(key + part); ok && !first.MatchString(text) {
 				d.NewSpellings = true
@@ -125,7 +126,7 @@ func (l *lint) checkSpellings(d *Definition) {
 
 // noteSpelling records whether programs of level 1 can read a default or an option.
 func (l *lint) noteSpelling(p *Parameter, written, checked string) {
-	first := map[Type]*regexp.Regexp{
+	first := map[Type]*lazyregexp.Regexp{
 		Boolean: firstBooleans, Int: firstWholes, Long: firstWholes, Float: firstNumbers, Double: firstNumbers,
 	}[p.Type]
 	if first == nil && written != checked || first != nil && !first.MatchString(written) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"mime"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/setting"
 )
 
@@ -33,15 +33,15 @@ var reservedFields = append([]string{
 var reservedOutputs = []string{"result", "stdout", "stderr", "rocrate"}
 
 var (
-	aliasPattern   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$`)
-	citePattern    = regexp.MustCompile(`^(bibcode|doi|ascl):[^\s\x00-\x1f]{1,200}$`)
-	spdxPattern    = regexp.MustCompile(`^[A-Za-z0-9.+() -]{1,200}$`)
-	orcidPattern   = regexp.MustCompile(`^(https://orcid\.org/)?[0-9]{4}-[0-9]{4}-[0-9]{4}-[0-9]{3}[0-9X]$`)
-	ucdPattern     = regexp.MustCompile(`^[A-Za-z0-9.;_-]{1,200}$`)
-	xtypePattern   = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9:._-]{0,63}$`)
-	softwareName   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$`)
-	softwareWanted = regexp.MustCompile(`^((>=|<=|==|=|>|<)?[0-9][A-Za-z0-9._+-]{0,40}(, *|$))*$`)
-	envPattern     = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
+	aliasPattern   = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$`)
+	citePattern    = lazyregexp.New(`^(bibcode|doi|ascl):[^\s\x00-\x1f]{1,200}$`)
+	spdxPattern    = lazyregexp.New(`^[A-Za-z0-9.+() -]{1,200}$`)
+	orcidPattern   = lazyregexp.New(`^(https://orcid\.org/)?[0-9]{4}-[0-9]{4}-[0-9]{4}-[0-9]{3}[0-9X]$`)
+	ucdPattern     = lazyregexp.New(`^[A-Za-z0-9.;_-]{1,200}$`)
+	xtypePattern   = lazyregexp.New(`^[A-Za-z][A-Za-z0-9:._-]{0,63}$`)
+	softwareName   = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$`)
+	softwareWanted = lazyregexp.New(`^((>=|<=|==|=|>|<)?[0-9][A-Za-z0-9._+-]{0,40}(, *|$))*$`)
+	envPattern     = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
 )
 
 // checkDefinition validates everything except the content of the files that the definition lists; see newBundle.

@@ -10,11 +10,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/oklog/ulid/v2"
+
+	"consort/shared/lazyregexp"
 )
 
 // JobLen is the length of a job id, in bytes.
@@ -24,9 +25,9 @@ const JobLen = 27
 const MaxName = 48
 
 var (
-	namePattern    = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
-	versionPattern = regexp.MustCompile(`^(0|[1-9][0-9]{0,8})(\.(0|[1-9][0-9]{0,8})){0,2}$`)
-	fieldPattern   = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
+	namePattern    = lazyregexp.New(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
+	versionPattern = lazyregexp.New(`^(0|[1-9][0-9]{0,8})(\.(0|[1-9][0-9]{0,8})){0,2}$`)
+	fieldPattern   = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
 )
 
 // NewJob returns a new job id: "j" and a ULID in lower case. To sort jobs, use their creation time, not their ids.
@@ -56,7 +57,7 @@ func ValidSweep(s string) bool { return strings.HasPrefix(s, "s") && ValidJob("j
 // SweepNameRule completes a sentence about the name of a sweep.
 const SweepNameRule = `must have 1 to 64 letters, digits or "._+-", and begin with a letter or digit`
 
-var sweepNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$`)
+var sweepNamePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$`)
 
 // ValidSweepName reports whether s can be the name of a sweep. An id cannot, because it can stand in place of a name.
 func ValidSweepName(s string) bool { return sweepNamePattern.MatchString(s) && !ValidSweep(s) }

@@ -4,7 +4,6 @@ package markdown
 
 import (
 	"html"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -15,6 +14,8 @@ import (
 	"github.com/yuin/goldmark/parser"
 	"github.com/yuin/goldmark/text"
 	"github.com/yuin/goldmark/util"
+
+	"consort/shared/lazyregexp"
 )
 
 // The content security policy of pages forbids the style attributes with which goldmark would align cells.
@@ -34,7 +35,7 @@ func without(parsers []util.PrioritizedValue, unwanted any) []util.PrioritizedVa
 }
 
 // tooNested finds many marks of quotes and lists at the start of a line.
-var tooNested = regexp.MustCompile(`(?m)^(?:[ \t]*(?:>|[-+*][ \t]|\d+[.)][ \t])){20}`)
+var tooNested = lazyregexp.New(`(?m)^(?:[ \t]*(?:>|[-+*][ \t]|\d+[.)][ \t])){20}`)
 
 // IsCostly reports whether converting a text can need time or memory by the square of its size: deep nesting, a table
 // whose short rows are filled up, many uses of one long link, or a paragraph full of marks. Show such a
@@ -134,7 +135,7 @@ func linkBytes(node ast.Node) (size int) {
 	return size
 }
 
-var webAddress = regexp.MustCompile(`(?i)^(https?://|ftp://|mailto:)`)
+var webAddress = lazyregexp.New(`(?i)^(https?://|ftp://|mailto:)`)
 
 // adapt puts headings below that of the page, and leaves only links to the web. A picture becomes a link, because pages
 // load nothing from other servers.
@@ -183,8 +184,8 @@ func replaceByLink(old ast.Node, target []byte) ast.Node {
 }
 
 var (
-	heading = regexp.MustCompile(`(?s)<h2>.*?</h2>`)
-	tag     = regexp.MustCompile(`<[^>]*>`)
+	heading = lazyregexp.New(`(?s)<h2>.*?</h2>`)
+	tag     = lazyregexp.New(`<[^>]*>`)
 )
 
 // Plain returns a description as one line of text, without its headings, for places that cannot show more.

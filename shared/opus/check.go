@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // This file finds what an author must look at in a script. It does not parse bash: a doubtful case may be missed.
@@ -53,10 +54,10 @@ const variableName = `[A-Za-z_][A-Za-z0-9_]*`
 
 var (
 	word          = regexp.MustCompile(`\b` + variableName)
-	callsJobEvent = regexp.MustCompile(`(?m)(^|[;&|(])\s*(job_event|copy_results)(\s+[^\s(=]|\s*$|\s*;)`)
-	usesHome      = regexp.MustCompile(`(^|[\s=:])~/|\$\{?HOME\}?"?/`)
-	readsJobData  = regexp.MustCompile(`\$\{?jd\}?"?/(parameters\.sh|\S*_vot\.xml|std(out|err)\.log)`)
-	evaluates     = regexp.MustCompile(`\b(eval|let|(ba)?sh +-c) .*|\(\(.*?\)\)|\[\[.* -(eq|ne|lt|le|gt|ge) .*`)
+	callsJobEvent = lazyregexp.New(`(?m)(^|[;&|(])\s*(job_event|copy_results)(\s+[^\s(=]|\s*$|\s*;)`)
+	usesHome      = lazyregexp.New(`(^|[\s=:])~/|\$\{?HOME\}?"?/`)
+	readsJobData  = lazyregexp.New(`\$\{?jd\}?"?/(parameters\.sh|\S*_vot\.xml|std(out|err)\.log)`)
+	evaluates     = lazyregexp.New(`\b(eval|let|(ba)?sh +-c) .*|\(\(.*?\)\)|\[\[.* -(eq|ne|lt|le|gt|ge) .*`)
 
 	reads      = regexp.MustCompile(`\$(?:\{[#!]?)?(` + variableName + `)`)
 	arithmetic = regexp.MustCompile(`\$\(\([^;\n]*?\)\)`)
@@ -67,7 +68,7 @@ var (
 		`|\b(?:read|readarray|mapfile|getopts|local|declare|typeset) [^;&|<$\n]*`)
 
 	// given matches the variables that bash, the agent or a batch system sets.
-	given = regexp.MustCompile(`^(_|(OLD)?PWD|USER|LOGNAME|SHELL|LANG|TZ|HOST(NAME|TYPE)|OSTYPE|MACHTYPE|LINENO|REPLY|` +
+	given = lazyregexp.New(`^(_|(OLD)?PWD|USER|LOGNAME|SHELL|LANG|TZ|HOST(NAME|TYPE)|OSTYPE|MACHTYPE|LINENO|REPLY|` +
 		`OPTARG|PIPESTATUS|FUNCNAME|SHLVL|MAPFILE|EPOCH\w+|SOURCE_DATE_EPOCH|XDG_CACHE_HOME|\w+_THREADS|CUDA_VISIBLE_DEVICES|` +
 		`SLURMD?_\w+)$`)
 )
@@ -92,7 +93,7 @@ func unsetVariables(code string, declared []string) []string {
 	return slices.Sorted(maps.Keys(unset))
 }
 
-var hereDocument = regexp.MustCompile(`^<<-? *(['"\\]?)(\w+)['"]?`)
+var hereDocument = lazyregexp.New(`^<<-? *(['"\\]?)(\w+)['"]?`)
 
 // expandedText returns a script without the parts in which bash expands nothing: comments, single quotes, escaped
 // characters and quoted here-documents. Of other here-documents, it keeps only the variables.

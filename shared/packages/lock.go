@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 )
 
 const (
@@ -110,11 +110,11 @@ func ParseLock(text []byte) (*Lock, error) {
 }
 
 var (
-	word      = regexp.MustCompile(`^(\w[\w.+!=/-]{0,199})?$`)
-	condaFile = regexp.MustCompile(`^[^/]+(\.conda|\.tar\.bz2)$`)
-	fileNames = map[string]*regexp.Regexp{
+	word      = lazyregexp.New(`^(\w[\w.+!=/-]{0,199})?$`)
+	condaFile = lazyregexp.New(`^[^/]+(\.conda|\.tar\.bz2)$`)
+	fileNames = map[string]*lazyregexp.Regexp{
 		Conda: condaFile, Installer: condaFile,
-		Wheel: regexp.MustCompile(`^[^/]+\.whl$`), Image: regexp.MustCompile(`^[^/]+\.sif$`),
+		Wheel: lazyregexp.New(`^[^/]+\.whl$`), Image: lazyregexp.New(`^[^/]+\.sif$`),
 	}
 )
 

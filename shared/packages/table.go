@@ -8,9 +8,10 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // The platforms, by their names in conda.
@@ -52,10 +53,10 @@ func Fingerprint(data any) string {
 }
 
 var (
-	glibcVersion = regexp.MustCompile(`^2\.[1-9]\d$`)
-	cudaVersion  = regexp.MustCompile(`^\d+(\.\d+)?$`)
-	loginInURL   = regexp.MustCompile(`https?://(?:[^/@\s:]*:)?([^/@\s]+)@|https?://\S*(?:/t/|[?&]\w*(?:token|key)=)([^/&\s]+)`)
-	variable     = regexp.MustCompile(`^\$\{?\w+\}?$`)
+	glibcVersion = lazyregexp.New(`^2\.[1-9]\d$`)
+	cudaVersion  = lazyregexp.New(`^\d+(\.\d+)?$`)
+	loginInURL   = lazyregexp.New(`https?://(?:[^/@\s:]*:)?([^/@\s]+)@|https?://\S*(?:/t/|[?&]\w*(?:token|key)=)([^/&\s]+)`)
+	variable     = lazyregexp.New(`^\$\{?\w+\}?$`)
 )
 
 // ValidGlibc reports whether a text is a version of the C library. Such versions can be compared as texts.
@@ -98,8 +99,8 @@ func HasLogin(text string) bool {
 }
 
 var (
-	separators = regexp.MustCompile(`[-_.]+`)
-	firstName  = regexp.MustCompile(`^(?:\S*::)?(\w[\w.-]*)`)
+	separators = lazyregexp.New(`[-_.]+`)
+	firstName  = lazyregexp.New(`^(?:\S*::)?(\w[\w.-]*)`)
 )
 
 // NameIn returns the name of the package in a requirement such as "conda-forge::numpy>=2", or "".

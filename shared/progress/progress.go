@@ -4,11 +4,11 @@ package progress
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/terminal"
 	"consort/shared/usertext"
 )
@@ -99,13 +99,13 @@ const (
 )
 
 var (
-	percentForm  = regexp.MustCompile(wordStart + `(` + number + `)[\s\p{Zs}]*%`)
-	ratioForm    = regexp.MustCompile(wordStart + count + `(?:\s*/\s*|\s+of\s+)` + count + wordEnd)
-	fractionForm = regexp.MustCompile(`^(` + number + `)(?:$|[\s\p{Zs}:,;])`)
-	countedForm  = regexp.MustCompile(`^1\s+\pL`) // "1 file read"
-	doneForm     = regexp.MustCompile(`(?i)^1\s+(?:all |done|finished|complete|end\b|ready|ok\b)`)
-	dateForm     = regexp.MustCompile(`^[\[(]?(?:0?[1-9]|[12]\d|3[01])/(?:0?[1-9]|[12]\d|3[01]),? +\d\d?:\d\d`)
-	groupedForm  = regexp.MustCompile(`^` + grouped + `$`)
+	percentForm  = lazyregexp.New(wordStart + `(` + number + `)[\s\p{Zs}]*%`)
+	ratioForm    = lazyregexp.New(wordStart + count + `(?:\s*/\s*|\s+of\s+)` + count + wordEnd)
+	fractionForm = lazyregexp.New(`^(` + number + `)(?:$|[\s\p{Zs}:,;])`)
+	countedForm  = lazyregexp.New(`^1\s+\pL`) // "1 file read"
+	doneForm     = lazyregexp.New(`(?i)^1\s+(?:all |done|finished|complete|end\b|ready|ok\b)`)
+	dateForm     = lazyregexp.New(`^[\[(]?(?:0?[1-9]|[12]\d|3[01])/(?:0?[1-9]|[12]\d|3[01]),? +\d\d?:\d\d`)
+	groupedForm  = lazyregexp.New(`^` + grouped + `$`)
 
 	numberSpelling = strings.NewReplacer(",", ".", "d", "e", "D", "e") // Fortran writes 0.4D+00
 )
@@ -117,7 +117,7 @@ func parseLine(line string) Report {
 		return Report{parseLine(line[len(date):]).Fraction, line}
 	}
 	within, withinAt := Report{Text: line}, len(line)
-	for _, form := range []*regexp.Regexp{percentForm, ratioForm, fractionForm} {
+	for _, form := range []*lazyregexp.Regexp{percentForm, ratioForm, fractionForm} {
 		found := form.FindStringSubmatch(line)
 		if found == nil || form == fractionForm && countedForm.MatchString(line) && !doneForm.MatchString(line) {
 			continue

@@ -3,9 +3,10 @@ package siteapi
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // A job records an input in an object store as s3://BUCKET/KEY. Its lease has the object's https URL instead, so the
@@ -27,9 +28,9 @@ func ParseInputURL(text string) (*url.URL, error) {
 }
 
 var (
-	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,254}$`)
+	bucketName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{1,254}$`)
 	// hostLabel matches the buckets that Amazon's certificate covers as a part of the host name.
-	hostLabel = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$`)
+	hostLabel = lazyregexp.New(`^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$`)
 )
 
 func parseS3(text string) (*url.URL, error) {

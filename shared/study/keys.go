@@ -7,18 +7,19 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/prov"
 )
 
 // A text does not tell where a URL begins or ends: a URL can have blanks and quotes, and a command can put one together
 // from parts. So these patterns look only at what is next to a key. A shell writes a quote within quotes as '\”.
 var (
-	queryNames = regexp.MustCompile(`(?:[?&;#]|\\u0026|%3[Ff]|%26)([\w.%\[\]-]+?)(?:\\*=|%3[Dd])`)
+	queryNames = lazyregexp.New(`(?:[?&;#]|\\u0026|%3[Ff]|%26)([\w.%\[\]-]+?)(?:\\*=|%3[Dd])`)
 	// JDBC puts braces around a value with a semicolon.
-	queryValue = regexp.MustCompile(`^(?:Bearer )?(?:\{(?:[^}\n]|\}\})*[}…]|'\\''|['"]+[\w{]|\\*[^\s"'<>\\&;#])+`)
+	queryValue = lazyregexp.New(`^(?:Bearer )?(?:\{(?:[^}\n]|\}\})*[}…]|'\\''|['"]+[\w{]|\\*[^\s"'<>\\&;#])+`)
 	// The "?" of "a?b:c" begins no query.
-	urlSigns     = regexp.MustCompile(`://|\?[^\s:=;#]*[=;#]`)
-	plainQueries = regexp.MustCompile(`://[^\s"'<>?]*\?[^\s"'<>]*`)
+	urlSigns     = lazyregexp.New(`://|\?[^\s:=;#]*[=;#]`)
+	plainQueries = lazyregexp.New(`://[^\s"'<>?]*\?[^\s"'<>]*`)
 
 	// The groups are the scheme, the login, and the sign of a container image.
 	logins = []*regexp.Regexp{
@@ -28,21 +29,21 @@ var (
 		regexp.MustCompile(`(\w*):\\+/\\+/([^\s"<>/?]*)@(sha256:)?`), // in JSON
 		regexp.MustCompile(`(?i)(\w*)%3A(?:%2F%2F|//)((?:[^\s"<>/?&%]|%[^23\s]|%[23][0-9A-E])*)%40(sha256%3A)?`),
 	}
-	oracleLogins = regexp.MustCompile(`jdbc:oracle:\w+:([^\s/@:]+/(?:"[^\s"]*"|[^\s@])+@)`)
-	loginParts   = regexp.MustCompile(`(?:[:/]|%3[Aa])(.*)(?:@|%40)$`)
+	oracleLogins = lazyregexp.New(`jdbc:oracle:\w+:([^\s/@:]+/(?:"[^\s"]*"|[^\s@])+@)`)
+	loginParts   = lazyregexp.New(`(?:[:/]|%3[Aa])(.*)(?:@|%40)$`)
 	// Without a scheme, only the host and the slash distinguish a login from a version, as in "debian:12@sha256:ab".
-	bareLogins = regexp.MustCompile(`(?:^|[\s'"=])([\w.-]+:[^\s'"/@]+@)(?:[A-Za-z{][\w.{}-]*|\d+(?:\.\d+){3})(?::\d+)?/`)
-	packages   = regexp.MustCompile(`^\W?(?:npm|jsr):|@(?:latest|next|stable|main|v\d+(?:\.\d+)*)/`)
+	bareLogins = lazyregexp.New(`(?:^|[\s'"=])([\w.-]+:[^\s'"/@]+@)(?:[A-Za-z{][\w.{}-]*|\d+(?:\.\d+){3})(?::\d+)?/`)
+	packages   = lazyregexp.New(`^\W?(?:npm|jsr):|@(?:latest|next|stable|main|v\d+(?:\.\d+)*)/`)
 	// With these schemes, a user name without a password can be a token.
-	tokenSchemes = regexp.MustCompile(`(?i)http|ftp|dav|s3`)
+	tokenSchemes = lazyregexp.New(`(?i)http|ftp|dav|s3`)
 
 	// A row is named after its values, with "_" for the characters that the name of a file cannot have. Of an
 	// "@" or a "?", only a "~" with a hash remains, so any such name may have a key. The schemes are listed because
 	// "mag < 20" gives "___" too. A new row with a key that these patterns miss is named with KeyTag.
-	namesAfterURLs = regexp.MustCompile(`(?i)(?:https?|s?ftps?|s3|davs?|postgres(?:ql)?|mysql|mariadb|mssql|sqlserver|` +
+	namesAfterURLs = lazyregexp.New(`(?i)(?:https?|s?ftps?|s3|davs?|postgres(?:ql)?|mysql|mariadb|mssql|sqlserver|` +
 		`oracle|mongodb|rediss?|amqps?|smb|rsync|irods)(?:\+[a-z0-9]+)?___[^\s"'<>\\/]*~[^\s"'<>\\/]*|` + KeyTag + `~[0-9a-f]{8}`)
-	namesWithHash = regexp.MustCompile(`_[^\s"'<>\\/]*~[0-9a-f]{8}`)
-	namesInRows   = regexp.MustCompile(`_([^=]+)=+`)
+	namesWithHash = lazyregexp.New(`_[^\s"'<>\\/]*~[0-9a-f]{8}`)
+	namesInRows   = lazyregexp.New(`_([^=]+)=+`)
 )
 
 // KeyTag, with a hash, stands for a value of KeyColumns in the name of a row.
@@ -180,7 +181,7 @@ func findQueryKeys(text string) (found []span) {
 func HasKeys(text string) bool { return WithoutKeys(text) != text }
 
 // cutURLs matches the end of a text that was shortened before the "@" of a URL, or before the "~" of a row's name.
-var cutURLs = regexp.MustCompile(`(\w+(:\\*/\\*/|___|(?i:%3A(%2F%2F|//)))[^\s/]*(:[^/]*)?|jdbc:oracle:[^\s@]*)…$`)
+var cutURLs = lazyregexp.New(`(\w+(:\\*/\\*/|___|(?i:%3A(%2F%2F|//)))[^\s/]*(:[^/]*)?|jdbc:oracle:[^\s@]*)…$`)
 
 // TitleWithoutKeys is WithoutKeys for a title or a label, which may have been shortened in the middle of a password.
 func TitleWithoutKeys(text string) string {

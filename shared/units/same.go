@@ -2,10 +2,11 @@ package units
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // unitSpellings are the ways in which people write one unit. The first is that of VOUnits.
@@ -45,25 +46,25 @@ var definedAs = map[string]string{
 
 var (
 	// logarithm matches the forms of CDS, of VOUnits and FITS, and of astropy.
-	logarithm = regexp.MustCompile(`^(?:\[(.*)\]|(?:log|dex)\((.*)\))$`)
+	logarithm = lazyregexp.New(`^(?:\[(.*)\]|(?:log|dex)\((.*)\))$`)
 
 	plainSigns = strings.NewReplacer("−", "-", "⁻", "-", "¹", "1", "²", "2", "³", "3", "⁴", "4", "·", ".", "{", "(",
 		"}", ")", "µ", "u", "μ", "u", "%", "percent", "☉", "sun", "⊙", "sun")
 
 	// rewritten turns what only some standards have into what parseUnit reads.
 	rewritten = []struct {
-		from *regexp.Regexp
+		from *lazyregexp.Regexp
 		to   string
 	}{
-		{regexp.MustCompile(`^[A-Z][\pL ]+\[(.+)\]$`), "$1"},        // Gaia DR2: Angle[deg]
-		{regexp.MustCompile(`^(?:1(?:\.0*)?x)?10([-+]\d)`), "1e$1"}, // CDS: 10-3
-		{regexp.MustCompile(`'(\pL+)'`), "$1"},                      // VOUnits: 'electron'
-		{regexp.MustCompile(`^e-([ ./]|$)`), "electron$1"},
-		{regexp.MustCompile(`(\pL)(?:\*\*|\^)?\(([-+]?\d)/2\)`), "${1}_root$2"},
-		{regexp.MustCompile(`(\pL)(?:\*\*|\^)(?:\(([-+]?)0\.5\)|([-+]?)0\.5)`), "${1}_root$2${3}1"},
-		{regexp.MustCompile(`sqrt\((\pL+)\)`), "${1}_root"},
+		{lazyregexp.New(`^[A-Z][\pL ]+\[(.+)\]$`), "$1"},        // Gaia DR2: Angle[deg]
+		{lazyregexp.New(`^(?:1(?:\.0*)?x)?10([-+]\d)`), "1e$1"}, // CDS: 10-3
+		{lazyregexp.New(`'(\pL+)'`), "$1"},                      // VOUnits: 'electron'
+		{lazyregexp.New(`^e-([ ./]|$)`), "electron$1"},
+		{lazyregexp.New(`(\pL)(?:\*\*|\^)?\(([-+]?\d)/2\)`), "${1}_root$2"},
+		{lazyregexp.New(`(\pL)(?:\*\*|\^)(?:\(([-+]?)0\.5\)|([-+]?)0\.5)`), "${1}_root$2${3}1"},
+		{lazyregexp.New(`sqrt\((\pL+)\)`), "${1}_root"},
 	}
-	decimalFactor = regexp.MustCompile(`^(0\.0*1|10+)([ .]?[\pL/].*)$`)
+	decimalFactor = lazyregexp.New(`^(0\.0*1|10+)([ .]?[\pL/].*)$`)
 )
 
 // Same reports whether two texts name the same unit, in the spellings of VOUnits, FITS, CDS and astropy. Units that

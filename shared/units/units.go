@@ -4,10 +4,11 @@ package units
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // Authors write units freely, but astropy warns about each one that is not in the standard of its file's format. These
@@ -37,11 +38,11 @@ var replacements = map[string]replacement{
 }
 
 var (
-	factorPattern = regexp.MustCompile(`^(?:10(?:\*\*|\^)\(?([-+]?\d{1,2})\)?|1(?:\.0*)?[eE]([-+]?\d{1,2}))[ .*]*`)
-	termPattern   = regexp.MustCompile(`^ *([./*]?) *(\(?)([\pL_°'"]+)(?:(?:\*\*|\^)?(?:([-+]?\d)|\(([-+]?\d)\)))?(\)?)`)
+	factorPattern = lazyregexp.New(`^(?:10(?:\*\*|\^)\(?([-+]?\d{1,2})\)?|1(?:\.0*)?[eE]([-+]?\d{1,2}))[ .*]*`)
+	termPattern   = lazyregexp.New(`^ *([./*]?) *(\(?)([\pL_°'"]+)(?:(?:\*\*|\^)?(?:([-+]?\d)|\(([-+]?\d)\)))?(\)?)`)
 
 	// standardForm is how both standards write a unit.
-	standardForm = regexp.MustCompile(`^\pL+(\*\*-?\d)?(\.\pL+(\*\*-?\d)?)*(/\pL+(\*\*\d)?)?$`)
+	standardForm = lazyregexp.New(`^\pL+(\*\*-?\d)?(\.\pL+(\*\*-?\d)?)*(/\pL+(\*\*\d)?)?$`)
 )
 
 // unit is a power of ten times symbols with their exponents.

@@ -10,10 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -32,20 +32,20 @@ var (
 	errNumber = errors.New("must be a number, such as 1.5 or 2e-3")
 	errComma  = errors.New("must have a point instead of the comma, such as 2.5, and no commas between thousands")
 
-	numberPattern = regexp.MustCompile(`^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:[eEdD]([+-]?[0-9]+))?$`)
+	numberPattern = lazyregexp.New(`^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:[eEdD]([+-]?[0-9]+))?$`)
 	// commaPattern matches a decimal comma, and commas between thousands.
-	commaPattern = regexp.MustCompile(`^[+-]?([0-9]*,[0-9]+|[0-9]{1,3}(,[0-9]{3})+(\.[0-9]*)?|` +
+	commaPattern = lazyregexp.New(`^[+-]?([0-9]*,[0-9]+|[0-9]{1,3}(,[0-9]{3})+(\.[0-9]*)?|` +
 		`[0-9]{1,3}(\.[0-9]{3})+,[0-9]+)([eEdD][+-]?[0-9]+)?$`)
-	groupsPattern = regexp.MustCompile(`^[+-]?[0-9]{1,3}([ _'][0-9]{3})+(\.[0-9]*)?$`)
+	groupsPattern = lazyregexp.New(`^[+-]?[0-9]{1,3}([ _'][0-9]{3})+(\.[0-9]*)?$`)
 	// powerPattern matches the powers of ten of papers: 1.5×10^-3, 1.5 x 10^{-3}, 10**3.
-	powerPattern = regexp.MustCompile(`(^[+-]?|([0-9.]) ?[×x*·] ?)10(?:\^|\*\*)[{(]?([+-]?[0-9]+)[})]?`)
+	powerPattern = lazyregexp.New(`(^[+-]?|([0-9.]) ?[×x*·] ?)10(?:\^|\*\*)[{(]?([+-]?[0-9]+)[})]?`)
 
 	// flatPower is a power whose exponent was lowered by copying it from a PDF file. Only its sign shows where it begins.
-	flatPower = regexp.MustCompile(`(× ?)10([+-][0-9])`)
+	flatPower = lazyregexp.New(`(× ?)10([+-][0-9])`)
 	// markOverPoint is the unit of an angle that journals print above the decimal point: 12.°5, 17s.3.
-	markOverPoint = regexp.MustCompile(`([0-9])(?:\.([°'"s])|([°'"s])\.)([0-9]+)`)
+	markOverPoint = lazyregexp.New(`([0-9])(?:\.([°'"s])|([°'"s])\.)([0-9]+)`)
 
-	raisedPattern = regexp.MustCompile(`10[⁺⁻]?[⁰¹²³⁴⁵⁶⁷⁸⁹]+`)
+	raisedPattern = lazyregexp.New(`10[⁺⁻]?[⁰¹²³⁴⁵⁶⁷⁸⁹]+`)
 	lowered       = strings.NewReplacer(
 		"⁺", "+", "⁻", "-", "⁰", "0", "¹", "1", "²", "2", "³", "3", "⁴", "4", "⁵", "5", "⁶", "6", "⁷", "7", "⁸", "8",
 		"⁹", "9",

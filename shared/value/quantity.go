@@ -3,16 +3,16 @@ package value
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/units"
 	"consort/shared/usertext"
 )
 
 // quantityPattern matches a number that is followed by a unit.
-var quantityPattern = regexp.MustCompile(`^([+-]?[0-9.,]*[0-9.](?:[eEdD][+-]?[0-9]+)?) ?([\pL°'"%].*)$`)
+var quantityPattern = lazyregexp.New(`^([+-]?[0-9.,]*[0-9.](?:[eEdD][+-]?[0-9]+)?) ?([\pL°'"%].*)$`)
 
 // WithoutUnit returns a number without the unit that follows it. No unit is converted: another one is an error.
 func WithoutUnit(text, unit string) (string, error) {
@@ -40,7 +40,7 @@ func wrongUnit(given, unit string) error {
 	return fmt.Errorf("must be a number in %s, not in %.40q; units are not converted", unit, given)
 }
 
-var rangePattern = regexp.MustCompile(`^([0-9.]*[0-9])-([0-9.]*[0-9](?: .*)?)$`)
+var rangePattern = lazyregexp.New(`^([0-9.]*[0-9])-([0-9.]*[0-9](?: .*)?)$`)
 
 // WithoutDash returns an interval that is written as in a paper, 0.3–30, with a blank between its limits.
 func WithoutDash(text string) string {
@@ -72,4 +72,4 @@ func SplitList(text, unit string) ([]string, error) {
 	return all, nil
 }
 
-var emptyElement = regexp.MustCompile(`(^|[,;])\s*[,;]`)
+var emptyElement = lazyregexp.New(`(^|[,;])\s*[,;]`)

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"consort/shared/lazyregexp"
 )
 
 // Job has what differs between two jobs that fail for the same cause.
@@ -20,17 +22,17 @@ const randomName = `tmp\.[A-Za-z0-9]{10}|(?:tmp|pymp-)[a-z0-9_]{8}`
 
 // accidents are the parts of a message that differ from run to run, with their replacements.
 var accidents = []struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	general string
 }{
-	{regexp.MustCompile(`(?:/[\w.+-]+)*/(?:\.consort-[0-9a-f]+|consort-[\w-]+-\d+)/tmp\b`), "$$TMPDIR"}, // the wrapper's
-	{regexp.MustCompile(`(^|[\s'"(=])/consort/work/`), "$1"},                                            // a container
-	{regexp.MustCompile(`(^|[\s'"(=])/tmp/(` + randomName + `)`), "$1$$TMPDIR/$2"},
-	{regexp.MustCompile(`((?:\$TMPDIR|/tmp)/[\w./-]*?)(?:` + randomName + `)`), "${1}tmpXXXX"},
-	{regexp.MustCompile(`(?i)\b(pid[ =:]+)\d+`), "${1}N"},
-	{regexp.MustCompile(`(^|: )([\w.-]+)\[\d+\]: `), "$1$2: "},
-	{regexp.MustCompile(`(: line \d+:) +\d{2,} `), "$1 "}, // bash, about a process
-	{regexp.MustCompile(`\b(at|address) 0x[0-9a-f]{8,16}\b`), "$1 0x…"},
+	{lazyregexp.New(`(?:/[\w.+-]+)*/(?:\.consort-[0-9a-f]+|consort-[\w-]+-\d+)/tmp\b`), "$$TMPDIR"}, // the wrapper's
+	{lazyregexp.New(`(^|[\s'"(=])/consort/work/`), "$1"},                                            // a container
+	{lazyregexp.New(`(^|[\s'"(=])/tmp/(` + randomName + `)`), "$1$$TMPDIR/$2"},
+	{lazyregexp.New(`((?:\$TMPDIR|/tmp)/[\w./-]*?)(?:` + randomName + `)`), "${1}tmpXXXX"},
+	{lazyregexp.New(`(?i)\b(pid[ =:]+)\d+`), "${1}N"},
+	{lazyregexp.New(`(^|: )([\w.-]+)\[\d+\]: `), "$1$2: "},
+	{lazyregexp.New(`(: line \d+:) +\d{2,} `), "$1 "}, // bash, about a process
+	{lazyregexp.New(`\b(at|address) 0x[0-9a-f]{8,16}\b`), "$1 0x…"},
 }
 
 // General removes from a message what belongs to only one job: its id, folders and nodes, temporary names, process
@@ -54,13 +56,13 @@ func (j Job) General(message string) string {
 const stamp = `(\d{4}[-/]\d\d[-/]\d\d)[ T/](\d\d:\d\d:\d\d)(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d| UTC)?`
 
 var (
-	stampAsWord = regexp.MustCompile(`(^| )\[?` + stamp + `\]?(?::| -)?(?: +|$)`)
-	stampInWord = regexp.MustCompile(`()` + stamp)
+	stampAsWord = lazyregexp.New(`(^| )\[?` + stamp + `\]?(?::| -)?(?: +|$)`)
+	stampInWord = lazyregexp.New(`()` + stamp)
 )
 
 // withoutStamps removes the time stamps of loggers. Other times, such as those of observations, stay.
 func (j Job) withoutStamps(message string) string {
-	replace := func(pattern *regexp.Regexp, by string) {
+	replace := func(pattern *lazyregexp.Regexp, by string) {
 		message = pattern.ReplaceAllStringFunc(message, func(found string) string {
 			m := pattern.FindStringSubmatch(found)
 			at, err := time.Parse(time.DateTime, strings.ReplaceAll(m[2], "/", "-")+" "+m[3])
@@ -86,8 +88,8 @@ func (j Job) ranAt(shown time.Time) bool {
 }
 
 var (
-	nodeName  = regexp.MustCompile(`(?:[\w-]|\[[\d,-]+\])+(?:\.[\w.-]+)?`)
-	nodeRange = regexp.MustCompile(`\[[\d,-]+\]`)
+	nodeName  = lazyregexp.New(`(?:[\w-]|\[[\d,-]+\])+(?:\.[\w.-]+)?`)
+	nodeRange = lazyregexp.New(`\[[\d,-]+\]`)
 )
 
 // withoutNodes replaces the names of nodes. A name without a digit or hyphen may be an ordinary word, so it counts only

@@ -2,10 +2,11 @@ package cause
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
+
+	"consort/shared/lazyregexp"
 )
 
 // parts is standard error, divided by who wrote it.
@@ -19,7 +20,7 @@ type parts struct {
 }
 
 // ofOthers matches lines that programs around the code write.
-var ofOthers = regexp.MustCompile(`^(?:` + strings.Join([]string{
+var ofOthers = lazyregexp.New(`^(?:` + strings.Join([]string{
 	`srun: `, `slurmstepd[\w.-]*: `, `\[\d{4}-[\d:.T-]+\] error: +(?:\*\*\* |execve|Detected \d+ oom)`, // Slurm
 	`(?:INFO:    |FATAL:   |VERBOSE: )\S`,                                              // Apptainer
 	`time="[^"]+" level=\w+ msg=`,                                                      // Podman
@@ -36,15 +37,15 @@ var ofOthers = regexp.MustCompile(`^(?:` + strings.Join([]string{
 // mpiRule is the line before and after a message of Open MPI, and mpiMessage matches the text between them.
 var (
 	mpiRule    = strings.Repeat("-", 74)
-	mpiMessage = regexp.MustCompile(`MPI|mpirun|mpiexec|prterun|ORTE|Primary job|not enough slots`)
+	mpiMessage = lazyregexp.New(`MPI|mpirun|mpiexec|prterun|ORTE|Primary job|not enough slots`)
 )
 
 // cannotStart matches the messages of others that are the cause of a failure, not only its echo.
-var cannotStart = regexp.MustCompile(
+var cannotStart = lazyregexp.New(
 	`^FATAL: |^ch-run\[\d+\]: error|execve\(\)|[Uu]nable to (?:create|allocate|find|launch)|not enough slots`)
 
 // signalReport matches how dash, bash, srun and mpirun say that a signal has ended a program.
-var signalReport = regexp.MustCompile(
+var signalReport = lazyregexp.New(
 	`^(?:\S+: line \d+: +\d+ |srun: error: \S+ tasks? [\d,-]+: |.* exited on signal \d+ \()?` +
 		`(Segmentation fault|Bus error|Illegal instruction|Floating point exception|Aborted|Killed|Terminated|` +
 		`CPU time limit exceeded|File size limit exceeded)(?:$| \(core dumped\)|\)\.|  )`)
@@ -102,7 +103,7 @@ func mpiBlock(lines []string) (text string, n int) {
 }
 
 // lacksPMI matches what Open MPI 4 prints if srun offers it no way to find the other tasks.
-var lacksPMI = regexp.MustCompile(`OMPI was not built with SLURM's PMI support`)
+var lacksPMI = lazyregexp.New(`OMPI was not built with SLURM's PMI support`)
 
 // LacksPMI reports whether standard error shows that the site's launcher does not suit the code's MPI library.
 func LacksPMI(stderr []byte) bool { return lacksPMI.Match(stderr) }

@@ -1,18 +1,19 @@
 package cause
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 var (
 	// exceptionLine matches the line that ends a traceback. That of an exception group has a bar in front.
-	exceptionLine = regexp.MustCompile(`^(?:  \| )?([\pL_][\pL\pN_.<>]*(?::.*)?)$`)
+	exceptionLine = lazyregexp.New(`^(?:  \| )?([\pL_][\pL\pN_.<>]*(?::.*)?)$`)
 	// topFrame matches the first frame of an exception that nothing has caught.
-	topFrame = regexp.MustCompile(`, in (?:<module>|_run_module_as_main)$`)
+	topFrame = lazyregexp.New(`, in (?:<module>|_run_module_as_main)$`)
 	// errorLine matches a line in which one of the first words says that it is an error.
-	errorLine = regexp.MustCompile(`^(?:\S+ +){0,4}\W*(?:ERROR|FATAL|CRITICAL|(?:[Ee]rror|[Ff]atal):)`)
+	errorLine = lazyregexp.New(`^(?:\S+ +){0,4}\W*(?:ERROR|FATAL|CRITICAL|(?:[Ee]rror|[Ff]atal):)`)
 )
 
 // exception returns the line that names the exception of the last Python traceback. It returns "" if there is none,

@@ -12,6 +12,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Submit submits jobs, one after the other.
@@ -31,7 +32,7 @@ const indexVariable = "CONSORT_ARRAY_INDEX"
 func (*System) IndexVariable() string { return indexVariable }
 
 var (
-	idLine = regexp.MustCompile(`(?m)^([0-9]+)\.0 - [0-9]+\.[0-9]+\s*$`) // the first and the last job
+	idLine = lazyregexp.New(`(?m)^([0-9]+)\.0 - [0-9]+\.[0-9]+\s*$`) // the first and the last job
 
 	// noAnswer are messages after which HTCondor may have the job. If the schedd refuses a commit, a reason follows.
 	noAnswer = regexp.MustCompile(`(?i)connect|timed? ?out|CEDAR|find address|Failed to commit[^;]*$|` +
@@ -94,7 +95,7 @@ const withoutFolder = "JobStatus == 5 && HoldReasonCode =?= 7 && " +
 	"(NumShadowStarts > 1 || time() - EnteredCurrentStatus > 3600)"
 
 // notInOwner are the characters that are replaced in the name of an owner.
-var notInOwner = regexp.MustCompile(`[^\pL\pN@._:/ -]`)
+var notInOwner = lazyregexp.New(`[^\pL\pN@._:/ -]`)
 
 // description returns the submit description. The last of two equal commands counts, so the policy's come
 // before those that it must not replace.
@@ -162,7 +163,7 @@ func option(p batch.Placement, name string) (value string) {
 }
 
 var (
-	optionPattern = regexp.MustCompile(`^(\+?[A-Za-z]\w*) *= *(\S.*)$`)
+	optionPattern = lazyregexp.New(`^(\+?[A-Za-z]\w*) *= *(\S.*)$`)
 
 	// allowed are the submit commands that the policy can set.
 	allowed = []string{
@@ -170,7 +171,7 @@ var (
 		"request_disk", "require_gpus", "requirements",
 	}
 	// reserved are the attributes that the agent sets or depends on.
-	reserved = regexp.MustCompile(`(?i)^\+(Consort.*|Periodic.*|OnExit.*|Request(Cpus|Memory|Gpus)|Requirements|` +
+	reserved = lazyregexp.New(`(?i)^\+(Consort.*|Periodic.*|OnExit.*|Request(Cpus|Memory|Gpus)|Requirements|` +
 		`Job(BatchName|Status|Universe)|NumJobStarts|LeaveJobInQueue|Owner|Cmd|Args|Arguments|Env|Environment|Iwd)$`)
 )
 

@@ -15,6 +15,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Variables are what a code gets from OAR. It must work in the same way in an array and alone.
@@ -98,7 +99,7 @@ func (s *System) History(ctx context.Context, refs []batch.Ref) (map[batch.Ref]b
 }
 
 // idPattern matches ids. A code can write any other text to the file started.
-var idPattern = regexp.MustCompile(`^[0-9]{1,10}$`)
+var idPattern = lazyregexp.New(`^[0-9]{1,10}$`)
 
 // condition selects jobs in SQL. Valid names and ids need no escapes.
 func condition(refs []batch.Ref) string {

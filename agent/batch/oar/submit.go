@@ -12,6 +12,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Submit submits jobs, one after the other.
@@ -61,7 +62,7 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 	return submittedIDs(s.runner.Run(ctx, program.Command{Name: "oarsub", Args: args, IsSubmit: true}), size)
 }
 
-var bestEffort = regexp.MustCompile(`^--(type|queue)=\s*besteffort\b`)
+var bestEffort = lazyregexp.New(`^--(type|queue)=\s*besteffort\b`)
 
 // addWarning returns the options with which OAR sends USR2 to a best-effort job, and waits before it kills the job. OAR
 // also sends it that long before the end of the wall time. So that grows, unless the Tracker has had to shorten it.
@@ -125,7 +126,7 @@ func request(spec batch.Spec, has batch.Partition) (string, error) {
 }
 
 var (
-	idLine = regexp.MustCompile(`(?m)^OAR_JOB_ID=([1-9][0-9]{0,9})$`) // a refused job has a negative one
+	idLine = lazyregexp.New(`(?m)^OAR_JOB_ID=([1-9][0-9]{0,9})$`) // a refused job has a negative one
 
 	// noAnswer are messages after which OAR may have the job.
 	noAnswer = regexp.MustCompile(`(?i)DBD::|connect|timed out`)
@@ -149,11 +150,11 @@ func submittedIDs(a program.Answer, size int) (ids []string, err error) {
 }
 
 var (
-	optionPattern  = regexp.MustCompile(`^--(queue|property|type)=[^\x00\n]+$`)
-	projectPattern = regexp.MustCompile(`^[\w.-]*$`)
+	optionPattern  = lazyregexp.New(`^--(queue|property|type)=[^\x00\n]+$`)
+	projectPattern = lazyregexp.New(`^[\w.-]*$`)
 
 	// wrongType are types of jobs that run again, do not run the wrapper on their nodes, or share their cores.
-	wrongType = regexp.MustCompile(`^--type=\s*(idempotent|deploy|cosystem|noop|container|timesharing|desktop_)`)
+	wrongType = lazyregexp.New(`^--type=\s*(idempotent|deploy|cosystem|noop|container|timesharing|desktop_)`)
 )
 
 // CheckPlacement returns an error if OAR cannot run jobs with a placement.

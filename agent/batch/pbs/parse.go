@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 )
 
 // attributes describe a job, a queue, a node or the server.
@@ -60,8 +61,8 @@ func checkReadable(command, out string, keys ...string) error {
 }
 
 var (
-	tableRule = regexp.MustCompile(`(?m)^---[- ]*$`)
-	tableRow  = regexp.MustCompile(`(?m)^[0-9]+[.\s\[]`)
+	tableRule = lazyregexp.New(`(?m)^---[- ]*$`)
+	tableRow  = lazyregexp.New(`(?m)^[0-9]+[.\s\[]`)
 )
 
 // checkTable returns an error unless the output of qstat -u is empty, only the head of a table, or has rows of jobs.
@@ -73,7 +74,7 @@ func checkTable(out string) error {
 	return nil
 }
 
-var listedID = regexp.MustCompile(`(?m)^([0-9]+)[.\s]`)
+var listedID = lazyregexp.New(`(?m)^([0-9]+)[.\s]`)
 
 // listedIDs returns the numbers of the jobs in the output of qstat -u or qselect.
 func listedIDs(out string) (ids []string) {
@@ -104,7 +105,7 @@ var states = map[string]batch.State{
 }
 
 // stuckComment are comments of jobs that wait until a person changes the job or the site.
-var stuckComment = regexp.MustCompile(`^Can Never Run|too many failed attempts`)
+var stuckComment = lazyregexp.New(`^Can Never Run|too many failed attempts`)
 
 func (j job) status() batch.Status {
 	s := batch.Status{Ref: batch.Ref{ID: j[title], Name: j["Job_Name"]}}
@@ -174,7 +175,7 @@ func parseTime(text string) time.Time {
 	return t
 }
 
-var durationPattern = regexp.MustCompile(`^([0-9]+):([0-9]{2}):([0-9]{2})$`)
+var durationPattern = lazyregexp.New(`^([0-9]+):([0-9]{2}):([0-9]{2})$`)
 
 // parseDuration reads HOURS:MINUTES:SECONDS. Anything else is 0.
 func parseDuration(text string) time.Duration {
@@ -186,7 +187,7 @@ func parseDuration(text string) time.Duration {
 	return d
 }
 
-var sizePattern = regexp.MustCompile(`^([0-9]+)([kmgt]?)b$`)
+var sizePattern = lazyregexp.New(`^([0-9]+)([kmgt]?)b$`)
 
 // parseSize reads a number of bytes, such as 3204kb. Anything else is 0.
 func parseSize(text string) int64 {

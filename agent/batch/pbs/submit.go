@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -87,7 +88,7 @@ func chunks(r siteapi.Resources) string {
 }
 
 var (
-	idLine = regexp.MustCompile(`(?m)^([0-9]+)(\.\S+)?\s*$`) // "ID.SERVER"
+	idLine = lazyregexp.New(`(?m)^([0-9]+)(\.\S+)?\s*$`) // "ID.SERVER"
 
 	// noAnswer are messages after which PBS may have the job.
 	noAnswer = regexp.MustCompile(`(?i)connect|communicat|timed out|end of file|end of message|protocol`)
@@ -106,11 +107,11 @@ func submittedID(a program.Answer) (string, error) {
 }
 
 var (
-	namePattern   = regexp.MustCompile(`^(\w[\w.-]*)?$`)
-	optionPattern = regexp.MustCompile(`^(-P |-p |-W group_list=|-l [\w-]+=)[\w.:@/+-]+$`)
+	namePattern   = lazyregexp.New(`^(\w[\w.-]*)?$`)
+	optionPattern = lazyregexp.New(`^(-P |-p |-W group_list=|-l [\w-]+=)[\w.:@/+-]+$`)
 
 	// reserved are resources that the agent requests itself.
-	reserved = regexp.MustCompile(`(?i)^-l (select|place|nodes|ncpus|ngpus|mem|mpiprocs|ompthreads|(min_|max_)?walltime)=`)
+	reserved = lazyregexp.New(`(?i)^-l (select|place|nodes|ncpus|ngpus|mem|mpiprocs|ompthreads|(min_|max_)?walltime)=`)
 )
 
 // CheckPlacement returns an error if PBS cannot run jobs with a placement.

@@ -11,6 +11,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/jobfile"
+	"consort/shared/lazyregexp"
 )
 
 // SubmitEach implements batch.System.Submit by a function that submits one job and returns its id.
@@ -74,7 +75,7 @@ func (a Answer) SubmitError(noAnswer, notNow *regexp.Regexp) error {
 	return fmt.Errorf("%w: %w", kind, a.Err)
 }
 
-var plainPath = regexp.MustCompile(`^[\pL\pN_./+=@-]+$`)
+var plainPath = lazyregexp.New(`^[\pL\pN_./+=@-]+$`)
 
 // CheckPlainPaths returns a batch.ErrRejected if the paths of a job have a character that a shell would interpret. It
 // is for batch systems that do not quote them.

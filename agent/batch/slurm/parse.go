@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // squeue and sinfo print any text between fields. These two characters are in no job name that an agent uses.
@@ -38,7 +39,7 @@ func unreadable(command, out string) error {
 	return &batch.UnreadableError{Command: command, Output: out, Supported: supported}
 }
 
-var clusterLine = regexp.MustCompile(`(?m)^CLUSTER: \S+$`)
+var clusterLine = lazyregexp.New(`(?m)^CLUSTER: \S+$`)
 
 // isBlank reports whether the output of a command has nothing but the name of the cluster.
 func isBlank(out string) bool { return strings.TrimSpace(clusterLine.ReplaceAllString(out, "")) == "" }
@@ -136,13 +137,13 @@ var causes = map[string]batch.Cause{
 }
 
 var (
-	heldReason = regexp.MustCompile(`^JobHeld(User|Admin)$|requeued in held state`)
+	heldReason = lazyregexp.New(`^JobHeld(User|Admin)$|requeued in held state`)
 
 	// userLimit are the reasons for a limit on the resources of all running jobs of a user.
-	userLimit = regexp.MustCompile(`^QOSMax(Cpu|Node|Memory|GRES|Billing)PerUser(Limit)?$`)
+	userLimit = lazyregexp.New(`^QOSMax(Cpu|Node|Memory|GRES|Billing)PerUser(Limit)?$`)
 
 	// stuckReason are reasons that end only when a person changes the job or the site's limits.
-	stuckReason = regexp.MustCompile(`^(BadConstraints|Partition(TimeLimit|NodeLimit|Config)|DependencyNeverSatisfied|` +
+	stuckReason = lazyregexp.New(`^(BadConstraints|Partition(TimeLimit|NodeLimit|Config)|DependencyNeverSatisfied|` +
 		`JobHoldMaxRequeue|Invalid(Account|QOS)|(QOS|Account)NotAllowed|ReservationDeleted|MaxMemPerLimit|` +
 		`(Assoc|QOS)(Max\w+Per(Job|Node)(Limit)?|Min\w+))$|launch failed requeued held`)
 )
@@ -180,7 +181,7 @@ func endCause(cause batch.Cause, word, reason string) batch.Cause {
 const historyFormat = "JobID,State,ExitCode,Start,End,NodeList,TotalCPU,MaxRSS,Reason,JobName"
 
 // historyLine matches the header of sacct, or the beginning of a job's line.
-var historyLine = regexp.MustCompile(`(?m)^(JobID\|State\|ExitCode|[0-9][^|\n]*\|[A-Z_]+[^|\n]*\|[0-9]+:[0-9]+)` +
+var historyLine = lazyregexp.New(`(?m)^(JobID\|State\|ExitCode|[0-9][^|\n]*\|[A-Z_]+[^|\n]*\|[0-9]+:[0-9]+)` +
 	`(\|[^|\n]*){7}`)
 
 // checkHistory is like checkQueue, for sacct and historyFormat.
@@ -284,7 +285,7 @@ func parseExit(text, word string) (code, signal int) {
 	return int(c), int(s)
 }
 
-var nodePattern = regexp.MustCompile(`^([A-Za-z0-9._-]+)(?:\[([0-9]+))?`)
+var nodePattern = lazyregexp.New(`^([A-Za-z0-9._-]+)(?:\[([0-9]+))?`)
 
 // firstNode returns the first node of a list such as "n[3-5,7],m1".
 func firstNode(list string) string {
@@ -304,7 +305,7 @@ func parseTime(text string) time.Time {
 	return time.Unix(n, 0).UTC()
 }
 
-var durationPattern = regexp.MustCompile(
+var durationPattern = lazyregexp.New(
 	`^(?:([0-9]{1,5})-)?(?:([0-9]{1,6}):)?([0-9]{1,6}):([0-9]{2}(?:\.[0-9]{1,6})?)$`)
 
 // parseDuration reads DAYS-HOURS:MINUTES:SECONDS, where days and hours may be missing.
@@ -321,7 +322,7 @@ func parseDuration(text string) (time.Duration, bool) {
 		time.Duration(math.Round(seconds*1e6))*time.Microsecond, true
 }
 
-var sizePattern = regexp.MustCompile(`^([0-9]{1,12}(?:\.[0-9]+)?)([KMGT]?)$`)
+var sizePattern = lazyregexp.New(`^([0-9]{1,12}(?:\.[0-9]+)?)([KMGT]?)$`)
 
 // parseSize reads a number of bytes, such as 3280896 or 3204K.
 func parseSize(text string) int64 {

@@ -14,6 +14,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Submit submits jobs, one after the other. A script that is not complete is refused.
@@ -139,7 +140,7 @@ func longestWall(partitions []partition) string {
 }
 
 var (
-	idPattern = regexp.MustCompile(`^[0-9]+`)
+	idPattern = lazyregexp.New(`^[0-9]+`)
 	idLine    = regexp.MustCompile(`(?m)^[ \t]*([0-9]+)(;\S+)?\s*$`) // "ID" or "ID;CLUSTER"
 	idWords   = regexp.MustCompile(`Submitted batch job ([0-9]+)\b`)
 
@@ -148,7 +149,7 @@ var (
 
 	// slurmsVerdict matches Slurm's own words in a refusal. Only these are interpreted, because a site's banner or filter
 	// can have any word, such as "maintenance".
-	slurmsVerdict = regexp.MustCompile(`(?:` + failed.String() + `)[^;]*|\b(?:QOS|Assoc|MaxSubmit)\w+`)
+	slurmsVerdict = lazyregexp.New(`(?:` + failed.String() + `)[^;]*|\b(?:QOS|Assoc|MaxSubmit)\w+`)
 
 	// noAnswer are messages after which Slurm may have the job.
 	noAnswer = regexp.MustCompile(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|` +

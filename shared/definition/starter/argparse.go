@@ -1,9 +1,10 @@
 package starter
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // call is a call of a function of argparse. Its arguments are Python code.
@@ -24,12 +25,12 @@ type program struct {
 }
 
 var (
-	argparseCall = regexp.MustCompile(`(?:([\w.]+)\s*(?::[\w. ]+)?=\s*)?(?:([\w.]*)\.)?\b(\w*ArgumentParser|add_argument|` +
+	argparseCall = lazyregexp.New(`(?:([\w.]+)\s*(?::[\w. ]+)?=\s*)?(?:([\w.]*)\.)?\b(\w*ArgumentParser|add_argument|` +
 		`add_argument_group|add_mutually_exclusive_group|add_subparsers|add_parser|set_defaults|parse_known_args)\s*\(`)
-	setsAlias   = regexp.MustCompile(`^\s*(\w+)\s*=\s*([\w.]+\.add_argument)\s*$`)
-	loopStart   = regexp.MustCompile(`^(for|while)\b`)
-	branchStart = regexp.MustCompile(`^(if|elif|else|except|case)\b`)
-	setsName    = regexp.MustCompile(`^(\w+)\s*(?::[^=]+=|[-+*/|]*=|\[|\.(?:append|extend|insert|remove)\b)`)
+	setsAlias   = lazyregexp.New(`^\s*(\w+)\s*=\s*([\w.]+\.add_argument)\s*$`)
+	loopStart   = lazyregexp.New(`^(for|while)\b`)
+	branchStart = lazyregexp.New(`^(if|elif|else|except|case)\b`)
+	setsName    = lazyregexp.New(`^(\w+)\s*(?::[^=]+=|[-+*/|]*=|\[|\.(?:append|extend|insert|remove)\b)`)
 )
 
 func readProgram(source string) *program {
@@ -103,7 +104,7 @@ func (p *program) resolve(code string) string {
 	return code
 }
 
-var wrappedText = regexp.MustCompile(`(?s)^(?:\w+\.)?(?:Path|dedent|_)(\(.*\))$`)
+var wrappedText = lazyregexp.New(`(?s)^(?:\w+\.)?(?:Path|dedent|_)(\(.*\))$`)
 
 // word returns the value of a keyword: a text without its quotes, or else the code without the name of its module.
 func (c call) word(key string) string {

@@ -4,9 +4,10 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // OwnModules returns the sorted paths of the .py files in a script's folder that its source imports, directly or
@@ -23,7 +24,7 @@ type moduleFinder struct {
 	tried  map[string]bool // whether a file exists
 }
 
-var importStatement = regexp.MustCompile(`(?s)(?:^|:)\s*(?:from\b\s*(\.*)\s*([\pL\pN_.]*)\s*)?\bimport\b[\s(]*(.+)`)
+var importStatement = lazyregexp.New(`(?s)(?:^|:)\s*(?:from\b\s*(\.*)\s*([\pL\pN_.]*)\s*)?\bimport\b[\s(]*(.+)`)
 
 // follow loads what a source in the folder dir imports.
 func (f moduleFinder) follow(dir, source string) {

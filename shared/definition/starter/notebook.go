@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/markdown"
 	"consort/shared/notebook"
 )
@@ -89,7 +89,7 @@ func parameterCell(n *notebook.Notebook) (*notebook.Cell, error) {
 		`or begin it with the line "# Parameters"`)
 }
 
-var firstHeading = regexp.MustCompile(`^#+ +(.{1,200})(?:\n+((?s:[^#].*?))(?:\n\n|$)|\n|$)`)
+var firstHeading = lazyregexp.New(`^#+ +(.{1,200})(?:\n+((?s:[^#].*?))(?:\n\n|$)|\n|$)`)
 
 // introduction returns the heading with which a notebook begins, and the paragraph after it.
 func introduction(n *notebook.Notebook, name string) (title, description string) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // use is what a script does with the file that an argument names.
@@ -25,21 +26,21 @@ const (
 )
 
 var (
-	writingType = regexp.MustCompile(`FileType\((.*,)?\s*` + writeMode)
-	pathType    = regexp.MustCompile(`(?i)path|file|dir|^open$`)
-	outputName  = regexp.MustCompile(`(^|_)(o|out|output|save|dest|destination|log|plot|fig|figure|results?|report)` +
+	writingType = lazyregexp.New(`FileType\((.*,)?\s*` + writeMode)
+	pathType    = lazyregexp.New(`(?i)path|file|dir|^open$`)
+	outputName  = lazyregexp.New(`(^|_)(o|out|output|save|dest|destination|log|plot|fig|figure|results?|report)` +
 		`(file(name)?|dir|path|name)?(_|$)`)
-	inputName = regexp.MustCompile(`^(in|input)_|^inputs?$|^in(put)?(file|dir|path)`)
-	pathName  = regexp.MustCompile(`(^|_)(in|input|out|output|data|log|config)?` +
+	inputName = lazyregexp.New(`^(in|input)_|^inputs?$|^in(put)?(file|dir|path)`)
+	pathName  = lazyregexp.New(`(^|_)(in|input|out|output|data|log|config)?` +
 		`(file(_?name)?|fname|path|dir|directory|folder)s?\d*$|^(inputs?|out|output|config)$`)
-	settingName = regexp.MustCompile(`(format|fmt|type|mode|level|ext|extension|suffix|pattern|col|column|key|keyword|hdu|` +
+	settingName = lazyregexp.New(`(format|fmt|type|mode|level|ext|extension|suffix|pattern|col|column|key|keyword|hdu|` +
 		`unit|url|title|label|encoding)s?$`)
-	pathHelp   = regexp.MustCompile(`^([\w.,/-]+ ){0,4}(file(name)?|path|directory|folder|fits|csv)s?\b`)
-	aboutFile  = regexp.MustCompile(`\b(in|of|for|from|each|per|all|with|on) .*`)
-	outputHelp = regexp.MustCompile(`^(the |an? )?(output|write|save|store)\b|\b(to|be|is|are) (writ|sav|stor|creat)|` +
+	pathHelp   = lazyregexp.New(`^([\w.,/-]+ ){0,4}(file(name)?|path|directory|folder|fits|csv)s?\b`)
+	aboutFile  = lazyregexp.New(`\b(in|of|for|from|each|per|all|with|on) .*`)
+	outputHelp = lazyregexp.New(`^(the |an? )?(output|write|save|store)\b|\b(to|be|is|are) (writ|sav|stor|creat)|` +
 		`\boutput (file|dir|folder|path)`)
-	dataEnding = regexp.MustCompile(`\.(fits?|e?csv|tsv|txt|dat|h5|hdf5|np[yz]|json|ya?ml|toml|ini|xml|vot|png|pdf|log|gz)$`)
-	staysInJob = regexp.MustCompile(relativePath)
+	dataEnding = lazyregexp.New(`\.(fits?|e?csv|tsv|txt|dat|h5|hdf5|np[yz]|json|ya?ml|toml|ini|xml|vot|png|pdf|log|gz)$`)
+	staysInJob = lazyregexp.New(relativePath)
 )
 
 // useOf guesses from the strongest sign. An existing file is a weak one, because an earlier run may have written it.

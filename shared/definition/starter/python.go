@@ -3,11 +3,11 @@ package starter
 import (
 	"bytes"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // assignment is a statement of Python.
@@ -20,9 +20,9 @@ type assignment struct {
 }
 
 var (
-	assignsName = regexp.MustCompile(`(?s)^([\pL_][\pL\pN_]*)\s*(?::([^=]+))?=([^=].*)$`)
+	assignsName = lazyregexp.New(`(?s)^([\pL_][\pL\pN_]*)\s*(?::([^=]+))?=([^=].*)$`)
 	lineEnds    = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-	cellTitle   = regexp.MustCompile(`(?i)^\s*#\s*parameters\b`)
+	cellTitle   = lazyregexp.New(`(?i)^\s*#\s*parameters\b`)
 )
 
 // readAssignments splits Python into its statements.
@@ -90,10 +90,10 @@ func (l literal) toml() string {
 }
 
 var (
-	joinedTexts = regexp.MustCompile(`^[(\s]*([rRuU]?""+[+\s]*)+[)\s]*$`)
-	realNumber  = regexp.MustCompile(`^[-+]?(\d[\d_]*\.?[\d_]*|\.\d[\d_]*)([eE][-+]?\d+)?$`)
+	joinedTexts = lazyregexp.New(`^[(\s]*([rRuU]?""+[+\s]*)+[)\s]*$`)
+	realNumber  = lazyregexp.New(`^[-+]?(\d[\d_]*\.?[\d_]*|\.\d[\d_]*)([eE][-+]?\d+)?$`)
 	unescape    = strings.NewReplacer(`\\`, `\`, `\'`, `'`, `\"`, `"`, `\n`, "\n", `\t`, "\t", "\\\n", "")
-	rareEscape  = regexp.MustCompile(`\\[abfrvxuUN0-7]`)
+	rareEscape  = lazyregexp.New(`\\[abfrvxuUN0-7]`)
 )
 
 // parseLiteral reads None, a boolean, a number, a text, or a list or tuple of values of one kind.
@@ -172,7 +172,7 @@ func parseScalar(text string) (literal, bool) {
 	return one(definition.Double, strconv.FormatFloat(x, 'g', -1, 64))
 }
 
-var annotatedType = regexp.MustCompile(`\b(bool|int|float|str)\b`)
+var annotatedType = lazyregexp.New(`\b(bool|int|float|str)\b`)
 
 var pythonTypes = map[string]definition.Type{
 	"bool": definition.Boolean, "int": definition.Long, "float": definition.Double, "str": definition.String,

@@ -12,6 +12,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/usertext"
 )
@@ -22,11 +23,11 @@ var (
 		`cctools|ld64|tapi|sigtool|ucrt|vc|vc\d+_runtime|vcomp\d+|vs\d+_runtime|pywin32.*|pywinpty|winpty|win_inet_pton|` +
 		`wincertstore|libwinpthread|m2w64-.*|msys2-.*)$`)
 	// runtimes have other names or versions on Linux, where the packages that need them bring them.
-	runtimes = regexp.MustCompile(`^(libgfortran\d*|libgcc|libgomp|llvm-openmp|intel-openmp|_openmp_mutex|libintl.*)$`)
+	runtimes = lazyregexp.New(`^(libgfortran\d*|libgcc|libgomp|llvm-openmp|intel-openmp|_openmp_mutex|libintl.*)$`)
 
-	otherPrefix = regexp.MustCompile(`^(/Users/|/opt/homebrew/|/Applications/|[A-Za-z]:\\)`)
-	exported    = regexp.MustCompile(`^((?:\S*::)?[\w.-]+)==?([\w.+!]+)(?:=([\w.+]+))?$`)
-	otherSubdir = regexp.MustCompile(`/(osx|win)-\w+::`)
+	otherPrefix = lazyregexp.New(`^(/Users/|/opt/homebrew/|/Applications/|[A-Za-z]:\\)`)
+	exported    = lazyregexp.New(`^((?:\S*::)?[\w.-]+)==?([\w.+!]+)(?:=([\w.+]+))?$`)
+	otherSubdir = lazyregexp.New(`/(osx|win)-\w+::`)
 )
 
 // addConda adds a package. isForeign means that the list was exported on another operating system.

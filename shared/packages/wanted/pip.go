@@ -10,23 +10,24 @@ import (
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/usertext"
 )
 
 var (
-	comment    = regexp.MustCompile(`(^|\s)#.*`)
-	hashOption = regexp.MustCompile(`\s+--hash[= ]\s*sha256:([0-9a-f]{64})`)
+	comment    = lazyregexp.New(`(^|\s)#.*`)
+	hashOption = lazyregexp.New(`\s+--hash[= ]\s*sha256:([0-9a-f]{64})`)
 	option     = regexp.MustCompile(`^(--[a-z-]+|-[a-z])[= ]?\s*(.*)$`)
-	byName     = regexp.MustCompile(`^[A-Za-z0-9][\w.-]*\s*(\[[\w\s,.-]*\])?\s*` +
+	byName     = lazyregexp.New(`^[A-Za-z0-9][\w.-]*\s*(\[[\w\s,.-]*\])?\s*` +
 		`\(?((===?|[<>]=?|[!~]=)\s*[\w.*+!-]+[\s,]*)*\)?\s*(;.*)?$`)
 	// bySource has extras, a path or URL, extras again, and markers.
-	bySource = regexp.MustCompile(`^(?:[\w.-]+\s*(\[[^]]*\])?\s*@\s*)?([^;]+?)(\[[^]]*\])?\s*(;.*)?$`)
-	isSource = regexp.MustCompile(`^\.|[/\\]|\.(whl|zip|tar\.gz)$`)
+	bySource = lazyregexp.New(`^(?:[\w.-]+\s*(\[[^]]*\])?\s*@\s*)?([^;]+?)(\[[^]]*\])?\s*(;.*)?$`)
+	isSource = lazyregexp.New(`^\.|[/\\]|\.(whl|zip|tar\.gz)$`)
 	// ofPip matches packages that conda installs with pip. No wheel may replace them.
-	ofPip = regexp.MustCompile(`^(pip|setuptools|wheel|packaging)\s*[<>=!~][<>=!~\d.,*\s]+$`)
+	ofPip = lazyregexp.New(`^(pip|setuptools|wheel|packaging)\s*[<>=!~][<>=!~\d.,*\s]+$`)
 	// buildFolder matches what "pip freeze" prints for a conda package.
-	buildFolder = regexp.MustCompile(`^file://.*/work(/dist/.*)?$`)
+	buildFolder = lazyregexp.New(`^file://.*/work(/dist/.*)?$`)
 )
 
 func (r *reader) readRequirements(file, text string, into *[]Requirement) {
@@ -120,7 +121,7 @@ func (r *reader) addOption(at place, name, value string, into *[]Requirement) {
 	}
 }
 
-var scriptBlock = regexp.MustCompile(`(?m)^# /// script[ \t]*\n((?:#.*\n)*?)# ///[ \t]*$`)
+var scriptBlock = lazyregexp.New(`(?m)^# /// script[ \t]*\n((?:#.*\n)*?)# ///[ \t]*$`)
 
 // readScript reads the metadata of PEP 723.
 func (r *reader) readScript(file, text string) {

@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/mail"
-	"regexp"
 	"slices"
 	"time"
 
 	"consort/cmd/consort/cli/move/installation"
+	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 )
 
@@ -17,7 +17,7 @@ import (
 var weakTokens = []string{"", "TBD", "TBD!", "TBD_in_settings_local.py", "test_", "remote_user", "anonymous"}
 
 // computedToken is a UUID of version 5, which OPUS 0.5 makes from the name of the user and its own path.
-var computedToken = regexp.MustCompile(`^(?i)[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
+var computedToken = lazyregexp.New(`^(?i)[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 
 const computedTokenDays = 90
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -16,6 +15,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
 	"consort/shared/packages/wanted"
@@ -81,8 +81,8 @@ func (s *Script) Project(ctx context.Context, update *solve.Update) (*solve.Proj
 }
 
 var (
-	notInName  = regexp.MustCompile(`^[^a-z]+|[^a-z0-9]+`)
-	notInFiles = regexp.MustCompile(`[^\pL\pN\pM ./+-]`)
+	notInName  = lazyregexp.New(`^[^a-z]+|[^a-z0-9]+`)
+	notInFiles = lazyregexp.New(`[^\pL\pN\pM ./+-]`)
 )
 
 // Name returns the name in the definition.

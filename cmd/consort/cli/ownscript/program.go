@@ -19,6 +19,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/definition/starter"
 	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/usertext"
 )
@@ -54,9 +55,9 @@ func (s *Script) isFile(typed string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-var programName = regexp.MustCompile(`^\w[\w+-]*[\d.]*$`)
+var programName = lazyregexp.New(`^\w[\w+-]*[\d.]*$`)
 
-var isInterpreter = regexp.MustCompile(`^((ba|da|k|z|c|tc)?sh|python[\d.]*|Rscript|julia|perl|ruby|gnuplot|octave)$`)
+var isInterpreter = lazyregexp.New(`^((ba|da|k|z|c|tc)?sh|python[\d.]*|Rscript|julia|perl|ruby|gnuplot|octave)$`)
 
 // findProgram begins the command. Its first word is a script, or a program of the site as in "Rscript fit.R".
 func (s *Script) findProgram(ctx context.Context) error {
@@ -114,7 +115,7 @@ func (s *Script) modules(text []byte) (paths []string) {
 	return paths
 }
 
-var isPython = regexp.MustCompile(`\b(python3[\d.]*|python|uv run|pipx run)( |$)`)
+var isPython = lazyregexp.New(`\b(python3[\d.]*|python|uv run|pipx run)( |$)`)
 
 // chooseInterpreter names it without its folder, so that the packages or the site provide it.
 func (s *Script) chooseInterpreter(typed string, text []byte) error {
@@ -170,7 +171,7 @@ func (s *Script) isMentioned(p string) bool {
 
 var sourced = regexp.MustCompile(`(?m)(?:^|[;&])\s*(?:source|\.) +"?([\w./-]+)`)
 
-var pathAbove = regexp.MustCompile(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
+var pathAbove = lazyregexp.New(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
 
 // readSource chooses what the provenance keeps: the script, its modules, and the code that these name.
 func (s *Script) readSource(context.Context) error {

@@ -10,6 +10,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 )
@@ -41,7 +42,7 @@ type column struct {
 	isAtSite   bool // its values are paths there
 }
 
-var placeholder = regexp.MustCompile(`\{[A-Za-z]\w*(:[\w.+]+)?\}`)
+var placeholder = lazyregexp.New(`\{[A-Za-z]\w*(:[\w.+]+)?\}`)
 
 // field returns the name for the server. UWS has taken some, such as "phase".
 func field(name string) string {

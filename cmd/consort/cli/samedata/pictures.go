@@ -6,11 +6,11 @@ import (
 	"image"
 	"image/png"
 	"iter"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/table"
 )
 
@@ -80,7 +80,7 @@ func (s *source) isSVG() bool {
 	return strings.EqualFold(table.RootElement(string(head)), "svg")
 }
 
-var svgNames = regexp.MustCompile(`( id="|href="#|url\(#)([\w.-]*[0-9a-f]{10})\b|<dc:date>[^<]*`)
+var svgNames = lazyregexp.New(`( id="|href="#|url\(#)([\w.-]*[0-9a-f]{10})\b|<dc:date>[^<]*`)
 
 // svgIDs numbers the ids that Matplotlib chooses at random, in the order in which they appear.
 type svgIDs map[string]int

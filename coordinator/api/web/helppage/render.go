@@ -6,7 +6,6 @@ import (
 	"html/template"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,8 @@ import (
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/text"
+
+	"consort/shared/lazyregexp"
 )
 
 // helpPage is a page of the manual, ready to show.
@@ -84,7 +85,7 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 	return p, nil
 }
 
-var codeBlock = regexp.MustCompile(`(?s)<pre>.*?</pre>`)
+var codeBlock = lazyregexp.New(`(?s)<pre>.*?</pre>`)
 
 // scrolling lets wide tables and examples scroll sideways, also with the keyboard.
 var scrolling = strings.NewReplacer(
@@ -110,7 +111,7 @@ func findAll[T ast.Node](parent ast.Node) (found []T) {
 	return found
 }
 
-var notInID = regexp.MustCompile(`[^\p{L}\p{N}_-]`)
+var notInID = lazyregexp.New(`[^\p{L}\p{N}_-]`)
 
 // nameHeadings gives each heading the id that code hosts give it, so that the same links work there and here.
 func nameHeadings(document ast.Node, source []byte) (headings []heading) {

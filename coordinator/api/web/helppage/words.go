@@ -1,15 +1,16 @@
 package helppage
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 var (
-	word = regexp.MustCompile(`[\p{L}\p{N}]+`)
+	word = lazyregexp.New(`[\p{L}\p{N}]+`)
 	// compound matches what is searched as a whole, too: --dry-run, max_jobs, agent.toml, api/v1/jobs.
-	compound = regexp.MustCompile(`--[\p{L}\p{N}]+(?:-[\p{L}\p{N}]+)*|[\p{L}\p{N}]+(?:[_./-][\p{L}\p{N}]+)+`)
+	compound = lazyregexp.New(`--[\p{L}\p{N}]+(?:-[\p{L}\p{N}]+)*|[\p{L}\p{N}]+(?:[_./-][\p{L}\p{N}]+)+`)
 )
 
 // stopWords are in most questions, and say nothing about their topic.
