@@ -312,7 +312,7 @@ func (r *Run) FetchPackages(ctx context.Context) error {
 			err = c.project.Fetch(ctx, missing, nil)
 		}
 		if err != nil {
-			text, _, _ := strings.Cut(err.Error(), "; to use what is available")
+			text, _, _ := strings.Cut(err.Error(), solve.UpdateAdvice)
 			return cmp.Or(ctx.Err(), fmt.Errorf("the packages of %s: %s\nNothing was started. A crate that was written with "+
 				"--packages needs no channel", study.CodeName(about.Ref), text))
 		}
