@@ -23,7 +23,7 @@ import (
 	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
 // world is a coordinator and a site that is enrolled with it.
 type world struct {

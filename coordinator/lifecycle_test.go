@@ -32,10 +32,13 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/replica"
 	"consort/examples"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 func onDir(dir string) func(*coordinator.Config) { return func(c *coordinator.Config) { c.Dir = dir } }
 

@@ -24,9 +24,10 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
 const job = "j01arz3ndektsv4rrffq69g5fav"
 

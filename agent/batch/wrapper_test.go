@@ -26,7 +26,7 @@ const dumper = "CONSORT_TEST_DUMP"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(dumper) == "" {
-		os.Exit(m.Run())
+		os.Exit(testenv.Main(m).Run())
 	}
 	for _, list := range [][]string{os.Args[1:], {"=="}, os.Environ()} {
 		for _, s := range list {

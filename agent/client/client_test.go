@@ -18,9 +18,10 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
 var ref = Ref{Job: "j01arz3ndektsv4rrffq69g5fav", Epoch: 2}
 

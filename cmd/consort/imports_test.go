@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 const module = "consort"
@@ -242,6 +244,7 @@ func violations(g importGraph) []string {
 // loadImportGraph returns the packages that match a pattern on a system, and all that they import.
 func loadImportGraph(t *testing.T, system, pattern string) importGraph {
 	t.Helper()
+	testenv.DependOn(repository)
 	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Imports,TestImports,XTestImports", pattern)
 	cmd.Env = append(cmd.Environ(), "GOOS="+system)
 	var stderr bytes.Buffer

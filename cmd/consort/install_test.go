@@ -52,7 +52,7 @@ func TestInstall(t *testing.T) {
 func install(t *testing.T, home, other string) {
 	const script = `
 		eval "$(go env | grep -E '^(GOCACHE|GOMODCACHE|GOENV)=' | sed 's/^/export /')"
-		unset MAKEFLAGS CGO_ENABLED PREFIX DESTDIR
+		unset MAKEFLAGS GOFLAGS CGO_ENABLED PREFIX DESTDIR
 		git clone -q "file://$1" "the source"
 		HOME=$2 make -C "the source" install
 		HOME=$2 make -C "the source" install PREFIX="~/$3"

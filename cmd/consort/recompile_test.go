@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 // TestFewLinesAreCompiledAgain: if a package has internal tests, and its other tests start a coordinator, Go compiles
@@ -17,7 +19,7 @@ func TestFewLinesAreCompiledAgain(t *testing.T) {
 	const format = `{{$p := .}}{{if .ForTest}}{{range .GoFiles}}{{$p.ForTest}}|{{$p.ImportPath}}|{{$p.Dir}}/{{.}}
 {{end}}{{end}}`
 	list := exec.Command("go", "list", "-test", "-deps", "-f", format, module+"/...")
-	list.Env = append(list.Environ(), "GOFLAGS=-buildvcs=false") // the Makefile's flags make it ten times as slow
+	testenv.DependOn(repository)
 	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)

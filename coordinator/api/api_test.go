@@ -29,10 +29,13 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // testRoutes are routes that use the functions of the server.
 type testRoutes struct {

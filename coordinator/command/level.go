@@ -27,6 +27,17 @@ const (
 	newestLevel       = LevelFourthRelease
 )
 
+// previousLevel is set by the linker in the programs for tests of upgrades.
+var previousLevel string
+
+// KnownLevel is the highest feature level that this program knows. It never changes while the program runs.
+var KnownLevel = func() uint32 {
+	if previousLevel != "" {
+		return lastReleasedLevel
+	}
+	return newestLevel
+}()
+
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	needed := levelOfFields(c.ProtoReflect())

@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"consort/coordinator/content"
-
 	"go.uber.org/goleak"
+
+	"consort/coordinator/content"
+	"consort/shared/testenv"
 )
 
 func check(t testing.TB, err error) {
@@ -31,7 +32,7 @@ func digest(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.MainInMemory(m)) }
 
 func remove(t testing.TB, s *content.Store, sum string) {
 	t.Helper()

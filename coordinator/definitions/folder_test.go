@@ -12,9 +12,12 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // toml is a definition that is right.
 func toml(name, version, title string) string {

@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// Raft does not answer calls after its stop.
-	goleak.VerifyTestMain(m, append(coordtest.KnownLeaks(),
+	goleak.VerifyTestMain(testenv.MainInMemory(m), append(coordtest.KnownLeaks(),
 		goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))...)
 }
 

@@ -18,9 +18,10 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/coordinator/pki"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.MainInMemory(m)) }
 
 var errStale = NewError("stale-epoch", "the epoch is not current")
 

@@ -23,7 +23,7 @@ import (
 
 // TestMain ignores goroutines that wait for a Raft that was stopped: it does not answer any more.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))
+	goleak.VerifyTestMain(testenv.MainInMemory(m), goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))
 }
 
 // machine is a small state machine that stores all commands. It stays when its replica stops, like a state on disk.

@@ -28,7 +28,7 @@ import (
 	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.MainInMemory(m)) }
 
 // world is a content store with its SFTP server. It also has the sites and leases, which are in the state otherwise.
 type world struct {

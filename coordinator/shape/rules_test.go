@@ -2,6 +2,8 @@ package shape
 
 import (
 	"math/rand/v2"
+	"os/exec"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -9,6 +11,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // pick returns one of several values.
@@ -221,7 +224,23 @@ func typical() (*Needs, *Site) {
 	return needs, &Site{Name: "paris", Poll: poll}
 }
 
+// hasCompilerFlags reports whether this program was compiled otherwise than a release, as it is by "make test".
+func hasCompilerFlags() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "-gcflags" })
+}
+
 func TestAcceptAllocatesNothing(t *testing.T) {
+	if hasCompilerFlags() { // without inlining, iterators allocate
+		testenv.Slow(t)
+		again := exec.Command("go", "test", "-vet=off", "-run", t.Name())
+		again.Env = append(again.Environ(), "GOFLAGS=-trimpath", "CGO_ENABLED=0", "CONSORT_SLOW=")
+		if out, err := again.CombinedOutput(); err != nil {
+			t.Errorf("compiled as a release: %v\n%s", err, out)
+		}
+		return
+	}
+
 	needs, site := typical()
 	var rules Rules
 	rules.Add(site.Poll)

@@ -97,7 +97,7 @@ func readTree(t *testing.T, dir string) map[string]string {
 }
 
 // TestDumpAfterManyWrites dumps a killed store whose last writes take Badger longer to recover than the check takes.
-// That is sure only if the temporary folder is in memory, as scripts/test-exec has it.
+// That is sure only if the temporary folder is in memory, as in "make test".
 func TestDumpAfterManyWrites(t *testing.T) {
 	testenv.Slow(t)
 	dir, killed := t.TempDir(), t.TempDir()

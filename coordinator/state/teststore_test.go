@@ -16,11 +16,12 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) {
 	// ristretto and glog start goroutines that never end.
-	goleak.VerifyTestMain(m,
+	goleak.VerifyTestMain(testenv.MainInMemory(m),
 		goleak.IgnoreTopFunction("github.com/golang/glog.(*fileSink).flushDaemon"),
 		goleak.IgnoreTopFunction("go.opencensus.io/stats/view.(*worker).start"))
 }

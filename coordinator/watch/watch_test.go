@@ -6,9 +6,11 @@ import (
 	"testing/synctest"
 
 	"go.uber.org/goleak"
+
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
 func raised(c <-chan struct{}) bool {
 	select {

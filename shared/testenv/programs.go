@@ -17,11 +17,11 @@ const Version = "test"
 // Build is a way to build consort and consort-agent. The zero value builds them as users get them. Each further Build
 // costs time, so use one that other tests have.
 type Build struct {
-	Version      string
-	Tags         string // such as "previous"
-	Failpoints   bool   // see package failpoint
-	Race         bool
-	MovableClock bool // Hosts can move the clock; all packages are compiled again for that
+	Version       string
+	PreviousLevel bool // the coordinator knows only the feature level of the last release
+	Failpoints    bool // see package failpoint
+	Race          bool
+	MovableClock  bool // Hosts can move the clock; all packages are compiled again for that
 }
 
 // Programs are the paths of both programs, which are in the same folder. All tests share these files, so a test that
@@ -32,16 +32,27 @@ type Programs struct{ Consort, Agent string }
 func (b Build) Programs(t testing.TB) Programs {
 	t.Helper()
 	b.Version = cmp.Or(b.Version, Version)
-	name := fmt.Sprintf("%s-%s-failpoints-%t-race-%t-clock-%t", b.Version, b.Tags, b.Failpoints, b.Race, b.MovableClock)
-	return buildOnce(t, name, b.build)
+	name := fmt.Sprintf("%s-previous-%t-failpoints-%t-race-%t-clock-%t",
+		b.Version, b.PreviousLevel, b.Failpoints, b.Race, b.MovableClock)
+
+	return buildOnce(t, filepath.Join(repository, name), b.build)
 }
 
+var mainPackages = []string{"consort/cmd/consort", "consort/cmd/consort-agent"}
+
 func (b Build) build(dir string) error {
+	if err := dependOnPackages(mainPackages...); err != nil {
+		return err
+	}
+
 	linker := "-s -w -X consort/shared/telemetry.version=" + b.Version
 	if b.Failpoints {
 		linker += " -X consort/shared/failpoint.enabled=true"
 	}
-	cmd := exec.Command("go", "build", "-tags", b.Tags, "-o", dir+"/", "-ldflags", linker)
+	if b.PreviousLevel {
+		linker += " -X consort/coordinator/command.previousLevel=true"
+	}
+	cmd := exec.Command("go", "build", "-o", dir+"/", "-ldflags", linker)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if b.Race {
 		cmd.Args, cmd.Env = append(cmd.Args, "-race"), append(cmd.Env, "CGO_ENABLED=1")
@@ -50,7 +61,7 @@ func (b Build) build(dir string) error {
 		cmd.Path, cmd.Env = RepositoryPath("scripts/faults/goclock"), append(cmd.Env, "GOCLOCK_DIR="+dir)
 		cmd.Args = append(cmd.Args, "-gcflags", "all=-dwarf=false") // faster
 	}
-	cmd.Args = append(cmd.Args, "consort/cmd/consort", "consort/cmd/consort-agent")
+	cmd.Args = append(cmd.Args, mainPackages...)
 	return run(cmd)
 }
 
@@ -74,10 +85,17 @@ const BuiltVariable = "CONSORT_TEST_BUILT"
 // builds has a func() error for each folder that this process has asked for.
 var builds sync.Map
 
-// buildOnce lets build fill a folder of the repository's cache, once in each process and in one process at a time.
+// userCache holds the built programs. Inside the repository, each build would look like an edit to Go's test cache. It is
+// found before a test can change HOME.
+var userCache, errUserCache = os.UserCacheDir()
+
+// buildOnce lets build fill a folder of the user's cache, once in each process and in one process at a time.
 func buildOnce(t testing.TB, name string, build func(dir string) error) Programs {
 	t.Helper()
-	dir := RepositoryPath(fmt.Sprintf(".cache/test-programs-%d/%s", os.Getuid(), name)) // root and a user take turns
+	if errUserCache != nil {
+		t.Fatalf("find a folder for the programs: %v", errUserCache)
+	}
+	dir := filepath.Join(userCache, "consort", "test-programs", name)
 	if os.Getenv(BuiltVariable) != "" {
 		return programsIn(dir)
 	}
@@ -111,20 +129,3 @@ func run(cmd *exec.Cmd) error {
 	}
 	return nil
 }
-
-// RepositoryPath returns the absolute path of a file of the repository.
-func RepositoryPath(path string) string { return filepath.Join(repository, path) }
-
-// RepositoryVariable names the repository for a test process that starts in another folder.
-const RepositoryVariable = "CONSORT_TEST_REPOSITORY"
-
-// repository is found before a test can change the working directory. The program has no paths of its sources.
-var repository = func() string {
-	dir, _ := os.Getwd()
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-	}
-	return cmp.Or(os.Getenv(RepositoryVariable), dir)
-}()

@@ -1,9 +1,9 @@
 // Package testenv gives tests what they need from outside: programs, root, servers and hosts. It also decides their
 // tier.
 //
-// "make test" passes -short. It skips every test that calls Need, NeedRoot or Slow, whatever the machine has.
-// "make test-all" skips a test only if the machine lacks what it needs. If CONSORT_REQUIRE_ALL is set, as in continuous
-// integration, that test fails instead, so that no test is skipped by mistake.
+// "go test" runs the quick tier: it skips every test that calls Need, NeedRoot or Slow, whatever the machine has. With
+// CONSORT_SLOW=1, a test is skipped only if the machine lacks what the test needs. If CONSORT_REQUIRE_ALL is set too, as
+// in continuous integration, that test fails instead, so that no test is skipped by mistake.
 package testenv
 
 import (
@@ -18,13 +18,13 @@ import (
 var shellPrograms = []string{"sh", "bash", "awk", "grep", "cut", "sha256sum"}
 
 // Need returns the paths of programs. If one is missing, it calls Skip. It also searches /usr/sbin, which is not in the
-// PATH of every user. A test that needs more than a shell is left to "make test-all".
+// PATH of every user. A test that needs more than a shell is left to the slow tier.
 func Need(t testing.TB, programs ...string) []string {
 	t.Helper()
 	var paths []string
 	for _, p := range programs {
 		if !slices.Contains(shellPrograms, p) {
-			leaveToTestAll(t, "needs "+filepath.Base(p))
+			needSlowTier(t, "needs "+filepath.Base(p))
 		}
 		path, err := exec.LookPath(p)
 		if err != nil {
@@ -38,27 +38,34 @@ func Need(t testing.TB, programs ...string) []string {
 	return paths
 }
 
-// NeedRoot leaves a test to "make test-all", and there calls Skip for an ordinary account. purpose continues "needs
+// NeedRoot leaves a test to the slow tier, and there calls Skip for an ordinary account. purpose continues "needs
 // root", such as "to mount a disk".
 func NeedRoot(t testing.TB, purpose string) {
 	t.Helper()
-	leaveToTestAll(t, "needs root")
+	needSlowTier(t, "needs root")
 	if os.Getuid() != 0 {
 		Skip(t, "needs root "+purpose)
 	}
 }
 
-// Slow leaves a test to "make test-all" although it needs only Go and a shell.
+// Slow leaves a test to the slow tier although it needs only Go and a shell.
 func Slow(t testing.TB) {
 	t.Helper()
-	leaveToTestAll(t, "is slow")
+	needSlowTier(t, "is slow")
 }
 
-func leaveToTestAll(t testing.TB, reason string) {
+// SlowTier reports whether the slow tests were asked for.
+func SlowTier() bool {
+	value := os.Getenv("CONSORT_SLOW")
+	return value != "" && value != "0"
+}
+
+func needSlowTier(t testing.TB, reason string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("left to make test-all: " + reason) // scripts/testrun counts these lines
+	if !SlowTier() {
+		t.Skip(reason + "; set CONSORT_SLOW=1 to run this test")
 	}
+	DependOn(repository) // slow tests start make, Python and many scripts, which can read any file
 }
 
 // Skip skips the test, or fails it if CONSORT_REQUIRE_ALL is set.

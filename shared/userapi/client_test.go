@@ -17,10 +17,11 @@ import (
 
 	"go.uber.org/goleak"
 
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
 const (
 	jobA = "j01ke5nzv0fghjkmnpqrstvwxy0"

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -65,8 +64,7 @@ func withoutRace(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	race := debug.BuildSetting{Key: "-race", Value: "true"}
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, race) {
+	if testenv.HasRaceDetector() {
 		self = filepath.Join(t.TempDir(), "test")
 		mustRun(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-vet=off", "-o", self, ".")
 	}

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		app := New("1.0.0")
 		os.Exit(app.Run(context.Background(), app.Root(), os.Args[1:]))
 	}
-	goleak.VerifyTestMain(m, coordtest.KnownLeaks()...)
+	goleak.VerifyTestMain(testenv.Main(m), coordtest.KnownLeaks()...)
 }
 
 func TestGolden(t *testing.T) {

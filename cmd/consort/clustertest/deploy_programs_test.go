@@ -17,18 +17,22 @@ import (
 	"consort/shared/testenv"
 )
 
-// release is a version of the program, with the tags that build it.
-type release struct{ version, tags string }
+// release is a version of the program.
+type release struct {
+	version       string
+	previousLevel bool // it knows only the feature level of the last release
+}
 
 var (
 	current  = release{version: "v2.0.0"}
-	previous = release{version: "v1.0.0", tags: "previous"} // knows the feature level of the last release
+	previous = release{version: "v1.0.0", previousLevel: true}
 )
 
 // program returns the path of a consort. Only with -soak can its clock be moved, because that compiles all packages
 // again.
 func (r release) program(t *testing.T) string {
-	return testenv.Build{Version: r.version, Tags: r.tags, Failpoints: true, MovableClock: *soak}.Programs(t).Consort
+	build := testenv.Build{Version: r.version, PreviousLevel: r.previousLevel, Failpoints: true, MovableClock: *soak}
+	return build.Programs(t).Consort
 }
 
 // programs runs each node as a program, on a host with its own network, disk and clock. A process has only one set of

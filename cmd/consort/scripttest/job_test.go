@@ -110,7 +110,7 @@ func TestSameFolderAsHere(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Need(t, "cc")
 	u := atDev(t, testenv.NeedChannel(t)...)
-	u.ok(`cp -r ` + testenv.RepositoryPath("cmd/consort/scripttest/testdata") + `/* .
+	u.ok(`cp -r ` + testenv.DependOn(testenv.RepositoryPath("cmd/consort/scripttest/testdata")) + `/* .
 		cp environment.yml plot; cp environment.yml fit; cc -o model/orbit model/orbit.c -lm; cp -r . ../here`)
 	for _, c := range []struct{ dir, here, script, words string }{
 		{"plot", "python ", "plot.py --out plot.png", "plot.png"},

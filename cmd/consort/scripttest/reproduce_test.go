@@ -16,7 +16,7 @@ import (
 const export = "consort prov export --format rocrate --depth all --data --replace --to ~/s.crate.zip "
 
 func testdata(name string) string {
-	return testenv.RepositoryPath("cmd/consort/scripttest/testdata/" + name)
+	return testenv.DependOn(testenv.RepositoryPath("cmd/consort/scripttest/testdata/" + name))
 }
 
 // withChain returns a federation whose site runs the codes of testdata/chain, and the scripts of alice and bob.

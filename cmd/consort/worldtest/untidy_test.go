@@ -25,7 +25,7 @@ func TestUntidyCodes(t *testing.T) {
 	switch {
 	case *soak:
 		codes = 2000
-	case testing.Short():
+	case !testenv.SlowTier():
 		codes = 16
 	}
 	w := newOrdinaryDev(t, "testdata/untidy")

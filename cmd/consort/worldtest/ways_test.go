@@ -18,6 +18,7 @@ import (
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/agent/policy"
 	"consort/shared/config"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -138,6 +139,7 @@ func (r *waysRound) publish(u *user, c *randomCode) {
 
 func compileHabit(t testing.TB, source string) []byte {
 	path := filepath.Join(t.TempDir(), "program")
+	testenv.DependOn("testdata/ways")
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", path, "testdata/ways/"+source)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

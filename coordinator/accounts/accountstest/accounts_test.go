@@ -19,10 +19,13 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/auth"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // send sends a JSON body, and returns the answer.
 func send(n *coordtest.Node, token, method, path string, body any) *coordtest.Answer {

@@ -8,10 +8,13 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // TestQueries checks that wrong requests are refused, and that the message has the reason.
 func TestQueries(t *testing.T) {

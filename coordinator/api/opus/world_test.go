@@ -21,9 +21,12 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/opus"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 const portalOrigin = "https://portal.example.org"
 

@@ -22,10 +22,13 @@ import (
 	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // world is a coordinator with a chain of three jobs. Each one uses a result of the one before.
 type world struct {

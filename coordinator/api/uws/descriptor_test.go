@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/schemas"
+	"consort/shared/testenv"
 )
 
 func TestDescriptor(t *testing.T) {
@@ -37,7 +38,7 @@ func TestDescriptor(t *testing.T) {
 		w.WantWords(w.Want(http.StatusBadRequest, w.Get("/descriptor/cutout?"+query)).Text(), words)
 	}
 	w.Want(http.StatusNotFound, w.Get("/descriptor/nope"))
-	if !testing.Short() {
+	if testenv.SlowTier() {
 		schemas.Validate(t, schemas.VOTable, documents...)
 	}
 }

@@ -14,10 +14,13 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/schemas"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 const form = "application/x-www-form-urlencoded"
 
@@ -34,7 +37,7 @@ func newWorld(t *testing.T, change ...func(*coordinator.Config)) *world {
 	n := coordtest.New(t, change...)
 	w := &world{Node: n, t: t, site: n.AddSite("paris")}
 	t.Cleanup(func() {
-		if len(w.docs) > 0 && !testing.Short() { // without xmllint, the test has still passed
+		if len(w.docs) > 0 && testenv.SlowTier() { // without xmllint, the test has still passed
 			schemas.Validate(t, schemas.UWS, w.docs...)
 		}
 	})

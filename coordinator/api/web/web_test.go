@@ -11,9 +11,12 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 func TestLogin(t *testing.T) {
 	n := coordtest.New(t)

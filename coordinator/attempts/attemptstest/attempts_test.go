@@ -19,7 +19,9 @@ import (
 	"consort/shared/userapi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // world adds the helpers of this package.
 type world struct{ *coordtest.World }

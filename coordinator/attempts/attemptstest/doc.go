@@ -1,2 +1,3 @@
-// Package attemptstest tests package attempts in whole coordinators. It has only tests.
+// Package attemptstest tests what sites ask of whole coordinators: the packages attempts, sites and credentials. It has
+// only tests.
 package attemptstest

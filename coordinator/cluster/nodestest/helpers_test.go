@@ -12,11 +12,12 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) {
 	// Raft does not answer calls after its stop.
-	goleak.VerifyTestMain(m, append(coordtest.KnownLeaks(),
+	goleak.VerifyTestMain(testenv.MainInMemory(m), append(coordtest.KnownLeaks(),
 		goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))...)
 }
 

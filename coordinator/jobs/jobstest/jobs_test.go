@@ -27,7 +27,9 @@ func newWorld(t *testing.T, change ...func(*coordinator.Config)) *world {
 	return &world{coordtest.NewWorld(t, change...)}
 }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 type upload struct{ name, file, data string }
 

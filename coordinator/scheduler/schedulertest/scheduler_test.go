@@ -15,7 +15,9 @@ import (
 	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
+}
 
 // TestCapacity: a site gets no more jobs than it offered to run.
 func TestCapacity(t *testing.T) {

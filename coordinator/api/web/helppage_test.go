@@ -1,4 +1,4 @@
-package helppage_test
+package web_test
 
 import (
 	"encoding/json"
@@ -11,13 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
 
 const (
 	prefix = "/astro"
@@ -79,7 +75,7 @@ func filesBelow(t *testing.T, folder, ending string) map[string]string {
 func TestEveryPageAndLink(t *testing.T) {
 	v := newVisitor(t)
 	links := regexp.MustCompile(`<(?:a href|img src)="([^"]*)"`)
-	for file := range filesBelow(t, "../../../../docs", ".md") {
+	for file := range filesBelow(t, "../../../docs", ".md") {
 		address := "/help/" + strings.TrimSuffix(file, ".md")
 		_, content, _ := strings.Cut(v.open(file, address), "<main")
 		content, _, _ = strings.Cut(content, "</main>")
@@ -103,7 +99,7 @@ func TestEveryPageAndLink(t *testing.T) {
 func TestLinksOfTemplates(t *testing.T) {
 	v := newVisitor(t)
 	links, found := regexp.MustCompile(`href="([^"]*)(/help\b[^"]*)"`), 0
-	for file, template := range filesBelow(t, "../..", ".html") {
+	for file, template := range filesBelow(t, "..", ".html") {
 		for _, m := range links.FindAllStringSubmatch(template, -1) {
 			found++
 			if m[1] != "{{.Root}}" {

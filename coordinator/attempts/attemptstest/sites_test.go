@@ -1,4 +1,4 @@
-package sites_test
+package attemptstest
 
 import (
 	"bytes"
@@ -11,15 +11,12 @@ import (
 	"time"
 
 	"github.com/pkg/sftp"
-	"go.uber.org/goleak"
 
 	"consort/coordinator/coordtest"
 	"consort/coordinator/sites"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
 
 // post sends a message with a bearer token. It returns the status, and code and text of the error.
 func post(t *testing.T, n *coordtest.Node, path, token string, message any) (int, siteapi.Error) {

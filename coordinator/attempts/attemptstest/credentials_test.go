@@ -1,4 +1,4 @@
-package credentials_test
+package attemptstest
 
 import (
 	"encoding/base64"
@@ -23,9 +23,9 @@ const (
 	private = "https://archive.example/private/"
 )
 
-type world struct{ *coordtest.World }
+type credentialWorld struct{ *coordtest.World }
 
-func (w world) send(token string, status int, method, name, body string) string {
+func (w credentialWorld) send(token string, status int, method, name, body string) string {
 	w.T.Helper()
 	return w.Want(status, w.Do(coordtest.Request{
 		Method: method, Path: "/api/v1/credentials/" + name, Token: token, Type: "application/json",
@@ -33,13 +33,13 @@ func (w world) send(token string, status int, method, name, body string) string 
 	})).Text()
 }
 
-func (w world) add(name, prefix, site string) {
+func (w credentialWorld) add(name, prefix, site string) {
 	w.T.Helper()
 	w.send(coordtest.Alice, 200, "PUT", name, fmt.Sprintf(`{"prefixes":[%q],"sites":[%q],"secret":%q}`, prefix, site, secret))
 }
 
 // ask requests a credential as the site of an attempt.
-func (w world) ask(a *coordtest.Attempt, name string) (c siteapi.Credential, status int) {
+func (w credentialWorld) ask(a *coordtest.Attempt, name string) (c siteapi.Credential, status int) {
 	w.T.Helper()
 	answer := w.Do(coordtest.Request{Method: "GET", Path: a.Path() + "/credentials/" + name, Token: a.Site.Token()})
 	if err := json.Unmarshal(answer.Body, &c); err != nil {
@@ -49,7 +49,7 @@ func (w world) ask(a *coordtest.Attempt, name string) (c siteapi.Credential, sta
 }
 
 // wantRefusal checks that a site does not get a job, and that the job says why.
-func (w world) wantRefusal(site *coordtest.Site, job, reason string) {
+func (w credentialWorld) wantRefusal(site *coordtest.Site, job, reason string) {
 	w.T.Helper()
 	if leases := site.Poll(1, 1).Leases; len(leases) > 0 {
 		w.T.Fatalf("the site got the job, want the refusal %q", reason)
@@ -60,7 +60,7 @@ func (w world) wantRefusal(site *coordtest.Site, job, reason string) {
 func TestOnlyTheRightSiteGetsIt(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	w := world{coordtest.NewWorld(t)}
+	w := credentialWorld{coordtest.NewWorld(t)}
 	nice := w.AddSite("nice")
 	w.add("archive", private, "nice")
 	w.add("wider", "https://archive.example/", "paris")
@@ -108,7 +108,7 @@ func TestOnlyTheRightSiteGetsIt(t *testing.T) {
 // TestExposedKeyStaysExposed: a job may have read the key, and could then claim that the site is protected.
 func TestExposedKeyStaysExposed(t *testing.T) {
 	t.Parallel()
-	w := world{coordtest.NewWorld(t)}
+	w := credentialWorld{coordtest.NewWorld(t)}
 	w.add("archive", private, "paris")
 	w.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Unprotected = "read the site's key" }
 	w.TakeLeaseOf(w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN")).Fail(definition.ClassUser, "ended", siteapi.Facts{})
@@ -125,7 +125,7 @@ func TestExposedKeyStaysExposed(t *testing.T) {
 // TestSiteLosesProtectionAfterTheLease: what counts is the protection at the time of the request for the credential.
 func TestSiteLosesProtectionAfterTheLease(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		w := world{coordtest.NewWorld(t, coordtest.InMemory)}
+		w := credentialWorld{coordtest.NewWorld(t, coordtest.InMemory)}
 		w.add("archive", private, "paris")
 		a := w.TakeLeaseOf(w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN"))
 		announce := func(unprotected string) {
@@ -154,7 +154,7 @@ func TestSiteLosesProtectionAfterTheLease(t *testing.T) {
 // TestLeaseIsTakenBackWithItsCredential: the sites of a credential can change between a grant and its confirmation.
 func TestLeaseIsTakenBackWithItsCredential(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		w := world{coordtest.NewWorld(t, coordtest.InMemory)}
+		w := credentialWorld{coordtest.NewWorld(t, coordtest.InMemory)}
 		w.AddSite("nice")
 		w.add("archive", private, "paris")
 		job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
@@ -182,7 +182,7 @@ func webToken(end time.Time) string {
 func TestExpiry(t *testing.T) {
 	t.Parallel()
 	var ahead atomic.Int64
-	w := world{coordtest.NewWorld(t, func(c *coordinator.Config) {
+	w := credentialWorld{coordtest.NewWorld(t, func(c *coordinator.Config) {
 		c.WallClock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	})}
 	w.add("archive", private, "paris")
@@ -207,7 +207,7 @@ func TestExpiry(t *testing.T) {
 
 func TestS3Inputs(t *testing.T) {
 	t.Parallel()
-	w := world{coordtest.NewWorld(t)}
+	w := credentialWorld{coordtest.NewWorld(t)}
 	job := w.CreateAs(coordtest.Alice, "trial", "data", "s3://survey/a b.fits", "PHASE", "RUN")
 	w.wantRefusal(w.Site, job, "it may not fetch https://survey.s3.amazonaws.com/a%20b.fits")
 	w.send(coordtest.Alice, 200, "PUT", "store",
@@ -226,7 +226,7 @@ func TestS3Inputs(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	w := world{coordtest.NewWorld(t)}
+	w := credentialWorld{coordtest.NewWorld(t)}
 	w.add("archive", private, "paris")
 	for change, why := range map[string]string{
 		`"prefixes":[]`:                             "prefixes",
@@ -304,7 +304,7 @@ func TestAccountPage(t *testing.T) {
 // TestCredentialOfLink: a job learns only at a site that it needs a credential, and then goes where that may be.
 func TestCredentialOfLink(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		w := world{coordtest.NewWorld(t, coordtest.InMemory)}
+		w := credentialWorld{coordtest.NewWorld(t, coordtest.InMemory)}
 		nice := w.AddSite("nice")
 		w.send(coordtest.Alice, 200, "PUT", "archive",
 			`{"prefixes":["`+private+`"],"sites":["nice"],"header":"X-Key: Key","secret":"X-Key: Key `+secret+`"}`)

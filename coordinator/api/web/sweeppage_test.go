@@ -1,4 +1,4 @@
-package sweeppage_test
+package web_test
 
 import (
 	"bufio"
@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"go.uber.org/goleak"
-
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
@@ -21,8 +19,6 @@ import (
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
 
 const spectrum = `format = 2
 name = "spectrum"
@@ -51,14 +47,14 @@ file = "map.png"
 content_type = "image/png"
 `
 
-// world has the sweep "scan" of alice, who is logged in.
-type world struct {
+// sweepWorld has the sweep "scan" of alice, who is logged in.
+type sweepWorld struct {
 	*coordtest.World
 	alice *coordtest.Browser
 }
 
-func newWorld(t *testing.T, energies string) world {
-	w := world{World: coordtest.NewWorld(t, func(c *coordinator.Config) {
+func newSweepWorld(t *testing.T, energies string) sweepWorld {
+	w := sweepWorld{World: coordtest.NewWorld(t, func(c *coordinator.Config) {
 		c.Definitions = append(c.Definitions,
 			definitions.Folder{Name: "spectrum", FS: fstest.MapFS{"definition.toml": {Data: []byte(spectrum)}}})
 	})}
@@ -72,12 +68,12 @@ func newWorld(t *testing.T, energies string) world {
 	return w
 }
 
-func (w world) sweep() (s userapi.Sweep) {
+func (w sweepWorld) sweep() (s userapi.Sweep) {
 	w.JSON(coordtest.Alice, "/sweeps/scan", &s)
 	return s
 }
 
-func (w world) complete(flux string) {
+func (w sweepWorld) complete(flux string) {
 	w.Site.TakeLease().Commit(siteapi.Facts{}, coordtest.MainOutput(`{"flux": `+flux+`, "flux_err": 0.213e-12}`),
 		coordtest.Output{Output: "map", Path: "map.png", ContentType: "image/png", Data: []byte(flux)})
 }
@@ -103,7 +99,7 @@ func energies(page string) string {
 }
 
 func TestPageOfASweep(t *testing.T) {
-	w := newWorld(t, "1 2 3 4 5 6")
+	w := newSweepWorld(t, "1 2 3 4 5 6")
 	b := w.alice
 	w.complete("39.7312e-12")
 	w.complete("9.234e-12")
@@ -153,7 +149,7 @@ func TestPageOfASweep(t *testing.T) {
 }
 
 func TestRowsKeepTheirPlacesInAnOpenPage(t *testing.T) {
-	w := newWorld(t, "1 2")
+	w := newSweepWorld(t, "1 2")
 	w.complete("5e-12")
 	stream := find(t, w.alice.Open(200, "/sweeps/scan?sort=flux"), `data-live="([^"]*)"`)
 	answer, stop := w.alice.Follow(stream, "same-origin")
@@ -174,7 +170,7 @@ func TestRowsKeepTheirPlacesInAnOpenPage(t *testing.T) {
 }
 
 func TestChangesAndRights(t *testing.T) {
-	w := newWorld(t, "1 2")
+	w := newSweepWorld(t, "1 2")
 	alice, bob, path := w.alice, coordtest.NewBrowser(t, w.Node).Login(coordtest.Bob), "/sweeps/"+w.sweep().ID
 	w.complete("1")
 	alice.Submit("/codes/spectrum", "form.name", "next", "form.count", "2", "earlier.sweep", "sweep:scan/answer")
@@ -210,7 +206,7 @@ func TestChangesAndRights(t *testing.T) {
 
 func TestLargeSweep(t *testing.T) {
 	testenv.Slow(t)
-	w := newWorld(t, "1")
+	w := newSweepWorld(t, "1")
 	b := w.alice
 	b.Submit("/codes/spectrum", "RUNID", "older job")
 	b.Submit("/codes/spectrum", "form.name", "large", "form.count", "1201", "energy.vary", "on", "energy.list", "1..1201")
@@ -240,7 +236,7 @@ func TestLargeSweep(t *testing.T) {
 }
 
 func TestMapOfAGrid(t *testing.T) {
-	w := newWorld(t, "1 2 3")
+	w := newSweepWorld(t, "1 2 3")
 	w.alice.Submit("/codes/spectrum", "form.name", "scan", "form.count", "6", "energy.vary", "on",
 		"energy.list", "1 2 3", "angle.vary", "on", "angle.list", "0.5 0.666666666666667 1")
 	for i := range 8 {
@@ -261,7 +257,7 @@ func TestMapOfAGrid(t *testing.T) {
 }
 
 func TestKeptColumnsSurviveTheForm(t *testing.T) {
-	w := newWorld(t, "1")
+	w := newSweepWorld(t, "1")
 	table, column := "|E     |KOI  |G     |angle |\n|double|char |double|double|\n|TeV   |     |mag   |      |\n"+
 		" 2      2D3   8.5    5\n", "energy=E"
 	for _, name := range []string{"first", "again"} {

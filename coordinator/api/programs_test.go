@@ -1,4 +1,4 @@
-package programs_test
+package api_test
 
 import (
 	"crypto/sha256"
@@ -33,8 +33,8 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// start starts a coordinator of version v1.0.0 from the invented package, and returns the package's folder.
-func start(t *testing.T) (*coordtest.Node, string) {
+// startWithPrograms starts a coordinator of version v1.0.0 from the invented package, and returns the package's folder.
+func startWithPrograms(t *testing.T) (*coordtest.Node, string) {
 	prefix := t.TempDir()
 	write(t, filepath.Join(prefix, downloads.VersionFile), "v1.0.0\n")
 	write(t, filepath.Join(prefix, downloads.LicencesFile), "all licences")
@@ -61,7 +61,7 @@ func want(t *testing.T, n *coordtest.Node, path string, status int, texts ...str
 func sum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 func TestPackageIsOfferedWithoutLogin(t *testing.T) {
-	n, _ := start(t)
+	n, _ := startWithPrograms(t)
 	for _, path := range packaged {
 		platform, name, _ := strings.Cut(path, "/")
 		url := "/client/" + platform
@@ -79,7 +79,7 @@ func TestPackageIsOfferedWithoutLogin(t *testing.T) {
 }
 
 func TestUpgradeWithoutRestart(t *testing.T) {
-	n, prefix := start(t)
+	n, prefix := startWithPrograms(t)
 	write(t, filepath.Join(prefix, downloads.VersionFile), "v1.1.0\n")
 	want(t, n, "/agent/linux-amd64", http.StatusNotFound, "restart the coordinator")
 	want(t, n, "/programs", http.StatusOK, `version "v1.1.0" is installed, but "v1.0.0" still runs`)
@@ -88,7 +88,7 @@ func TestUpgradeWithoutRestart(t *testing.T) {
 // TestInstallScript runs the scripts on this machine, with a uname that reports another one.
 func TestInstallScript(t *testing.T) {
 	testenv.Need(t, "curl", "sha256sum")
-	n, prefix := start(t)
+	n, prefix := startWithPrograms(t)
 	client := want(t, n, "/client/install.sh", http.StatusOK, "")
 	agent := want(t, n, "/agent/install.sh", http.StatusOK, "")
 	write(t, filepath.Join(prefix, downloads.ProgramsFolder, "linux-amd64/consort"), "changed after the script was made")

@@ -1,4 +1,4 @@
-package sites_test
+package attemptstest
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package sitepage_test
+package web_test
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package sites_test
+package api_test
 
 import (
 	"bytes"
@@ -8,15 +8,11 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"go.uber.org/goleak"
-
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/shared/siteapi"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
 
 // largeDefinition has a file of 14 MB, which cannot be compressed.
 const largeDefinition = `format = 1

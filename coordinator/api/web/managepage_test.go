@@ -1,4 +1,4 @@
-package managepage_test
+package web_test
 
 import (
 	"fmt"
@@ -11,30 +11,30 @@ import (
 	"consort/shared/userapi"
 )
 
-type world struct{ *coordtest.World }
+type manageWorld struct{ *coordtest.World }
 
-func newWorld(t *testing.T) world {
+func newManageWorld(t *testing.T) manageWorld {
 	t.Parallel()
-	return world{coordtest.NewWorld(t)}
+	return manageWorld{coordtest.NewWorld(t)}
 }
 
-func (w world) open(path string) string {
+func (w manageWorld) open(path string) string {
 	w.T.Helper()
 	return w.Want(http.StatusOK, w.GetAs(coordtest.Operator, path)).Text()
 }
 
 // save sends a form, and returns the page that follows.
-func (w world) save(path string, pairs ...string) string {
+func (w manageWorld) save(path string, pairs ...string) string {
 	w.T.Helper()
 	return w.open(w.PostAs(coordtest.Operator, path, http.StatusSeeOther, pairs...).Header.Get("Location"))
 }
 
-func (w world) refused(path string, pairs ...string) string {
+func (w manageWorld) refused(path string, pairs ...string) string {
 	w.T.Helper()
 	return w.PostAs(coordtest.Operator, path, http.StatusBadRequest, pairs...).Text()
 }
 
-func (w world) account(name string) *userapi.Account {
+func (w manageWorld) account(name string) *userapi.Account {
 	w.T.Helper()
 	a, err := w.API().Account(w.T.Context(), name)
 	if err != nil {
@@ -46,7 +46,7 @@ func (w world) account(name string) *userapi.Account {
 var pages = []string{"users", "users/alice", "groups", "groups/users", "access", "sites", "sites/paris", "codes", "codes/trial", "audit"}
 
 func TestRights(t *testing.T) {
-	w := newWorld(t)
+	w := newManageWorld(t)
 	w.save("/admin/users/bob", "do", "save", "roles", "auditor")
 	for _, path := range pages {
 		w.open("/admin/" + path)
@@ -63,7 +63,7 @@ func TestRights(t *testing.T) {
 }
 
 func TestUsersAndGroups(t *testing.T) {
-	w := newWorld(t)
+	w := newManageWorld(t)
 	const name, page = "Zoë <b>?", "/admin/users/Zo%C3%AB%20%3Cb%3E%3F"
 	w.save("/admin/groups", "name", "radio")
 	coordtest.CheckHas(t, w.save("/admin/users", "name", name, "email", "zoe@example.org"), "Zoë &lt;b&gt;?", "zoe@example.org")
@@ -95,7 +95,7 @@ func TestUsersAndGroups(t *testing.T) {
 }
 
 func TestLongListsHavePages(t *testing.T) {
-	w := newWorld(t)
+	w := newManageWorld(t)
 	for i := range 105 {
 		if err := w.API().AddUser(t.Context(), userapi.SaveUser{Name: fmt.Sprintf("student-%03d", i)}); err != nil {
 			t.Fatal(err)
@@ -112,7 +112,7 @@ func TestLongListsHavePages(t *testing.T) {
 }
 
 func TestSitesAndCodes(t *testing.T) {
-	w := newWorld(t)
+	w := newManageWorld(t)
 	for path, state := range map[string]string{"/admin/sites/paris": "drained", "/admin/codes/trial": "closed"} {
 		coordtest.CheckHas(t, w.refused(path, "do", "access", "users", "alice\r\nalic"), "no user", "alice\r\nalic<")
 		w.save(path, "do", "access", "users", "alice\r\n\r\n bob ", "groups", "anonymous")

@@ -1,0 +1,9 @@
+package transfer
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.Main(m).Run() }

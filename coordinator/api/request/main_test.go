@@ -1,0 +1,9 @@
+package request
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.MainInMemory(m).Run() }

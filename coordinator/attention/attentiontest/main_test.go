@@ -1,0 +1,9 @@
+package attentiontest
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.MainInMemory(m).Run() }

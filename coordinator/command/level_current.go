@@ -1,6 +1,0 @@
-//go:build !previous
-
-package command
-
-// KnownLevel is the highest feature level that this program knows.
-const KnownLevel = newestLevel
