@@ -12,51 +12,23 @@ absolute = $(if $(and $($(1)),$(filter /%,$(firstword $(call expand,$($(1)))))),
 BINDIR   = $(call absolute,PREFIX)bin
 TARGET   = $(if $(DESTDIR),$(call absolute,DESTDIR))$(BINDIR)
 
-# The packages to test. Those that take longest start first.
-PKG     ?= ./cmd/consort/worldtest ./cmd/consort/clustertest ./coordinator ./cmd/... ./agent/... ./...
-# Most tests wait more than they compute, so more packages run at a time than there are cores.
-EXTRA_PACKAGES = 2
-test-all: EXTRA_PACKAGES = 1 # scripts/test-all adds one
-TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + $(EXTRA_PACKAGES))))
+# The packages to test, and how many at a time. Most tests wait more than they compute.
+PKG     ?= ./...
+JOBS    ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+GOTEST   = -vet off -p $(JOBS)
+# testrun removes the processes, mounts and files that tests leave behind, also after Ctrl-C.
 TESTRUN := $(TOOLS)/testrun
-TESTSUM := $(TOOLS)/gotestsum --format pkgname
-# Compiling takes half of the time of the tests. It is faster without data for debuggers and without collecting its
-# garbage, and twice as fast without inlining. Libraries in which the tests spend their time keep the inlining. So do
-# package shape and what it uses, because a test counts its allocations. With -trimpath, all clones and the builds that
-# tests make share one cache.
-# Each pattern but "all" and "work" (this module) slows the go command down, and the last one that matches a package counts.
-PLAIN      := work github.com/...
-INLINED    := consort/shared/... consort/coordinator/shape github.com/dgraph-io/... github.com/klauspost/...
-QUICKFLAGS := $(shell go env GOFLAGS) "-toolexec=env GOGC=off GOMEMLIMIT=900MiB" -trimpath -gcflags=all=-dwarf=false
-QUICKFLAGS += $(foreach p,$(PLAIN),"-gcflags=$(p)=-dwarf=false -l") "-gcflags=modernc.org/...=-dwarf=false -l -N"
-QUICKFLAGS += $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-test test-all vet lint s3-server: export GOFLAGS = $(QUICKFLAGS)
-# The race detector needs a C compiler.
-RACE     = $(if $(shell command -v $$(go env CC)),-race)
-# These libraries only compute on buffers, which the race detector would make many times slower.
-NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
-# A package that uses sync.Map must not be among them: the linker could take its copy, whose locks the detector misses.
-NORACE  += modernc.org/sqlite/lib regexp crypto/internal/fips140/edwards25519/... crypto/internal/fips140/mlkem
-# The race detector watches these packages only in "make soak"; docs/developers/testing.md says why.
-SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
-SEQUENTIAL := coordinator/(preview|state/scan|provenance.*|api/(prov|provformat/.*|web/(jobpage|codeform)))|cmd/consort/(author|script)test|shared/(prov.*|rocrate)|examples.*|scripts/.*
-# Neither these packages nor their tests start a goroutine.
-NO_GOROUTINES := agent/suspect|shared/(config|definition|filelist|inputschema|table|uws|votable)
-export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL)|$(NO_GOROUTINES))$$
-RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(QUICKFLAGS) $(foreach p,$(NORACE),"-gcflags=$(p)=-dwarf=false -race=false")'
-# Builds without the race detector use the flags, and so the cache, of "make test", also when a test starts them.
-test-all soak-race: export QUICK_GOFLAGS = $(QUICKFLAGS)
-
-# From this number, the tests with faults make their random choices.
-SEED    ?= $(shell date +%s)
-# How long clusters are tested under faults.
-SOAKTIME ?= 30m
+# For tests, this module ("work") is compiled faster: without inlining and without data for debuggers.
+TEST_GOFLAGS := $(shell go env GOFLAGS) -trimpath "-gcflags=work=-l -dwarf=false"
+test test-race test-system compile-tests mutants vet lint s3-server: export GOFLAGS = $(TEST_GOFLAGS)
 
 export CGO_ENABLED ?= 0
 export CONSORT_CONDA_PREFIX ?= $(wildcard $(HOME)/.cache/consort/erfa)
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
+unexport MAKEFLAGS PKG JOBS ARGS # some tests start make
 
-.PHONY: run build install uninstall release s3-server test test-all soak mutants vet lint vuln generate bench fuzz clean
+.PHONY: run build install uninstall release test test-all test-race test-system compile-tests s3-server mutants
+.PHONY: vet lint vuln generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -76,66 +48,24 @@ release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms
 	rm -rf dist
 	PATH="$(CURDIR)/$(TOOLS):$$PATH" GOFLAGS=-mod=readonly GOEXPERIMENT= go run ./scripts/release
 
-test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a shell
-	@$(TESTRUN) -skipped .cache/test.json $(TESTSUM) --hide-summary skipped --jsonfile .cache/test.json -- \
-		-short -exec "'$(CURDIR)/scripts/test-exec'" -timeout 30m $(TESTFLAGS) $(PKG) $(ARGS)
+test: $(TESTRUN) ## the quick tests, which need only Go and a shell
+	$(TESTRUN) go test $(GOTEST) $(PKG) $(ARGS)
 
-test-all: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests, most with the race detector; those that are skipped say what they need
-	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
-	@rm -f .cache/test-all.json # root may own it
-	@$(if $(RACE),$(RACEENV)) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json --raw-command -- \
-		scripts/test-all '$(RACE)' '$(PKG)' -timeout 75m -parallel 4 $(TESTFLAGS) $(ARGS)
+test-all: test-race test-system ## the quick and the slow tests; a skipped test says what it needs
+
+test-race: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests of most packages, with the race detector
+	$(TESTRUN) scripts/test-slow race '$(PKG)' $(GOTEST) $(ARGS)
+
+test-system: $(TESTRUN) $(TOOLS)/gotestsum ## all tests of the other packages, without the race detector
+	$(TESTRUN) scripts/test-slow system '$(PKG)' $(GOTEST) $(ARGS)
+
+compile-tests: $(TESTRUN) $(TOOLS)/nfpm $(TOOLS)/gotestsum ## compile once what several stages of .ci/run need
+	go list -export -test -deps ./... >/dev/null
 
 s3-server: ## versitygw, which the tests of the object store need
 	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
-# Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated.
-SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar lanes warnings faults)
-SOAKS += $(addprefix soak-,history memory ways nfs sites)
-SOAK      = CGO_ENABLED=0 $(TESTRUN) go test -trimpath -vet off -v -timeout 3h
-SOAKRACE  = $(RACEENV) $(TESTRUN) $(TESTSUM) --jsonfile .cache/$@.json -- -count 1 -vet off -timeout 3h -race
-SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
-.PHONY: $(SOAKS)
-$(SOAKS): $(TESTRUN) $(TOOLS)/gotestsum
-
-soak: $(SOAKS) ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
-
-soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
-	CONSORT_REQUIRE_ALL=1 $(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
-soak-model:
-	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300
-	$(SOAK) -v=false -run TestNoContentIsLost ./cmd/consort/cli/ownscript -seed $(SEED) -histories 3000
-soak-kills:
-	$(SOAK) -v=false -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
-soak-race:
-	$(SOAKRACE) -cpu 1 -exec "'$(CURDIR)/scripts/test-exec'" $$(go list ./... | grep -E "$$WITHOUT_RACE")
-soak-race-programs:
-	$(SOAKRACE) ./cmd/consort/worldtest -soak \
-		-skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS'
-soak-mass:
-	$(SOAK) -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
-soak-release: $(TOOLS)/nfpm
-	$(SOAK) ./scripts/release -soak
-soak-recipes:
-	$(SOAK) -run TestRecipesForAuthors ./cmd/consort -soak
-soak-oar:
-	$(SOAK) -run TestOAR ./agent/batch/oar -soak
-soak-lanes:
-	$(SOAK) -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
-soak-warnings:
-	$(SOAK) -run TestWarnings ./agent/batch/slurm -soak
-soak-faults:
-	$(SOAKWORLD) -run 'TestFaults$$|TestUntidyCodes'
-soak-history:
-	$(SOAKWORLD) -run 'TestHistory|TestManyAgents' -parallel 1
-soak-memory:
-	$(SOAKWORLD) -run TestMemoryCap
-soak-ways:
-	$(SOAKWORLD) -run TestWaysAgree -skip NFS
-soak-nfs:
-	$(SOAKWORLD) -run NFS
-soak-sites:
-	$(SOAKWORLD) -run 'TestSlurms|TestCutUpload|TestRebound'
+include scripts/soak.mk
 
 mutants: $(TESTRUN) ## deliberate mistakes, each of which a test must catch; needs root
 	$(TESTRUN) scripts/mutants/run $(ARGS)
@@ -145,8 +75,8 @@ vet:
 
 lint: vet $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages
 	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
-	GOOS=darwin GOARCH=arm64 go build -trimpath -o /dev/null ./cmd/consort
-	GOOS=windows GOARCH=amd64 go build -trimpath -o /dev/null ./cmd/consort
+	scripts/lint/client darwin arm64
+	scripts/lint/client windows amd64
 	$(TOOLS)/staticcheck ./...
 	@dead=$$($(TOOLS)/deadcode ./cmd/...); [ -z "$$dead" ] || { echo "no program reaches:"; echo "$$dead"; exit 1; }
 	scripts/generate --check
@@ -172,4 +102,4 @@ $(TOOLS)/%: scripts/tools/go.mod scripts/tools/go.sum
 	go build -C scripts/tools -o ../../$@ $$(sed -n '/^tool (/,/^)/p' $< | grep '/$*$$')
 
 clean:
-	rm -rf bin dist .cache
+	rm -rf bin dist .cache "$${XDG_CACHE_HOME:-$(HOME)/.cache}/consort/test-programs$(CURDIR)"

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -28,7 +29,7 @@ func runContained(argv []string) (status int, err error) {
 	// Ctrl-C also ends a pager or tee that reads the output. A write must not end this process then.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	tmp, err := makeTempDir("")
+	tmp, err := makeTempDir(os.TempDir())
 	if err != nil {
 		return 1, err
 	}
@@ -75,13 +76,19 @@ func inOwnMountNamespace(argv ...string) *exec.Cmd {
 }
 
 // makeTempDir creates a folder like /tmp, because tests also run programs as other accounts. Its name is short, so that
-// the paths of sockets in it fit.
+// the paths of sockets in it fit. It takes the first free number, because Go's test cache needs the same TMPDIR each time.
 func makeTempDir(parent string) (string, error) {
-	dir, err := os.MkdirTemp(parent, "t")
-	if err != nil {
-		return "", err
+	for number := 0; ; number++ {
+		dir := filepath.Join(parent, fmt.Sprintf("t%d-%d", os.Getuid(), number))
+		err := os.Mkdir(dir, 0o700)
+		if errors.Is(err, os.ErrExist) {
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		return dir, os.Chmod(dir, os.ModeSticky|0o777)
 	}
-	return dir, os.Chmod(dir, os.ModeSticky|0o777)
 }
 
 func removeTempDir(dir string) error {

@@ -119,28 +119,21 @@ func TestCtrlCRemovesHosts(t *testing.T) {
 	}
 }
 
-func TestPrintSkipped(t *testing.T) {
-	var report, out strings.Builder
-	for _, line := range []string{
-		"    a_test.go:3: something else\n",
-		"    a_test.go:5: left to make test-all: needs root\n",
-		"--- SKIP: TestA (0.00s)\n",
-		"    b_test.go:7: left to make test-all: is slow\n",
-		"        c_test.go:9: left to make test-all: needs root\n",
-		"    d_test.go:2: the batch system has no arrays\n",
-	} {
-		fmt.Fprintf(&report, `{"Action":"output","Output":%q}`+"\n", line)
-	}
-	path := filepath.Join(t.TempDir(), "report.json")
-	if err := os.WriteFile(path, []byte(report.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+// Go's test cache forgets a result if TMPDIR differs.
+func TestRunsReuseTheNameOfTheirFolder(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	first := startScript(t, daemon+"sleep 600")
+	during := startScript(t, daemon+"sleep 600")
+	first.pressCtrlC(t)
+	first.wantCleanEnd(t, 130)
 
-	const want = `
-Left to "make test-all": the race detector, and 3 of the tests. Their reasons:
-  needs root (2), is slow (1).
-`
-	if err := printSkipped(&out, path); err != nil || out.String() != want {
-		t.Errorf("got %q (%v), want %q", &out, err, want)
+	after := startScript(t, daemon+"sleep 600")
+	for _, c := range []*contained{during, after} {
+		c.pressCtrlC(t)
+		c.wantCleanEnd(t, 130)
+	}
+	if during.tmp == first.tmp || after.tmp != first.tmp {
+		t.Errorf("TMPDIR was %s, then %s at the same time, and %s afterwards; want only the second to differ",
+			first.tmp, during.tmp, after.tmp)
 	}
 }
