@@ -56,7 +56,8 @@ func TestWordingCanChange(t *testing.T) {
 	overlay := filepath.Join(dir, "overlay.json")
 	must(0, os.WriteFile(overlay, must(json.Marshal(map[string]any{"Replace": replace})), 0o600))
 
-	out, err := exec.Command("go", "test", "-overlay", overlay, "-vet", "off", "-v", "-run", "^TestCratesOfRelease$").CombinedOutput()
+	out, err := exec.Command("go", "test", "-count=1", "-overlay", overlay, "-vet=off", "-v",
+		"-run", "^TestCratesOfRelease$").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "today's title: reworded") {
 		t.Errorf("got %v, want that the test passes with reworded titles:\n%s", err, out)
 	}

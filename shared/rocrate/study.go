@@ -17,7 +17,7 @@ import (
 )
 
 // StudyFormat is the version of the crate of a study. A change of the paths, or of the facts in the metadata, needs a
-// new format. Other words on the page or in prose do not.
+// new format. So does the first rewording of the page or of prose, because release 822ee551 compares their bytes.
 const StudyFormat = 1
 
 // Limits of one line of JSON. Its values need more memory than their text.

@@ -13,6 +13,7 @@ import (
 type metadataCheck struct {
 	stored *graphReader
 	edit   string // the first addition or change that contradicts no record
+	edits  int
 }
 
 // checkMetadata returns a warning, or "". It fails if the metadata lack or contradict a fact of the records.
@@ -42,14 +43,19 @@ func (c *checker) checkMetadata() (warning string, err error) {
 	if m.edit == "" {
 		return "", nil
 	}
-	return fmt.Sprintf("%s was edited, and the records do not confirm the edits; the first one is %s", metadataFile, m.edit), nil
+	return fmt.Sprintf("%s has edits that the records do not confirm (%d in all); the first one is %s",
+		metadataFile, m.edits, m.edit), nil
 }
 
 func (m *metadataCheck) noteEdit(format string, args ...any) {
+	m.edits++
 	if m.edit == "" {
 		m.edit = fmt.Sprintf(format, args...)
 	}
 }
+
+// recordedProperties are the properties that the records state completely, so their absence is a fact too.
+var recordedProperties = []string{"result", "object", "value", "participant", "error"}
 
 func (m *metadataCheck) compare(want entity) error {
 	id := want.id()
@@ -68,6 +74,9 @@ func (m *metadataCheck) compare(want entity) error {
 		delete(got, key)
 	}
 	for _, key := range slices.Sorted(maps.Keys(got)) {
+		if slices.Contains(recordedProperties, key) && len(valuesOf(got[key])) > 0 {
+			return fmt.Errorf("%.200q has the property %q, but the records have no such fact", id, key)
+		}
 		m.noteEdit("the property %.100q of %.200q", key, id)
 	}
 	return nil
@@ -103,8 +112,8 @@ func (m *metadataCheck) compareProperty(e entity, key string, got []value) error
 	missing = slices.DeleteFunc(missing, func(v value) bool {
 		return v.isReference && (v.text == noLicenceID || v.text == pageFile)
 	})
-	isPublishers := e.id() == "./" && (key == "description" || key == "datePublished")
-	if isPublishers || len(missing) == 0 && isExtensible(e, key) {
+	publisherMayChange := e.id() == "./" && (key == "description" || key == "datePublished")
+	if publisherMayChange || len(missing) == 0 && isExtensible(e, key) {
 		m.noteEdit("the property %q of %.200q", key, e.id())
 		return nil
 	}
@@ -136,6 +145,11 @@ func (m *metadataCheck) checkAdditions(hasPlace func(string) bool) error {
 		place, _ := url.PathUnescape(e.id())
 		if strings.HasPrefix(place, "tables/") && e["sha256"] != nil && !hasPlace(place) {
 			return fmt.Errorf("the file %.200q is missing", place)
+		}
+		for _, result := range valuesOf(e["result"]) {
+			if place, _ := url.PathUnescape(result.text); strings.HasPrefix(place, "results/") {
+				return fmt.Errorf("%.200q claims the result %.200q, but the records have no such job", e.id(), place)
+			}
 		}
 		m.noteEdit("the entity %.200q", e.id())
 	}

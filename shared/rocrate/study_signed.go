@@ -52,7 +52,7 @@ func (c *checker) checkSignature(j *userapi.JobRecord) error {
 
 // isDropped reports whether a record lacks a doubt of the site. The coordinators may have cut it.
 func isDropped(note string, notes []string) bool {
-	isDoubt := func(note string) bool { return strings.HasPrefix(note, siteapi.DoubtNote) }
+	isDoubt := func(note string) bool { return siteapi.Note{Text: note}.Is(siteapi.NoteDoubt) }
 	return isDoubt(note) && !slices.ContainsFunc(notes, isDoubt)
 }
 
