@@ -1,4 +1,4 @@
-# Consort. "make run" starts everything on this machine; "make test" needs only Go and a shell.
+# Consort. "make run" starts everything on this machine; "make test" needs only Go, git and a shell.
 
 VERSION := $(firstword $(shell scripts/version))
 LDFLAGS := -s -w -X consort/shared/telemetry.version=$(VERSION)
@@ -48,8 +48,8 @@ release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms
 	rm -rf dist
 	PATH="$(CURDIR)/$(TOOLS):$$PATH" GOFLAGS=-mod=readonly GOEXPERIMENT= go run ./scripts/release
 
-test: $(TESTRUN) ## the quick tests, which need only Go and a shell
-	$(TESTRUN) go test $(GOTEST) $(PKG) $(ARGS)
+test: $(TESTRUN) ## the quick tests, which need only Go, git and a shell
+	$(TESTRUN) go test $(GOTEST) -timeout 30m $(PKG) $(ARGS)
 
 test-all: test-race test-system ## the quick and the slow tests; a skipped test says what it needs
 

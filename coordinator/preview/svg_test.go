@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 const (
@@ -98,7 +100,7 @@ func TestExamplesAreShown(t *testing.T) {
 	if p := mustMake(t, readFile(t, "../../examples/pipeline/lineage.svg"), 8); p.Costly {
 		t.Error("the picture of the pipeline is not shown at once")
 	}
-	folder, err := filepath.Abs("../../examples/periodogram")
+	folder, err := filepath.Abs(testenv.DependOn("../../examples/periodogram"))
 	if err != nil {
 		t.Fatal(err)
 	}

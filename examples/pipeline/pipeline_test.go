@@ -70,7 +70,7 @@ func convert(t *testing.T, header, data []byte) (out []byte, stderr string, err 
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("sh", "m51/convert.sh", files[0], files[1])
+	cmd := exec.Command("sh", testenv.DependOn("m51/convert.sh"), files[0], files[1])
 	var problem bytes.Buffer
 	cmd.Stderr = &problem
 	out, err = cmd.Output()
@@ -181,7 +181,7 @@ func TestStarsAreTheSameEverywhere(t *testing.T) {
 
 func TestScriptRefusesWrongUsage(t *testing.T) {
 	for _, args := range [][]string{{"-x"}, {"-t"}, {"surplus"}} {
-		cmd := exec.Command("sh", append([]string{"run.sh"}, args...)...)
+		cmd := exec.Command("sh", append([]string{testenv.DependOn("run.sh")}, args...)...)
 		cmd.Env = append(os.Environ(), "CONSORT=false")
 		var stderr bytes.Buffer
 		cmd.Stderr = &stderr

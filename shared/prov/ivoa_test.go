@@ -54,10 +54,11 @@ type vodmlRole struct {
 }
 
 // modelClasses finds the classes of the VO-DML, with what they inherit. It returns nil without the schemas.
-func modelClasses(t testing.TB) map[string]vodmlType {
+func modelClasses(t *testing.T) map[string]vodmlType {
 	t.Helper()
 	dir := schemas.Dir(t)
 	if dir == "" {
+		t.Run("VO-DML", func(t *testing.T) { schemas.Need(t) }) // the skipped subtest shows that a part is missing
 		return nil
 	}
 

@@ -54,7 +54,8 @@ func Slow(t testing.TB) {
 	needSlowTier(t, "is slow")
 }
 
-// SlowTier reports whether the slow tests were asked for.
+// SlowTier reports whether the slow tests were asked for. A test that checks less without them should skip a subtest,
+// because the stage "system" of .ci/run does not repeat a quick test that has passed completely.
 func SlowTier() bool {
 	value := os.Getenv("CONSORT_SLOW")
 	return value != "" && value != "0"
