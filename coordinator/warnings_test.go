@@ -87,7 +87,7 @@ func TestNotesAreInTheProvenance(t *testing.T) {
 
 func TestDoubtfulResultsAreNotReused(t *testing.T) {
 	withProbes(t, func(w *chainWorld) {
-		facts := siteapi.Facts{Notes: []string{siteapi.DoubtNote + "the node ran out of memory"}}
+		facts := siteapi.Facts{Notes: []string{siteapi.DoubtNotePrefix + "the node ran out of memory"}}
 		w.lease(w.submit("probe-2")).Commit(facts, coordtest.MainOutput("cut"))
 		again := w.submit("probe-2", "REUSE", "true")
 		w.WantWords(w.Want(http.StatusOK, w.GetAs(coordtest.Alice, "/rest/probe-2/"+again+"/phase")).Text(), "QUEUED")

@@ -31,7 +31,7 @@ func (a *Attempt) noteChanges(ctx context.Context) error {
 	}
 
 	a.noteListAs(siteapi.NoteDoubt,
-		siteapi.DoubtNote+"the site's files of these inputs have changed while the job waited or ran, "+
+		siteapi.DoubtNotePrefix+"the site's files of these inputs have changed while the job waited or ran, "+
 			"so the code may have read other bytes than their SHA-256 says", slices.Compact(changed), "")
 	if imageErr != nil {
 		a.logger.Warn("the image of a job has changed", "image", a.data.Image.Path, "error", imageErr)

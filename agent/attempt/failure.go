@@ -146,7 +146,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	switch end.Cause {
 	case batch.OverRunLimit:
 		whole := time.Duration(a.lease.EarlierSeconds+a.lease.RunLimitSeconds) * time.Second
-		return failf(definition.ClassRunLimit, siteapi.RunLimitFailure+" of %s", whole).withCode(siteapi.FailureRunLimit)
+		return failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+" of %s", whole).withCode(siteapi.FailureRunLimit)
 	case batch.Cancelled:
 		if failure := a.endedByAgent(); failure != nil {
 			return failure
@@ -158,7 +158,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		if d.OwnSite().AsWritten {
 			limit = "Slurm gave it"
 		}
-		message := siteapi.MemoryFailure + " " + limit + reasonSuffix(end.Reason)
+		message := siteapi.MemoryPrefix + " " + limit + reasonSuffix(end.Reason)
 		return &Failure{Class: definition.ClassDefinition, Code: siteapi.FailureMemory, Message: message}
 	case batch.NodeFailed:
 		return failf(definition.ClassSiteTransient, "the machine that ran the job failed%s", reasonSuffix(end.Reason))

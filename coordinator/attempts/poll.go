@@ -195,7 +195,7 @@ func (s *Service) overran(a *state.OpenAttempt, info siteapi.AttemptInfo) bool {
 func (s *Service) abortOverrun(ctx context.Context, a *state.OpenAttempt) error {
 	return command.DoIfCurrent(ctx, s.cfg.Log, &command.AbortJob{
 		Id: a.Job, Epoch: a.Epoch,
-		Reason: siteapi.RunLimitFailure + " of " + config.Duration(time.Duration(a.RunLimitSeconds)*time.Second).Text(),
+		Reason: siteapi.RunLimitPrefix + " of " + config.Duration(time.Duration(a.RunLimitSeconds)*time.Second).Text(),
 	})
 }
 

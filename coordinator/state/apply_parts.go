@@ -73,7 +73,7 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	switch {
 	case j.RunLimitSeconds > 0 && j.StoppedPartsMs/1000 >= j.RunLimitSeconds:
 		limit := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
-		t.endJob(j, uws.Aborted, siteapi.RunLimitFailure+" of "+limit.Text())
+		t.endJob(j, uws.Aborted, siteapi.RunLimitPrefix+" of "+limit.Text())
 		j.OverRunLimit = true
 	case j.FruitlessParts >= maxFruitlessParts:
 		holdJob(j, fmt.Sprintf("%d parts in a row left no new checkpoint; the last one was %s", j.FruitlessParts, a.Message))

@@ -13,12 +13,12 @@ package siteapi
 
 // Words in the messages of failures. messagecode.go has their codes.
 const (
-	AboutInput      = "input "
-	TooLargeHere    = "too large for this site" // anywhere after AboutInput; the others begin the message
-	AboutSize       = "size of the job: "
-	MemoryFailure   = "the job needed more memory than"
-	RunLimitFailure = "the job reached its run limit"
-	EarlyStop       = "stopped by the code itself, soon after its start"
+	AboutInput     = "input "
+	TooLargeHere   = "too large for this site" // anywhere after AboutInput; the others begin the message
+	AboutSize      = "size of the job: "
+	MemoryPrefix   = "the job needed more memory than"
+	RunLimitPrefix = "the job reached its run limit"
+	EarlyStop      = "stopped by the code itself, soon after its start"
 )
 
 // SoftwareFailure returns the start of the message of a FailureSoftware.
@@ -26,9 +26,9 @@ func SoftwareFailure(site string) string { return "site " + site + " could not p
 
 // Starts of notes. messagecode.go has their codes.
 const (
-	InputNote = "input"
-	DoubtNote = "check the results: "
-	UnitsNote = "written as the standard"
+	InputNotePrefix = "input"
+	DoubtNotePrefix = "check the results: "
+	UnitsNotePrefix = "written as the standard"
 )
 
 // Words in PollRequest.Problem.
@@ -47,6 +47,8 @@ const (
 const (
 	// AboutExit begins the agent's description of how a code ended. Pages capitalise it, unlike the code's own words.
 	AboutExit = "the code "
+	// ExitCodeWords is in a message that names the exit code. Pages and the Python client then do not repeat the number.
+	ExitCodeWords = "exit code"
 	// SFTPOverLimit is in the message of an SFTP server that refuses outputs for good, because they exceed a limit of
 	// the attempt. SFTP has no status code for that.
 	SFTPOverLimit = "the outputs exceed a limit"

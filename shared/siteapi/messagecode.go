@@ -34,10 +34,10 @@ type wording struct{ code, start, contains string }
 type wordings []wording
 
 var noteWordings = wordings{
-	{code: NoteInput, start: InputNote},
-	{code: NoteDoubt, start: DoubtNote},
+	{code: NoteInput, start: InputNotePrefix},
+	{code: NoteDoubt, start: DoubtNotePrefix},
 	{code: NoteUsedSite, start: ids.OwnNote},
-	{code: NoteUnits, start: UnitsNote},
+	{code: NoteUnits, start: UnitsNotePrefix},
 }
 
 func failureWordings(site string) wordings {
@@ -46,8 +46,8 @@ func failureWordings(site string) wordings {
 		{code: FailureInput, start: AboutInput},
 		{code: FailureJobSize, start: AboutSize},
 		{code: FailureSoftware, start: SoftwareFailure(site)},
-		{code: FailureMemory, start: MemoryFailure},
-		{code: FailureRunLimit, start: RunLimitFailure},
+		{code: FailureMemory, start: MemoryPrefix},
+		{code: FailureRunLimit, start: RunLimitPrefix},
 		{code: FailureEarlyStop, start: EarlyStop},
 	}
 }

@@ -10,19 +10,20 @@ import (
 // TestFrozenTexts has the words of released programs. If it fails, restore the constant; do not edit the test.
 func TestFrozenTexts(t *testing.T) {
 	for want, got := range map[string]string{
+		"exit code":                       ExitCodeWords,
 		"input ":                          AboutInput,
 		"too large for this site":         TooLargeHere,
 		"size of the job: ":               AboutSize,
-		"the job needed more memory than": MemoryFailure,
-		"the job reached its run limit":   RunLimitFailure,
+		"the job needed more memory than": MemoryPrefix,
+		"the job reached its run limit":   RunLimitPrefix,
 
 		"stopped by the code itself, soon after its start": EarlyStop,
 		"site X could not provide the software":            SoftwareFailure("X"),
 
-		"input":                   InputNote,
-		"check the results: ":     DoubtNote,
+		"input":                   InputNotePrefix,
+		"check the results: ":     DoubtNotePrefix,
 		"used at its site: ":      ids.OwnNote,
-		"written as the standard": UnitsNote,
+		"written as the standard": UnitsNotePrefix,
 
 		"the administrator has drained the site": ProblemDrained,
 		"its disk is nearly full":                ProblemDiskFull,

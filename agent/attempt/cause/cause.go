@@ -43,7 +43,7 @@ func (e Exit) Message() string {
 	if m := notStarted.FindStringSubmatch(message); m != nil && (e.Status == 126 || e.Status == 127) {
 		return startProblem(m[1]) + notFound.Replace(m[2])
 	}
-	message = cmp.Or(message, join(fmt.Sprintf(siteapi.AboutExit+"ended with exit code %d", e.Status), log.problem))
+	message = cmp.Or(message, join(fmt.Sprintf(siteapi.AboutExit+"ended with %s %d", siteapi.ExitCodeWords, e.Status), log.problem))
 
 	// Scripts end their helpers with TERM. KILL may also be the cause, because the kernel sends it for lack of memory.
 	if said == "" && (log.stopped == unix.SIGKILL || log.stopped == unix.SIGTERM && words == "") {
@@ -56,7 +56,7 @@ func (e Exit) Message() string {
 func (e Exit) ofSignal(signal syscall.Signal, log parts, said, words string) string {
 	name := unix.SignalName(signal)
 	if log.signal == 0 && log.stopped == 0 { // the code may have chosen its status
-		either := fmt.Sprintf("exit code %d or signal %s", e.Status, name)
+		either := fmt.Sprintf("%s %d or signal %s", siteapi.ExitCodeWords, e.Status, name)
 		named := namedStatus.FindStringSubmatch(words)
 		isChosen := e.IsListed || !slices.Contains(usual, signal) || named != nil && named[1] == strconv.Itoa(e.Status)
 		switch {

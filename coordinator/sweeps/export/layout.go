@@ -41,7 +41,7 @@ func (f *File) placeUnits() {
 		f.Notes = append(f.Notes, "the standard of this format does not have the "+listed("unit", unknown))
 	}
 	if len(respelled) > 0 {
-		f.Notes = append(f.Notes, siteapi.UnitsNote+" of this format has it: "+listed("unit", respelled))
+		f.Notes = append(f.Notes, siteapi.UnitsNotePrefix+" of this format has it: "+listed("unit", respelled))
 	}
 }
 

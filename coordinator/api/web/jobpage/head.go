@@ -248,7 +248,7 @@ func advice(d *jobData) string {
 	ended := ""
 	if f := d.Attempt.GetFacts(); f.GetSignal() != "" && !strings.Contains(d.Failure.GetMessage(), f.Signal) {
 		ended = fmt.Sprintf("The code was ended by signal %s.", f.Signal)
-	} else if f != nil && f.GetExitCode() != 0 && !strings.Contains(d.Failure.GetMessage(), "exit code") {
+	} else if f != nil && f.GetExitCode() != 0 && !strings.Contains(d.Failure.GetMessage(), siteapi.ExitCodeWords) {
 		ended = fmt.Sprintf("The code ended with exit code %d.", *f.ExitCode)
 	}
 	return joinSentences(ended, failureAdvice[definition.Class(d.Failure.GetClass())])

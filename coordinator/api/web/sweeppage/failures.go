@@ -88,7 +88,7 @@ func (v *sweepView) newFailure(id, where string, rows int) failure {
 }
 
 // lacksMemory matches how batch systems and common programs report that a job needed more memory.
-var lacksMemory = regexp.MustCompile(`(?i)` + siteapi.MemoryFailure + `|out of memory|MemoryError|bad_alloc|cannot allocate`)
+var lacksMemory = regexp.MustCompile(`(?i)` + siteapi.MemoryPrefix + `|out of memory|MemoryError|bad_alloc|cannot allocate`)
 
 // explain adds why a group of rows failed, and what to do.
 func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.SweepFailure) {
