@@ -18,8 +18,10 @@ JOBS    ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 GOTEST   = -vet off -p $(JOBS)
 # testrun removes the processes, mounts and files that tests leave behind, also after Ctrl-C.
 TESTRUN := $(TOOLS)/testrun
-# For tests, this module ("work") is compiled faster: without inlining and without data for debuggers.
-TEST_GOFLAGS := $(shell go env GOFLAGS) -trimpath "-gcflags=work=-l -dwarf=false"
+# Compiling takes half of the time of the tests. So this module ("work") is not inlined, SQLite is not optimized, and the
+# compiler does not collect its garbage.
+TEST_GOFLAGS := $(shell go env GOFLAGS) -trimpath "-gcflags=work=-l -dwarf=false" "-gcflags=modernc.org/...=-N -l"
+TEST_GOFLAGS += "-toolexec=env GOGC=off GOMEMLIMIT=900MiB"
 test test-race test-system compile-tests mutants vet lint s3-server: export GOFLAGS = $(TEST_GOFLAGS)
 
 export CGO_ENABLED ?= 0
