@@ -45,7 +45,8 @@ func newWorld(t testing.TB) *world {
 	w.startLog = filepath.Join(w.dir, "marks")
 	w.definitions = filepath.Join(w.dir, "definitions")
 	w.addDefinitions(t, "testdata/definitions")
-	transport := &http.Transport{MaxIdleConnsPerHost: 8}
+	// A POST fails if the server closes its idle connection at the same moment, so the client must close it earlier.
+	transport := &http.Transport{MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second}
 	w.http = &http.Client{Transport: transport}
 	t.Cleanup(transport.CloseIdleConnections)
 	return w
