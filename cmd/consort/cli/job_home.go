@@ -95,7 +95,7 @@ func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.Home
 	report, err := d.Run(ctx)
 	for outcome := delivery.Written; outcome <= delivery.Leftover; outcome++ {
 		if paths := report[outcome]; len(paths) > 0 {
-			a.notify("%s: %s", topicOf(outcome), ownscript.Some(paths))
+			a.notify("%s: %s", topicOf(outcome).text, ownscript.Some(paths))
 		}
 	}
 	if err == nil && a.output == jsonFormat {
