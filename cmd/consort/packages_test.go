@@ -90,7 +90,7 @@ func buildPackages(t *testing.T, out string) {
 	cmd := exec.Command("go", "run", "./scripts/release", "-only-deb", "-clients", "linux-"+runtime.GOARCH, "-out", out)
 	cmd.Dir = repository
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "PATH="+filepath.Dir(nfpm)+":"+os.Getenv("PATH"))
-	cmd.Env = append(cmd.Env, "GOFLAGS=-mod=readonly -trimpath") // compile as for a release, not as for tests
+	cmd.Env = append(cmd.Env, testenv.ReleaseFlags)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the packages: %v\n%s", err, out)
 	}

@@ -234,7 +234,7 @@ func TestAcceptAllocatesNothing(t *testing.T) {
 	if hasCompilerFlags() { // without inlining, iterators allocate
 		testenv.Slow(t)
 		again := exec.Command("go", "test", "-count=1", "-vet=off", "-run", t.Name())
-		again.Env = append(again.Environ(), "GOFLAGS=-trimpath", "CGO_ENABLED=0", "CONSORT_SLOW=")
+		again.Env = append(again.Environ(), testenv.ReleaseFlags, "CGO_ENABLED=0", "CONSORT_SLOW=")
 		if out, err := again.CombinedOutput(); err != nil {
 			t.Errorf("compiled as a release: %v\n%s", err, out)
 		}

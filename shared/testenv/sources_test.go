@@ -22,7 +22,7 @@ func TestCacheSeesEdits(t *testing.T) {
 		must(t, os.Chtimes(path, time.Time{}, time.Now().Add(-age)))
 	}
 
-	for _, name := range []string{"programs.go", "sources.go"} {
+	for _, name := range []string{"programs.go", "sources.go", "testenv.go"} {
 		source, err := os.ReadFile(name)
 		must(t, err)
 		write("testenv/"+name, string(source))
