@@ -107,6 +107,7 @@ type retries struct {
 	ctx      context.Context
 	servers  *failover.Servers
 	changes  int // of the server
+	failures int
 	start    time.Time
 	retryFor time.Duration
 	backoff  retry.Backoff
@@ -128,6 +129,7 @@ func isOfNode(err error) bool {
 
 // wait changes the server or waits, after an error of that server. It returns false if there should be no next try.
 func (r *retries) wait(server string, err error) bool {
+	r.failures++
 	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeOnItsWay && r.retryFor > 0 {
 		if r.onItsWay != nil {
 			r.onItsWay(strings.TrimSuffix(p.Detail, "; try again later"))
@@ -152,6 +154,9 @@ func (r *retries) wait(server string, err error) bool {
 	var problem *Problem
 	if errors.As(err, &problem) {
 		atLeast = problem.RetryAfter
+		if r.failures == 1 && time.Since(r.start) >= retryFor {
+			r.start = time.Now() // a busy server has used all the time for its first response
+		}
 	}
 	if time.Since(r.start)+atLeast >= retryFor {
 		return false

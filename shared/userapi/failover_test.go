@@ -48,6 +48,9 @@ func (h *hosts) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, r.Context().Err()
 	case strings.HasPrefix(fault, "cut off"):
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case fault == "busy" && !isProbe:
+		time.Sleep(defaultRetryFor)
+		w.WriteHeader(http.StatusServiceUnavailable)
 	case fault == "foreign":
 		w.Header().Set(failover.ClusterHeader, "theirs")
 	case r.URL.Path == "/link":
@@ -115,6 +118,17 @@ func TestChangeOfNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A server gives up on a command after as many seconds as the client allows for all its tries.
+func TestLateRefusalIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := afterFirstCall(t, "https://a", "", map[string]string{"a": "busy"})
+		_, err := h.client(t, "https://a").Version(t.Context())
+		if len(h.got) != 2 || !IsTemporary(err) {
+			t.Errorf("got %d requests and the error %v, want 2 requests and the server's refusal", len(h.got), err)
+		}
+	})
 }
 
 func TestUnsafeCallIsSentOnce(t *testing.T) {
