@@ -27,7 +27,7 @@ import (
 // results. The tables are in ways_codes_test.go and ways_table_test.go.
 func TestWaysAgree(t *testing.T) {
 	t.Parallel()
-	compareWays(t, nil, t.TempDir(), 8, len(otherWays))
+	compareWays(t, nil, t.TempDir(), 8, waysAtOnce())
 }
 
 // TestWaysAgreeInSlurm is TestWaysAgree with the ways and habits that need a batch system.
@@ -35,7 +35,16 @@ func TestWaysAgree(t *testing.T) {
 // The test is not parallel, because it keeps all cores busy by itself.
 func TestWaysAgreeInSlurm(t *testing.T) {
 	cluster := startWaysCluster(t, nil)
-	compareWays(t, cluster, cluster.Dir, 4, len(otherWays))
+	compareWays(t, cluster, cluster.Dir, 4, waysAtOnce())
+}
+
+// waysAtOnce returns how many ways may run at the same time. The coordinator shares this process with an agent for each
+// way. With the race detector on a busy machine, too many agents make the coordinator's commands time out.
+func waysAtOnce() int {
+	if race && !*soak {
+		return 3
+	}
+	return len(otherWays)
 }
 
 // startWaysCluster starts Slurm with the partitions of the ways. daemons is as in slurmtest.Options.
