@@ -1,7 +1,8 @@
 # Consort. "make run" starts everything on this machine; "make test" needs only Go, git and a shell.
 
-VERSION := $(firstword $(shell scripts/version))
-LDFLAGS := -s -w -X consort/shared/telemetry.version=$(VERSION)
+# Not ":=", because scripts/version touches .git, which Go's test cache would take for an edit.
+VERSION  = $(firstword $(shell scripts/version))
+LDFLAGS  = -s -w -X consort/shared/telemetry.version=$(VERSION)
 TOOLS   := .cache/bin
 
 # "make install" copies the programs to $(DESTDIR)$(PREFIX)/bin. Not every shell expands PREFIX=~/x.
