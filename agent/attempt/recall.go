@@ -112,11 +112,12 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 
 	failpoint.Here("agent-recall-before-return")
 	request := siteapi.ReturnRequest{Reason: "the job was recalled before its code started"}
-	if _, err := a.rt.Client.Return(ctx, a.Ref(), request); err != nil {
+	_, err := a.rt.Client.Return(ctx, a.Ref(), request)
+	failpoint.Here("agent-recall-after-return") // also if a poll has brought the result first, and has ended ctx
+	if err != nil {
 		return err
 	}
 
-	failpoint.Here("agent-recall-after-return")
 	a.logger.Info("returned a recalled job")
 	return a.saveCancelling(true)
 }
