@@ -209,26 +209,6 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 	return r
 }
 
-// freeCapacity returns the slots, cores, GPUs and memory that no attempt uses.
-func (a *Agent) freeCapacity() siteapi.Capacity {
-	total := a.totalCapacity()
-	free, unfinished, waiting := total, 0, 0
-	for _, at := range a.allAttempts() {
-		occupies, done := at.SlotUse()
-		if !done {
-			unfinished++
-		}
-		if occupies {
-			free = free.Minus(at.Resources().Total())
-		} else if at.WaitsForServer() {
-			waiting++
-		}
-	}
-	unfinished -= min(waiting, maxServerWaits)
-	free.Slots = max(0, min(free.Slots, attemptsPerSlot*total.Slots-unfinished))
-	return free
-}
-
 // applyAnswer does what the answer to a poll requests. It reports whether there was anything new.
 func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (news bool) {
 	news, a.answered = !a.answered, true

@@ -6,10 +6,31 @@ import (
 
 	"consort/agent/attempt"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 // slotCheckInterval is the time between two checks for a free slot.
 const slotCheckInterval = 500 * time.Millisecond
+
+// freeCapacity returns the slots, cores, GPUs and memory that no attempt uses.
+func (a *Agent) freeCapacity() siteapi.Capacity {
+	total := a.totalCapacity()
+	free, unfinished, waiting := total, 0, 0
+	for _, at := range a.allAttempts() {
+		occupies, done := at.SlotUse()
+		if !done {
+			unfinished++
+		}
+		if occupies {
+			free = free.Minus(at.Resources().Total())
+		} else if at.WaitsForServer() {
+			waiting++
+		}
+	}
+	unfinished -= min(waiting, maxServerWaits)
+	free.Slots = max(0, min(free.Slots, attemptsPerSlot*total.Slots-unfinished))
+	return free
+}
 
 // usedSlots counts the attempts that have a slot, without the given one.
 func (a *Agent) usedSlots(except *attempt.Attempt) int {

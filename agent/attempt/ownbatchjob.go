@@ -49,13 +49,13 @@ func (a *Attempt) needsOwnBatchJob(
 		a.logger.Info("the job cannot share a batch job", "found", sign)
 	}
 	run := b.Definition.Run
-	return sign != "" || run.Launcher != "" || !run.MayPack() || a.lease.Epoch > 1 || a.isNearDowntime(), nil
+	return sign != "" || run.Launcher != "" || !run.MayPack() || !a.lease.IsFirstRun() || a.isNearDowntime(), nil
 }
 
 // checkLane fails an attempt whose need for a batch job of its own has shown only while it ran. Neither the code nor
 // the node is at fault, so it is repeated as after a preemption. Further jobs of the definition are not packed.
 func (a *Attempt) checkLane(b *definition.Bundle) error {
-	if a.rt.IsLocal || a.lease.Epoch > 1 || !batch.HasOutgrownLane(a.dir.meta()) {
+	if a.rt.IsLocal || !a.lease.IsFirstRun() || !batch.HasOutgrownLane(a.dir.meta()) {
 		return nil
 	}
 	a.rt.Definitions.signs.add(b, "srun")
@@ -67,7 +67,7 @@ func (a *Attempt) checkLane(b *definition.Bundle) error {
 // code was not seen above its own. It is repeated like in checkLane, and the attempt without neighbours decides.
 func (a *Attempt) excuseLane(end batch.Record, result error) error {
 	failure, failed := errors.AsType[*Failure](result)
-	if !failed || end.Cause != batch.Exited && end.Cause != batch.Unknown || a.lease.Epoch > 1 ||
+	if !failed || end.Cause != batch.Exited && end.Cause != batch.Unknown || !a.lease.IsFirstRun() ||
 		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.dir.meta()).NodeRanOut {
 		return result
 	}

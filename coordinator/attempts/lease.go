@@ -65,6 +65,11 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 			return err
 		}
 		lease = s.makeLease(j, a, spec, d)
+		returns, err := v.ReturnsBefore(ref.Job, ref.Epoch)
+		if err != nil {
+			return err
+		}
+		lease.NeverRan = returns.Count > 0 && returns.Count == ref.Epoch-1
 		s.addCredentials(lease)
 		if err := s.checkRaisedMemory(j, a, spec); err != nil {
 			return err

@@ -21,6 +21,7 @@ import (
 func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) (*siteapi.PollResponse, error) {
 	ctx, cancel := s.cfg.Hub.UntilClosed(ctx)
 	defer cancel()
+	r.LimitQueues()
 	answer, err := s.poll(ctx, sitePoll{site, r, replica.Moment{Time: time.Now()}})
 	if err != nil && s.cfg.Hub.Closed() { // this node stops
 		answer, err = &siteapi.PollResponse{Time: s.cfg.Now()}, nil

@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/failpoint"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
 )
@@ -45,7 +46,12 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 
 // Return gives back a lease under which the code never started. The job keeps its place in the queue.
 func (s *Service) Return(ctx context.Context, a Attempt, r siteapi.ReturnRequest) (siteapi.Answer, error) {
-	answer, err := s.propose(ctx, a, returnLease(a, r.Reason, false))
+	c := returnLease(a, r.Reason, false)
+	c.Moved = r.Moved && s.cfg.State.Level() >= command.LevelFourthRelease
+
+	failpoint.Here("coordinator-before-return-commit")
+	answer, err := s.propose(ctx, a, c)
+	failpoint.Here("coordinator-after-return-commit")
 	if err == nil {
 		s.discardLeftovers(ctx, a)
 	}

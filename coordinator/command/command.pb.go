@@ -5639,6 +5639,7 @@ type ReturnLease struct {
 	Site          string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // for the user
 	Hold          bool                   `protobuf:"varint,5,opt,name=hold,proto3" json:"hold,omitempty"`
+	Moved         bool                   `protobuf:"varint,840,opt,name=moved,proto3" json:"moved,omitempty"` // it was recalled because another site can start the job
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5704,6 +5705,13 @@ func (x *ReturnLease) GetReason() string {
 func (x *ReturnLease) GetHold() bool {
 	if x != nil {
 		return x.Hold
+	}
+	return false
+}
+
+func (x *ReturnLease) GetMoved() bool {
+	if x != nil {
+		return x.Moved
 	}
 	return false
 }
@@ -12745,13 +12753,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06remove\x18\x06 \x01(\bR\x06remove\"/\n" +
 	"\x05Lease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"u\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\x92\x01\n" +
 	"\vReturnLease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04hold\x18\x05 \x01(\bR\x04hold\"\xa2\x01\n" +
+	"\x04hold\x18\x05 \x01(\bR\x04hold\x12\x1b\n" +
+	"\x05moved\x18\xc8\x06 \x01(\bB\x04\x80\xb5\x18\rR\x05moved\"\xa2\x01\n" +
 	"\x05Usage\x12\x1f\n" +
 	"\vcpu_seconds\x18\x01 \x01(\x01R\n" +
 	"cpuSeconds\x12!\n" +

@@ -203,15 +203,22 @@ func (s *Shape) checkPolicy(needs *resources, p *siteapi.PollRequest, runs bool)
 			continue
 		}
 
-		if reason = s.checkRule(needs, rule); reason.Rule == "" {
-			reason = s.checkResources(needs, cmp.Or(rule.Capabilities, &p.Capabilities))
-		}
-		if reason.Rule == "" {
-			reason = needs.checkFeatures(cmp.Or(rule.Capabilities, &p.Capabilities), p.Software)
-		}
-		if reason.Rule == "" {
+		if reason = s.checkUnder(needs, rule, p); reason.Rule == "" {
 			return reason
 		}
+	}
+	return reason
+}
+
+// checkUnder returns why the job cannot run under a rule that matches its code and owner.
+func (s *Shape) checkUnder(needs *resources, rule *siteapi.AcceptRule, p *siteapi.PollRequest) Reason {
+	has := cmp.Or(rule.Capabilities, &p.Capabilities)
+	reason := s.checkRule(needs, rule)
+	if reason.Rule == "" {
+		reason = s.checkResources(needs, has)
+	}
+	if reason.Rule == "" {
+		reason = needs.checkFeatures(has, p.Software)
 	}
 	return reason
 }

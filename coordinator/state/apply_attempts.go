@@ -344,6 +344,7 @@ func (t *tx) returnLease(c *command.ReturnLease) *command.Result {
 		holdJob(after, c.Reason)
 	default:
 		after.Reason = usertext.Clip(c.Reason, maxReason)
+		a.Moved = c.Moved
 	}
 	a.Message = usertext.Clip(c.Reason, maxReason)
 	t.endAttempt(after, a, ended)

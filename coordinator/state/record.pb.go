@@ -1612,6 +1612,7 @@ type Attempt struct {
 	Energy         *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                          // of the site, at the time of the lease
 	TestOutcome    string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`             // failed or differs, if the code's test had that outcome there at the lease
 	ExtraBytes     int64                 `protobuf:"varint,700,opt,name=extra_bytes,json=extraBytes,proto3" json:"extra_bytes,omitempty"`               // at a personal site, until the end: of its logs, and of replaced parts of its manifest
+	Moved          bool                  `protobuf:"varint,840,opt,name=moved,proto3" json:"moved,omitempty"`                                           // returned, because another site could start the job; from level 13
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1840,6 +1841,13 @@ func (x *Attempt) GetExtraBytes() int64 {
 		return x.ExtraBytes
 	}
 	return 0
+}
+
+func (x *Attempt) GetMoved() bool {
+	if x != nil {
+		return x.Moved
+	}
+	return false
 }
 
 // CountedUse is what an attempt has added to the sums of use. It is subtracted if the attempt is counted again.
@@ -5893,7 +5901,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xbe\a\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xd5\a\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5929,7 +5937,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
 	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcome\x12 \n" +
 	"\vextra_bytes\x18\xbc\x05 \x01(\x03R\n" +
-	"extraBytesJ\x04\b\n" +
+	"extraBytes\x12\x15\n" +
+	"\x05moved\x18\xc8\x06 \x01(\bR\x05movedJ\x04\b\n" +
 	"\x10\v\"\xad\x01\n" +
 	"\n" +
 	"CountedUse\x12\x14\n" +

@@ -10,6 +10,8 @@ import (
 type Lease struct {
 	Job   string `json:"job"`
 	Epoch uint64 `json:"epoch"`
+	// NeverRan is set if the job has earlier attempts, and all of them were given back before their code started.
+	NeverRan bool `json:"neverRan,omitempty"`
 
 	// Adopt is set if the site confirmed this attempt earlier but no longer lists it: the agent has lost its journal. The
 	// agent must not submit the job again. It searches the batch system and the work folder, and continues with what it
@@ -54,6 +56,9 @@ type Lease struct {
 	// TakesFiles is set for scripts and at personal sites, if the coordinators store Facts.Files.
 	TakesFiles bool `json:"takesFiles,omitempty"`
 }
+
+// IsFirstRun reports whether no earlier attempt can have run the job's code.
+func (l *Lease) IsFirstRun() bool { return l.Epoch <= 1 || l.NeverRan }
 
 // SavedFile is a file or a folder of a checkpoint.
 type SavedFile struct {
@@ -148,4 +153,6 @@ func (r Resources) Total() Capacity {
 // ReturnRequest gives back a lease whose code never started. The job returns to its place in the queue.
 type ReturnRequest struct {
 	Reason string `json:"reason"` // for people
+	// Moved is set in the answer to PollResponse.Move. So a move is recorded even if the leader has changed meanwhile.
+	Moved bool `json:"moved,omitempty"`
 }

@@ -79,6 +79,8 @@ type PollRequest struct {
 	Tests string `json:"tests,omitempty"`
 	// Suspects are the nodes that may be broken; at most MaxSuspects.
 	Suspects []Suspect `json:"suspects,omitempty"`
+	// Queues say whether jobs really start. The first one is the batch system's default. Older agents send none.
+	Queues []BatchQueue `json:"queues,omitempty"`
 
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
@@ -164,6 +166,8 @@ type AcceptRule struct {
 	Problem string `json:"problem,omitempty"`
 	// Keys are the public keys of which one must have signed. Only a rule with keys can be for AnyCode or for Scripts.
 	Keys []string `json:"keys,omitempty"`
+	// Queue is the index in PollRequest.Queues for the jobs of this rule. There is no report for an index outside it.
+	Queue int `json:"queue,omitempty"`
 }
 
 // Values of AcceptRule.Definition that are no names, so that older coordinators match no job with them.
@@ -207,6 +211,11 @@ type AttemptInfo struct {
 	// Recallable is set if the agent would act on a recall: it has seen neither a start of the code nor an earlier recall.
 	// Older agents never set it, and so get no recalls.
 	Recallable bool `json:"recallable,omitempty"`
+	// WaitSeconds is how long the attempt has been ready, and has waited for the batch system to start it; rounded up.
+	// It is 0 for all other attempts, and for one that a person has put on hold. Only waiting attempts move.
+	WaitSeconds int64 `json:"waitSeconds,omitempty"`
+	// IsNext is set if the agent expects the waiting attempt to start within the time Soon.
+	IsNext bool `json:"next,omitempty"`
 
 	Done bool `json:"done,omitempty"` // the agent has reported the end, and waits until it may forget the attempt
 
@@ -230,6 +239,8 @@ type PollResponse struct {
 	// Recall lists attempts that the coordinators want back. The agent blocks the start of the code, cancels the batch
 	// job, and then sends a ReturnRequest. If the code may have started, the attempt continues instead.
 	Recall []AttemptRef `json:"recall,omitempty"`
+	// Move is like Recall, for attempts that another site can start. Their ReturnRequest has the field Moved.
+	Move []AttemptRef `json:"move,omitempty"`
 	// Stays is set if results stay at the site; see StaysPath. Only the answer to a poll that does not wait has it.
 	Stays bool `json:"stays,omitempty"`
 	// Downtime is the start of the site's next planned downtime, or of the current one. Jobs with checkpoints stop
