@@ -358,6 +358,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		HasOtherSite: func(needs *shape.Needs, site string, mayWait bool) bool {
 			return s.scheduler.HasOtherSite(needs, site, mayWait)
 		},
+		ShouldMove: func(ref siteapi.AttemptRef) bool { return s.scheduler.ShouldMove(ref) },
 	})
 	leases.attempts = s.attempts
 	return nil

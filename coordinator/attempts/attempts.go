@@ -99,6 +99,8 @@ type Config struct {
 	// HasOtherSite reports whether a job that has failed at a site would go to another one: now, or if it may
 	// wait, after a pause of that site.
 	HasOtherSite func(needs *shape.Needs, site string, mayWait bool) bool
+	// ShouldMove reports whether the site of an attempt should return it, because another site can start the job.
+	ShouldMove func(siteapi.AttemptRef) bool
 	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.
 	LogKey []byte
 

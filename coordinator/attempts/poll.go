@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/config"
+	"consort/shared/failpoint"
 	"consort/shared/siteapi"
 )
 
@@ -99,7 +100,8 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 
 // hasNews reports whether the answer contains anything that the agent is not doing already.
 func hasNews(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
-	if len(answer.Leases)+len(answer.Forget)+len(answer.Repeat)+len(answer.Recall)+len(answer.Questions) > 0 {
+	orders := len(answer.Forget) + len(answer.Repeat) + len(answer.Recall) + len(answer.Move)
+	if len(answer.Leases)+orders+len(answer.Questions) > 0 {
 		return true
 	}
 	listed := listedAttempts(r)
@@ -156,6 +158,9 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 			answer.Recall = append(answer.Recall, ref)
 		case recalled[a.Job] && s.isUnconfirmed(ref):
 			s.recallUnconfirmed(ctx, ref)
+		case a.Waiting && info.Recallable && s.cfg.ShouldMove(ref):
+			failpoint.Here("coordinator-before-move")
+			answer.Move = append(answer.Move, ref)
 		case !isListed && listBytes > maxListBytes: // the site polls again at once
 		case !isListed:
 			if lease := s.leaseFor(ctx, site, ref, r.WorkFolderID); lease != nil {

@@ -136,6 +136,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		s.queue.Remove(id)
 		return false, s.updateRun(v, j)
 	}
+	s.noteMoved(v, j, now)
 	s.queue.EndRun(id, now)
 	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isStopped(j.Owner) {
 		s.queue.Remove(id)
@@ -147,24 +148,12 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, nil
 	}
 
-	needs, inputs, where, err := needsOf(v, id)
-	if err != nil {
+	read, err := s.readJob(v, j)
+	if err != nil || !s.setHome(j, read.Needs, read.where) {
 		s.queue.Remove(id)
 		return false, err
 	}
-	s.checkCode(v, needs.Code())
-	needs = s.queuedNeeds(needs).AddDefinition(s.definitions[needs.Code()])
-	if err := s.avoidRefusers(v, id, needs); err != nil {
-		s.cfg.Logger.Error("find the sites that have refused a job", "job", id, "error", err)
-	}
-	if !s.setHome(j, needs, where) {
-		s.queue.Remove(id)
-		return false, nil
-	}
-	s.queue.Put(queue.Job{
-		ID: id, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First, Inputs: inputs,
-		IsRow: j.IsRow,
-	})
+	s.queue.Put(read.Job)
 	return true, nil
 }
 
@@ -201,24 +190,49 @@ func (s *Scheduler) updateRun(v *state.View, j *state.ActiveJob) error {
 // largeInput is the size in bytes from which it matters that a site has an input already.
 const largeInput = 100 << 20
 
-// needsOf returns what a job needs, the SHA-256 of its large inputs (one per line), and where its unsent inputs are.
-func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, where state.Whereabouts, err error) {
-	j, err := v.Job(id)
+// storedJob is a job as the queue gets it, with more about its inputs.
+type storedJob struct {
+	queue.Job
+	bytes int64             // that a site has to fetch from the coordinators
+	where state.Whereabouts // of its unsent inputs
+}
+
+// readJob reads what a job needs from a site. The caller holds mu.
+func (s *Scheduler) readJob(v *state.View, j *state.ActiveJob) (*storedJob, error) {
+	record, err := v.Job(j.ID)
 	if err != nil {
-		return nil, "", where, err
+		return nil, err
 	}
-	spec, err := v.Spec(id)
+	spec, err := v.Spec(j.ID)
 	if err != nil {
-		return nil, "", where, err
+		return nil, err
 	}
+	where, err := v.Whereabouts(j.ID, spec.Inputs...)
+	if err != nil {
+		return nil, err
+	}
+
 	var large strings.Builder
+	bytes := record.Checkpoint.GetSize()
 	for _, in := range spec.Inputs {
+		bytes += in.Size
 		if in.Size >= largeInput && in.Sha256 != "" {
 			large.WriteString(in.Sha256 + "\n")
 		}
 	}
-	where, err = v.Whereabouts(id, spec.Inputs...)
-	return shape.From(j, spec), large.String(), where, err
+
+	needs := shape.From(record, spec)
+	s.checkCode(v, needs.Code())
+	needs = s.queuedNeeds(needs).AddDefinition(s.definitions[needs.Code()])
+	if err := s.avoidRefusers(v, j.ID, needs); err != nil {
+		s.cfg.Logger.Error("find the sites that have refused a job", "job", j.ID, "error", err)
+	}
+
+	job := queue.Job{
+		ID: j.ID, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First,
+		Inputs: large.String(), IsRow: j.IsRow,
+	}
+	return &storedJob{job, bytes, where}, nil
 }
 
 // checkCode finds out whether the jobs of a version of a definition can start, and reads the definition. It does

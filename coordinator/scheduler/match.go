@@ -34,6 +34,7 @@ func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs i
 
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		s.paused = true // there is no room for results
+		s.setRecalls(nil)
 		return s.after(wait)
 	}
 	if wait := s.awaitReports(); wait > 0 {
@@ -60,11 +61,27 @@ func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs i
 		}
 		wait = sooner(wait, rebuildWait)
 	}
+	return s.after(sooner(wait, s.assign(ctx, grants, offers, waiting)))
+}
+
+// assign gives jobs to the sites with new offers, sites to the new jobs, and the remaining room to jobs that wait in
+// batch queues. It returns when it is due again.
+func (s *Scheduler) assign(ctx context.Context, grants *sync.WaitGroup, offers, jobs []string) time.Duration {
+	jobs = append(jobs, s.queue.EndLateMoves(s.cfg.Now())...)
 	for _, site := range offers {
-		waiting = append(waiting, s.matchSite(ctx, grants, site)...)
+		jobs = append(jobs, s.matchSite(ctx, grants, site)...)
 	}
-	s.placeJobs(ctx, grants, waiting)
-	return s.after(wait)
+	s.placeJobs(ctx, grants, jobs)
+
+	for _, site := range s.queue.TakeDeferred() {
+		s.placeJobs(ctx, grants, s.matchSite(ctx, grants, site))
+	}
+
+	wait := s.planMoves()
+	if s.queue.HasDeferred() {
+		wait = sooner(wait, planTime)
+	}
+	return wait
 }
 
 // applyChanges brings the queue up to date. It returns the changed jobs that wait for a site, whether all offers must be
@@ -182,11 +199,15 @@ type knownSite struct {
 // readOffers gives the new offers to the queue or, with all, every offer. It returns their sites.
 func (s *Scheduler) readOffers(all bool) (names []string) {
 	for _, o := range s.cfg.Presence.Offers(all) {
+		isNew := s.sites[o.Site] == nil || s.sites[o.Site].offer != o.Number
 		if err := s.updateSite(o); err != nil {
 			s.cfg.Logger.Error("read a site", "site", o.Site, "error", err)
 			continue
 		}
 		s.queue.SetRoom(o.Site, o.Free)
+		if isNew {
+			s.queue.SetReport(o.Site, o.Poll, s.cfg.Now().Add(-time.Since(o.Arrived)))
+		}
 		names = append(names, o.Site)
 	}
 	return names

@@ -30,6 +30,7 @@ type State interface {
 	OpenAttempts(site string) []state.OpenAttempt
 	Accounts() *state.Accounts
 	SitesVersion() uint64
+	Level() uint32
 }
 
 // Leases grants attempts to sites.
@@ -92,6 +93,7 @@ type Scheduler struct {
 
 	staying stayingJobs
 	refused refusedJobs
+	moves   moves
 
 	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
 	rights  uint64          // version of the accounts at the last reviewOwners
@@ -135,6 +137,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 	defer s.cfg.Changes.follow(false)
 	var grants sync.WaitGroup
 	defer grants.Wait()
+	defer s.setRecalls(nil)
 	s.load()
 	s.cfg.Hub.Repeat(ctx, watch.Work, 0, s.cfg.Now, func(ctx context.Context) int64 { return s.round(ctx, &grants) })
 }

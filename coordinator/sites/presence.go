@@ -281,10 +281,11 @@ func (p *Presence) Withdraw(name string) {
 
 // Offer is the free room at a site with an open poll.
 type Offer struct {
-	Site   string
-	Number uint64 // identifies the offer
-	Free   siteapi.Capacity
-	Poll   *siteapi.PollRequest // must not be changed
+	Site    string
+	Number  uint64 // identifies the offer
+	Free    siteapi.Capacity
+	Poll    *siteapi.PollRequest // must not be changed
+	Arrived time.Time            // of the poll
 }
 
 // Offers returns the offers since the last call or, with all, every offer.
@@ -302,10 +303,22 @@ func (p *Presence) Offers(all bool) []Offer {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if st := p.sites[name]; st.waiting > 0 && !st.isDistrusted() {
 			poll := st.poll
-			found = append(found, Offer{name, st.offer, st.free, &poll})
+			found = append(found, Offer{name, st.offer, st.free, &poll, st.arrived})
 		}
 	}
 	return found
+}
+
+// IsOffering reports whether an offer can still be used, and its site wants further jobs.
+func (p *Presence) IsOffering(name string, offer uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	st := p.sites[name]
+	return st.hasOffer(offer) && !st.poll.Drain
+}
+
+func (st *sitePresence) hasOffer(offer uint64) bool {
+	return st.waiting > 0 && st.offer == offer && !st.isDistrusted()
 }
 
 // BeginGrant takes room from an offer, before leases are granted. It returns false if the offer has ended or cannot
@@ -314,7 +327,7 @@ func (p *Presence) BeginGrant(name string, offer uint64, room siteapi.Capacity) 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	st := p.sites[name]
-	if st.waiting == 0 || st.offer != offer || st.isDistrusted() {
+	if !st.hasOffer(offer) {
 		return false
 	}
 	st.free = st.free.Minus(room)

@@ -184,8 +184,13 @@ func (s *site) plan(now time.Time) bool {
 	return true
 }
 
-// hasRoom reports whether the free room is enough.
-func (s *site) hasRoom(need siteapi.Capacity) bool { return need.Fits(s.free, s.Poll.Total) }
+// hasRoom reports whether the free room is enough, without the room for jobs that move to the site.
+func (s *site) hasRoom(need siteapi.Capacity) bool {
+	if len(s.arriving) > 0 {
+		need = need.Plus(s.promised)
+	}
+	return need.Fits(s.free, s.Poll.Total)
+}
 
 // leavesRoom reports whether the job for which the site keeps room can start as early as without another one, which has
 // a run limit in seconds.

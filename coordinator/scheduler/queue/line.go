@@ -57,6 +57,7 @@ type line struct {
 type lineKey struct {
 	kind   *kind
 	failed string // sites where the jobs failed, one per line, while they prefer others
+	move   *move  // a job that is on its way to another site has a line of its own
 }
 
 func (l *line) before(other *line) bool {

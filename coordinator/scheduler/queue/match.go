@@ -42,6 +42,9 @@ func (q *Queue) next(s *site, now time.Time) *entry {
 	if s.isFull() {
 		return nil
 	}
+	if e := q.nextArrival(s); e != nil {
+		return e
+	}
 	if !s.plan(now) {
 		s.release()
 	}
@@ -108,13 +111,18 @@ func (q *Queue) firstFitting(s *site, ls *lines, now time.Time) *entry {
 	kinds := func() []*kind { return q.fitting }
 	fits := func(k *kind) bool { return k.fits == q.choice }
 	l := ls.firstOf(kinds, fits, func(l *line) bool {
-		return s.leavesRoom(l.kind.room, l.jobs[0].Needs.RunLimit, now) && !q.failedAt(s, l.lineKey) &&
-			!q.waitsForData(l.jobs[0], s, now)
+		return s.leavesRoom(l.kind.room, l.jobs[0].Needs.RunLimit, now) && !q.prefersOther(l.jobs[0], s, now)
 	})
 	if l == nil {
 		return nil
 	}
 	return l.jobs[0]
+}
+
+// prefersOther reports whether a job waits for another site, although this one has room for it.
+func (q *Queue) prefersOther(e *entry, s *site, now time.Time) bool {
+	return !e.line.move.allows(s) || q.failedAt(s, e.line.lineKey) || q.waitsForData(e, s, now) ||
+		q.waitsForFreeSite(e, s, now)
 }
 
 // failedAt reports whether jobs, their packages or their test failed at a site, while a better site accepts them.
@@ -147,12 +155,13 @@ func (q *Queue) failedAt(s *site, key lineKey) bool {
 // lease moves a job from the queue to a site.
 func (q *Queue) lease(e *entry, s *site, now time.Time) Lease {
 	q.passOthers(e, s, now)
-	l := Lease{Job: e.Job, Site: s.Name, passed: q.passed[e], late: e.owner.late == e, failed: e.failed}
+	l := Lease{Job: e.Job, Site: s.Name, passed: q.passed[e], late: e.owner.late == e, failed: e.failed, move: e.line.move}
 	q.Remove(e.ID)
 	if !ids.IsPersonal(s.Name) { // or its owner could choose the turns at other sites
 		q.leases++
 	}
 	s.free = s.free.Minus(e.Needs.Capacity())
+	s.report.leased = s.report.leased.Plus(e.Needs.Capacity())
 	if s.isFull() {
 		delete(q.open, s)
 	}
@@ -160,5 +169,8 @@ func (q *Queue) lease(e *entry, s *site, now time.Time) Lease {
 	q.SetRun(Run{
 		Job: e.ID, Owner: e.Owner, Site: s.Name, Room: e.Needs.Capacity(), RunLimit: e.Needs.RunLimit, Leased: now,
 	})
+	if l.move != nil && l.move.to == s {
+		s.trials[e.ID] = struct{}{}
+	}
 	return l
 }

@@ -74,9 +74,16 @@ func (q *Queue) nextOf(jobs map[*lines][]*entry, now time.Time) *lines {
 
 // siteFor returns the site that suits a job best; nil if it can start at none now.
 func (q *Queue) siteFor(e *entry, now time.Time) *site {
+	if m := e.line.move; m != nil && m.to != nil {
+		if m.to.canReceive(e) {
+			return m.to
+		}
+		return nil
+	}
+
 	var best *site
 	for s := range q.open {
-		if (best == nil || s.isBetter(best, e)) && q.canStart(e, s, now) {
+		if (best == nil || s.isBetter(best, &e.Job, e.line.kind)) && q.canStart(e, s, now) {
 			best = s
 		}
 	}
@@ -85,23 +92,33 @@ func (q *Queue) siteFor(e *entry, now time.Time) *site {
 
 func (q *Queue) canStart(e *entry, s *site, now time.Time) bool {
 	k := e.line.kind
-	if s.stale || k.blocked || !s.hasRoom(k.room) || !s.accepts(k) || q.failedAt(s, e.line.lineKey) ||
-		q.waitsForData(e, s, now) {
+	if s.stale || k.blocked || !s.hasRoom(k.room) || !s.accepts(k) || q.prefersOther(e, s, now) {
 		return false
 	}
 	return !s.plan(now) || s.holds == e || s.leavesRoom(k.room, e.Needs.RunLimit, now)
 }
 
-// isBetter reports whether a site suits a job better than another one: it has more inputs in data folders, the
-// packages of the code, more of the large inputs in its cache, or more room.
-func (s *site) isBetter(other *site, e *entry) bool {
-	if mine, its := e.line.kind.shape.DataAt(&s.Site), e.line.kind.shape.DataAt(&other.Site); mine != its {
+// isBetter reports whether a site suits a job better than another one: it has more inputs in data folders, would start
+// the job earlier, has the packages of the code, more of the large inputs in its cache, or more room.
+func (s *site) isBetter(other *site, j *Job, k *kind) bool {
+	if mine, its := k.shape.DataAt(&s.Site), k.shape.DataAt(&other.Site); mine != its {
 		return mine > its
 	}
-	if mine, its := s.readiness(e.line.kind), other.readiness(e.line.kind); mine != its {
+
+	here, there := s.prospectOf(j, k), other.prospectOf(j, k)
+	if here != there {
+		return here > there
+	}
+	if here == mustWait {
+		if mine, its := s.backlog(k), other.backlog(k); mine != its {
+			return mine < its
+		}
+	}
+
+	if mine, its := s.readiness(k), other.readiness(k); mine != its {
 		return mine > its
 	}
-	if mine, its := s.inputs.count(e.Inputs), other.inputs.count(e.Inputs); mine != its {
+	if mine, its := s.inputs.count(j.Inputs), other.inputs.count(j.Inputs); mine != its {
 		return mine > its
 	}
 	if s.free.Slots != other.free.Slots {

@@ -28,6 +28,14 @@ type Job struct {
 	Inputs   string // SHA-256 of its large inputs, one per line
 }
 
+// ownRank orders the jobs of one owner; the greatest is first.
+func (j *Job) ownRank() int {
+	if j.IsRow {
+		return 2*j.Priority - 1
+	}
+	return 2 * j.Priority
+}
+
 // Lease is a job that a site gets.
 type Lease struct {
 	Job  Job
@@ -37,6 +45,7 @@ type Lease struct {
 	passed time.Time
 	late   bool
 	failed time.Time
+	move   *move
 }
 
 // Queue has the jobs that wait and the room of the sites. It is not safe for concurrent use.
@@ -63,6 +72,12 @@ type Queue struct {
 	sites map[string]*site
 	open  map[*site]struct{} // sites with free room
 
+	starting  map[*site]struct{}    // sites that say that they would start some job
+	busy      map[*site]struct{}    // sites with jobs that wait in their batch queues
+	deferred  map[string]struct{}   // see TakeDeferred
+	moves     map[string]*move      // by job
+	freeSince map[freeKey]time.Time // without a break, as far as PlanMoves has seen
+
 	leases uint64               // so far
 	passed map[*entry]time.Time // jobs that were too large when it was their turn, and since when
 	failed map[*entry]struct{}  // jobs that prefer other sites than those where they failed
@@ -86,6 +101,7 @@ func New(groupOf func(owner string) (group string, share int)) *Queue {
 		kinds: map[shape.Shape]*kind{}, jobs: map[string]*entry{}, owners: map[string]*owner{}, groups: map[string]*group{},
 		runs: map[string]*run{}, sites: map[string]*site{}, open: map[*site]struct{}{},
 		passed: map[*entry]time.Time{}, failed: map[*entry]struct{}{},
+		starting: map[*site]struct{}{}, busy: map[*site]struct{}{}, deferred: map[string]struct{}{}, moves: map[string]*move{},
 	}
 }
 
@@ -99,7 +115,7 @@ func (q *Queue) Put(j Job) {
 		return
 	}
 	since, wasPassed := q.passed[old]
-	q.Remove(j.ID)
+	q.removeEntry(j.ID)
 	e := &entry{Job: j, owner: q.owner(j.Owner)}
 	q.jobs[j.ID] = e
 	q.preferOthers(e, old)
@@ -111,7 +127,7 @@ func (q *Queue) Put(j Job) {
 
 // enqueue puts an entry into its line.
 func (q *Queue) enqueue(e *entry) {
-	key := lineKey{kind: q.kindOf(e.Needs)}
+	key := lineKey{kind: q.kindOf(e.Needs), move: q.moves[e.ID]}
 	if _, ok := q.failed[e]; ok {
 		key.failed = strings.Join(e.Needs.Failed, "\n")
 	}
@@ -125,9 +141,7 @@ func (q *Queue) enqueue(e *entry) {
 	case e.owner.late == e:
 		q.late.add(e, key)
 	default:
-		if e.rank.priority = 2 * e.Priority; e.IsRow {
-			e.rank.priority--
-		}
+		e.rank.priority = e.ownRank()
 		e.owner.add(e, key)
 	}
 }
@@ -143,6 +157,13 @@ func (q *Queue) dequeue(e *entry) {
 
 // Remove removes a job. It does nothing if the job does not wait.
 func (q *Queue) Remove(id string) {
+	q.removeEntry(id)
+	if m := q.moves[id]; m != nil && m.isReturned {
+		q.endMove(id)
+	}
+}
+
+func (q *Queue) removeEntry(id string) {
 	e := q.jobs[id]
 	if e == nil {
 		return
@@ -192,7 +213,7 @@ const maxUnused = 10_000
 
 // Stale reports whether Rebuild is needed: a new policy distinguishes jobs that were the same to all sites before, or
 // the queue remembers too many kinds. Until then, the site with that policy gets no jobs.
-func (q *Queue) Stale() bool { return q.stale || len(q.numbered) > 2*len(q.jobs)+maxUnused }
+func (q *Queue) Stale() bool { return q.stale || len(q.numbered) > 2*len(q.jobs)+len(q.runs)+maxUnused }
 
 // Rebuild sorts all jobs into kinds again, by the rules of the sites that are online.
 func (q *Queue) Rebuild() {
@@ -215,6 +236,13 @@ func (q *Queue) Rebuild() {
 	}
 	for _, e := range q.jobs {
 		q.enqueue(e)
+	}
+	for s := range q.busy {
+		for _, w := range s.waiters {
+			if w.job != nil {
+				w.kind = q.kindOf(w.job.Needs)
+			}
+		}
 	}
 }
 

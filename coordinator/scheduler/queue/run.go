@@ -47,6 +47,7 @@ func (q *Queue) StartRun(job string, at time.Time) {
 	if r := q.runs[job]; r != nil {
 		r.started = seconds(at)
 		r.ends = at.UnixMicro() + r.limit*1e6
+		q.stopWaiting(job, r)
 	}
 }
 
@@ -115,6 +116,7 @@ func (q *Queue) dropRun(job string) *run {
 	delete(q.runs, job)
 	r.count(-1)
 	delete(r.site.runs, r)
+	q.stopWaiting(job, r)
 	return r
 }
 
@@ -132,6 +134,12 @@ func (r *run) count(sign float64) {
 // Return puts a job back that could not be given to its site. It is again before the jobs before which it was.
 func (q *Queue) Return(l Lease) {
 	q.dropRun(l.Job.ID)
+	s := q.site(l.Site)
+	s.report.leased = s.report.leased.Minus(l.Job.Needs.Capacity())
+	if l.move != nil {
+		q.addMove(l.move)
+	}
+
 	q.Put(l.Job)
 	e := q.jobs[l.Job.ID]
 	e.failed = l.failed

@@ -16,10 +16,13 @@ type site struct {
 	ended  siteapi.Capacity // room of ended runs that the site has not offered yet
 	runs   map[*run]struct{}
 	inputs inputs
+	report report
 	kept
+	moving
 
 	// What the site's policy says about the kinds, one bit for each number.
 	known, accepted []uint64
+	queueOf         map[*kind]int // see shape.Shape.QueueIndex
 }
 
 // site returns a site. One that has not reported accepts no jobs.
@@ -28,6 +31,8 @@ func (q *Queue) site(name string) *site {
 	if s == nil {
 		s = &site{
 			Site: shape.Site{Name: name, Poll: &siteapi.PollRequest{}}, offline: true, runs: map[*run]struct{}{},
+			queueOf: map[*kind]int{},
+			moving:  moving{private: map[string]siteapi.Capacity{}, trials: map[string]struct{}{}},
 		}
 		q.sites[name] = s
 	}
@@ -72,6 +77,7 @@ func (q *Queue) SetOffline(name string) {
 		q.Withdraw(name)
 		s.release()
 		s.offline = true
+		delete(q.starting, s)
 	}
 }
 
@@ -92,7 +98,10 @@ func (q *Queue) AddRoom(name string, room siteapi.Capacity) {
 }
 
 // forget makes the site decide again about all kinds.
-func (s *site) forget() { clear(s.known) }
+func (s *site) forget() {
+	clear(s.known)
+	clear(s.queueOf)
+}
 
 // accepts reports whether the site's policy allows jobs of a kind, and whether it could ever have room for them.
 func (s *site) accepts(k *kind) bool {

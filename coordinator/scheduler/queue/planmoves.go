@@ -1,0 +1,217 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"consort/shared/siteapi"
+)
+
+const (
+	// MaxMoves is how many jobs leave one site at the same time, and how many arrive at one.
+	MaxMoves = 200
+	// maxTargets is how many sites one plan considers for equal jobs.
+	maxTargets = 8
+	// maxReads is how many jobs one plan reads. No lease is granted meanwhile.
+	maxReads = 500
+	// readLife is the time after which a waiting job is read again.
+	readLife = time.Minute
+)
+
+// MoveSource has the facts for PlanMoves that the queue does not keep.
+type MoveSource interface {
+	// Movable returns the job of an attempt as it is now, or nil if the job must stay where it is.
+	Movable(siteapi.AttemptRef) *Movable
+	// IsOffering reports whether a site could get a lease at this moment.
+	IsOffering(site string) bool
+}
+
+// movePlan is one call of PlanMoves.
+type movePlan struct {
+	*Queue
+	source MoveSource
+	now    time.Time
+
+	sites      map[*kind][]*site
+	targets    map[demand][]target
+	freeBefore map[freeKey]time.Time // Queue.freeSince of the last plan
+	reads      int
+}
+
+// freeKey is a site that can start some jobs.
+type freeKey struct {
+	site *site
+	demand
+}
+
+// MayMove reports whether PlanMoves has anything to look at.
+func (q *Queue) MayMove() bool { return len(q.busy) > 0 || len(q.freeSince) > 0 }
+
+// PlanMoves chooses jobs that wait in batch queues for the sites that can start them; see Recalls. It must follow Match
+// and Place, so that these sites have nothing else to take. It reports whether time alone can lead to further moves.
+func (q *Queue) PlanMoves(source MoveSource, now time.Time) (isPending bool) {
+	p := movePlan{
+		Queue: q, source: source, now: now,
+		sites: map[*kind][]*site{}, targets: map[demand][]target{}, freeBefore: q.freeSince,
+	}
+	q.freeSince = map[freeKey]time.Time{}
+	q.doubtSites(now)
+	if len(q.starting) == 0 {
+		return false
+	}
+
+	candidates := p.candidates()
+	slices.SortFunc(candidates, p.compareWaiters)
+	for _, w := range candidates {
+		p.tryMove(w)
+	}
+	return len(candidates) > 0 || p.reads >= maxReads
+}
+
+// candidates returns the waiters that another site could start.
+func (p *movePlan) candidates() (found []*waiter) {
+	for s := range p.busy {
+		if s.isSilent(p.now) || p.now.Before(s.pausedUntil) {
+			continue
+		}
+
+		isElsewhere := func(t target) bool { return t.site != s }
+		for job, w := range s.waiters {
+			if p.now.Sub(w.read) >= readLife && p.reads < maxReads {
+				p.readJob(w)
+			}
+			if w.job != nil && p.moves[job] == nil && slices.ContainsFunc(p.targetsOf(w), isElsewhere) {
+				found = append(found, w)
+			}
+		}
+	}
+	return found
+}
+
+func (p *movePlan) readJob(w *waiter) {
+	p.reads++
+	w.read = p.now
+	w.job = p.source.Movable(w.ref)
+	if w.job != nil {
+		w.kind = p.kindOf(w.job.Needs)
+	}
+}
+
+// compareWaiters has the order of the queue, but puts the newest attempts first: they lose the least.
+func (p *movePlan) compareWaiters(a, b *waiter) int {
+	if a.job.First != b.job.First {
+		return trueFirst(a.job.First, b.job.First)
+	}
+
+	if x, y := a.run.owner, b.run.owner; x != y {
+		at := seconds(p.now)
+		return cmp.Or(
+			cmp.Compare(x.group.rank(at, false), y.group.rank(at, false)),
+			cmp.Compare(x.rank(at, false), y.rank(at, false)),
+			cmp.Compare(x.name, y.name),
+		)
+	}
+
+	return cmp.Or(
+		trueFirst(!a.isNext, !b.isNext), // a job that is about to start gains the least
+		cmp.Compare(b.job.ownRank(), a.job.ownRank()),
+		cmp.Compare(b.run.leased, a.run.leased),
+		cmp.Compare(b.job.Place, a.job.Place),
+		cmp.Compare(b.job.ID, a.job.ID),
+	)
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// tryMove begins the move of a waiter, if there is a site for it.
+func (p *movePlan) tryMove(w *waiter) {
+	from := w.run.site
+	if from.leaving >= MaxMoves {
+		return
+	}
+
+	to := p.bestTarget(w)
+	if to != nil && !w.read.Equal(p.now) { // the job or its owner's rights may have changed
+		p.readJob(w)
+		to = p.bestTarget(w)
+	}
+	if to == nil {
+		return
+	}
+
+	if !w.isNext {
+		from.doubt(w)
+	}
+	p.addMove(&move{ref: w.ref, owner: w.job.Owner, room: w.kind.room, from: from, to: to, until: p.now.Add(ReturnWithin)})
+}
+
+// bestTarget returns the site to which a waiter should move now, or nil.
+func (p *movePlan) bestTarget(w *waiter) (best *site) {
+	if w.job == nil {
+		return nil
+	}
+
+	j := &w.job.Job
+	for _, t := range p.targetsOf(w) {
+		s := t.site
+		if s == w.run.site || len(s.arriving) >= MaxMoves || j.Needs.FailedAt(s.Name) || !s.hasOffered(j) {
+			continue
+		}
+		if !t.isWorthMove(w, p.now) || !s.hasRoom(w.kind.room) || !p.source.IsOffering(s.Name) {
+			continue
+		}
+		if best == nil || s.isBetter(best, j, w.kind) {
+			best = s
+		}
+	}
+	return best
+}
+
+// targetsOf returns the sites that could start jobs like that of a waiter.
+func (p *movePlan) targetsOf(w *waiter) []target {
+	d := demand{lineKey{kind: w.kind}, w.job.Needs.RunLimit}
+	found, isKnown := p.targets[d]
+	if isKnown {
+		return found
+	}
+
+	for _, s := range p.sitesOf(w.kind) {
+		if s.hasOffered(&w.job.Job) && s.prospectOf(&w.job.Job, w.kind) >= startsSoon {
+			since := cmp.Or(p.freeBefore[freeKey{s, d}], p.now)
+			found = append(found, target{site: s, freeSince: since, isProven: s.hasProven(w, p.now)})
+		}
+	}
+	slices.SortFunc(found, compareTargets)
+	found = found[:min(len(found), maxTargets)]
+
+	for _, t := range found {
+		p.freeSince[freeKey{t.site, d}] = t.freeSince
+	}
+	p.targets[d] = found
+	return found
+}
+
+// sitesOf returns the sites that start some jobs, and that accept a kind.
+func (p *movePlan) sitesOf(k *kind) []*site {
+	found, isKnown := p.sites[k]
+	if isKnown || k.blocked {
+		return found
+	}
+
+	for s := range p.starting {
+		if s.isAlternative(k, p.now) {
+			found = append(found, s)
+		}
+	}
+	p.sites[k] = found
+	return found
+}

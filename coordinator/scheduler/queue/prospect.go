@@ -1,0 +1,156 @@
+package queue
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"consort/shared/siteapi"
+)
+
+// PreferFree is how long a busy site leaves a new job to a site that would start it. Without this time, the busy site
+// would get the job whenever the other site is between two polls.
+const PreferFree = 2 * time.Second
+
+// reportLife is how long a report counts. A site that is not silent sends the next one earlier.
+const reportLife = siteapi.MaxPollWait + 10*time.Second
+
+// report is what a site has observed in its batch system.
+type report struct {
+	queues  []siteapi.BatchQueue
+	at      time.Time
+	offered siteapi.Capacity
+	leased  siteapi.Capacity // since the report
+	starts  uint64           // in all batch queues
+}
+
+// SetReport stores what a poll, which arrived at a time, says about the site's batch queues and waiting attempts.
+func (q *Queue) SetReport(name string, p *siteapi.PollRequest, arrived time.Time) {
+	s := q.site(name)
+	next := report{queues: p.Queues, at: arrived, offered: p.Free}
+
+	delete(q.starting, s)
+	for _, b := range p.Queues {
+		next.starts += b.StartCount
+		if len(b.Idle)+len(b.Turnover) > 0 {
+			q.starting[s] = struct{}{}
+		}
+	}
+	if next.starts > s.report.starts {
+		s.isDoubted = false
+	}
+
+	s.report = next
+	q.noteWaits(s, p.Attempts, arrived)
+}
+
+func (s *site) isSilent(now time.Time) bool { return s.offline || now.Sub(s.report.at) > reportLife }
+
+// batchQueue returns the report about the batch queue in which jobs of a kind would wait, or nil.
+func (s *site) batchQueue(k *kind) *siteapi.BatchQueue {
+	if len(s.report.queues) == 0 {
+		return nil
+	}
+
+	index, isKnown := s.queueOf[k]
+	if !isKnown {
+		index = k.shape.QueueIndex(s.Poll)
+		s.queueOf[k] = index
+	}
+	if index < 0 || index >= len(s.report.queues) {
+		return nil
+	}
+	return &s.report.queues[index]
+}
+
+// prospect is when a job would start at a site. A greater value is better.
+type prospect int
+
+const (
+	mustWait  prospect = iota
+	uncertain          // the site does not know, or is not believed
+	startsSoon
+	startsNow
+)
+
+// prospectOf returns when one more job would start at the site.
+func (s *site) prospectOf(j *Job, k *kind) prospect {
+	b := s.batchQueue(k)
+	if b == nil {
+		return uncertain
+	}
+
+	// Partitions can share their nodes, so each new job counts for all of them.
+	taken := s.report.leased.Plus(s.promisedFor(j.Owner))
+	ahead := (taken.Cores + k.room.Cores - 1) / k.room.Cores
+	now, soon := b.Places(j.Needs.Demand(), j.Needs.RunLimit)
+
+	switch {
+	case ahead >= now+soon && b.IsIdleUnknown && b.Waiting == 0:
+		return uncertain
+	case ahead >= now+soon:
+		return mustWait
+	case s.isDoubted:
+		return uncertain
+	case ahead >= now:
+		return startsSoon
+	}
+	return startsNow
+}
+
+// backlog ranks sites at which a job must wait; less is better. It grows with each job that a site gets. So many jobs
+// are spread over all busy sites, and have places in whichever batch queue advances first.
+func (s *site) backlog(k *kind) float64 {
+	b := s.batchQueue(k)
+	wait := siteapi.Soon.Seconds() + float64(max(b.UsualWaitSeconds, b.LongestWaitSeconds))
+	ahead := (b.Waiting + s.report.leased.Slots + 1) * k.room.Cores
+	return wait * (1 + float64(ahead)/float64(max(1, b.Cores)))
+}
+
+// waitsForFreeSite reports whether a site leaves a new job to another site, which would start it earlier.
+func (q *Queue) waitsForFreeSite(e *entry, s *site, now time.Time) bool {
+	if len(q.starting) == 0 || now.Sub(time.UnixMicro(e.Place)) >= PreferFree {
+		return false
+	}
+	k := e.line.kind
+	here := s.prospectOf(&e.Job, k)
+	if here == startsNow {
+		return false
+	}
+
+	for other := range q.starting {
+		if !other.isAlternative(k, now) || e.Needs.FailedAt(other.Name) || q.waitsForData(e, other, now) {
+			continue
+		}
+		if other.hasOffered(&e.Job) && other.prospectOf(&e.Job, k) > max(here, uncertain) {
+			q.deferred[s.Name] = struct{}{}
+			return true
+		}
+	}
+	return false
+}
+
+// isAlternative reports whether the site accepts jobs of a kind now, and nothing speaks against sending them there.
+func (s *site) isAlternative(k *kind, now time.Time) bool {
+	if s.stale || s.holds != nil || !s.accepts(k) || s.isSilent(now) {
+		return false
+	}
+	return !s.FailsTest(k.shape.Code()) && !k.shape.EnvironmentAt(&s.Site).Paused
+}
+
+// hasOffered reports whether the site's last poll has room left for a job, even if that poll has ended.
+func (s *site) hasOffered(j *Job) bool {
+	left := s.report.offered.Minus(s.report.leased).Minus(s.promisedFor(j.Owner))
+	return j.Needs.Capacity().Fits(left, s.Poll.Total)
+}
+
+// HasDeferred reports whether TakeDeferred would return a site.
+func (q *Queue) HasDeferred() bool { return len(q.deferred) > 0 }
+
+// TakeDeferred returns the sites that need another Match although they have made no new offer. They have left jobs to
+// other sites, or had kept room for a move that did not happen.
+func (q *Queue) TakeDeferred() []string {
+	names := slices.Sorted(maps.Keys(q.deferred))
+	clear(q.deferred)
+	return names
+}
