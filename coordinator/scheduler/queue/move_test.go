@@ -12,25 +12,25 @@ import (
 	"consort/shared/siteapi"
 )
 
-// federation is a world whose sites report about their batch queues. It begins with two full sites, big and small.
-type federation struct {
+// clusters is a world whose sites report about their batch queues. It begins with two full sites, big and small.
+type clusters struct {
 	*world
 	polls  map[string]*siteapi.PollRequest // a site without one is silent
 	jobs   map[string]*queue.Movable
 	leased map[string]time.Time
 }
 
-func newFederation(t *testing.T) *federation {
-	f := &federation{newWorld(t), map[string]*siteapi.PollRequest{}, map[string]*queue.Movable{}, map[string]time.Time{}}
+func newClusters(t *testing.T) *clusters {
+	f := &clusters{newWorld(t), map[string]*siteapi.PollRequest{}, map[string]*queue.Movable{}, map[string]time.Time{}}
 	f.addFullSite("big", 32)
 	f.addFullSite("small", 4)
 	return f
 }
 
-func (f *federation) Movable(ref siteapi.AttemptRef) *queue.Movable { return f.jobs[ref.Job] }
-func (f *federation) IsOffering(site string) bool                   { return f.polls[site] != nil }
+func (f *clusters) Movable(ref siteapi.AttemptRef) *queue.Movable { return f.jobs[ref.Job] }
+func (f *clusters) IsOffering(site string) bool                   { return f.polls[site] != nil }
 
-func (f *federation) addFullSite(name string, cores int) {
+func (f *clusters) addFullSite(name string, cores int) {
 	f.addSite(name, cores)
 	f.polls[name] = &siteapi.PollRequest{
 		Free: siteapi.Capacity{Slots: cores, Cores: cores}, Queues: []siteapi.BatchQueue{{Cores: cores}},
@@ -39,21 +39,21 @@ func (f *federation) addFullSite(name string, cores int) {
 
 func node(cores int) []siteapi.NodeKind { return []siteapi.NodeKind{{Count: 1, Cores: cores}} }
 
-func (f *federation) batchQueue(site string) *siteapi.BatchQueue { return &f.polls[site].Queues[0] }
+func (f *clusters) batchQueue(site string) *siteapi.BatchQueue { return &f.polls[site].Queues[0] }
 
 // waitAt adds a job that waits in the batch queue of a site from now on.
-func (f *federation) waitAt(site, id, owner string, a ask) {
+func (f *clusters) waitAt(site, id, owner string, a ask) {
 	f.jobs[id] = &queue.Movable{Job: queue.Job{ID: id, Owner: owner, Needs: a.needs(owner)}}
 	f.SetRun(queue.Run{Job: id, Owner: owner, Site: site, Room: a.needs(owner).Capacity(), Leased: f.now})
 	f.list(site, id)
 }
 
-func (f *federation) list(site, id string) {
+func (f *clusters) list(site, id string) {
 	f.leased[id] = f.now
 	f.polls[site].Attempts = append(f.polls[site].Attempts, siteapi.AttemptInfo{Job: id, Epoch: 1, Recallable: true})
 }
 
-func (f *federation) poll() {
+func (f *clusters) poll() {
 	for name, p := range f.polls {
 		for i, a := range p.Attempts {
 			p.Attempts[i].WaitSeconds = int64(f.now.Sub(f.leased[a.Job]).Seconds())
@@ -64,7 +64,7 @@ func (f *federation) poll() {
 }
 
 // after lets time pass, and returns the jobs that are recalled then.
-func (f *federation) after(d time.Duration) string {
+func (f *clusters) after(d time.Duration) string {
 	f.now = f.now.Add(d)
 	f.poll()
 	f.EndLateMoves(f.now)
@@ -78,14 +78,14 @@ func (f *federation) after(d time.Duration) string {
 	return strings.Join(jobs, " ")
 }
 
-func (f *federation) giveBack(site, id string) {
+func (f *clusters) giveBack(site, id string) {
 	f.jobs[id].Moves++
 	f.Moved(id, site, f.now)
 	f.Put(f.jobs[id].Job)
 }
 
 // place returns the sites that get some queued jobs.
-func (f *federation) place(jobs ...string) string {
+func (f *clusters) place(jobs ...string) string {
 	var sites []string
 	for _, l := range f.Place(jobs, f.now) {
 		sites = append(sites, l.Site)
@@ -94,7 +94,7 @@ func (f *federation) place(jobs ...string) string {
 }
 
 func TestNewJobsPreferSitesThatStartThem(t *testing.T) {
-	f := newFederation(t)
+	f := newClusters(t)
 	f.addSite("old", 1) // its agent sends no reports
 	f.addFullSite("short", 8)
 	f.batchQueue("small").Idle = node(2)
@@ -109,7 +109,7 @@ func TestNewJobsPreferSitesThatStartThem(t *testing.T) {
 }
 
 func TestJobsSpreadOverFullSites(t *testing.T) {
-	f := newFederation(t)
+	f := newClusters(t)
 	f.addFullSite("small", 32)
 	f.poll()
 
@@ -121,7 +121,7 @@ func TestJobsSpreadOverFullSites(t *testing.T) {
 }
 
 func TestFullSiteLeavesNewJobToSiteBetweenPolls(t *testing.T) {
-	f := newFederation(t)
+	f := newClusters(t)
 	f.batchQueue("small").Idle = node(4)
 	f.poll()
 	f.Withdraw("small")
@@ -137,14 +137,14 @@ func TestFullSiteLeavesNewJobToSiteBetweenPolls(t *testing.T) {
 // TestWhenJobMoves: a job of two cores waits at big, and small has four idle cores, unless a case changes that.
 func TestWhenJobMoves(t *testing.T) {
 	const never = time.Hour
-	asks := func(a ask) func(*federation) {
-		return func(f *federation) { f.jobs["a"].Needs = a.needs("x:ada") }
+	asks := func(a ask) func(*clusters) {
+		return func(f *clusters) { f.jobs["a"].Needs = a.needs("x:ada") }
 	}
-	reports := func(b siteapi.BatchQueue) func(*federation) {
-		return func(f *federation) { *f.batchQueue("small") = b }
+	reports := func(b siteapi.BatchQueue) func(*clusters) {
+		return func(f *clusters) { *f.batchQueue("small") = b }
 	}
-	hasWaited := func(starts ...siteapi.JobStart) func(*federation) {
-		return func(f *federation) {
+	hasWaited := func(starts ...siteapi.JobStart) func(*clusters) {
+		return func(f *clusters) {
 			f.now = f.now.Add(92*time.Minute - time.Second)
 			f.batchQueue("small").Starts = starts
 		}
@@ -152,13 +152,13 @@ func TestWhenJobMoves(t *testing.T) {
 	const unproven = 10*time.Minute + time.Second
 
 	for name, c := range map[string]struct {
-		change func(*federation)
+		change func(*clusters)
 		want   time.Duration
 	}{
-		"idle cores":      {func(*federation) {}, queue.MinPatience},
+		"idle cores":      {func(*clusters) {}, queue.MinPatience},
 		"short jobs end":  {reports(siteapi.BatchQueue{Turnover: node(2)}), queue.MinPatience},
-		"third move":      {func(f *federation) { f.jobs["a"].Moves = 2 }, 4 * queue.MinPatience},
-		"large input":     {func(f *federation) { f.jobs["a"].Bytes = 300 << 20 }, queue.MinPatience + 30*time.Second},
+		"third move":      {func(f *clusters) { f.jobs["a"].Moves = 2 }, 4 * queue.MinPatience},
+		"large input":     {func(f *clusters) { f.jobs["a"].Bytes = 300 << 20 }, queue.MinPatience + 30*time.Second},
 		"long wait":       {hasWaited(), unproven},
 		"with proof":      {hasWaited(siteapi.JobStart{Size: siteapi.JobSize{Cores: 2}}), time.Second},
 		"smaller proof":   {hasWaited(siteapi.JobStart{Size: siteapi.JobSize{Cores: 1}}), unproven},
@@ -170,29 +170,29 @@ func TestWhenJobMoves(t *testing.T) {
 		"idle not known":  {reports(siteapi.BatchQueue{IsIdleUnknown: true}), never},
 		"pinned":          {asks(ask{wanted: []string{"big"}}), never},
 		"failed there":    {asks(ask{failed: []string{"small"}}), never},
-		"no free slot":    {func(f *federation) { f.polls["small"].Free = siteapi.Capacity{} }, never},
-		"started":         {func(f *federation) { f.StartRun("a", f.now) }, never},
-		"older agent":     {func(f *federation) { f.polls["big"].Attempts[0].Recallable = false }, never},
-		"owner disabled meanwhile": {func(f *federation) {
+		"no free slot":    {func(f *clusters) { f.polls["small"].Free = siteapi.Capacity{} }, never},
+		"started":         {func(f *clusters) { f.StartRun("a", f.now) }, never},
+		"older agent":     {func(f *clusters) { f.polls["big"].Attempts[0].Recallable = false }, never},
+		"owner disabled meanwhile": {func(f *clusters) {
 			f.after(time.Second)
 			delete(f.jobs, "a")
 		}, never},
-		"silent site": {func(f *federation) {
+		"silent site": {func(f *clusters) {
 			f.after(time.Second)
 			delete(f.polls, "big")
 			f.now = f.now.Add(2 * time.Minute)
 		}, never},
-		"next at both sites": {func(f *federation) {
+		"next at both sites": {func(f *clusters) {
 			f.polls["big"].Attempts[0].IsNext = true
 			*f.batchQueue("small") = siteapi.BatchQueue{Turnover: node(2)}
 		}, never},
-		"listed by another site": {func(f *federation) {
+		"listed by another site": {func(f *clusters) {
 			f.addFullSite("other", 4)
 			f.polls["other"].Attempts, f.polls["big"].Attempts = f.polls["big"].Attempts, nil
 		}, never},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFederation(t)
+			f := newClusters(t)
 			f.waitAt("big", "a", "x:ada", ask{cores: 2})
 			f.batchQueue("small").Idle = node(4)
 			c.change(f)
@@ -209,7 +209,7 @@ func TestWhenJobMoves(t *testing.T) {
 }
 
 func TestMovesFollowFairShareThenNewestFirst(t *testing.T) {
-	f := newFederation(t)
+	f := newClusters(t)
 	f.waitAt("big", "bob", "x:bob", ask{})
 	for _, id := range []string{"urgent", "old", "new"} {
 		f.after(time.Second)
@@ -223,9 +223,9 @@ func TestMovesFollowFairShareThenNewestFirst(t *testing.T) {
 	}
 }
 
-// recallOne returns a federation in which the job "a" is recalled from a site for all the room of small.
-func recallOne(t *testing.T, from string) *federation {
-	f := newFederation(t)
+// recallOne returns clusters in which the job "a" is recalled from a site for all the room of small.
+func recallOne(t *testing.T, from string) *clusters {
+	f := newClusters(t)
 	f.addFullSite(from, 32)
 	f.waitAt(from, "a", "ada", ask{cores: 4})
 	f.batchQueue("small").Idle = node(4)
@@ -249,14 +249,14 @@ func TestMovedJobGetsItsRoom(t *testing.T) {
 }
 
 func TestRoomIsReleasedWithoutMove(t *testing.T) {
-	for name, end := range map[string]func(*federation){
-		"started": func(f *federation) { f.StartRun("a", f.now) },
-		"aborted": func(f *federation) { f.EndRun("a", f.now) },
-		"aborted in the queue": func(f *federation) {
+	for name, end := range map[string]func(*clusters){
+		"started": func(f *clusters) { f.StartRun("a", f.now) },
+		"aborted": func(f *clusters) { f.EndRun("a", f.now) },
+		"aborted in the queue": func(f *clusters) {
 			f.giveBack("big", "a")
 			f.Remove("a")
 		},
-		"not returned": func(f *federation) { f.now = f.now.Add(queue.ReturnWithin) },
+		"not returned": func(f *clusters) { f.now = f.now.Add(queue.ReturnWithin) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := recallOne(t, "big")
@@ -280,7 +280,7 @@ func TestMovedJobDoesNotWaitForLostSite(t *testing.T) {
 }
 
 func TestMoveOfEarlierLeaderLeavesItsSite(t *testing.T) {
-	f := newFederation(t)
+	f := newClusters(t)
 	f.waitAt("big", "a", "ada", ask{})
 	f.giveBack("big", "a")
 	f.want("the site", f.place("a"), "small")
@@ -314,7 +314,7 @@ func TestSiteIsNotBelievedUntilItStartsJob(t *testing.T) {
 }
 
 func TestOneOldJobTriesUnprovenSite(t *testing.T) {
-	f := newFederation(t)
+	f := newClusters(t)
 	for _, id := range []string{"a", "b", "c"} {
 		f.waitAt("big", id, "ada", ask{})
 	}
