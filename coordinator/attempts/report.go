@@ -89,7 +89,11 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
-	delay := max(retryDelay(a.Epoch), min(r.PauseSeconds, maxRetryDelay))
+	moves, err := s.countMoves(a)
+	if err != nil {
+		return siteapi.Answer{}, err
+	}
+	delay := max(retryDelay(a.Epoch-moves), min(r.PauseSeconds, maxRetryDelay))
 	if elsewhere = elsewhere || isWrongSite; elsewhere {
 		delay = 0
 	}
@@ -102,6 +106,20 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 				RetryAfterSeconds: delay, MayResume: r.Elsewhere && r.Class == definition.ClassLost, LinkedCredential: linked,
 			}
 		})
+}
+
+// countMoves returns how many earlier attempts of the job ended with a move. They do not delay a retry.
+func (s *Service) countMoves(a Attempt) (moves uint64, err error) {
+	err = s.cfg.State.View(func(v *state.View) error {
+		all, err := v.Attempts(a.Job)
+		for _, earlier := range all {
+			if earlier.Moved && earlier.Epoch < a.Epoch {
+				moves++
+			}
+		}
+		return err
+	})
+	return moves, err
 }
 
 // retryDelay is 5 s after the first attempt, doubled with each further one, at most 5 min.

@@ -58,6 +58,9 @@ var classes = []definition.Class{
 
 const otherClass = "other"
 
+// movedOutcome is the label outcome of an attempt that was returned because another site could start its job.
+const movedOutcome = "moved"
+
 // NewAttempts returns an Attempts that has seen nothing.
 func NewAttempts() *Attempts {
 	a := &Attempts{
@@ -73,7 +76,7 @@ func NewAttempts() *Attempts {
 	// Prometheus sees an increase only in a series that existed before.
 	for _, outcome := range []string{
 		state.AttemptCommitted, state.AttemptFailed, state.AttemptLost, state.AttemptCancelled, state.AttemptReturned,
-		state.AttemptStopped,
+		state.AttemptStopped, movedOutcome,
 	} {
 		a.ended.WithLabelValues(outcome)
 	}
@@ -116,7 +119,12 @@ func (a *Attempts) Ended(code, owner string, ended *state.Attempt) {
 }
 
 func (a *Attempts) count(ended *state.Attempt) {
-	a.ended.WithLabelValues(ended.State).Inc()
+	outcome := ended.State
+	if ended.Moved {
+		outcome = movedOutcome
+	}
+	a.ended.WithLabelValues(outcome).Inc()
+
 	if ended.State == state.AttemptFailed || ended.State == state.AttemptLost {
 		class := ended.Class
 		if !slices.Contains(classes, definition.Class(class)) {

@@ -38,9 +38,13 @@ func addWaits(v *state.View, jobs []*state.Job, runs []ownedRun) error {
 			return err
 		}
 		runs[i].asked = shape.Resources(spec.Resources)
+		var movedUs int64 // the wait before a move says nothing about the next site
 		for _, a := range attempts {
-			if a.QueuedUs > 0 && a.RunningUs >= a.QueuedUs {
-				wait := time.Duration(a.RunningUs-a.QueuedUs) * time.Microsecond
+			if a.Moved {
+				movedUs = a.ClosedUs
+			}
+			if sinceUs := max(a.QueuedUs, movedUs); a.QueuedUs > 0 && a.RunningUs >= sinceUs {
+				wait := time.Duration(a.RunningUs-sinceUs) * time.Microsecond
 				runs[i].waits = append(runs[i].waits, siteWait{a.Site, wait})
 			}
 		}

@@ -219,6 +219,9 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 				attempt.CPUSeconds = nil
 			}
 		}
+		if a.Moved {
+			attempt.Outcome = prov.OutcomeMoved
+		}
 		attempt.Continues = a.Continues
 		if c := a.Checkpoint; c != nil {
 			attempt.Checkpoint = &prov.Checkpoint{SHA256: c.Sha256, Size: c.Size, Files: c.Files}

@@ -15,7 +15,9 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/queuestatus"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 )
 
 // Answer is whether a site accepts a job, and why not.
@@ -24,13 +26,14 @@ type Answer struct {
 	Refusal *shape.Reason // nil: it accepts the job
 
 	// For a site that accepts the job.
-	Free, Total siteapi.Capacity
-	HasRoom     bool      // for the job, now
-	HasData     bool      // inputs of the job are in its data folders
-	KeptUntil   time.Time // it keeps room for another job, which can start then at the latest; zero: it does not
-	Failed      bool      // the job failed there by the site's fault, so that others try first
-	FailsTest   bool      // the test of the job's code fails there
-	Downtime    string    // its next planned downtime, for users; empty: none
+	outlook
+	Total     siteapi.Capacity
+	HasJob    bool      // the job waits there already
+	HasData   bool      // inputs of the job are in its data folders
+	KeptUntil time.Time // it keeps room for another job, which can start then at the latest; zero: it does not
+	Failed    bool      // the job failed there by the site's fault, so that others try first
+	FailsTest bool      // the test of the job's code fails there
+	Downtime  string    // its next planned downtime, for users; empty: none
 }
 
 // Answers returns what each online site answers to a job, by name, and what would help: sentences on which changes of the
@@ -41,7 +44,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	}
 	answers, advice = s.answersOf(p, s.currentSurvey().sites, j)
 	s.addKeptRoom(j.Id, answers)
-	return answers, advice
+	return answers, slices.Concat(s.advisePin(p, j), advice)
 }
 
 // MaxShown is how many accepting sites, and how many refusing sites, a Summary has.
@@ -63,6 +66,7 @@ func (s *Scheduler) Summary(p auth.Principal, j *jobs.Job) Summary {
 	// Answers and advice name values that a shape leaves out.
 	topic := sha256.New()
 	fmt.Fprintln(topic, needs.RunLimit, j.Spec.Resources, s.cfg.Guard.SeesSite(p, ids.PersonalSite(j.Owner, "")))
+	fmt.Fprintln(topic, j.AttemptOpen, j.Site)
 	for _, in := range j.Spec.Inputs {
 		fmt.Fprintln(topic, in.Url)
 	}
@@ -82,6 +86,7 @@ func (s *Scheduler) Summary(p auth.Principal, j *jobs.Job) Summary {
 	})
 	found.Answers = slices.Clone(found.Answers)
 	s.addKeptRoom(j.Id, found.Answers)
+	found.Advice = slices.Concat(s.advisePin(p, j), found.Advice)
 	return found
 }
 
@@ -95,13 +100,14 @@ func (s *Scheduler) answersOf(p auth.Principal, sites []shape.Site, j *jobs.Job)
 		a, poll := &answers[i], sites[i].Poll
 		a.Site, a.Refusal = sites[i].Name, refusal
 		if refusal == nil {
-			a.Free, a.Total, a.Failed = poll.Free, poll.Total, needs.FailedAt(a.Site)
+			a.Total, a.Failed = poll.Total, needs.FailedAt(a.Site)
 			a.HasData = needs.DataAt(&sites[i]) > 0
 			a.FailsTest = sites[i].FailsTest(needs.Code())
 			if d := sites[i].Downtime; d != nil {
 				a.Downtime = d.Text
 			}
-			a.HasRoom = needs.Capacity().Fits(poll.Free, poll.Total)
+			a.outlook = s.outlookAt(needs, &sites[i])
+			a.HasJob = j.AttemptOpen && j.Site == a.Site
 		}
 	}
 	return answers, advise(j, s.credentialsOf(j.Owner), sites, answers)
@@ -160,11 +166,10 @@ func (a *Answer) Text() string {
 	if a.Refusal != nil {
 		return a.Refusal.Text()
 	}
-	text := "it accepts the job, and is busy: "
-	if a.HasRoom {
-		text = "it accepts the job, and has room: "
+	text := a.startText()
+	if a.HasJob {
+		return text
 	}
-	text += a.roomText()
 	if !a.KeptUntil.IsZero() {
 		text += "; it keeps room for a large job until " + minuteText(a.KeptUntil)
 	}
@@ -179,6 +184,32 @@ func (a *Answer) Text() string {
 		text += "; the job would end before its " + a.Downtime
 	}
 	return text
+}
+
+// startText returns whether the site would start the job, and the evidence.
+func (a *Answer) startText() string {
+	const accepts = "it accepts the job"
+	switch {
+	case a.HasJob && a.Queue == nil:
+		return "the job waits there"
+	case a.HasJob:
+		return "the job waits there: " + a.Queue.Text
+	case a.isAtLimit && a.Queue == nil:
+		return accepts + ", and is busy: " + a.roomText()
+	case a.isAtLimit:
+		return accepts + ", and is busy: " + a.roomText() + " for Consort; " + a.Queue.Text
+	case a.Queue == nil:
+		return accepts + "; it is not known whether the job would start at once"
+	case a.Start == userapi.StartNow:
+		return accepts + ", and has room: " + a.Queue.Text
+	case a.Start == userapi.StartSoon:
+		return accepts + ", and has room soon: " + a.Queue.Text
+	case a.Start == userapi.StartUnknown:
+		return accepts + "; it is not known whether the job would start at once: " + a.Queue.Text
+	case a.Queue.State == queuestatus.Free:
+		return accepts + ", and has no room for a job of this size now: " + a.Queue.Text
+	}
+	return accepts + ", and is busy: " + a.Queue.Text
 }
 
 func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

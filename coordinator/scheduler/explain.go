@@ -34,6 +34,9 @@ const BeforeLastAttempt = "; the last attempt ended: "
 // gets what it waits for now, and how its last attempt ended.
 func (s *Scheduler) Explain(j *state.Job) string {
 	if j.AttemptOpen && uws.Phase(j.Phase) == uws.Queued {
+		if pinned := s.explainPin(j); pinned != "" {
+			return cmp.Or(j.Reason, "waiting in the batch queue of "+j.Site) + pinned
+		}
 		return cmp.Or(s.cfg.Leases.AwaitedFile(j), j.Reason)
 	}
 	waits := s.explainWait(j)
@@ -42,6 +45,8 @@ func (s *Scheduler) Explain(j *state.Job) string {
 		return j.Reason
 	case j.Reason == "":
 		return waits
+	case s.newestAttempt(j).GetMoved():
+		return waits + "; the job is moving from the batch queue of " + j.Site + " to another site"
 	}
 	return waits + BeforeLastAttempt + j.Reason
 }
@@ -76,7 +81,7 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	}
 	online := s.currentSurvey()
 	if why := s.explainStays(online, j.Id, needs); why != "" {
-		return why
+		return why + s.explainPin(j)
 	}
 	if why := s.explainRefused(online, j.Id, needs); why != "" {
 		return why
@@ -87,7 +92,7 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	if needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData {
 		return remember(online, "data", needs, func(jobs *shape.Shape) string { return explainDataWait(online, needs, jobs) })
 	}
-	return WaitsForSlot
+	return WaitsForSlot + s.explainPin(j)
 }
 
 // otherVersion names the newest version with which a site would run a job that no site accepts, or returns "".

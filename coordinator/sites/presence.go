@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/coordinator/watch"
+	"consort/shared/queuestatus"
 	"consort/shared/siteapi"
 )
 
@@ -41,6 +42,7 @@ type sitePresence struct {
 	arrived       time.Time // when its newest poll reached a node
 	former        []string  // boots of the agents before it, the newest last
 	seen          time.Time
+	reported      time.Time // like arrived, but other nodes have it too
 	poll          siteapi.PollRequest
 	waiting       int              // open polls that wait for work
 	waitsAtLeader bool             // in a copy: the leader has such a poll
@@ -128,6 +130,7 @@ func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Ti
 		st.unconfirmed = time.Time{}
 	}
 	st.boot, st.arrived, st.seen, st.poll = r.Boot, arrived, time.Now(), r
+	st.reported = arrived
 	return nil
 }
 
@@ -347,10 +350,10 @@ func (p *Presence) GrantDone(name string) {
 type Status struct {
 	Online       bool
 	LastSeen     time.Time
-	Version      string // of the agent
-	Level        int    // of the definitions that the agent runs; 0: not known
-	Batch        string // its batch system
-	Total, Free  siteapi.Capacity
+	Version      string           // of the agent
+	Level        int              // of the definitions that the agent runs; 0: not known
+	Batch        string           // its batch system
+	Total, Free  siteapi.Capacity // Free: see queuestatus.FreeRoom
 	OpenAttempts int
 	Problem      string   // the site's message why it accepts no jobs, or ""
 	Tags         []string // words by which users choose sites
@@ -358,6 +361,9 @@ type Status struct {
 	BlockedRules []string // the site's messages why some of its rules get no jobs
 
 	Suspects []siteapi.Suspect // nodes that may be broken
+
+	ReportAge time.Duration // of the newest poll
+	queues    []siteapi.BatchQueue
 }
 
 // Status returns the status of a site from its polls. It is empty if the site has not polled since this process was
@@ -375,7 +381,9 @@ func (p *Presence) Status(name string) Status {
 	}
 	return Status{
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Level: level, Batch: st.poll.BatchSystem,
-		Total: st.poll.Total, Free: st.free, Problem: st.answers().Problem, Tags: st.poll.Tags,
+		Total: st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
+		Free:      queuestatus.FreeRoom(st.free, st.poll.Queues, st.reportAge()),
+		ReportAge: st.reportAge(), queues: st.poll.Queues,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
 		Suspects: st.poll.Suspects[:min(len(st.poll.Suspects), siteapi.MaxSuspects)],
 	}

@@ -30,6 +30,7 @@ type siteCopy struct {
 	Waiting     bool
 	Seen        replica.Moment
 	Unconfirmed replica.Moment `json:",omitzero"`
+	Reported    replica.Moment `json:",omitzero"`
 	Ignored     int            `json:",omitzero"`
 }
 
@@ -75,6 +76,7 @@ func (p *Presence) copyOf(name string) siteCopy {
 	c := siteCopy{
 		Poll: st.poll, Free: st.free, Former: st.former, Waiting: st.waiting > 0, Ignored: st.ignored,
 		Seen: replica.Moment{Time: st.seen}, Unconfirmed: replica.Moment{Time: st.unconfirmed},
+		Reported: replica.Moment{Time: st.reported},
 	}
 	c.Poll.Attempts = nil
 	return c
@@ -94,6 +96,7 @@ func (p *Presence) storeCopies(copies map[string]json.RawMessage) error {
 		st := p.change(name)
 		st.poll, st.free, st.former, st.waitsAtLeader = c.Poll, c.Free, c.Former, c.Waiting
 		st.seen, st.unconfirmed, st.ignored = c.Seen.Time, c.Unconfirmed.Time, c.Ignored
+		st.reported = c.Reported.Time
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/shared/queuestatus"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -133,7 +134,7 @@ func (s *Service) status(
 	status = userapi.SiteStatus{
 		Name: site.Name, Title: site.Title, State: userapi.SiteOnline, Drained: site.ClosedUs > 0,
 		Reason: site.ClosedText(), LastSeen: now.LastSeen.UTC(), Batch: usertext.Clip(now.Batch, maxText),
-		Total: roomOf(now.Total), Downtimes: s.Downtimes(site), RunsTests: poll.Tests != "",
+		Total: roomOf(now.Total), Downtimes: s.Downtimes(site), RunsTests: poll.Tests != "", Queues: now.Queues(),
 	}
 	switch {
 	case site.DowntimeAt(s.cfg.Now().UnixMicro()) != nil:
@@ -143,7 +144,7 @@ func (s *Service) status(
 	case status.Drained || poll.Drain || poll.Problem != "":
 		status.State, status.Reason = userapi.SitePaused, cmp.Or(status.Reason, s.problem(p, poll))
 	default:
-		status.Free = roomOf(poll.Free)
+		status.Free = roomOf(queuestatus.FreeRoom(poll.Free, poll.Queues, now.ReportAge))
 	}
 	if s.cfg.Sites.SeesWeaknesses(p, site.Name) {
 		if status.Activity, err = s.activity(v, site.Name, poll); err != nil {

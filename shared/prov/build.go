@@ -73,6 +73,7 @@ var (
 	typeConfigFile       = voprovTerm("ConfigFile")
 	typeDataset          = voprovTerm("DatasetEntity")
 	typePartOf           = fedTerm("wasPartOf")
+	typeMovedFrom        = fedTerm("movedFrom")
 	typeRetryOf          = fedTerm("retryOf")
 	typeContinues        = fedTerm("continues")
 	typeDescription      = voprovTerm("DescriptionRelation")
@@ -223,7 +224,7 @@ func (b *builder) addJob() {
 	l.addTime(fedTerm("queuedAt"), job.Queued)
 	l.addTime(uwsTerm("quote"), job.Quote)
 	l.addPositive(uwsTerm("executionDuration"), job.RunLimit)
-	l.addPositive(fedTerm("attempts"), int64(len(job.Attempts)))
+	l.addPositive(fedTerm("attempts"), int64(job.CountAttempts()))
 
 	d := b.decisiveAttempt()
 	if d != nil {

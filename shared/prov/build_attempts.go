@@ -5,6 +5,19 @@ import (
 	"time"
 )
 
+// OutcomeMoved is the outcome of an attempt whose job went to another site before its code started.
+const OutcomeMoved = "moved"
+
+// CountAttempts returns how many attempts the job took. Moves do not count.
+func (j *Job) CountAttempts() (count int) {
+	for i := range j.Attempts {
+		if j.Attempts[i].Outcome != OutcomeMoved {
+			count++
+		}
+	}
+	return count
+}
+
 func (b *builder) addAttempts() {
 	var previous QName
 	for i := range b.job.Attempts {
@@ -16,7 +29,11 @@ func (b *builder) addAttempts() {
 		b.addSoftware(id, a)
 		b.addCheckpoints(id, a)
 		if !previous.IsZero() && previous != AttemptID(b.job.ID, a.Continues) {
-			b.add(Statement{Kind: Communication, Refs: []QName{id, previous}, Attrs: ofType(typeRetryOf)})
+			link := typeRetryOf
+			if b.job.Attempts[i-1].Outcome == OutcomeMoved {
+				link = typeMovedFrom
+			}
+			b.add(Statement{Kind: Communication, Refs: []QName{id, previous}, Attrs: ofType(link)})
 		}
 		previous = id
 	}

@@ -227,7 +227,7 @@ type Attempt struct {
 	Submitted time.Time `json:"submitted,omitzero"`
 	Started   time.Time `json:"started,omitzero"`
 	Ended     time.Time `json:"ended,omitzero"`
-	// Outcome is committed, failed, lost, cancelled or stopped, or empty before the attempt ends.
+	// Outcome is committed, failed, lost, cancelled, stopped or moved, or empty before the attempt ends.
 	Outcome string   `json:"outcome,omitempty"`
 	Exit    *int32   `json:"exit,omitempty"`
 	Error   *Failure `json:"error,omitempty"`

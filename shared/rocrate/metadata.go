@@ -181,7 +181,7 @@ func (p *plan) summary() string {
 	if p.attempt != nil && p.attempt.Site != "" {
 		text += " at " + p.attempt.Site
 	}
-	if n := len(p.Job.Attempts); n > 1 {
+	if n := p.Job.CountAttempts(); n > 1 {
 		text += fmt.Sprintf(" after %d attempts", n)
 	}
 	if p.Job.ReusedFrom != "" {

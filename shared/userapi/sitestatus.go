@@ -45,13 +45,26 @@ type SiteStatus struct {
 	Drained   bool       `json:"drained,omitempty"` // by "consort site drain"
 	LastSeen  time.Time  `json:"lastSeen,omitzero"`
 	Batch     string     `json:"batch,omitempty"`
-	Total     Room       `json:"total"` // what it offers
-	Free      Room       `json:"free"`
+	Total     Room       `json:"total"`               // what it offers
+	Free      Room       `json:"free"`                // the part of the offer in which jobs would start now, as far as the site knows
 	Downtimes []Downtime `json:"downtimes,omitempty"` // the next one first
 	RunsTests bool       `json:"runsTests"`           // its policy agrees to test jobs
 	Codes     []SiteCode `json:"codes"`               // that it offers, by name
+	// Queues say whether jobs start. They are absent if the site is offline or has an older agent.
+	Queues []QueueStatus `json:"queues,omitempty"`
 	// Activity is only for operators, auditors and the site's administrators, because it shows the jobs of others.
 	Activity *SiteActivity `json:"activity,omitempty"`
+}
+
+// QueueStatus says whether jobs start in a batch queue of a site, and how long they wait.
+type QueueStatus struct {
+	Partition          string `json:"partition,omitempty"`
+	State              string `json:"state"`                        // free (a small job would start now), busy, unknown
+	Cores              int    `json:"cores"`                        // busy or not
+	IdleCores          *int   `json:"idleCores,omitempty"`          // absent if the batch system does not report them
+	UsualWaitSeconds   *int64 `json:"usualWaitSeconds,omitempty"`   // median of the last starts; absent without a start
+	LongestWaitSeconds int64  `json:"longestWaitSeconds,omitempty"` // so far, among Consort's jobs that still wait
+	Text               string `json:"text"`                         // these numbers in words
 }
 
 // SiteCode is a code at a site, with the last outcome of its tests there.

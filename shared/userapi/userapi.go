@@ -275,6 +275,15 @@ type Attempt struct {
 	CollectsAll bool `json:"collectsAll,omitempty"`
 	// KeptIn is the directory at a personal site that has undelivered files of this attempt. Only the job's owner sees it.
 	KeptIn string `json:"keptIn,omitempty"`
+
+	// Move is set if the job left this site before its code started, because another site could start it.
+	Move *Move `json:"move,omitempty"`
+}
+
+// Move is the move of a waiting job to another site. It is no failure, and uses no retry.
+type Move struct {
+	To     string `json:"to,omitempty"` // the site of the next attempt; absent until there is one
+	Reason string `json:"reason"`
 }
 
 // Checkpoint describes the files in which a code has saved its state.
@@ -326,6 +335,9 @@ type Site struct {
 	Downtimes []Downtime `json:"downtimes,omitempty"`
 	// Owner is the user whose personal site it is.
 	Owner string `json:"owner,omitempty"`
+
+	// Queues say whether jobs start. They are absent if the site is offline or has an older agent.
+	Queues []QueueStatus `json:"queues,omitempty"`
 }
 
 // SiteList is the response to GET /api/v1/sites.

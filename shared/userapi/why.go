@@ -13,7 +13,15 @@ type Why struct {
 	Phase  string `json:"phase"`
 	Reason string `json:"reason,omitempty"`
 	Place  *Place `json:"place,omitempty"` // only of a job that waits for a site
+	// Batch is set while the job waits in the batch queue of a site.
+	Batch *BatchWait `json:"batch,omitempty"`
 	SiteAnswers
+}
+
+// BatchWait is the wait of a job in a batch queue.
+type BatchWait struct {
+	Site    string `json:"site"`
+	Seconds int64  `json:"seconds"` // so far
 }
 
 // Place is the place of a job in the queue.
@@ -56,7 +64,18 @@ type SiteAnswer struct {
 	Total     *Room      `json:"total,omitempty"`
 	KeptUntil time.Time  `json:"keptUntil,omitzero"` // it keeps room for another job until then
 	Wait      *UsualWait `json:"wait,omitempty"`     // missing if no such job has run there
+
+	Start string       `json:"start,omitempty"` // when the site would start such a job: now, soon, later, unknown
+	Queue *QueueStatus `json:"queue,omitempty"` // in which the job would wait; absent if the site does not report it
 }
+
+// The values of SiteAnswer.Start.
+const (
+	StartNow     = "now"
+	StartSoon    = "soon"
+	StartLater   = "later"
+	StartUnknown = "unknown"
+)
 
 // Room is room for jobs. 0 cores, GPUs or bytes in a total mean that the site does not count them.
 type Room struct {

@@ -178,6 +178,7 @@ func (a *App) printJob(j *userapi.Job) error {
 		a.printSection("Parameters", []string{"NAME", "ORIGIN", "UNIT", "VALUE"}, parameterRows(j.Parameters)),
 		a.printSection("Inputs", []string{"NAME", "SOURCE", "SIZE", "SHA-256", "FROM"}, inputRows(j.Inputs)),
 		a.printSection("Attempts", []string{"NO", "SITE", "STATE", "BATCH JOB", "NODE", "EXIT"}, attemptRows(j.Attempts)),
+		a.printSection("Moves", []string{"NO", "TIME (UTC)", "FROM", "TO", "REASON"}, moveRows(j.Attempts)),
 		a.printSection("Parts", partHeading, partRows(j.Attempts)),
 		a.printSection("Memory", []string{"NO", "RESERVED", "USED"}, memoryRows(j)),
 		a.printSection("Stages", []string{"NO", "WAITING", "STAGING", "BATCH QUEUE", "RUNNING", "UPLOAD"},
@@ -312,7 +313,20 @@ func attemptRows(attempts []userapi.Attempt) [][]string {
 	var rows [][]string
 	for _, t := range attempts {
 		batchJob := strings.TrimSpace(t.BatchSystem + " " + t.BatchID)
+		if t.Move != nil {
+			t.State = "moved"
+		}
 		rows = append(rows, []string{strconv.FormatUint(t.Epoch, 10), t.Site, t.State, batchJob, t.Node, exitText(&t)})
+	}
+	return rows
+}
+
+// moveRows lists the attempts that ended with a move to another site.
+func moveRows(attempts []userapi.Attempt) (rows [][]string) {
+	for _, t := range attempts {
+		if t.Move != nil {
+			rows = append(rows, []string{strconv.FormatUint(t.Epoch, 10), timeText(t.Closed), t.Site, t.Move.To, t.Move.Reason})
+		}
 	}
 	return rows
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -98,7 +99,7 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 		}
 
 		if epoch != 0 && chunk.Epoch != epoch {
-			a.notify("(the job was started again: attempt %d)", chunk.Epoch)
+			a.notify("(%s)", nextAttemptText(ctx, c, id, epoch, chunk.Epoch))
 			epoch, offset = chunk.Epoch, 0
 			continue
 		}
@@ -128,6 +129,16 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 			return err
 		}
 	}
+}
+
+// nextAttemptText explains why the log of a job continues with another attempt.
+func nextAttemptText(ctx context.Context, c *userapi.Client, id string, before, next uint64) string {
+	job, err := c.Job(ctx, id)
+	hasMoved := func(t userapi.Attempt) bool { return t.Epoch == before && t.Move != nil }
+	if err == nil && slices.ContainsFunc(job.Attempts, hasMoved) {
+		return "the job has moved to another site"
+	}
+	return fmt.Sprintf("the job was started again: attempt %d", next)
 }
 
 // warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.

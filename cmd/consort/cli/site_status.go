@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,7 @@ func (a *App) siteStatusCommand() *cobra.Command {
 	cmd := command("status [SEARCH]", "Show which sites take jobs, and which code works where",
 		`Show the sites that you may use, or those whose name, title or tag contains SEARCH: their state, their planned downtimes,
 and the outcome of the tests of each code: passed, failed or differs. While the test of a code fails at a site, its jobs
-go to other sites.`,
+go to other sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs wait there.`,
 		"  consort site status\n  consort site status meudon -o json",
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			search, all := "", []userapi.SiteStatus{}
@@ -60,7 +61,7 @@ func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
 		if len(s.Downtimes) > 0 {
 			downtime = downtimeText(s.Downtimes[0])
 		}
-		sites = append(sites, []string{s.Name, s.State, slots, failures, s.Reason, downtime})
+		sites = append(sites, []string{s.Name, s.State, slots, failures, s.Reason, downtime, queuesText(s.State, s.Queues)})
 		for _, code := range s.Codes {
 			outcome := cmp.Or(code.Outcome, "not tested")
 			if !code.Running.IsZero() && s.State != userapi.SiteOffline {
@@ -73,7 +74,8 @@ func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
 			}
 		}
 	}
-	err := a.printTable([]string{"SITE", "STATE", "FREE SLOTS", "FAILED IN 24 H", "REASON", "NEXT DOWNTIME"}, sites)
+	heading := []string{"SITE", "STATE", "FREE SLOTS", "FAILED IN 24 H", "REASON", "NEXT DOWNTIME", "BATCH QUEUE"}
+	err := a.printTable(heading, sites)
 	if err != nil || len(tests) == 0 {
 		return err
 	}
@@ -81,6 +83,19 @@ func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
 		return err
 	}
 	return a.printTable([]string{"CODE", "SITE", "TEST", "TESTED (UTC)", "JOB", "MESSAGE"}, tests)
+}
+
+// queuesText returns whether the batch queues of a site start jobs.
+func queuesText(state string, queues []userapi.QueueStatus) string {
+	if len(queues) == 0 && state == userapi.SiteOnline {
+		return "unknown"
+	}
+
+	var texts []string
+	for _, q := range queues {
+		texts = append(texts, q.State+": "+q.Text)
+	}
+	return strings.Join(texts, "; ")
 }
 
 func downtimeText(d userapi.Downtime) string {

@@ -17,7 +17,7 @@ func (a *App) jobWhyCommand() *cobra.Command {
 	return command("why ID", "Explain why a job waits",
 		`Explain why a job waits: its place in the queue, what each site that is online answers to it, and which changes would
 let more sites run it. The usual wait is that of recent jobs of the same code with the same resources: of half of them,
-and of 90 %.`,
+and of 90 %. For a job in a batch queue, the command shows how long the job has waited there.`,
 		`  consort job why j01ke5nz
   consort job why j01ke5nz -o json`,
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
@@ -35,6 +35,9 @@ and of 90 %.`,
 			place := ""
 			if why.Place != nil {
 				place = why.Place.Text
+			}
+			if b := why.Batch; b != nil {
+				place = "in the batch queue of " + b.Site + " for " + secondsText(float64(b.Seconds))
 			}
 			facts := [][2]string{{"job", why.ID}, {"phase", why.Phase}, {"reason", why.Reason}, {"place", place}}
 			return errors.Join(a.printFacts(facts), a.printSiteAnswers(&why.SiteAnswers, "\n"))

@@ -63,7 +63,7 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	site := userapi.Site{
 		Name: r.Name, Title: r.Title, Added: state.Time(r.AddedUs), Batch: now.Batch, Version: now.Version,
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
-		Owner: r.Owner,
+		Owner: r.Owner, Queues: now.Queues(),
 	}
 	if site.State = sites.StateWord(r, now); site.State == "online" {
 		site.Problem = usertext.Clip(now.Problem, maxProblem)

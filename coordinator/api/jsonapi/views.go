@@ -62,6 +62,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 		notes := j.NotesOf(a)
 		view.Attempts[i].Notes = notes.Texts()
 		view.Attempts[i].NoteCodes = notes.Codes()
+		view.Attempts[i].Move = jobs.MoveOf(attempts, i)
 	}
 	return view
 }

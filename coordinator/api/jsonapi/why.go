@@ -19,7 +19,7 @@ import (
 	"consort/shared/uws"
 )
 
-// getWhy answers with what a job waits for. Only a job that waits for a site has a place and answers of sites.
+// getWhy answers with what a job waits for. Only a queued job has answers of sites.
 func (h *Handlers) getWhy(c *fiber.Ctx) error {
 	j, err := h.readJob(c)
 	if err != nil {
@@ -29,10 +29,17 @@ func (h *Handlers) getWhy(c *fiber.Ctx) error {
 		ID: j.Id, Phase: j.Phase, Reason: h.Scheduler.Explain(j.Job),
 		SiteAnswers: userapi.SiteAnswers{Sites: []userapi.SiteAnswer{}},
 	}
-	if j.Phase == string(uws.Queued) && !j.AttemptOpen {
-		why.Place = placeView(h.Scheduler.Place(request.Principal(c), j.Job))
-		why.SiteAnswers = h.siteAnswers(request.Principal(c), j)
+	if j.Phase != string(uws.Queued) {
+		return c.JSON(why)
 	}
+
+	if !j.AttemptOpen {
+		why.Place = placeView(h.Scheduler.Place(request.Principal(c), j.Job))
+	}
+	if wait, isWaiting := h.Scheduler.BatchWait(j.Job); isWaiting {
+		why.Batch = &userapi.BatchWait{Site: j.Site, Seconds: int64(wait.Round(time.Second).Seconds())}
+	}
+	why.SiteAnswers = h.siteAnswers(request.Principal(c), j)
 	return c.JSON(why)
 }
 
@@ -70,6 +77,8 @@ func (h *Handlers) siteAnswers(p auth.Principal, j *jobs.Job) userapi.SiteAnswer
 			view.Needs, view.Allows = a.Refusal.Values()
 		} else {
 			view.Free, view.Total, view.KeptUntil = roomView(a.Free), roomView(a.Total), utc(a.KeptUntil)
+			view.Start = a.Start
+			view.Queue = (*userapi.QueueStatus)(a.Queue)
 			if w, known := waits[a.Site]; known {
 				view.Wait = &userapi.UsualWait{
 					MedianSeconds: w.Median.Seconds(), MostSeconds: w.Most.Seconds(), Jobs: w.Jobs,

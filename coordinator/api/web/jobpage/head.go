@@ -109,7 +109,7 @@ type notice struct {
 
 	LinkText, URL string
 
-	Sites *page.SiteAnswers // to a job that waits for a site; else nil
+	Sites *page.SiteAnswers // to a job that waits for a site or in a batch queue; else nil
 
 	Lines  []logLine // the last ones of stderr
 	LogURL string
@@ -122,7 +122,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		n.Class, n.Title, n.Text = "", "This is a draft", "It waits until you press Run."
 	case uws.Queued:
 		n.Title, n.Text = v.whyItWaits(d)
-		if !d.AttemptOpen {
+		if !d.AttemptOpen || d.Attempt.GetState() == state.AttemptSubmitted {
 			n.Sites = page.NewSiteAnswers(v.Scheduler, v.Jobs, v.user, d.Job)
 		}
 	case uws.Held:
@@ -187,7 +187,7 @@ func (v *jobView) whyItWaits(d *jobData) (title, text string) {
 		return cmp.Or(waits, "Waiting for a site"), text
 	}
 	if d.Attempt.GetState() == state.AttemptSubmitted {
-		return "In the batch queue of " + d.Site, joinSentences(d.Reason)
+		return "In the batch queue of " + d.Site, joinSentences(v.Scheduler.Explain(d.Job.Job))
 	}
 	if waits := v.Scheduler.Explain(d.Job.Job); waits != d.Reason {
 		return waits, "The job continues by itself when the file is back."

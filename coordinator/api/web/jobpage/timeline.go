@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"consort/coordinator/api/page"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/definition"
@@ -199,7 +200,10 @@ func (d *jobData) bar(i int, stages []state.Stage, now time.Time, axis timeAxis)
 		b.Details = append(b.Details, fact{Name: "Memory", Value: had.Text()})
 	}
 	inNotice := d.phase().Final() && i == len(d.attempts)-1
-	if a.Message != "" && !inNotice {
+	if move := jobs.MoveOf(d.attempts, i); move != nil {
+		b.Details = append(b.Details, fact{Name: "Moved to", Value: cmp.Or(move.To, "another site")})
+		b.Details = append(b.Details, fact{Name: "Reason", Value: move.Reason})
+	} else if a.Message != "" && !inNotice {
 		b.Details = append(b.Details, fact{Name: "Reason", Value: page.PlainError(a.Message)})
 	}
 	if a.Epoch == d.Epoch { // its notes and logs are those of the job
@@ -233,6 +237,9 @@ func attemptPhase(a *state.Attempt) (phase, word string) {
 		p, word = uws.Aborted, "Aborted"
 	case state.AttemptReturned:
 		p, word = uws.Aborted, "Not started"
+		if a.Moved {
+			p, word = uws.Queued, "Moved"
+		}
 	case state.AttemptRunning:
 		p, word = uws.Executing, "Running"
 	case state.AttemptUploading:
