@@ -4,6 +4,7 @@
 //
 //   - poll.go: polls, accepts leases, and offers free slots
 //   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
+//   - queues.go: what a poll reports about the batch queues
 //   - batchsystem.go: the supported batch systems
 //   - personal.go: what only the site of a single user does
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
@@ -82,6 +83,7 @@ type Agent struct {
 	wg   sync.WaitGroup
 	stop context.CancelCauseFunc
 
+	queues   batchQueues
 	exposed  exposureCache
 	work     workDisk
 	suspects atomic.Pointer[[]siteapi.Suspect]
@@ -265,6 +267,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.logger.Info("agent started", "site", a.cfg.Site, "cluster", a.cfg.Cluster, "attempts", len(a.attempts),
 		"batch", a.cfg.Batch.System, "servers", strings.Join(a.cfg.Servers, " "))
 	a.wg.Go(func() { a.batch.Run(ctx) })
+	a.wg.Go(func() { a.watchQueues(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
@@ -328,9 +331,7 @@ func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 		if ctx.Err() != nil {
 			return
 		}
-		a.mu.Lock()
-		delete(a.attempts, at.Ref())
-		a.mu.Unlock()
+		a.removeAttempt(at)
 		a.reofferSlots() // an attempt that was recalled before its submit has kept its slot until now
 		if err != nil {  // the journal cannot be written to any more
 			a.stop(fmt.Errorf("stop the agent, so that no result is lost: %w", err))

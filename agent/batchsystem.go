@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/agent/attempt"
 	"consort/agent/batch"
@@ -15,6 +16,7 @@ import (
 	"consort/agent/batch/oar"
 	"consort/agent/batch/pbs"
 	"consort/agent/batch/slurm"
+	"consort/shared/siteapi"
 )
 
 // batchSystem is a supported batch system.
@@ -27,6 +29,8 @@ type batchSystem struct {
 	checkPlacement func(batch.Placement) error
 	// oneNode is whether the adapter gives a job only one node of the cluster, and cannot start MPI programs.
 	oneNode bool
+	// patience is outlook.Queue.Patience, for a batch system that starts jobs in scheduling cycles.
+	patience time.Duration
 }
 
 const (
@@ -52,6 +56,7 @@ var batchSystems = map[string]batchSystem{
 		open:           func(*Agent, string, *closers) (batch.System, error) { return htcondor.New() },
 		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: htcondor.Variables},
 		checkPlacement: htcondor.CheckPlacement,
+		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
 	systemGridEngine: {
@@ -60,18 +65,21 @@ var batchSystems = map[string]batchSystem{
 		},
 		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: gridengine.Variables},
 		checkPlacement: gridengine.CheckPlacement,
+		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
 	systemOAR: {
 		open:           func(*Agent, string, *closers) (batch.System, error) { return &oar.System{}, nil },
 		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: oar.Variables},
 		checkPlacement: oar.CheckPlacement,
+		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
 	systemPBS: {
 		open:           func(*Agent, string, *closers) (batch.System, error) { return pbs.New() },
 		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: pbs.Variables},
 		checkPlacement: pbs.CheckPlacement,
+		patience:       siteapi.Soon,
 	},
 }
 

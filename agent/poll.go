@@ -198,6 +198,8 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		}
 	}
 
+	a.addQueues(r, ready.placements)
+
 	// The first answer has the addresses of all coordinators, and old leases are confirmed after it.
 	if !a.answered {
 		r.Wait = 0
@@ -235,6 +237,11 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 		if at := a.findAttempt(ref); at != nil {
 			news = true
 			at.Recall()
+		}
+	}
+	for _, ref := range answer.Move {
+		if at := a.findAttempt(ref); at != nil {
+			news = at.Move() || news
 		}
 	}
 	for _, ref := range answer.Repeat {

@@ -117,3 +117,34 @@ func TestRecallOutlastsRestart(t *testing.T) {
 		})
 	}
 }
+
+// TestMoveAndReturn: a job that waits is reported, moves away with its reason, and can come back.
+func TestMoveAndReturn(t *testing.T) {
+	w := newWorld(t)
+	w.observeSubmits(func(ctx context.Context, system batch.System, spec batch.Spec) batch.Result {
+		if spec.Epoch == 1 {
+			return batch.Result{ID: "17"} // it never starts
+		}
+		return system.Submit(ctx, []batch.Spec{spec})[0]
+	})
+	lease, started := w.c.CountingLease(agenttest.Hello)
+	ref := w.c.Queue(lease)
+	w.c.Change(ref, func(j *agenttest.Job) { j.Moving = true })
+	w.start()
+
+	w.waitReturned(ref)
+	j := w.c.WaitPhase(ref, "QUEUED")
+	if !j.Moved || !strings.HasPrefix(j.Returned, "the job waited ") || started() != 0 {
+		t.Errorf("returned as %q, moved: %v, %d starts; want a move with the wait, and no start", j.Returned, j.Moved, started())
+	}
+
+	lease.Epoch = 2
+	lease.NeverRan = true
+	back := w.c.Queue(lease)
+	w.c.WaitPhase(back, "COMPLETED")
+	w.c.Wait(back, "a poll with one start and no waiting job", func(agenttest.Job) bool {
+		polls := w.c.Polls()
+		queue := polls[len(polls)-1].Queues[0]
+		return queue.StartCount == 1 && queue.Waiting == 0
+	})
+}

@@ -49,6 +49,7 @@ type Job struct {
 	Class       string // of a failure
 	Message     string
 	Returned    string // why the agent returned the lease
+	Moved       bool   // it returned the lease for a move
 
 	Elsewhere bool // the agent does not have the work folder of the attempt
 
@@ -56,6 +57,7 @@ type Job struct {
 	KeepAttempt bool                // the agent must not forget the attempt yet
 	TakenBack   bool                // the lease will not be confirmed
 	Recalled    bool                // the agent is asked to return the lease
+	Moving      bool                // likewise, because another site can start the job
 	Secrets     []siteapi.Parameter // with their values
 
 	Facts    siteapi.Facts
@@ -478,6 +480,8 @@ func (c *Coordinator) compareJobs(req *siteapi.PollRequest) (resp *siteapi.PollR
 			resp.Cancel = append(resp.Cancel, ref)
 		case j.Recalled && i.Recallable:
 			resp.Recall = append(resp.Recall, ref)
+		case j.Moving && i.Recallable && i.WaitSeconds > 0:
+			resp.Move = append(resp.Move, ref)
 		case j.Watched && !i.Watching:
 			resp.Watch = append(resp.Watch, ref)
 		}
@@ -502,7 +506,8 @@ func (c *Coordinator) compareJobs(req *siteapi.PollRequest) (resp *siteapi.PollR
 		}
 		resp.Leases = append(resp.Leases, lease)
 	}
-	return resp, len(resp.Leases)+len(resp.Cancel)+len(resp.Forget)+len(resp.Repeat)+len(resp.Watch)+len(resp.Recall) > 0
+	orders := slices.Concat(resp.Cancel, resp.Forget, resp.Repeat, resp.Watch, resp.Recall, resp.Move)
+	return resp, len(resp.Leases)+len(orders) > 0
 }
 
 func (c *Coordinator) confirm(w http.ResponseWriter, r *http.Request) {
@@ -535,7 +540,10 @@ func (c *Coordinator) returnLease(w http.ResponseWriter, r *http.Request, ref si
 	if !decode(w, r, &req) {
 		return
 	}
-	c.Change(ref, func(j *Job) { j.Returned, j.EndReported, j.Phase = req.Reason, true, "QUEUED" })
+	c.Change(ref, func(j *Job) {
+		j.Returned, j.EndReported, j.Phase = req.Reason, true, "QUEUED"
+		j.Moved = req.Moved
+	})
 	answer(w, siteapi.Answer{Phase: "QUEUED"})
 }
 

@@ -19,6 +19,7 @@
 //   - workdir.go, written.go, home.go: what a script has written, also above its files and in its home directory
 //   - undelivered.go, interrupted.go: files that a personal site keeps, and gives to the next attempt
 //   - finish.go, cancel.go: the last message about the attempt
+//   - queued.go: how long the attempt has waited, for the reports about batch queues
 //   - recall.go: the coordinators want the attempt back, unless its code has started
 //   - contact.go, stall.go: no coordinator answers, or none accepts the outputs
 //   - waiting.go, refusal.go: errors that last become the job's reason; what is refused for good is left out
@@ -37,6 +38,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/agent/batch/outlook"
 	"consort/agent/client"
 	"consort/agent/environment"
 	"consort/agent/journal"
@@ -83,7 +85,9 @@ type Attempt struct {
 	noSpace  bool // see WaitsForDisk
 	isStuck  bool // see noteStuck
 
-	isRecalled bool // this process has received a recall; guarded by mu
+	isRecalled bool   // this process has received a recall; guarded by mu
+	moveReason string // of that recall, if it is a move; guarded by mu
+	queue      queueFacts
 
 	waits          waits
 	awaitedServers atomic.Int32 // see WaitsForServer
@@ -162,6 +166,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		}
 	}
 
+	a.queue = queueFactsOf(&a.data)
 	if !isUnconfirmed(entry.Stage) {
 		close(a.confirmed)
 	}
@@ -191,6 +196,9 @@ func (a *Attempt) Info() siteapi.AttemptInfo {
 		Done: isReported(a.entry.Stage), Recallable: a.isRecallable(),
 	}
 
+	if since := a.waitsSince(); !since.IsZero() {
+		info.WaitSeconds = outlook.WaitSeconds(time.Since(since))
+	}
 	if a.job != nil && a.data.Facts.Ended.IsZero() {
 		info.RunSeconds = int64(a.job.Verdict().Ran.Seconds())
 	}

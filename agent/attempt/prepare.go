@@ -31,6 +31,9 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		return err
 	}
 
+	if err == nil {
+		a.noteReady()
+	}
 	select {
 	case <-a.confirmed:
 	case <-ctx.Done():
@@ -145,6 +148,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, a.policyFailure(err)
 	}
+	a.notePlacement(permission.Placement, bundle.Definition.OwnSite().Name != "")
 	if err := a.checkCapabilities(bundle.Definition, &permission); err != nil {
 		return nil, err
 	}

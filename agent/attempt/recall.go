@@ -1,8 +1,11 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -31,10 +34,49 @@ const (
 func (a *Attempt) Recall() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.isRecallable() {
-		return
+	if a.isRecallable() {
+		a.beginRecall()
+	}
+}
+
+// Move is Recall for a job that another site can start. It reports whether a recall has begun. A job that uses this
+// site's own paths, modules or batch options stays.
+func (a *Attempt) Move() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.isRecallable() || a.queue.isBound {
+		return false
 	}
 
+	a.moveReason = a.describeWait() + ", and another site can start it"
+	a.beginRecall()
+	return true
+}
+
+// describeWait says how long the job has waited, and for what. The caller holds mu.
+func (a *Attempt) describeWait() string {
+	since := a.waitsSince()
+	if since.IsZero() {
+		return "the job has not started"
+	}
+
+	wait := time.Since(since)
+	waited := fmt.Sprintf("the job waited %.0f s", wait.Seconds())
+	if wait >= 2*time.Minute {
+		waited = fmt.Sprintf("the job waited %.0f min", wait.Minutes())
+	}
+
+	if a.job == nil {
+		return waited + " for a free slot"
+	}
+	if reason := a.job.WaitReason(); reason != "" {
+		return waited + " in the batch queue (" + reason + ")"
+	}
+	return waited + " in the batch queue"
+}
+
+// beginRecall interrupts the attempt's work. The caller holds mu.
+func (a *Attempt) beginRecall() {
 	a.isRecalled = true
 	if a.endStep != nil && isBeforeStart(a.entry.Stage) {
 		a.endStep(errRecalled)
@@ -82,7 +124,10 @@ func (a *Attempt) continueRecall(ctx context.Context) error {
 }
 
 func (a *Attempt) saveRecall(state recallState) error {
-	return a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) { d.Recall = state })
+	return a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) {
+		d.Recall = state
+		d.MoveReason = cmp.Or(d.MoveReason, a.moveReason)
+	})
 }
 
 // blockStart reports whether it is certain that the code has not started, and never will.
@@ -100,6 +145,9 @@ func (a *Attempt) blockStart() bool {
 
 // cancelAndReturn returns the lease when the batch job is gone, so that a job is never in two batch queues.
 func (a *Attempt) cancelAndReturn(ctx context.Context) error {
+	if a.mayRun() {
+		a.batchJob().Withdraw()
+	}
 	if err := a.stopJob(ctx); err != nil {
 		return err
 	}
@@ -112,6 +160,9 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 
 	failpoint.Here("agent-recall-before-return")
 	request := siteapi.ReturnRequest{Reason: "the job was recalled before its code started"}
+	if a.data.MoveReason != "" {
+		request = siteapi.ReturnRequest{Reason: a.data.MoveReason, Moved: true}
+	}
 	_, err := a.rt.Client.Return(ctx, a.Ref(), request)
 	failpoint.Here("agent-recall-after-return") // also if a poll has brought the result first, and has ended ctx
 	if err != nil {

@@ -51,6 +51,8 @@ type entryData struct {
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
 	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
 	Recall        recallState       `json:"recall,omitempty"`
+	MoveReason    string            `json:"moveReason,omitempty"` // empty: the recall is no move
+	Ready         time.Time         `json:"ready,omitzero"`       // when the wait for the start began
 	Nest          string            `json:"nest,omitempty"`       // scriptNest for a script
 	LeftBehind    bool              `json:"leftBehind,omitempty"` // see leaveBehind
 }
@@ -87,6 +89,7 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 	if change != nil {
 		change(&rec)
 	}
+	a.queue.update(&rec)
 
 	data, err := json.Marshal(rec)
 	entry := a.entry

@@ -35,6 +35,10 @@ type evidence struct {
 	suspended bool     // the queue has listed it as suspended
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
+	withdrawn  bool // see Job.Withdraw
+	neverLeft  bool // it was withdrawn before the batch system or a runner got it
+	cancelSent bool // a cancel command has named a batch job that was certainly this job's
+
 	noAccounting bool // the site seems to have none: each query has failed, and at once
 
 	exitFor time.Duration // from when the file exit was found to the queue's last answer
@@ -48,6 +52,7 @@ type evidence struct {
 
 // decide decides what is true of a job. The first matching row counts.
 //
+//	it has never left the agent           | cancelled
 //	a trusted system lists the job        | as it says
 //	file exit says                        | ended that way; accounting is not needed
 //	  but by TERM or KILL                 | the queue or the accounting know who sent it
@@ -63,6 +68,8 @@ type evidence struct {
 //	  none of them knows                  | ended for an unknown reason, after maxMissing
 func decide(e evidence) Verdict {
 	switch {
+	case e.neverLeft:
+		return e.ended(Cancelled, "")
 	case e.trusted && e.status.State != "":
 		return Verdict{Status: e.status, Record: e.record}
 	case e.exit != nil:
@@ -202,6 +209,9 @@ func (e evidence) alive() Verdict {
 // isExpected reports whether a job is gone because the agent wanted that. If the batch system has never listed it, a
 // second answer or the accounting must confirm that.
 func (e evidence) isExpected() bool {
+	if e.withdrawn && e.cancelSent {
+		return true
+	}
 	return e.mustEnd() && (e.status.State == Ended || e.record.Ended || e.goneFor >= e.queryGap)
 }
 

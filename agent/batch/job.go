@@ -48,6 +48,9 @@ type Job struct {
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff
 
+	isInterrupted bool // the caller of Submit has stopped waiting
+	earlyQueries  int  // how many it can still cause; see Withdraw
+
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
 	abortedAt    time.Time // when the file abort was first to be written
 	hasAbortFile bool      // that has succeeded
@@ -123,6 +126,24 @@ func (j *Job) Verdict() Verdict {
 	j.tracker.mu.Lock()
 	defer j.tracker.mu.Unlock()
 	return j.verdict
+}
+
+// IsPacked reports whether the job has started in a runner.
+func (j *Job) IsPacked() bool {
+	j.tracker.mu.Lock()
+	defer j.tracker.mu.Unlock()
+	return j.isPacked()
+}
+
+// WaitReason returns why the job or its runners wait, in the batch system's words. It may be empty.
+func (j *Job) WaitReason() string {
+	t := j.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if k := t.tickets[j.spec.key()]; k != nil && k.pack.reason != waitsInQueue {
+		return k.pack.reason
+	}
+	return cmp.Or(j.verdict.Reason, t.busy[j.spec.Placement.Key()].reason)
 }
 
 // Cancel requests the end of the job. The Tracker repeats the request until the job has ended.
@@ -325,7 +346,7 @@ func (j *Job) update() (changed bool) {
 	if now.Record.Ended {
 		j.endedAt = time.Now()
 		j.tracker.starts.note(j.evidence, now.Record.Cause)
-		if !j.tracker.direct && !j.isPacked() {
+		if !j.tracker.direct && !j.isPacked() && !j.evidence.neverLeft {
 			j.tracker.noteEnd()
 		}
 	}

@@ -100,7 +100,7 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	}
 
 	prefix := oneLanePrefix
-	if !spec.NoLane && (t.cfg.WholeNodes || part.WholeNodes || slices.Contains(spec.Placement.Options, "--exclusive")) {
+	if !spec.NoLane && t.givesWholeNodes(part, spec.Placement) {
 		p.lanes = part.lanes(spec.Resources)
 	}
 	if p.lanes > 1 {
@@ -116,6 +116,11 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	r.Dir = filepath.Join(t.cfg.Work, packsFolder, r.Name)
 	r.WorkDir, r.TmpDir, r.ReadOnlyDir, r.Wrapper = r.Dir, "", "", filepath.Join(r.Dir, WrapperFile)
 	return p
+}
+
+// givesWholeNodes reports whether each batch job of a placement gets its nodes for itself.
+func (t *Tracker) givesWholeNodes(part Partition, where Placement) bool {
+	return t.cfg.WholeNodes || part.WholeNodes || slices.Contains(where.Options, "--exclusive")
 }
 
 func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }

@@ -32,6 +32,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		queue, cancels = pacer{}, pacer{}
 	}
 
+	early := pacer{gap: earlyGap}
 	answers := true
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -44,10 +45,14 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		case <-timer.C:
 		}
 
-		if queue.isDue() && t.hasWork() {
+		isEarly := early.isDue() && t.claimEarlyQuery()
+		if isEarly || queue.isDue() && t.hasWork() {
 			begun := time.Now()
 			err := t.queryQueue(ctx)
 			queue.done(begun, err)
+			if isEarly {
+				early.done(begun, err)
+			}
 			if ctx.Err() != nil {
 				return
 			}
@@ -71,7 +76,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 				cancels.done(begun, err)
 			}
 		}
-		timer.Reset(t.nextQuery(queue))
+		timer.Reset(t.nextForCancels(t.nextQuery(queue), cancels, early))
 	}
 }
 
@@ -394,7 +399,8 @@ func (t *Tracker) sendCancels(ctx context.Context) (isSent bool, err error) {
 	for _, j := range t.jobs {
 		due := j.surplus
 		j.surplus = nil // the next answer of the queue has them again if they still exist
-		if j.evidence.mustEnd() && !j.verdict.Record.Ended && len(j.live) > 0 && !time.Now().Before(j.cancelAt) {
+		if j.needsCancel() {
+			j.evidence.cancelSent = true
 			due, j.cancelAt = j.live, time.Now().Add(j.cancelWait.Next())
 		}
 		refs = append(refs, due...)

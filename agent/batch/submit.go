@@ -66,6 +66,7 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 			}
 			waiting(r.Err.Error())
 		case <-ctx.Done():
+			j.noteInterruption()
 			return context.Cause(ctx)
 		}
 	}
@@ -259,6 +260,9 @@ func (t *Tracker) deliver(s *submission, r Result) {
 	if r.Err == nil {
 		j.ref.ID, j.acceptedAt, j.evidence.unsaved = r.ID, time.Now(), true
 		j.live = []Ref{j.ref}
+	}
+	if j.evidence.withdrawn {
+		wake(t.queryWanted)
 	}
 	if isFinal {
 		t.submits = slices.DeleteFunc(t.submits, func(other *submission) bool { return other == s })

@@ -117,6 +117,7 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 		case <-k.news:
 		case <-firstReport.C:
 		case <-ctx.Done(): // the ticket stays, as a batch job would. Cancel and Find withdraw it
+			j.noteInterruption()
 			t.mu.Lock()
 			k.job, k.since = nil, time.Now()
 			t.mu.Unlock()

@@ -66,6 +66,8 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - avoid.go: keep jobs and runners away from some nodes
 //   - starts.go: notice that no job starts any more
 //   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it
+//   - idle.go: which nodes are idle
+//   - withdraw.go: end a recalled job quickly
 //   - pacer.go: the pauses between calls
 //
 // A System that is a Notifier knows all about its jobs at any time, and answers at once. So it is asked directly, and
@@ -91,6 +93,9 @@ type Tracker struct {
 	busy     map[string]busyState // by placement; missing: it takes jobs
 	room     room
 	capacity Capacity
+
+	idle       idleState
+	idleWanted chan struct{} // a value makes watchIdle check whether a query is due
 
 	bursts      bursts
 	arrays      map[string][]member  // by the name of the array
@@ -125,7 +130,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
-		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1),
+		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
 	}
 	if direct || cfg.Work == "" {
 		t.cfg.Pack = false
@@ -150,6 +155,7 @@ func (t *Tracker) Run(ctx context.Context) {
 	wg.Go(func() { t.watchCapacity(ctx) })
 	wg.Go(func() { t.watchFiles(ctx) })
 	if !t.direct {
+		wg.Go(func() { t.watchIdle(ctx) })
 		wg.Go(func() { t.watchAccounting(ctx) })
 		wg.Go(func() { t.sendSubmits(ctx) })
 		wg.Go(func() { t.sweepArrays(ctx) })

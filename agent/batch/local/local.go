@@ -33,9 +33,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
+	"consort/agent/batch/outlook"
 	"consort/agent/journal/wal"
 	"consort/shared/failpoint"
 	"consort/shared/filelock"
+	"consort/shared/siteapi"
 )
 
 // ErrLocked means that another process uses the folder.
@@ -187,6 +189,15 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 	return batch.Capacity{Partitions: []batch.Partition{{
 		Nodes: 1, Cores: s.cfg.Cores, MemoryBytes: s.cfg.MemoryBytes, NodeCores: s.cfg.Cores, NodeMemory: s.cfg.MemoryBytes,
 	}}}, ctx.Err()
+}
+
+// Idle implements batch.IdleReader.
+func (s *System) Idle(context.Context) (batch.Idle, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	machine := siteapi.NodeKind{Cores: s.cfg.Cores, MemoryBytes: s.cfg.MemoryBytes}
+	used := siteapi.NodeKind{Cores: s.cfg.Cores - s.cores, MemoryBytes: s.cfg.MemoryBytes - s.memory}
+	return batch.Idle{"": {outlook.Rest(machine, used)}}, nil
 }
 
 // Check implements batch.System.

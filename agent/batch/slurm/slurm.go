@@ -4,6 +4,7 @@
 //   - slurm.go: what the agent needs for each job
 //   - config.go: the settings of agent.toml
 //   - layout.go, partition.go: how the cluster is configured, and what jobs can use in each partition
+//   - idle.go: what is free on the nodes
 //   - submit.go: the options of sbatch, and the meaning of its messages
 //   - resources.go: the ways to ask for memory, cores and GPUs
 //   - advise.go: the setting with which Slurm takes a job that it has refused

@@ -1,0 +1,102 @@
+package attempt
+
+import (
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/batch/outlook"
+)
+
+// queueFacts is what the reports about batch queues need in addition to the journal. Its times are by the agent's
+// clock, because those of compute nodes may differ. The attempt's mu guards it.
+type queueFacts struct {
+	ready, started, ended time.Time
+
+	placement batch.Placement // known before the journal has it; likewise isBound
+	isBound   bool
+}
+
+// queueFactsOf returns the facts of an attempt that an earlier process has left.
+func queueFactsOf(d *entryData) queueFacts {
+	return queueFacts{
+		ready:   firstTime(d.Ready, d.Facts.Submitted, d.Facts.Staged),
+		started: d.Facts.Started, ended: d.Facts.Ended, placement: d.Placement, isBound: d.IsBound,
+	}
+}
+
+// update is called with the data that are about to be saved.
+func (f *queueFacts) update(d *entryData) {
+	now := time.Now()
+	if d.MayRun {
+		f.ready = firstTime(f.ready, d.Ready, d.Facts.Submitted, now)
+		f.placement = d.Placement
+		f.isBound = d.IsBound
+		d.Ready = f.ready.UTC()
+	}
+	if !d.Facts.Ended.IsZero() {
+		f.ended = firstTime(f.ended, now)
+	}
+
+	// Slurm gives a start time to a job that is cancelled while it waits.
+	isCancelled := d.Recall == recallBlocked || d.End != nil && d.End.Cause == batch.Cancelled
+	if f.started.IsZero() && !d.Facts.Started.IsZero() && !isCancelled {
+		f.started = now
+		if d.Adopted || d.End != nil { // the start was not seen when it happened
+			f.started = now.Add(-max(0, firstTime(d.Facts.Ended, now).Sub(d.Facts.Started)))
+		}
+	}
+}
+
+// notePlacement stores where the job will wait, and whether it can run only at this site.
+func (a *Attempt) notePlacement(where batch.Placement, isBound bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.queue.placement = where
+	a.queue.isBound = isBound
+}
+
+// noteReady begins the wait of an attempt that needs nothing more but a slot and its turn in the batch queue.
+func (a *Attempt) noteReady() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.queue.ready = firstTime(a.queue.ready, time.Now())
+}
+
+// InQueue describes the attempt for the report about its batch queue. ok is false if the attempt has not started, and
+// is not on its way to a start either.
+func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	job = outlook.Job{
+		ID: a.Ref(), Code: a.lease.Definition.Digest + a.lease.Owner,
+		Demand: a.lease.Resources.Demand(), RunLimit: a.lease.RunLimitSeconds,
+	}
+	if a.queue.started.IsZero() {
+		job.Ready = a.waitsSince()
+		job.NeedsSlot = !job.Ready.IsZero() && a.slotState() == slotAwaited
+		return job, a.queue.placement, a.expectsStart() && !a.WaitsForServer()
+	}
+
+	job.Ready = firstTime(a.queue.ready, a.queue.started)
+	job.Started = a.queue.started
+	job.Ended = a.queue.ended
+	job.IsPacked = a.job != nil && a.job.IsPacked()
+	return job, a.queue.placement, true
+}
+
+// expectsStart reports whether the code is still to start here, without the help of a person. The caller holds mu.
+func (a *Attempt) expectsStart() bool {
+	if !isBeforeStart(a.entry.Stage) || a.order != orderNone || a.data.Recall == recallBlocked {
+		return false
+	}
+	return a.job == nil || a.job.Verdict().State != batch.Held
+}
+
+// waitsSince returns since when the attempt is ready for its start, or zero if it does not wait. The caller holds mu.
+func (a *Attempt) waitsSince() time.Time {
+	if !a.expectsStart() {
+		return time.Time{}
+	}
+	return a.queue.ready
+}
