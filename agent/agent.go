@@ -3,6 +3,7 @@
 // than those of its account. After a restart it continues from its journal.
 //
 //   - poll.go: polls, accepts leases, and offers free slots
+//   - slots.go: which attempts may be in the batch system, and which are kept ready
 //   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
 //   - queues.go: what a poll reports about the batch queues
 //   - batchsystem.go: the supported batch systems
@@ -90,7 +91,7 @@ type Agent struct {
 
 	answering sync.Map // by the ids of questions
 
-	slotMu sync.Mutex // held while an attempt takes a slot
+	slotMu sync.Mutex // held while slots are granted
 
 	mu       sync.Mutex
 	attempts map[siteapi.AttemptRef]*attempt.Attempt
@@ -224,8 +225,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		Environments:  &environment.Store{IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger},
 		PackageFolder: a.cfg.CreatePackageFolder,
 		Logger:        a.logger,
-		SlotFreed:     a.reofferSlots,
-		WaitForSlot:   a.waitForSlot,
+		SlotFreed:     a.updateSlots,
 		Wrapper:       batchSystems[a.cfg.Batch.System].wrapper, Capabilities: a.capabilities,
 	}
 }
@@ -268,6 +268,7 @@ func (a *Agent) run(ctx context.Context) error {
 		"batch", a.cfg.Batch.System, "servers", strings.Join(a.cfg.Servers, " "))
 	a.wg.Go(func() { a.batch.Run(ctx) })
 	a.wg.Go(func() { a.watchQueues(ctx) })
+	a.wg.Go(func() { a.watchSlots(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
@@ -310,9 +311,11 @@ func (a *Agent) resumeAttempts(ctx context.Context) error {
 		all = append(all, unclaimed...)
 	}
 
+	a.slotMu.Lock() // no slot is granted until all that are in use are known
 	for _, at := range all {
 		a.startAttempt(ctx, at)
 	}
+	a.slotMu.Unlock()
 
 	a.oldLeases = slices.DeleteFunc(all, func(at *attempt.Attempt) bool { return !at.Unconfirmed() })
 	return nil
@@ -320,8 +323,8 @@ func (a *Agent) resumeAttempts(ctx context.Context) error {
 
 // startAttempt runs an attempt in the background until the coordinators forget it.
 func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
-	if a.usedSlots(nil) >= a.totalCapacity().Slots {
-		at.ReleaseSlot() // another attempt took the slot after it was offered
+	if at.Unconfirmed() {
+		at.QueueForSlot()
 	}
 	a.mu.Lock()
 	a.attempts[at.Ref()] = at
@@ -332,8 +335,8 @@ func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 			return
 		}
 		a.removeAttempt(at)
-		a.reofferSlots() // an attempt that was recalled before its submit has kept its slot until now
-		if err != nil {  // the journal cannot be written to any more
+		a.updateSlots() // an attempt that was recalled before its submit has kept its slot until now
+		if err != nil { // the journal cannot be written to any more
 			a.stop(fmt.Errorf("stop the agent, so that no result is lost: %w", err))
 		}
 	})

@@ -2,18 +2,26 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"consort/agent/attempt"
+	"consort/agent/batch"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
-// slotCheckInterval is the time between two checks for a free slot.
-const slotCheckInterval = 500 * time.Millisecond
+// slotCheckInterval is the time between two checks for changes that no attempt announces: the batch system has grown,
+// or a job has turned out to be long.
+const slotCheckInterval = time.Second
 
-// freeCapacity returns the slots, cores, GPUs and memory that no attempt uses.
-func (a *Agent) freeCapacity() siteapi.Capacity {
+// freeCapacity returns the room that the site offers: what no attempt uses, and room for a successor of each short job.
+func (a *Agent) freeCapacity() siteapi.Capacity { return a.freeWith(a.batch.ShortJobs()) }
+
+// unusedCapacity returns the slots, cores, GPUs and memory that no attempt uses or waits for.
+func (a *Agent) unusedCapacity() siteapi.Capacity { return a.freeWith(nil) }
+
+func (a *Agent) freeWith(short map[*batch.Job]batch.ShortJob) siteapi.Capacity {
 	total := a.totalCapacity()
 	free, unfinished, waiting := total, 0, 0
 	for _, at := range a.allAttempts() {
@@ -21,7 +29,7 @@ func (a *Agent) freeCapacity() siteapi.Capacity {
 		if !done {
 			unfinished++
 		}
-		if occupies {
+		if occupies && !short[at.Slot().Job].NeedsSuccessor {
 			free = free.Minus(at.Resources().Total())
 		} else if at.WaitsForServer() {
 			waiting++
@@ -32,37 +40,109 @@ func (a *Agent) freeCapacity() siteapi.Capacity {
 	return free
 }
 
-// usedSlots counts the attempts that have a slot, without the given one.
-func (a *Agent) usedSlots(except *attempt.Attempt) int {
-	held := 0
-	for _, at := range a.allAttempts() {
-		if at != except && at.HoldsSlot() {
-			held++
-		}
+// watchSlots updates slots and offer from time to time, until ctx ends.
+func (a *Agent) watchSlots(ctx context.Context) {
+	for retry.Sleep(ctx, slotCheckInterval) == nil {
+		a.updateSlots()
+		a.reduceOffer()
 	}
-	return held
 }
 
-// waitForSlot waits for a free slot, for an attempt that released its own because its inputs took long. Meanwhile the
-// agent offers one slot less to the coordinators.
-func (a *Agent) waitForSlot(ctx context.Context, at *attempt.Attempt) error {
-	a.reduceOffer()
-	for !a.takeSlot(at) {
-		if err := retry.Sleep(ctx, slotCheckInterval); err != nil {
-			return context.Cause(ctx)
-		}
-	}
-	return nil
+// updateSlots gives free slots to the attempts that wait for one, and offers the rest to the coordinators.
+func (a *Agent) updateSlots() {
+	a.grantSlots()
+	a.reofferSlots()
 }
 
-func (a *Agent) takeSlot(at *attempt.Attempt) bool {
-	a.slotMu.Lock() // so that no two attempts take the same slot
+func (a *Agent) grantSlots() {
+	a.slotMu.Lock() // so that no two attempts get the same slot
 	defer a.slotMu.Unlock()
-	if a.usedSlots(at) >= a.totalCapacity().Slots {
-		return false
+
+	attempts := a.allAttempts()
+	slots := make([]attempt.Slot, len(attempts))
+	for i, at := range attempts {
+		slots[i] = at.Slot()
 	}
-	at.TakeSlot()
-	return true
+
+	granted, waiting := shareSlots(slots, a.totalCapacity())
+	for _, s := range granted {
+		s.Attempt.TakeSlot()
+	}
+	if len(waiting) == 0 {
+		return
+	}
+	for at, predecessor := range choosePredecessors(waiting, slots, a.batch.ShortJobs()) {
+		at.SetPredecessor(predecessor)
+	}
+}
+
+// shareSlots divides the attempts that wait for a slot into those that get one now and the others, the oldest first.
+func shareSlots(slots []attempt.Slot, total siteapi.Capacity) (granted, waiting []attempt.Slot) {
+	free := total
+	holdsSlot := map[*batch.Job]bool{}
+	for _, s := range slots {
+		if s.IsHeld {
+			free = free.Minus(s.Size)
+			holdsSlot[s.Job] = true
+		}
+	}
+
+	var queue []attempt.Slot
+	for _, s := range slots {
+		switch {
+		case !s.IsAwaited:
+		case s.Predecessor != nil && !holdsSlot[s.Predecessor]: // its code may have started already
+			free = free.Minus(s.Size)
+			granted = append(granted, s)
+		default:
+			queue = append(queue, s)
+		}
+	}
+
+	slices.SortStableFunc(queue, func(x, y attempt.Slot) int { return x.Since.Compare(y.Since) })
+	for _, s := range queue {
+		isAlone := free == total && total.Slots > 0 // a job must not wait forever at a site that has shrunk
+		if isAlone || s.Size.Fits(free, total) {
+			granted = append(granted, s)
+		} else {
+			waiting = append(waiting, s)
+		}
+		free = free.Minus(s.Size) // also if it waits, so that smaller jobs do not starve it
+	}
+	return granted, waiting
+}
+
+// choosePredecessors gives waiting attempts a short job of their own size, whose slot they will inherit. It stops at
+// the first attempt without one: that attempt needs the slots that later ones would inherit.
+func choosePredecessors(
+	waiting, slots []attempt.Slot, short map[*batch.Job]batch.ShortJob,
+) map[*attempt.Attempt]*batch.Job {
+	hasSuccessor := map[*batch.Job]bool{}
+	for _, s := range waiting {
+		hasSuccessor[s.Predecessor] = true
+	}
+
+	var candidates []attempt.Slot
+	for _, s := range slots {
+		if _, isShort := short[s.Job]; isShort && s.IsHeld && !hasSuccessor[s.Job] {
+			candidates = append(candidates, s)
+		}
+	}
+	slices.SortStableFunc(candidates, func(x, y attempt.Slot) int { return x.Since.Compare(y.Since) })
+
+	chosen := map[*attempt.Attempt]*batch.Job{}
+	for _, s := range waiting {
+		if s.Predecessor != nil {
+			continue
+		}
+		i := slices.IndexFunc(candidates, func(c attempt.Slot) bool { return c.Size == s.Size })
+		if i < 0 {
+			break
+		}
+		chosen[s.Attempt] = candidates[i].Job
+		candidates = slices.Delete(candidates, i, i+1)
+	}
+	return chosen
 }
 
 // reduceOffer ends the held poll if it offers more slots than are free now.

@@ -82,6 +82,7 @@ type Attempt struct {
 	job      *batch.Job              // nil: it is not followed
 	watching bool
 	slot     slot
+	slotWait slotWait
 	noSpace  bool // see WaitsForDisk
 	isStuck  bool // see noteStuck
 

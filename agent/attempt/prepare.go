@@ -44,6 +44,9 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		a.auditLease(err)
 		return err
 	}
+	if err := a.awaitTurnWhenReady(ctx); err != nil {
+		return err
+	}
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
 		return err
 	}

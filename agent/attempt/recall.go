@@ -66,7 +66,7 @@ func (a *Attempt) describeWait() string {
 		waited = fmt.Sprintf("the job waited %.0f min", wait.Minutes())
 	}
 
-	if a.job == nil {
+	if a.job == nil || a.slotState() == slotAwaited {
 		return waited + " for a free slot"
 	}
 	if reason := a.job.WaitReason(); reason != "" {
@@ -159,7 +159,7 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 	}
 
 	failpoint.Here("agent-recall-before-return")
-	request := siteapi.ReturnRequest{Reason: "the job was recalled before its code started"}
+	request := siteapi.ReturnRequest{Reason: a.recallReason()}
 	if a.data.MoveReason != "" {
 		request = siteapi.ReturnRequest{Reason: a.data.MoveReason, Moved: true}
 	}

@@ -77,10 +77,8 @@ type Runtime struct {
 	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)
 	// Downtime returns when the site's next planned downtime begins, or zero. It may be nil.
 	Downtime func() time.Time
-	// SlotFreed reports that the attempt needs no slot any more.
+	// SlotFreed reports that the attempt needs no slot any more, or another change of its Slot.
 	SlotFreed func()
-	// WaitForSlot waits for a free slot for an attempt that gave its own away, and calls its TakeSlot.
-	WaitForSlot func(ctx context.Context, a *Attempt) error
 
 	running atomic.Int64 // attempts in Run
 }

@@ -7,19 +7,46 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 )
 
 // maxSlotHold is how long an attempt keeps its slot while its inputs are fetched.
 const maxSlotHold = 3 * time.Second
 
-// slot is whether an attempt that is being prepared has one of the site's slots.
+// maxSlotWait is how long the site keeps a job ready that gets no slot. The running jobs were longer than expected, so
+// the coordinators should decide again whose turn it is.
+const maxSlotWait = 2 * time.Minute
+
+// awaitingSlot is the reason for a job that waits for a slot.
+const awaitingSlot = "keeps the job ready until one of its other jobs has ended"
+
+// slot is whether an attempt that is not submitted yet has one of the site's slots, with its cores, GPUs and memory.
 type slot int
 
 const (
 	slotHeld     slot = iota
 	slotReleased      // other attempts may use it until the inputs are complete
-	slotAwaited       // the inputs are complete; the attempt gets the next free slot
+	slotAwaited       // the attempt is in the agent's queue for slots
 )
+
+// slotWait is an attempt's place in the agent's queue for slots.
+type slotWait struct {
+	since       time.Time
+	predecessor *batch.Job    // nil: none
+	granted     chan struct{} // closed when the attempt has its slot
+	isOverdue   bool          // see limitSlotWait
+}
+
+// Slot is what the agent must know about an attempt to share the site's slots.
+type Slot struct {
+	Attempt     *Attempt
+	Size        siteapi.Capacity
+	IsHeld      bool
+	IsAwaited   bool
+	Since       time.Time  // when the attempt asked for its slot
+	Job         *batch.Job // nil: it has none yet
+	Predecessor *batch.Job // whose slot the attempt inherits; nil: none
+}
 
 // placeInputsSharingSlot provides packages and inputs. If that takes long, the attempt releases its slot, and waits for
 // another one afterwards.
@@ -27,7 +54,7 @@ func (a *Attempt) placeInputsSharingSlot(
 	ctx context.Context, bundle *definition.Bundle, permission *Permission,
 ) (*placedInputs, error) {
 	slow := time.AfterFunc(maxSlotHold, func() {
-		a.ReleaseSlot()
+		a.releaseSlot()
 		a.rt.SlotFreed()
 	})
 	defer slow.Stop()
@@ -41,50 +68,151 @@ func (a *Attempt) placeInputsSharingSlot(
 	}
 	in.packages = installed
 	slow.Stop()
-	if a.mustAwaitSlot() {
-		err = a.rt.WaitForSlot(ctx, a)
+	if a.hasReleasedSlot() {
+		err = a.awaitTurn(ctx)
 	}
 	return in, err
 }
 
-// slotState returns whether the attempt has a slot. After the preparation it always has one. The caller holds mu.
+// slotState returns whether the attempt has a slot. After the submit it always has one. The caller holds mu.
 func (a *Attempt) slotState() slot {
-	if a.entry.Stage == journal.Leased {
+	if a.entry.Stage == journal.Leased || a.entry.Stage == journal.Submitting {
 		return a.slot
 	}
 	return slotHeld
 }
 
-// ReleaseSlot lets other attempts use the slot until the inputs are complete.
-func (a *Attempt) ReleaseSlot() { a.setSlot(slotReleased) }
-
-// TakeSlot gives the attempt a slot again.
-func (a *Attempt) TakeSlot() { a.setSlot(slotHeld) }
-
-func (a *Attempt) setSlot(s slot) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.slot = s
-}
-
-// mustAwaitSlot reports whether the attempt has to wait for a slot, and marks it as waiting.
-func (a *Attempt) mustAwaitSlot() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.slotState() == slotHeld {
-		return false
-	}
-	a.slot = slotAwaited
-	return true
-}
-
-// HoldsSlot reports whether the attempt has a slot. An attempt that waits for one does not, although SlotUse counts it
-// as occupying a slot.
-func (a *Attempt) HoldsSlot() bool {
+// Slot returns whether the attempt has a slot or waits for one. SlotUse counts both as occupying a slot.
+func (a *Attempt) Slot() Slot {
 	occupies, _ := a.SlotUse()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return occupies && a.slotState() == slotHeld
+	return Slot{
+		Attempt: a, Size: a.lease.Resources.Total(), Job: a.job,
+		IsHeld: occupies && a.slotState() == slotHeld, IsAwaited: a.slotState() == slotAwaited,
+		Since: a.slotWait.since, Predecessor: a.slotWait.predecessor,
+	}
+}
+
+// releaseSlot lets other attempts use the slot until the inputs are complete.
+func (a *Attempt) releaseSlot() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.entry.Stage == journal.Leased {
+		a.slot = slotReleased
+	}
+}
+
+func (a *Attempt) hasReleasedSlot() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.slotState() == slotReleased
+}
+
+// QueueForSlot makes the attempt wait for TakeSlot before it enters the batch system.
+func (a *Attempt) QueueForSlot() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.slot = slotAwaited
+	a.slotWait = slotWait{since: time.Now(), granted: make(chan struct{})}
+}
+
+// TakeSlot gives a slot to an attempt that waits for one.
+func (a *Attempt) TakeSlot() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.slot != slotAwaited {
+		return
+	}
+
+	a.slot = slotHeld
+	a.slotWait.predecessor = nil
+	close(a.slotWait.granted)
+	a.wakeUp()
+}
+
+// SetPredecessor promises the slot of a running job to an attempt that waits for one.
+func (a *Attempt) SetPredecessor(j *batch.Job) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.slotWait.predecessor = j
+	a.wakeUp()
+}
+
+// mayProceed reports whether the attempt has a slot or a predecessor.
+func (a *Attempt) mayProceed() bool {
+	s := a.Slot()
+	return !s.IsAwaited || s.Predecessor != nil
+}
+
+// awaitTurn waits until the attempt has a slot or a predecessor.
+func (a *Attempt) awaitTurn(ctx context.Context) error {
+	if a.hasReleasedSlot() {
+		a.QueueForSlot()
+	}
+	if !a.mayProceed() {
+		a.rt.SlotFreed()
+	}
+
+	for !a.mayProceed() {
+		select {
+		case <-a.wake:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// awaitTurnWhenReady is awaitTurn for a prepared attempt with a confirmed lease. The user sees why the job waits.
+func (a *Attempt) awaitTurnWhenReady(ctx context.Context) error {
+	if a.Slot().IsHeld {
+		return nil
+	}
+
+	a.slow = slowState{} // the preparation may have reported another reason
+	defer a.reportIfSlow(ctx, "staging", awaitingSlot)()
+	defer a.limitSlotWait()()
+	return a.awaitTurn(ctx)
+}
+
+// limitSlotWait gives the job back if it has no slot after maxSlotWait, unless stop is called first.
+func (a *Attempt) limitSlotWait() (stop func() bool) {
+	timer := time.AfterFunc(maxSlotWait, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.slotState() == slotAwaited && a.isRecallable() {
+			a.slotWait.isOverdue = true
+			a.beginRecall()
+		}
+	})
+	return timer.Stop
+}
+
+// recallReason explains the return of a lease that is no move.
+func (a *Attempt) recallReason() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.slotWait.isOverdue {
+		return "the job was ready, but the jobs before it ran longer than expected"
+	}
+	return "the job was recalled before its code started"
+}
+
+// submitInTurn submits the job within the site's limits. It calls waiting as batch.Job.Submit does.
+func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string)) error {
+	if err := a.awaitTurnWhenReady(ctx); err != nil {
+		return err
+	}
+
+	a.mu.Lock()
+	wait := a.slotWait
+	a.mu.Unlock()
+	if wait.predecessor != nil {
+		a.batchJob().SetPredecessor(wait.predecessor, wait.granted)
+		defer a.limitSlotWait()()
+	}
+	return a.batchJob().Submit(ctx, waiting)
 }
 
 // noteStuck releases the slot of a job that the batch system would never start, until it starts after all. That it

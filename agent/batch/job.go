@@ -18,6 +18,10 @@ type Job struct {
 	spec     Spec
 	onChange func() // must not block
 
+	// See SetPredecessor.
+	predecessor string // its key
+	hasSlot     <-chan struct{}
+
 	// The tracker's mu guards everything below.
 	ref        Ref
 	submitted  bool // the batch system may have the job
@@ -345,6 +349,7 @@ func (j *Job) update() (changed bool) {
 	j.verdict = now
 	if now.Record.Ended {
 		j.endedAt = time.Now()
+		j.tracker.noteRunTime(j)
 		j.tracker.starts.note(j.evidence, now.Record.Cause)
 		if !j.tracker.direct && !j.isPacked() && !j.evidence.neverLeft {
 			j.tracker.noteEnd()

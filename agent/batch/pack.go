@@ -18,6 +18,7 @@ import (
 // runners for one kind of job. Packs that differ only in the run limit are a family, and share their tickets.
 //
 //	packs/FAMILY/NUMBER,LIMIT,JOB.EPOCH,FOLDER…  ticket of an attempt that waits; the runner that removes it runs it
+//	packs/FAMILY/.JOB.EPOCH+NUMBER,…             a ticket for the runner of that attempt; see successors.go
 //	packs/FAMILY/0,avoid,NODE                    runners on this node take no tickets
 //	packs/FAMILY-LIMIT/wrapper                   script of the runners, which all have the name of this folder
 //	packs/FAMILY-LIMIT/ID.run                    a runner has started. A folder: the agent has dismissed the runner
@@ -75,6 +76,7 @@ type packPlan struct {
 	each   siteapi.Resources // of an attempt
 	lanes  int               // attempts side by side
 	window time.Duration
+	fit    int // runners that the partition has room for, if nobody else uses it
 }
 
 // planPack returns the runners for a job, or nil if it cannot share a batch job.
@@ -107,6 +109,14 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 		prefix = lanesPrefix
 		r.Resources.Cores, r.Resources.GPUs = p.lanes*max(1, p.each.Cores), p.lanes*p.each.GPUs
 		r.Resources.MemoryBytes *= int64(p.lanes)
+	}
+
+	p.fit = part.Cores / max(1, r.Resources.Cores)
+	if r.Resources.GPUs > 0 {
+		p.fit = min(p.fit, part.GPUs/r.Resources.GPUs)
+	}
+	if r.Resources.MemoryBytes > 0 && part.MemoryBytes > 0 {
+		p.fit = min(p.fit, int(part.MemoryBytes/r.Resources.MemoryBytes))
 	}
 
 	// The name covers all that the script depends on, so the script of a waiting runner never changes.

@@ -56,17 +56,18 @@ func TestPlanPack(t *testing.T) {
 // TestRoundsOfRunners starts all waiting runners of 160 jobs in each round, while cores are free.
 func TestRoundsOfRunners(t *testing.T) {
 	for _, c := range []struct {
-		cores int
-		ran   time.Duration // each runner, at the next round
+		size  int // cores of the partition
+		cores int // that are free
 		want  []int
 	}{
-		{160, time.Minute, []int{8, 10, 22, 50, 70}},
-		{8, time.Minute, []int{8, 10}},
-		{8, packWindow, []int{8, 10}},
-		{8, time.Hour, []int{8, 74}},
-		{1, time.Hour, []int{8, 9}},
+		{160, 160, []int{160}},
+		{1000, 0, []int{160}},
+		{32, 0, []int{32}},
+		{32, 1, []int{32}},
+		{8, 8, []int{8, 10}},
+		{0, 160, []int{8, 10, 22, 50, 70}}, // nodes are added on demand
 	} {
-		tracker, past := packTracker(t.TempDir(), Partition{}), time.Now().Add(-c.ran)
+		tracker, past := packTracker(t.TempDir(), Partition{Cores: c.size}), time.Now().Add(-time.Minute)
 		plan := tracker.planPack(Spec{})
 		p := tracker.pack(plan.runner.Name)
 		p.plan = plan
@@ -87,7 +88,7 @@ func TestRoundsOfRunners(t *testing.T) {
 			}
 		}
 		if !slices.Equal(rounds, c.want) {
-			t.Errorf("%d cores after %v: submits of %v runners, want %v", c.cores, c.ran, rounds, c.want)
+			t.Errorf("%d of %d cores are free: submits of %v runners, want %v", c.cores, c.size, rounds, c.want)
 		}
 	}
 }
@@ -117,9 +118,9 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		change [2]string
 		want   string
 	}{
-		"oldest first, if the wall time allows": {want: "a c d "},
+		"oldest first, if the wall time allows": {want: "a c d next "},
 		"another owner waits":                   {yieldFile, [2]string{"turn=", "turn=0 was="}, ""},
-		"but each runner has its turn":          {file: yieldFile, want: "a c d "},
+		"but each runner has its turn":          {file: yieldFile, want: "a c d next "},
 		"the window is over":                    {change: [2]string{"window=", "window=0 was="}},
 		"second start":                          {file: "7" + runSuffix},
 	} {
@@ -127,9 +128,13 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		tracker := packTracker(work, Partition{})
 		plan := tracker.planPack(Spec{RunLimit: time.Hour})
 		write := func(path, text string) { writeBelow(t, work, path, text) }
-		for i, job := range []string{"3600,a", "4300,b", "60,c", "3700,d", "x,e", "60,aborted"} {
+		for i, job := range []string{"3600,a", "4300,b", "60,c", "60,aborted", "3700,d", "x,e"} {
 			_, dir, _ := strings.Cut(job, ",")
 			write(fmt.Sprintf("packs/%s/%d,%s.1,%s", familyOf(plan.runner.Name), i, job, dir), "")
+			write(dir+"/wrapper", fmt.Sprintf(`printf '%s '; echo cause - >"${0%%/*}/exit"`, dir))
+		}
+		for predecessor, dir := range map[string]string{"d": "next", "b": "early"} {
+			write(fmt.Sprintf("packs/%s/.%s.1+9,60,%s.1,%[3]s", familyOf(plan.runner.Name), predecessor, dir), "")
 			write(dir+"/wrapper", fmt.Sprintf(`printf '%s '; echo cause - >"${0%%/*}/exit"`, dir))
 		}
 		write("aborted/"+abortFile, "")

@@ -89,10 +89,16 @@ func (t *Tracker) loadPacks() {
 func (t *Tracker) loadTickets(family string) {
 	names, _ := t.listInPacks(family) // a ticket that stays unknown is like a submit that arrives late
 	for _, name := range names {
+		predecessor := ""
+		if m := reservedPattern.FindStringSubmatch(name); m != nil {
+			predecessor, name = m[1], m[2]
+		}
 		if m := ticketPattern.FindStringSubmatch(name); m != nil && len(t.packs) < maxLoadedPacks {
 			now := time.Now()
 			p := t.pack(family + "-" + m[1])
-			t.tickets[m[2]] = &ticket{pack: p, file: filepath.Join(family, name), since: now, written: now}
+			t.tickets[m[2]] = &ticket{
+				pack: p, file: filepath.Join(family, name), since: now, written: now, predecessor: predecessor,
+			}
 		}
 	}
 }
@@ -166,6 +172,7 @@ func (t *Tracker) setYield(p *pack) {
 	}
 	p.yieldChecked = time.Now()
 	yields := t.otherOwnerWaits(p.plan.runner)
+	p.yields = yields
 	t.mu.Unlock()
 
 	change := t.removeInPacks
@@ -179,6 +186,9 @@ func (t *Tracker) setYield(p *pack) {
 func (t *Tracker) otherOwnerWaits(own Spec) bool {
 	partition := t.capacity.Partition(own.Placement.Partition).Name
 	for _, j := range t.jobs {
+		if k := t.tickets[j.spec.key()]; k != nil && k.isReserved() {
+			continue // it waits for a slot, not for the batch system
+		}
 		waits := j.evidence.started == nil && !j.verdict.Record.Ended && !j.closed && j.verdict.State != Held &&
 			!j.ref.Submitted.IsZero() && time.Since(j.ref.Submitted) >= t.cfg.QueryGap
 		if waits && j.spec.Owner != own.Owner && t.capacity.Partition(j.spec.Placement.Partition).Name == partition {
@@ -194,7 +204,7 @@ func (t *Tracker) dropOldTickets() {
 	t.mu.Lock()
 	for key, k := range t.tickets {
 		if k.job == nil && time.Since(k.since) > t.cfg.MaxMissing {
-			old = append(old, k.file)
+			old = append(old, k.path())
 			delete(t.tickets, key)
 		}
 	}

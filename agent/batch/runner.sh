@@ -18,6 +18,7 @@ is_open=yes # it takes further attempts
 result=0
 busy=  # numbers of the lanes that have an attempt
 free=
+ended= # key of the attempt that has just ended
 
 @ID@
 @LEFTOVERS@
@@ -47,6 +48,8 @@ read_ticket() {
 take_tickets() {
 	[ -d "$tickets" ] || command : <"$work/packs" # on NFS, only opening a folder shows new files at once
 	set -- "$tickets"/*,*
+	[ -z "$ended" ] || set -- "$@" "$tickets/.$ended+"* # its successor
+	ended=
 	[ $((now - born)) -lt "$window" ] || is_open=
 	if [ $((now - born)) -ge "$turn" ] && command : <"$pack" && [ -e "$pack/yield" ]; then is_open=; fi
 	for ticket; do
@@ -86,6 +89,7 @@ free_lane() {
 	load "$2"
 	[ "$key" = "$1" ] || return 0
 	wait "$pid"
+	[ ! -s "$dir/exit" ] || ended=$key # otherwise another batch job may be running it
 	key=
 	save "$2"
 	still=

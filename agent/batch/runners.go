@@ -19,8 +19,6 @@ import (
 const (
 	// fewRunners is how many runners of a pack may always wait in the queue.
 	fewRunners = 8
-	// longAttempt is the run time from which an attempt counts as long.
-	longAttempt = 5 * time.Minute
 	// pickUpTime is how long a runner that is free needs to take a ticket.
 	pickUpTime = time.Second
 	// refusedTime is how long the jobs of a pack get batch jobs of their own after its runners were refused.
@@ -45,6 +43,9 @@ type pack struct {
 	yieldChecked time.Time
 	avoids       []string // nodes that have a file among the tickets, if isMarked
 	isMarked     bool
+
+	yields      bool          // another owner waits
+	lastRunTime time.Duration // of the job that ended last; 0: none has
 }
 
 // runner is a batch job of a pack.
@@ -76,23 +77,29 @@ func (p *pack) count() (running, waiting int) {
 	return running, waiting
 }
 
-// runnersFor returns how many runners it takes to start the tickets that have waited for a time. The caller holds mu.
-func (t *Tracker) runnersFor(p *pack, age time.Duration) int {
-	tickets, lanes := 0, 1
+// openTickets counts the tickets that any runner could have taken for a time. The caller holds mu.
+func (t *Tracker) openTickets(p *pack, age time.Duration) int {
+	tickets := 0
 	for _, k := range t.ticketsOf(p) {
-		if k.taken.IsZero() && !k.written.IsZero() && time.Since(k.written) >= age {
+		if k.taken.IsZero() && !k.isReserved() && !k.written.IsZero() && time.Since(k.written) >= age {
 			tickets++
 		}
 	}
+	return tickets
+}
+
+// runnersFor returns how many runners it takes to start the tickets that have waited for a time. The caller holds mu.
+func (t *Tracker) runnersFor(p *pack, age time.Duration) int {
+	lanes := 1
 	if p.plan != nil {
 		lanes = p.plan.lanes
 	}
-	return (tickets + lanes - 1) / lanes
+	return (t.openTickets(p, age) + lanes - 1) / lanes
 }
 
-// missingRunners returns how many runners to submit. Few wait while the cluster is full. While they start, their number
-// more than doubles in each round. Long jobs gain nothing by sharing, and would lose the priority that waiting in the
-// queue gives. So each runner with a long attempt lets more runners wait. The caller holds mu.
+// missingRunners returns how many runners to submit. All that have work and fit into the partition wait together, so
+// that no job waits in the queue twice. Beyond that, a few wait to replace the running ones, or for a cluster that
+// grows on demand. The caller holds mu.
 func (t *Tracker) missingRunners(p *pack) int {
 	if p.plan == nil || time.Now().Before(p.refusedUntil) {
 		return 0
@@ -105,23 +112,22 @@ func (t *Tracker) missingRunners(p *pack) int {
 	}
 
 	needed := t.runnersFor(p, 0)
-	switch {
-	case running > 0:
+	if running > 0 {
 		needed = t.runnersFor(p, pickUpTime)
-	case waiting == 0 && needed < fewRunners && needed > t.runnersFor(p, burstGap) && t.runnersFor(p, maxBurstWait) == 0:
-		return 0 // more jobs are arriving, and a second submit would miss the scheduler's round
 	}
-	mayWait := max(fewRunners, running*5/4)
 	for _, r := range p.runners {
-		switch age := time.Since(r.started); {
-		case r.isEnded || r.started.IsZero():
-		case age < pickUpTime:
+		if !r.isEnded && !r.started.IsZero() && time.Since(r.started) < pickUpTime {
 			needed--
-		case age > p.plan.window+longAttempt: // it has taken no attempt since the end of its window
-			mayWait += fewRunners
 		}
 	}
-	return min(needed, mayWait, maxArray) - waiting
+
+	mayWait := max(fewRunners, p.plan.fit-running, running*5/4)
+	isArriving := t.runnersFor(p, 0) > t.runnersFor(p, burstGap) && t.runnersFor(p, maxBurstWait) <= waiting
+	isEnough := needed >= mayWait || needed == p.plan.fit
+	if isArriving && !isEnough && (running == 0 || waiting > 0) {
+		return 0 // one array for the whole burst: a second submit would miss the scheduler's round
+	}
+	return min(min(needed, mayWait)-waiting, maxArray)
 }
 
 // submitWaits reports whether a job of a placement waits for the submit of its own batch job. The caller holds mu.
@@ -158,11 +164,15 @@ func (t *Tracker) submitRunners(ctx context.Context, plan *packPlan, n int) (ids
 	if err := t.writeRunner(plan); err != nil {
 		return nil, fmt.Errorf("%w: write the script: %w", ErrRejected, err)
 	}
-	if t.arraySystem != nil && n > 1 {
+	for t.arraySystem != nil && n > 1 {
 		ids, err = t.submitArrayAvoiding(ctx, plan.runner, n)
 		if !errors.Is(err, ErrRejected) && !errors.Is(err, ErrBusy) {
 			return ids, err
 		}
+		if n <= fewRunners {
+			break
+		}
+		n = max(fewRunners, n/4) // the site may limit the size of arrays, or the number of submitted jobs
 	}
 
 	for range min(n, submitBatch) {
@@ -279,7 +289,9 @@ func (t *Tracker) dropRunners(p *pack, alive []Status, begun time.Time) {
 			p.dismissed = append(p.dismissed, id)
 		}
 		t.shortenPauses() // the queue may never have listed it
-		hadWork := slices.ContainsFunc(tickets, func(k *ticket) bool { return k.job != nil && k.since.Before(r.known) })
+		hadWork := slices.ContainsFunc(tickets, func(k *ticket) bool {
+			return k.job != nil && !k.isReserved() && k.since.Before(r.known)
+		})
 		if hadWork && !r.isDismissed && p.lastStart.Before(r.known) {
 			p.failures++
 		}

@@ -47,6 +47,10 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 		}
 	}
 
+	if err := j.awaitSlot(ctx); err != nil {
+		return err
+	}
+
 	s := &submission{job: j, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
 	_, sharesID := t.arraySystem.(IDSharer)
 	s.alone = t.arraySystem == nil || !canShare || sharesID && j.spec.OwnBatchJob

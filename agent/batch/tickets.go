@@ -16,7 +16,7 @@ import (
 // ticket is an attempt that waits for a runner.
 type ticket struct {
 	pack *pack
-	file string // relative to packsFolder
+	file string // relative to packsFolder; see path
 
 	// The tracker's mu guards these.
 	job     *Job      // that waits in Submit; nil: none, as after a restart of the agent
@@ -26,6 +26,8 @@ type ticket struct {
 	losses  int       // how often it was taken in vain
 	deleted bool      // it was taken, and the attempt's wrapper is gone
 	news    chan struct{}
+
+	predecessor string // key of the attempt whose runner alone may take it; empty: any runner
 }
 
 // key identifies an attempt in the name of a ticket.
@@ -77,6 +79,7 @@ func (t *Tracker) newTicket(j *Job, plan *packPlan) *ticket {
 	p := t.pack(plan.runner.Name)
 	p.plan, p.used = plan, now
 	k := &ticket{pack: p, file: filepath.Join(familyOf(p.name), name), job: j, since: now, news: make(chan struct{}, 1)}
+	k.predecessor = j.predecessor
 	t.tickets[j.spec.key()] = k
 	j.ref.Submitted = now
 	return k
@@ -110,10 +113,18 @@ func (t *Tracker) hasPartner(j *Job, plan *packPlan) bool {
 func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason string)) (isPacked bool, err error) {
 	t := j.tracker
 	reported := ""
-	firstReport := time.NewTimer(time.Second) // a runner that has just become free needs no explanation
+	firstReportAfter := time.Second // a runner that has just become free needs no explanation
+	if j.hasSlot != nil {
+		firstReportAfter = successorReportDelay
+	}
+	firstReport := time.NewTimer(firstReportAfter)
 	defer firstReport.Stop()
+	hasSlot := j.hasSlot
 	for {
 		select {
+		case <-hasSlot:
+			hasSlot = nil
+			t.openTicket(k)
 		case <-k.news:
 		case <-firstReport.C:
 		case <-ctx.Done(): // the ticket stays, as a batch job would. Cancel and Find withdraw it
@@ -127,6 +138,9 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 		t.mu.Lock()
 		isDeleted := k.deleted
 		isStarted, isRefused, reason := j.hasBegun(), time.Now().Before(k.pack.refusedUntil), k.pack.reason
+		if k.isReserved() {
+			reason = waitsForPredecessor
+		}
 		if isStarted || isDeleted {
 			k.pack.lastStart, k.pack.failures = time.Now(), 0
 		}
@@ -141,7 +155,7 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 			return true, ErrDeleted
 		case isRefused:
 			return false, j.unpack()
-		case reason != reported && time.Since(k.since) >= time.Second:
+		case reason != reported && time.Since(k.since) >= firstReportAfter:
 			reported = reason
 			waiting(reason)
 		}
@@ -169,7 +183,11 @@ func (j *Job) unpack() error {
 
 // writeTicket creates the file of a ticket.
 func (t *Tracker) writeTicket(k *ticket) error {
-	err := t.createInPacks(k.file)
+	t.mu.Lock()
+	path := k.path()
+	t.mu.Unlock()
+
+	err := t.createInPacks(path)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil {
@@ -185,9 +203,13 @@ func (j *Job) withdrawTicket() (isTaken bool) {
 	t.mu.Lock()
 	k := t.tickets[j.spec.key()]
 	delete(t.tickets, j.spec.key())
-	isGone := k != nil && !k.taken.IsZero()
+	if k == nil {
+		t.mu.Unlock()
+		return false
+	}
+	isGone, path := !k.taken.IsZero(), k.path()
 	t.mu.Unlock()
-	return isGone || k != nil && t.removeInPacks(k.file) != nil
+	return isGone || t.removeInPacks(path) != nil
 }
 
 // awaitTicket is the last step of Find. Afterwards no runner starts the job, unless it has already.
@@ -216,7 +238,7 @@ func (t *Tracker) lookForTickets(family string, tickets []*ticket) {
 	for _, k := range tickets {
 		t.mu.Lock()
 		if !k.written.IsZero() && k.written.Before(begun) {
-			note(&k.taken, !isThere[k.file])
+			note(&k.taken, !isThere[k.path()])
 		}
 		j, taken := k.job, k.taken
 		t.mu.Unlock()

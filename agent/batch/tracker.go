@@ -63,6 +63,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - members.go: find the members of arrays in queue and accounting
 //   - pack.go: let equal jobs share batch jobs. tickets.go has the jobs that wait for one, runners.go submits and
 //     dismisses these batch jobs, packfiles.go watches their files, and packed.go follows the jobs that run in them
+//   - successors.go: keep the next job ready for a runner
 //   - avoid.go: keep jobs and runners away from some nodes
 //   - starts.go: notice that no job starts any more
 //   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it

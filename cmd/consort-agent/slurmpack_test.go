@@ -16,12 +16,41 @@ func (w *slurmWorld) testPacking(t *testing.T) {
 		"killed agent":                 func(t *testing.T) { w.testPackAdopted(t, "state") },
 		"killed agent without journal": func(t *testing.T) { w.testPackAdopted(t, "other-state") },
 		"own batch job":                w.testOwnBatchJob,
+		"next job is ready":            w.testSuccessors,
 		"no contact":                   w.testPackWithoutContact,
 	})
 }
 
 func (s *slurmSite) enablePacking() {
 	s.changeConfig(`(?m)^system = .*$`, "system = 'slurm'\npack = true")
+}
+
+// testSuccessors: a site with two slots keeps further jobs ready. A code fails if two others run at its start.
+func (w *slurmWorld) testSuccessors(t *testing.T) {
+	takeSlot := "slot='" + t.TempDir() + `'/slot; mkdir "$slot" || { slot=$slot.2; mkdir "$slot"; } || exit 9` + "\n"
+	s, jobs := w.newBurst(t, 5, takeSlot+awaitGo+`rmdir "$slot"; `+agenttest.Hello)
+	s.enablePacking()
+	s.changeConfig(`(?m)^slots = .*$`, "slots = 2")
+	s.start("")
+
+	eventually(t, "a job that is next in a runner", func() string {
+		for _, j := range jobs {
+			if strings.Contains(s.Job(j.ref).Facts.Reason, "is next") {
+				return ""
+			}
+		}
+		return "no job has that reason"
+	})
+
+	for _, j := range jobs {
+		j.release()
+	}
+	for _, j := range jobs {
+		job := j.wait("the end", func(job agenttest.Job) bool { return job.EndReported })
+		if job.Phase != "COMPLETED" || j.starts() != 1 {
+			t.Errorf("%s %q after %d starts, want COMPLETED after one", job.Phase, job.Message, j.starts())
+		}
+	}
 }
 
 // testOwnBatchJob: only one batch job runs at a time, so packed jobs would find the folder of an earlier job.
