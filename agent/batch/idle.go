@@ -12,6 +12,9 @@ import (
 // minIdleGap is the usual time between two queries of the idle nodes. A long QueryGap makes it longer.
 const minIdleGap = 15 * time.Second
 
+// idleCostFactor is costFactor for these queries, which continue while the site has no jobs.
+const idleCostFactor = 20
+
 // Idle has what is free on each node, by the name of the partition. Nothing is known about a missing partition.
 type Idle map[string][]siteapi.NodeKind
 
@@ -91,7 +94,7 @@ func (t *Tracker) watchIdle(ctx context.Context) {
 		return
 	}
 
-	pace := pacer{gap: t.idleGap() / 3}
+	var pace pacer
 	hasFailed := false
 	for {
 		select {
@@ -105,6 +108,7 @@ func (t *Tracker) watchIdle(ctx context.Context) {
 
 		begun := time.Now()
 		err := t.queryIdle(ctx, reader)
+		pace.gap = max(t.idleGap()/3, idleCostFactor*pace.cost.usual)
 		pace.done(begun, err)
 		if err != nil && !hasFailed && ctx.Err() == nil {
 			t.cfg.Logger.Warn("the batch system does not say which nodes are idle; it is asked again", "error", err)

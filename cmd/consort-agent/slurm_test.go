@@ -65,8 +65,9 @@ func (s *slurmSite) checkCalls(t *testing.T, jobs int) {
 	t.Helper()
 	gaps := func(gap time.Duration) int { return 1 + int(speed*time.Since(s.since)/gap) }
 	for name, most := range map[string]int{
-		"sbatch": jobs, "sacct": jobs, "scancel": 2, "sinfo": gaps(time.Minute),
-		"squeue": gaps(10*time.Second) + jobs, // one more after a job has failed
+		"sbatch": jobs, "sacct": jobs, "scancel": 2,
+		"sinfo":  gaps(time.Minute) + gaps(speed*5*time.Second), // the pauses for idle nodes are not shortened
+		"squeue": gaps(10*time.Second) + jobs,                   // one more after a job has failed
 	} {
 		if n := s.calls(name); n > most {
 			t.Errorf("%d calls of %s for %d jobs in %v, want at most %d", n, name, jobs, time.Since(s.since), most)

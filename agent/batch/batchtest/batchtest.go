@@ -295,11 +295,13 @@ func (e *env) cancelRunning() {
 	j := e.run(family)
 	e.waitOutput(j.Spec, "up")
 	e.waitState(j.Name, batch.Running)
+	e.waitIdle("a busy core", func(idle, all int) bool { return idle < all })
 	e.cancel(j.ref)
 	if r := e.ended(j)[0]; r.Cause != batch.Cancelled {
 		e.Errorf("%+v", r)
 	}
 	e.quiet(j.Spec)
+	e.waitIdle("an idle core", func(idle, _ int) bool { return idle > 0 })
 }
 
 // quiet waits until no process of a family writes to its file any more.
@@ -329,10 +331,12 @@ func (e *env) big(script string) batch.Spec {
 }
 
 func (e *env) cancelQueued() {
+	e.waitIdle("idle cores for a large job", func(idle, _ int) bool { return idle >= e.Cores() })
 	first := e.submit(e.big("echo up; exec sleep 600"))[0]
 	e.waitOutput(first.Spec, "up")
 	second := e.submit(e.big("echo ran"))[0]
 	e.waitState(second.Name, batch.Queued)
+	e.waitIdle("too few idle cores for a second large job", func(idle, _ int) bool { return idle < e.Cores() })
 	e.cancel(second.ref)
 	e.cancel(first.ref)
 	recorded := []job{first, second}

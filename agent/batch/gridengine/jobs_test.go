@@ -163,3 +163,12 @@ func TestWallTimeOnSilentNode(t *testing.T) {
 		}
 	}
 }
+
+func TestParseIdle(t *testing.T) {
+	for state, want := range map[string]int{"": 2, "d": 0, "a": 0} {
+		idle, err := parseIdle(strings.Replace(recorded(t, "queues.xml"), "<state>d", "<state>"+state, 1))
+		if err != nil || idle["main.q"][0].Cores != want {
+			t.Errorf("state %q: got %+v, %v; want %d idle cores", state, idle, err, want)
+		}
+	}
+}

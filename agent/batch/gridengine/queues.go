@@ -19,6 +19,8 @@ type instance struct {
 	Type      string      `xml:"qtype"` // with B, it is for batch jobs
 	State     string      `xml:"state"`
 	Slots     int         `xml:"slots_total"`
+	Used      int         `xml:"slots_used"`
+	Reserved  int         `xml:"slots_resv"`
 	Jobs      []listedJob `xml:"job_list"`
 	Resources []struct {
 		Name  string `xml:"name,attr"`

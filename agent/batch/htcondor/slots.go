@@ -30,24 +30,32 @@ type knownSlot struct {
 // slotsAge is how long a slot counts after the collector has listed it. So a job can wait for a machine that restarts.
 const slotsAge = time.Hour
 
+// poolName is the name of the only partition.
+const poolName = "pool"
+
 const noMachine = "no machine of the HTCondor pool has the FILESYSTEM_DOMAIN of the agent's machine"
 
 // targetPrefix marks an attribute of the machine in the requirements of a job. condor_status needs none.
 var targetPrefix = regexp.MustCompile(`(?i)\bTARGET\.`)
 
-// slots returns the slots that share the agent's files and meet requirements, whether they are free or not.
-func (s *System) slots(ctx context.Context, requirements string) ([]slot, error) {
+// listSlots asks for the slots that share the agent's files and meet requirements.
+func listSlots[Slot ad](ctx context.Context, s *System, requirements string) ([]Slot, error) {
 	domain, err := s.runner.Query(ctx, "condor_config_val", "FILESYSTEM_DOMAIN")
 	if err != nil {
 		return nil, err
 	}
 	constraint := fmt.Sprintf("DynamicSlot =!= true && FileSystemDomain == %q && %s",
 		strings.TrimSpace(domain), targetPrefix.ReplaceAllString(requirements, ""))
-	out, err := s.runner.Query(ctx, "condor_status", "-constraint", constraint, "-json", "-attributes", attributes[slot]())
+	out, err := s.runner.Query(ctx, "condor_status", "-constraint", constraint, "-json", "-attributes", attributes[Slot]())
 	if err != nil {
 		return nil, err
 	}
-	slots, err := parseAds[slot]("condor_status", out)
+	return parseAds[Slot]("condor_status", out)
+}
+
+// slots returns the slots that share the agent's files and meet requirements, whether they are free or not.
+func (s *System) slots(ctx context.Context, requirements string) ([]slot, error) {
+	slots, err := listSlots[slot](ctx, s, requirements)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +88,7 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 }
 
 func pool(slots []slot) batch.Partition {
-	p := batch.Partition{Name: "pool"}
+	p := batch.Partition{Name: poolName}
 	machines := map[string]bool{}
 	for _, s := range slots {
 		machines[s.Machine] = true

@@ -175,6 +175,7 @@ type resource struct {
 	State     string `json:"state"`
 	Drain     string `json:"drain"`
 	WakeUntil number `json:"available_upto"`
+	Jobs      any    `json:"jobs"` // missing on a free core
 
 	// The memory of the node, if the site has one of these properties.
 	MemNode number `json:"memnode"` // in MB

@@ -32,7 +32,12 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 	if err := cmp.Or(checkReadable("qstat", queues, "queue_type"), checkReadable("pbsnodes", nodes, "state")); err != nil {
 		return batch.Capacity{}, err
 	}
-	return capacity(s.user, server, parseAttributes(queues), parseAttributes(nodes))
+
+	listed := parseAttributes(queues)
+	if version(server) >= oldestVersion {
+		s.queues.Store(&listed)
+	}
+	return capacity(s.user, server, listed, parseAttributes(nodes))
 }
 
 // server returns the settings of the server. Slurm's qstat has none.

@@ -33,6 +33,8 @@ var Variables = batch.Variables{
 
 // System is a PBS server. It implements batch.System. The id of a job is its number, without the name of the server.
 type System struct {
+	queues atomic.Pointer[[]attributes] // of the last Capacity; nil: the server has no vnodes
+
 	runner   program.Runner
 	user     string
 	isRecent atomic.Bool // the server had recentVersion or a later one at the last call of Capacity

@@ -12,6 +12,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
+	"consort/agent/batch/outlook"
 	"consort/agent/batch/program"
 	"consort/shared/siteapi"
 )
@@ -230,4 +231,17 @@ func FuzzOutput(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestIdle(t *testing.T) {
+	s := useSamples(t)
+	if _, err := s.Capacity(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	idle, err := s.Idle(t.Context())
+	want := []siteapi.NodeKind{{Count: 1, Cores: 2, MemoryBytes: 48 << 30}, {Count: 1, Cores: 24, MemoryBytes: 16 << 30}}
+	if got := outlook.Merge(idle["workq"]); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
 }

@@ -1,0 +1,38 @@
+package attempt
+
+import (
+	"encoding/json"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"consort/agent/journal"
+)
+
+// TestMoveAfterRestart: the journal keeps the wait of a job, and that it is bound to its site.
+func TestMoveAfterRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, isBound := range []bool{false, true} {
+			saved := entryData{MayRun: true, IsBound: isBound}
+			new(queueFacts).update(&saved)
+			data, err := json.Marshal(saved)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(90 * time.Second)
+
+			entry := journal.Entry{Stage: journal.Submitting, Lease: []byte("{}"), Data: data}
+			a, err := FromEntry(&Runtime{Logger: slog.New(slog.DiscardHandler)}, entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := a.Info().WaitSeconds; got != 90 {
+				t.Errorf("got a wait of %d s, want 90", got)
+			}
+			if got := a.Move(); got == isBound {
+				t.Errorf("bound to its site %v: Move is %v, want the opposite", isBound, got)
+			}
+		}
+	})
+}
