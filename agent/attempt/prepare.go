@@ -31,9 +31,6 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		return err
 	}
 
-	if err == nil {
-		a.noteReady()
-	}
 	select {
 	case <-a.confirmed:
 	case <-ctx.Done():

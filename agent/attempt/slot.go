@@ -147,6 +147,7 @@ func (a *Attempt) mayProceed() bool {
 
 // awaitTurn waits until the attempt has a slot or a predecessor.
 func (a *Attempt) awaitTurn(ctx context.Context) error {
+	a.noteReady()
 	if a.hasReleasedSlot() {
 		a.QueueForSlot()
 	}
