@@ -10,6 +10,7 @@ import (
 	"consort/agent/attempt"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
+	"consort/shared/queuestatus"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -30,6 +31,7 @@ type batchQueues struct {
 
 	sent   []outlook.Report // in the last poll
 	sentAt time.Time
+	inUse  []siteapi.BatchQueue // those of them to which the policy sends jobs
 }
 
 // removeAttempt removes an attempt that has ended. The next update of the reports sees it once more.
@@ -71,6 +73,7 @@ func (a *Agent) addQueues(r *siteapi.PollRequest, placements []batch.Placement) 
 		maps.Copy(isNext, report.Next)
 	}
 	r.LimitQueues()
+	q.inUse = queuestatus.InUse(r)
 
 	for i := range r.Attempts {
 		info := &r.Attempts[i]
@@ -116,6 +119,13 @@ func (a *Agent) observeQueues() []outlook.Report {
 		reports = append(reports, report)
 	}
 	return reports
+}
+
+// describe returns the reports of the last poll, for "consort-agent status".
+func (q *batchQueues) describe() []queuestatus.Status {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return queuestatus.All(q.inUse, time.Since(q.sentAt))
 }
 
 // watchQueues ends the held poll when its reports about the batch queues are out of date.

@@ -14,7 +14,11 @@ import (
 
 // reportQueue makes a site describe its batch queue in each poll.
 func reportQueue(site *coordtest.Site, q siteapi.BatchQueue) {
-	site.ChangePoll = func(r *siteapi.PollRequest) { r.Queues = []siteapi.BatchQueue{q} }
+	site.ChangePoll = func(r *siteapi.PollRequest) {
+		unused := siteapi.BatchQueue{Cores: 99, Idle: []siteapi.NodeKind{{Count: 1, Cores: 99}}}
+		r.Queues = []siteapi.BatchQueue{unused, q}
+		r.Accepts[0].Queue = 1
+	}
 	site.Poll(4, 0)
 }
 

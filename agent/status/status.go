@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"consort/shared/atomicfile"
+	"consort/shared/queuestatus"
 	"consort/shared/siteapi"
 )
 
@@ -54,6 +55,8 @@ type Status struct {
 	Unprotected  string        `json:"unprotected,omitempty"` // what jobs can do with the key and the policy
 
 	SuspectedNodes []siteapi.Suspect `json:"suspectedNodes,omitempty"` // that may be broken
+
+	Queues []queuestatus.Status `json:"queues,omitempty"` // whether jobs start; FreeSlots only limits submissions
 
 	StayingResults int   `json:"stayingResults"`
 	LostResults    int   `json:"lostResults"`  // of those

@@ -71,6 +71,11 @@ func printStatus(out io.Writer, s *status.Status) error {
 	fmt.Fprintf(out, "site          %s\nagent         %s, version %s\nlast contact  %s\nnew jobs      %s\n"+
 		"free slots    %d of %d (%s)\n", s.Site, state, s.Version, timeText(s.LastContact), accepts, s.FreeSlots, s.Slots,
 		s.BatchSystem)
+	if s.Running {
+		for _, q := range s.Queues {
+			fmt.Fprintf(out, "batch queue   %s\n", safeLine(q.State+": "+q.Text))
+		}
+	}
 	for _, r := range s.BlockedRules {
 		fmt.Fprintf(out, "rule %-8d no jobs, %s\n", r.Rule, safeLine(r.Problem))
 	}

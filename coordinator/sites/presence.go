@@ -379,11 +379,12 @@ func (p *Presence) Status(name string) Status {
 	if st.poll.Boot != "" { // a follower's copy of a very large poll has only the room
 		level = st.poll.Level()
 	}
+	queues := queuestatus.InUse(&st.poll)
 	return Status{
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Level: level, Batch: st.poll.BatchSystem,
 		Total: st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
-		Free:      queuestatus.FreeRoom(st.free, st.poll.Queues, st.reportAge()),
-		ReportAge: st.reportAge(), queues: st.poll.Queues,
+		Free:      queuestatus.FreeRoom(st.free, queues, st.reportAge()),
+		ReportAge: st.reportAge(), queues: queues,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
 		Suspects: st.poll.Suspects[:min(len(st.poll.Suspects), siteapi.MaxSuspects)],
 	}

@@ -144,7 +144,7 @@ func (s *Service) status(
 	case status.Drained || poll.Drain || poll.Problem != "":
 		status.State, status.Reason = userapi.SitePaused, cmp.Or(status.Reason, s.problem(p, poll))
 	default:
-		status.Free = roomOf(queuestatus.FreeRoom(poll.Free, poll.Queues, now.ReportAge))
+		status.Free = roomOf(queuestatus.FreeRoom(poll.Free, queuestatus.InUse(poll), now.ReportAge))
 	}
 	if s.cfg.Sites.SeesWeaknesses(p, site.Name) {
 		if status.Activity, err = s.activity(v, site.Name, poll); err != nil {

@@ -68,6 +68,20 @@ func Of(q *siteapi.BatchQueue, age time.Duration) Status {
 	return s
 }
 
+// InUse returns the reports about the queues to which a site's rules send jobs. The batch system's default partition can
+// be idle while those are full.
+func InUse(poll *siteapi.PollRequest) (used []siteapi.BatchQueue) {
+	if len(poll.Accepts) == 0 {
+		return poll.Queues
+	}
+	for i, q := range poll.Queues {
+		if slices.ContainsFunc(poll.Accepts, func(rule siteapi.AcceptRule) bool { return rule.Queue == i }) {
+			used = append(used, q)
+		}
+	}
+	return used
+}
+
 // All describes the reports of a site. Reports that read the same are listed once.
 func All(queues []siteapi.BatchQueue, age time.Duration) (all []Status) {
 	for i := range queues {

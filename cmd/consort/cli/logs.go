@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -99,7 +98,11 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 		}
 
 		if epoch != 0 && chunk.Epoch != epoch {
-			a.notify("(%s)", nextAttemptText(ctx, c, id, epoch, chunk.Epoch))
+			if offset == 0 && hasMoved(ctx, c, id, epoch) {
+				a.notify("(the job has moved to another site)")
+			} else {
+				a.notify("(the job was started again: attempt %d)", chunk.Epoch)
+			}
 			epoch, offset = chunk.Epoch, 0
 			continue
 		}
@@ -131,14 +134,13 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 	}
 }
 
-// nextAttemptText explains why the log of a job continues with another attempt.
-func nextAttemptText(ctx context.Context, c *userapi.Client, id string, before, next uint64) string {
+// hasMoved reports whether an attempt is known to have ended with a move to another site.
+func hasMoved(ctx context.Context, c *userapi.Client, id string, epoch uint64) bool {
 	job, err := c.Job(ctx, id)
-	hasMoved := func(t userapi.Attempt) bool { return t.Epoch == before && t.Move != nil }
-	if err == nil && slices.ContainsFunc(job.Attempts, hasMoved) {
-		return "the job has moved to another site"
+	if err != nil {
+		return false
 	}
-	return fmt.Sprintf("the job was started again: attempt %d", next)
+	return slices.ContainsFunc(job.Attempts, func(t userapi.Attempt) bool { return t.Epoch == epoch && t.Move != nil })
 }
 
 // warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.
