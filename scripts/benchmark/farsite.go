@@ -44,14 +44,12 @@ func (b *bench) withFarSite(ctx context.Context, roundTrip time.Duration, use fu
 	defer f.line.Close()
 	dir, dirErr := b.scratch("far")
 	defer os.RemoveAll(dir)
-	port, portErr := freePort()
 	codes, codesErr := filepath.Abs(farCodes)
-	sftp, err := f.line.To("127.0.0.1:" + port)
-	if err := errors.Join(dirErr, portErr, codesErr, err); err != nil {
+	sftp, err := sftpBehind(f.line)
+	if err := errors.Join(dirErr, codesErr, err); err != nil {
 		return err
 	}
-	f.server, err = b.coordinator(dir, auth.HashToken(operator),
-		"sftp = '127.0.0.1:"+port+"'", "public_sftp = '"+sftp+"'", "definitions = ['"+codes+"']")
+	f.server, err = b.coordinator(dir, auth.HashToken(operator), append(sftp, "definitions = ['"+codes+"']")...)
 	if err != nil {
 		return err
 	}
@@ -59,6 +57,16 @@ func (b *bench) withFarSite(ctx context.Context, roundTrip time.Duration, use fu
 		err = errors.Join(use(f), f.agent.stop())
 	}
 	return errors.Join(err, f.stop())
+}
+
+// sftpBehind returns the settings of a coordinator whose SFTP server sites reach through a line.
+func sftpBehind(line *relay.Line) ([]string, error) {
+	port, err := freePort()
+	if err != nil {
+		return nil, err
+	}
+	public, err := line.To("127.0.0.1:" + port)
+	return []string{"sftp = '127.0.0.1:" + port + "'", "public_sftp = '" + public + "'"}, err
 }
 
 func (f *farSite) startAgent(ctx context.Context, b *bench) (err error) {

@@ -30,6 +30,9 @@ type section struct {
 	run         func(context.Context, *bench) error
 }
 
+// isSelectedBy reports whether a name is the section's own, or the part before its slash.
+func (s section) isSelectedBy(name string) bool { return strings.HasPrefix(s.name+"/", name+"/") }
+
 var sections = []section{
 	{"requests", "creates and reads of jobs by 1, 16 and 64 clients", measureRequests},
 	{"list", "job lists of many jobs, and starting with them", measureLists},
@@ -39,6 +42,10 @@ var sections = []section{
 	{"run", "time from RUN to the start of the process, and to COMPLETED", measureRuns},
 	{"sites", "jobs at a site with Slurm, compared with sbatch", measureSites},
 	{"short", "160 jobs of 2 s in Slurm, with packing, compared with an array and dask-jobqueue", measureShort},
+	{"federation/busy", "a busy and an idle Slurm site, compared with the better one alone", measureBusySite},
+	{"federation/turns", "three sites that are free in turn, compared with each alone and the ideal", measureTurns},
+	{"federation/far", "jobs of 2 s at a new site with a round trip of 250 ms", measureDistantSite},
+	{"federation/wait", "the starts of 32 packed rows when each batch job waits 30 s", measureOneWait},
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},
 	{"script", "consort run of an edited script, compared with the script itself", measureScript},
@@ -90,7 +97,7 @@ func run() error {
 	flags.Usage = func() {
 		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [SECTION…]\n\nsections, all by default:")
 		for _, s := range sections {
-			fmt.Fprintf(flags.Output(), "  %-9s %s\n", s.name, s.about)
+			fmt.Fprintf(flags.Output(), "  %-16s %s\n", s.name, s.about)
 		}
 	}
 	wanted, err := parse(flags, os.Args[1:])
@@ -125,13 +132,13 @@ func parse(flags *flag.FlagSet, args []string) (wanted []section, err error) {
 	}
 
 	for _, n := range names {
-		if !slices.ContainsFunc(sections, func(s section) bool { return s.name == n }) {
+		if !slices.ContainsFunc(sections, func(s section) bool { return s.isSelectedBy(n) }) {
 			return nil, fmt.Errorf("unknown section %q; see --help", n)
 		}
 	}
 
 	for _, s := range sections {
-		if len(names) == 0 || slices.Contains(names, s.name) {
+		if len(names) == 0 || slices.ContainsFunc(names, s.isSelectedBy) {
 			wanted = append(wanted, s)
 		}
 	}

@@ -78,7 +78,7 @@ func (r nfsRequests) String() string {
 
 func measureInGuest(bin string) error {
 	ctx, b := context.Background(), &bench{bin: bin, dir: "/mnt/local"}
-	cluster := shortCluster{b, "/mnt/local/slurm"}
+	cluster := shortCluster{slurmCluster: slurmCluster{"/mnt/local/slurm"}, bench: b}
 	_, err := cluster.run(ctx, "/run/sharedfs", "on", "node", "env", "ACCT=0", "NODES=1", "OMIT=JobAcctGatherFrequency",
 		fmt.Sprint("CPUS=", nfsCores), "scripts/sites/slurm-up", cluster.state)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -30,24 +29,19 @@ const (
 	shortIdeal = shortJobs * shortTime / shortCores
 )
 
-// delayFilter lets each batch job wait 30 s, apart from the job by which slurm-up checks the cluster.
-const delayFilter = `function slurm_job_submit(job, partitions, uid)
-	if job.name ~= "up" then job.begin_time = os.time() + 30 end
-	return slurm.SUCCESS
-end
-function slurm_job_modify(job, record, partitions, uid) return slurm.SUCCESS end`
-
 //go:embed short.py
 var daskScript string
 
-// shortCluster is a Slurm cluster with its default intervals.
+// shortCluster is a cluster of measureShort.
 type shortCluster struct {
-	bench *bench
-	state string
+	slurmCluster
+	bench  *bench
+	isBusy bool // it has the long queue and the limit, and times count from the start of the first batch job
 }
 
 // shortRun is how some program has done the work.
 type shortRun struct {
+	begin     time.Time
 	took      time.Duration
 	done      int // jobs; fewer than all if the run was stopped
 	batchJobs int
@@ -65,9 +59,8 @@ func (r shortRun) over(other time.Duration) float64 { return other.Seconds() / r
 
 // The sites of measureShort. A roomy one gets all jobs at once, as an array and Dask do.
 var (
-	roomySite  = agent.Batch{System: "slurm", Slots: shortJobs, Cores: shortJobs, MemoryBytes: 1 << 40}
-	packedSite = agent.Batch{System: "slurm", Slots: shortJobs, Cores: shortJobs, MemoryBytes: 1 << 40, Pack: true}
-	newSite    = agent.Batch{System: "slurm", Pack: true} // as enroll writes it
+	roomySite = agent.Batch{System: "slurm", Slots: shortJobs, Cores: shortJobs, MemoryBytes: 1 << 40}
+	newSite   = agent.Batch{System: "slurm", Pack: true} // as enroll writes it
 )
 
 // measureShort measures many short jobs on a free cluster, and on one with a long queue and a limit on submitted jobs.
@@ -79,9 +72,9 @@ func measureShort(ctx context.Context, b *bench) (err error) {
 	}
 	var clusters [3]shortCluster
 	for i := range clusters {
-		clusters[i] = shortCluster{b, filepath.Join(b.dir, fmt.Sprint("slurm", i))}
-		defer func() { err = errors.Join(err, runCommand("scripts/sites/slurm-down", clusters[i].state)) }()
-		if err := clusters[i].start(ctx, i); err != nil {
+		clusters[i], err = b.startShortCluster(ctx, i > 0)
+		defer func() { err = errors.Join(err, clusters[i].stop()) }()
+		if err != nil {
 			return err
 		}
 	}
@@ -104,7 +97,7 @@ func measureShort(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	if b.quick {
-		defer time.AfterFunc(time.Until(begin.Add(packed.took*11/2)), stopSlow).Stop()
+		defer time.AfterFunc(time.Until(begin.Add(time.Minute+packed.took*11/2)), stopSlow).Stop()
 	}
 	if err := cmp.Or(background.Wait(), ctx.Err()); err != nil {
 		return err
@@ -115,10 +108,9 @@ func measureShort(ctx context.Context, b *bench) (err error) {
 }
 
 func (c shortCluster) measureFree(ctx context.Context, python string) error {
-	var array, dask, plain, packed, few shortRun
+	var array, dask, plain, packed shortRun
 	for _, step := range []func() error{
-		func() (err error) { packed, err = c.runConsort(ctx, packedSite); return err },
-		func() (err error) { few, err = c.runConsort(ctx, newSite); return err },
+		func() (err error) { packed, err = c.runConsort(ctx, newSite); return err },
 		func() (err error) { dask, err = c.runDask(ctx, python); return err },
 		func() (err error) { array, err = c.runArray(ctx); return err },
 		func() (err error) { plain, err = c.runConsort(ctx, roomySite); return err },
@@ -136,8 +128,7 @@ func (c shortCluster) measureFree(ctx context.Context, python string) error {
 	add(work+": a bare array; against the ideal", array)
 	add("the same with dask-jobqueue", dask)
 	add("the same with Consort, without packing", plain)
-	add("the same with packing", packed)
-	add(fmt.Sprintf("the same with packing and only %d slots", shortCores), few)
+	add("the same with packing, as at a new site", packed)
 	t.addFigure("batch jobs with packing", fmt.Sprint(packed.batchJobs))
 	t.addWithCeiling("with packing; against dask-jobqueue", seconds(packed.took), seconds(dask.took),
 		packed.over(dask.took))
@@ -149,8 +140,8 @@ func (c shortCluster) measureBusy(ctx context.Context, python string) (shortRun,
 	if err != nil {
 		return shortRun{}, err
 	}
-	c.bench.table.addFigure("each batch job waits 30 s, and a user may have 10: dask-jobqueue", dask.String())
-	return c.runConsort(ctx, packedSite)
+	c.bench.table.addFigure("each batch job waits 30 s, and a user may have 10; from the first start: dask-jobqueue", dask.String())
+	return c.runConsort(ctx, newSite)
 }
 
 // findDask returns a Python that has dask-jobqueue. It installs one from conda-forge, unless CONSORT_DASK names one.
@@ -168,36 +159,35 @@ func findDask(ctx context.Context) (string, error) {
 	return python, nil
 }
 
-// start starts cluster number i. All but the first have the long queue and the limit.
-func (c shortCluster) start(ctx context.Context, i int) error {
-	if err := os.Chmod(c.bench.dir, 0o755); err != nil { // Slurm's own account must reach its folder
-		return err
+// startShortCluster starts a cluster. The caller must call stop, also after an error.
+func (b *bench) startShortCluster(ctx context.Context, isBusy bool) (shortCluster, error) {
+	settings := []string{"MINJOBAGE=3600"}
+	if isBusy {
+		settings = append(settings, "FILTER="+delayFilter, "EXTRA=AccountingStorageEnforce=limits")
 	}
-	words := []string{"env", "TUNED=0", "MINJOBAGE=3600", "NODES=1", fmt.Sprint("CPUS=", shortCores), "MEMORY=8000"}
-	if i > 0 {
-		words = append(words, "FILTER="+delayFilter, "EXTRA=AccountingStorageEnforce=limits")
-	}
-	words = append(words, "scripts/sites/slurm-up", c.state, fmt.Sprint("short", i), fmt.Sprint(17840+40*i))
-	_, err := c.run(ctx, words...)
-	if err == nil && i > 0 {
+	c, err := b.startSlurm(ctx, shortCores, settings...)
+	if err == nil && isBusy {
 		_, err = c.run(ctx, "sh", "-c", `sacctmgr -i modify user "$(id -un)" set MaxSubmitJobs=10`)
 	}
-	return err
+	return shortCluster{c, b, isBusy}, err
 }
 
-func (c shortCluster) variable() string {
-	return "SLURM_CONF=" + filepath.Join(c.state, "etc", "slurm.conf")
-}
-
-func (c shortCluster) run(ctx context.Context, words ...string) (string, error) {
-	var problems bytes.Buffer
-	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), c.variable()), &problems
-	out, err := cmd.Output()
+// firstStart returns when the first batch job started that was submitted after a time. Slurm rounds down to seconds.
+func (c shortCluster) firstStart(ctx context.Context, after time.Time) (time.Time, error) {
+	out, err := c.run(ctx, "env", "SLURM_TIME_FORMAT=%s", "squeue", "--noheader", "--states=all", "--sort=S",
+		"--format=%V %S %N")
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", words[0], err, bytes.TrimSpace(problems.Bytes()))
+		return time.Time{}, err
 	}
-	return string(out), nil
+
+	for line := range strings.Lines(out) {
+		var submitted, started int64
+		var node string // a job that never started has none
+		if _, err := fmt.Sscan(line, &submitted, &started, &node); err == nil && submitted >= after.Unix() {
+			return time.Unix(started, 0), nil
+		}
+	}
+	return time.Time{}, errors.New("no batch job has started")
 }
 
 // measure runs work on the empty cluster, and counts its batch jobs: also those that were cancelled while they waited.
@@ -239,7 +229,13 @@ func (c shortCluster) measure(ctx context.Context, work func() (shortRun, error)
 	err = errors.Join(err, workErr, watcher.Wait())
 	_, lookErr := look("all")
 	r.batchJobs = len(seen) - before
-	return r, errors.Join(err, lookErr)
+	if err := errors.Join(err, lookErr); err != nil || !c.isBusy {
+		return r, err
+	}
+
+	first, err := c.firstStart(context.WithoutCancel(ctx), r.begin)
+	r.took -= first.Sub(r.begin)
+	return r, err
 }
 
 // runArray takes the time up to the last line of the last job, because sbatch --wait notices the end late.
@@ -252,7 +248,7 @@ func (c shortCluster) runArray(ctx context.Context) (shortRun, error) {
 		if err := cmp.Or(err, statErr); err != nil {
 			return shortRun{}, err
 		}
-		return shortRun{took: info.ModTime().Sub(begin), done: int(info.Size())}, nil
+		return shortRun{begin: begin, took: info.ModTime().Sub(begin), done: int(info.Size())}, nil
 	})
 }
 
@@ -263,8 +259,9 @@ func (c shortCluster) runDask(ctx context.Context, python string) (shortRun, err
 		if err != nil {
 			return shortRun{}, err
 		}
-		took, err := strconv.ParseFloat(strings.TrimSpace(out), 64)
-		return shortRun{took: time.Duration(took * float64(time.Second)), done: shortJobs}, err
+		var begin, took int64
+		_, err = fmt.Sscan(out, &begin, &took)
+		return shortRun{begin: time.Unix(0, begin), took: time.Duration(took), done: shortJobs}, err
 	})
 }
 
@@ -287,8 +284,7 @@ func (c shortCluster) runConsort(ctx context.Context, room agent.Batch) (r short
 	if err != nil {
 		return r, err
 	}
-	site, err := startProcess(dir, nil, "/usr/bin/env", c.variable(), filepath.Join(c.bench.bin, "consort-agent"), "run",
-		"--config", file)
+	site, err := c.startAgent(c.bench, file)
 	if err != nil {
 		return r, err
 	}
@@ -301,7 +297,7 @@ func (c shortCluster) runConsort(ctx context.Context, room agent.Batch) (r short
 }
 
 func runShortJobs(ctx context.Context, s *server) (r shortRun, err error) {
-	begin := time.Now()
+	r.begin = time.Now()
 	jobs := make([]userapi.Ref, shortJobs)
 	for i := range jobs {
 		if jobs[i], err = s.submit(ctx, "stamp", false, "EXECUTIONDURATION=600"); err != nil {
@@ -314,7 +310,7 @@ func runShortJobs(ctx context.Context, s *server) (r shortRun, err error) {
 		}
 		r.done++
 	}
-	r.took = time.Since(begin)
+	r.took = time.Since(r.begin)
 	if ctx.Err() != nil {
 		return r, nil
 	}

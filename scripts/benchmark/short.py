@@ -1,4 +1,4 @@
-"""The work of "scripts/bench short" with dask-jobqueue. Prints the seconds from the submit to the last result."""
+"""The work of "scripts/bench short" with dask-jobqueue. Prints when it began and how long it took, in ns."""
 
 import importlib
 import subprocess
@@ -24,10 +24,10 @@ def main() -> None:
         ) as cluster,
         distributed.Client(cluster) as client,
     ):
-        begin = time.monotonic()
+        begin = time.time_ns()
         cluster.scale(jobs=int(cores))
         client.gather(client.map(subprocess.check_call, [["sleep", seconds]] * int(jobs), pure=False))
-        sys.stdout.write(f"{time.monotonic() - begin}\n")
+        sys.stdout.write(f"{begin} {time.time_ns() - begin}\n")
 
 
 main()
