@@ -7,7 +7,7 @@ SOAKTIME ?= 30m
 
 # Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated.
 SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar lanes warnings faults)
-SOAKS += $(addprefix soak-,history memory ways nfs sites)
+SOAKS += $(addprefix soak-,history memory ways moves nfs sites)
 SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -trimpath -vet off -v -timeout 3h
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
 .PHONY: soak $(SOAKS)
@@ -47,6 +47,8 @@ soak-memory:
 	$(SOAKWORLD) -run TestMemoryCap
 soak-ways:
 	$(SOAKWORLD) -run TestWaysAgree -skip NFS
+soak-moves:
+	$(SOAKWORLD) -run 'TestMoves|TestStartDuringMove'
 soak-nfs:
 	$(SOAKWORLD) -run NFS
 soak-sites:

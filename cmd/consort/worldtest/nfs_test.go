@@ -35,6 +35,7 @@ func TestNFS(t *testing.T) {
 		}{
 			{"news", nfsUser.seesNews}, {"quota", nfsUser.meetsQuota}, {"own quota", nfsUser.fillsQuota},
 			{"hang", nfsUser.meetsHang}, {"doctor", nfsUser.asksDoctor}, {"packages", nfsUser.bringsPackages},
+			{"moves", nfsUser.movesJobs},
 		} {
 			if !t.Run(c.name, func(t *testing.T) { c.test(nfsUser{w.userIn(t), w, fs.For(t)}) }) {
 				return // its jobs still have the cores

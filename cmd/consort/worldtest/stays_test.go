@@ -156,10 +156,10 @@ func (w *stayWorld) consort(args ...string) string {
 	return out
 }
 
-func (w *stayWorld) wantIn(got, want string) {
-	w.Helper()
+func (u *user) wantIn(got, want string) {
+	u.Helper()
 	if !strings.Contains(got, want) {
-		w.Errorf("%q is not in:\n%s", want, got)
+		u.Errorf("%q is not in:\n%s", want, got)
 	}
 }
 

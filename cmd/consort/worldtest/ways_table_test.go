@@ -59,6 +59,7 @@ checkpoint = { files = ["state", "report", "output.txt"], signal = "USR1", notic
 	},
 	{name: "stays", site: waySite{packs: true, keeps: true}, submit: submitSteps, happened: eachJob(stayed)},
 	{name: "second-site", site: waySite{partition: "low"}, submit: submitAfterFirstSite, happened: eachJob(changedSite)},
+	{name: "moved", needsSlurm: true, site: waySite{packs: true}, submit: submitAtBusySite, happened: eachJob(hasMoved)},
 }
 
 func submitWith(flags ...string) func(*wayRun) []string {
@@ -159,6 +160,17 @@ func submitAfterFirstSite(w *wayRun) []string {
 	return w.submitAfterRelay("first-site")
 }
 
+// submitAtBusySite lets the jobs wait in the batch queue of a site that never starts them.
+func submitAtBusySite(w *wayRun) []string {
+	w.enrol("busy", waySite{packs: true, options: []string{startsLate}})
+	ids := submitWith("--site", "busy")(w)
+	w.start("busy")
+	for _, id := range ids {
+		w.awaitQueue(userapi.Ref{ID: id}, "busy")
+	}
+	return ids
+}
+
 // awaitLanes waits for the folder of a runner that runs attempts side by side.
 func awaitLanes(w *wayRun, _ []string) {
 	eventually(w, "the site has a runner for a whole node", func() error {
@@ -232,6 +244,10 @@ func stayed(w *wayRun, _ *task, j *userapi.Job) string {
 
 func changedSite(w *wayRun, _ *task, j *userapi.Job) string {
 	return unless(lastAttempt(j).Site != lastAttempt(w.relayOf(j)).Site, "it ran at the site of its inputs")
+}
+
+func hasMoved(_ *wayRun, _ *task, j *userapi.Job) string {
+	return unless(j.Attempts[0].Move != nil, "its first attempt did not end with a move: %+v", j.Attempts)
 }
 
 func lastAttempt(j *userapi.Job) userapi.Attempt { return j.Attempts[len(j.Attempts)-1] }

@@ -215,8 +215,9 @@ func (w *wayRun) checkResults(k *task, ref userapi.Ref) {
 // waySite is how the site of a way differs from a plain one.
 type waySite struct {
 	packs     bool
-	partition string // of Slurm
-	keeps     bool   // results that stay
+	partition string   // of Slurm
+	keeps     bool     // results that stay
+	options   []string // of sbatch
 }
 
 func (w *wayRun) workFolder(site string) string { return filepath.Join(w.round.shared, site) }
@@ -231,7 +232,7 @@ func (w *wayRun) enrol(name string, s waySite) {
 		Server: w.url, Token: invitation.Token, Version: "test", Dir: filepath.Join(w.dir, name), Work: w.workFolder(name),
 		Batch: agent.Batch{Slots: len(w.tasks), Cores: len(w.tasks), Pack: s.packs},
 	}
-	rule := policy.Rule{Definition: "relay", Versions: []string{policy.AnyVersion}}
+	rule := policy.Rule{Definition: "relay", Versions: []string{policy.AnyVersion}, Options: s.options}
 	if w.round.cluster != nil {
 		site.Batch.System, rule.Partition = "slurm", s.partition
 		site.Batch.Slurm = slurmBatch(w.round.cluster).Slurm
