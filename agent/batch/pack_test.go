@@ -131,7 +131,7 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		for i, job := range []string{"3600,a", "4300,b", "60,c", "60,aborted", "3700,d", "x,e"} {
 			_, dir, _ := strings.Cut(job, ",")
 			write(fmt.Sprintf("packs/%s/%d,%s.1,%s", familyOf(plan.runner.Name), i, job, dir), "")
-			write(dir+"/wrapper", fmt.Sprintf(`printf '%s '; echo cause - >"${0%%/*}/exit"`, dir))
+			write(dir+"/wrapper", fmt.Sprintf(`printf '%s '; cd "${0%%/*}"; echo cause - >exit.new; : >exit`, dir))
 		}
 		for predecessor, dir := range map[string]string{"d": "next", "b": "early"} {
 			write(fmt.Sprintf("packs/%s/.%s.1+9,60,%s.1,%[3]s", familyOf(plan.runner.Name), predecessor, dir), "")

@@ -89,7 +89,7 @@ free_lane() {
 	load "$2"
 	[ "$key" = "$1" ] || return 0
 	wait "$pid"
-	[ ! -s "$dir/exit" ] || ended=$key # otherwise another batch job may be running it
+	[ ! -e "$dir/exit" ] || ended=$key # otherwise another batch job may be running it
 	key=
 	save "$2"
 	still=

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -31,20 +32,30 @@ func (w *slurmWorld) testSuccessors(t *testing.T) {
 	s, jobs := w.newBurst(t, 5, takeSlot+awaitGo+`rmdir "$slot"; `+agenttest.Hello)
 	s.enablePacking()
 	s.changeConfig(`(?m)^slots = .*$`, "slots = 2")
-	s.start("")
+	agent := s.start("")
 
-	eventually(t, "a job that is next in a runner", func() string {
+	var next *slurmJob
+	eventually(t, "two running jobs, and one that is next in a runner", func() string {
+		running := 0
 		for _, j := range jobs {
+			running += j.starts()
 			if strings.Contains(s.Job(j.ref).Facts.Reason, "is next") {
-				return ""
+				next = j
 			}
 		}
-		return "no job has that reason"
+		if running != 2 || next == nil {
+			return fmt.Sprintf("%d jobs have started; one is next: %t", running, next != nil)
+		}
+		return ""
 	})
 
+	agent.kill() // the runner does not need it
 	for _, j := range jobs {
 		j.release()
 	}
+	next.waitStarted()
+
+	s.start("")
 	for _, j := range jobs {
 		job := j.wait("the end", func(job agenttest.Job) bool { return job.EndReported })
 		if job.Phase != "COMPLETED" || j.starts() != 1 {
