@@ -1,5 +1,6 @@
 // Command simulator runs the queue of the coordinator (package coordinator/scheduler/queue) with invented sites, users
-// and jobs, and with invented time. It prints how fast and how fair the queue is.
+// and jobs, and with invented time. It prints how fast and how fair the queue is. With --busy, it prints how
+// long jobs wait on clusters that other people fill.
 //
 // It has no rule of its own about who gets what: all decisions are those of the queue.
 package main
@@ -18,7 +19,7 @@ type options struct {
 	sites, jobs, owners, shapes int
 	days                        float64
 	seed                        uint64
-	json                        bool
+	json, busy                  bool
 }
 
 func main() {
@@ -38,6 +39,7 @@ func run() error {
 	flags.Float64Var(&o.days, "days", 7, "simulated `days`")
 	flags.Uint64Var(&o.seed, "seed", 1, "`number` from which all random choices are made")
 	flags.BoolVar(&o.json, "json", false, "print one JSON object")
+	flags.BoolVar(&o.busy, "busy", false, "measure the waits at six clusters that other people fill; takes --days and --seed")
 	if err := flags.Parse(os.Args[1:]); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil
@@ -47,6 +49,10 @@ func run() error {
 	if min(o.sites, o.shapes) < 1 || o.owners < busyGroups || o.jobs < o.owners || o.days <= 0 {
 		return fmt.Errorf("at least 1 site, 1 shape, %d owners, as many jobs as owners, and more than 0 days are needed",
 			busyGroups)
+	}
+
+	if o.busy {
+		return compareWaits(os.Stdout, o)
 	}
 
 	began := time.Now()
