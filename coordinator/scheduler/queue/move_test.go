@@ -149,6 +149,10 @@ func TestWhenJobMoves(t *testing.T) {
 			f.batchQueue("small").Starts = starts
 		}
 	}
+	startedAfter := func(wait, age int64) func(*clusters) {
+		start := siteapi.JobStart{Size: siteapi.JobSize{Cores: 2}, WaitSeconds: wait, AgeSeconds: age}
+		return reports(siteapi.BatchQueue{Starts: []siteapi.JobStart{start}})
+	}
 	const unproven = 10*time.Minute + time.Second
 
 	for name, c := range map[string]struct {
@@ -173,6 +177,25 @@ func TestWhenJobMoves(t *testing.T) {
 		"no free slot":    {func(f *clusters) { f.polls["small"].Free = siteapi.Capacity{} }, never},
 		"started":         {func(f *clusters) { f.StartRun("a", f.now) }, never},
 		"older agent":     {func(f *clusters) { f.polls["big"].Attempts[0].Recallable = false }, never},
+		"own job has left room": {func(f *clusters) {
+			hasWaited()(f)
+			f.waitAt("small", "b", "x:ada", ask{cores: 2})
+			f.StartRun("b", f.now)
+			f.EndRun("b", f.now)
+		}, time.Second},
+		"shorter queue": {startedAfter(60, 0), queue.MinPatience + 40*time.Minute},
+		"slow to start": {func(f *clusters) {
+			startedAfter(60, 0)(f)
+			f.batchQueue("small").Idle = node(4)
+			f.batchQueue("small").Blocked = []siteapi.JobSize{{Cores: 1}}
+		}, queue.MinPatience + 4*time.Minute},
+		"shorter queue long ago":    {startedAfter(60, 9000), never},
+		"full after a prompt start": {startedAfter(2, 0), never},
+		"shorter queue, but full of own jobs": {func(f *clusters) {
+			startedAfter(60, 0)(f)
+			f.waitAt("small", "b", "x:ada", ask{cores: 2})
+			f.StartRun("b", f.now)
+		}, never},
 		"owner disabled meanwhile": {func(f *clusters) {
 			f.after(time.Second)
 			delete(f.jobs, "a")

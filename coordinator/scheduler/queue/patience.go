@@ -1,12 +1,8 @@
 package queue
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 	"time"
-
-	"consort/shared/siteapi"
 )
 
 // A job that moves loses its place in a batch queue, and its inputs travel again. The more a job has to lose, the
@@ -27,45 +23,30 @@ const (
 	smallStake = 2 * time.Minute
 	// stakeRatio is how much a job risks beyond that, for each second in which the site has stayed free.
 	stakeRatio = 10
-	// proofLife is how long a prompt start shows that a site's idle nodes can be used.
-	proofLife = time.Hour
+	// maxFreeTime limits that time, because the site is unused meanwhile.
+	maxFreeTime = 10 * time.Minute
+
+	// waitRatio is how many times as long a job must have waited as the jobs at the busy site to which it moves.
+	waitRatio = 4
 )
-
-// target is a site that says that it can start a job.
-type target struct {
-	site      *site
-	freeSince time.Time
-	isProven  bool // see hasProven
-}
-
-// compareTargets puts the sites with the best evidence first.
-func compareTargets(a, b target) int {
-	return cmp.Or(trueFirst(a.isProven, b.isProven), a.freeSince.Compare(b.freeSince), cmp.Compare(a.site.Name, b.site.Name))
-}
-
-// hasProven reports whether the site has lately started a job promptly that was at least as large as a waiter's.
-func (s *site) hasProven(w *waiter, now time.Time) bool {
-	size := w.job.Needs.Demand().Size(w.job.Needs.RunLimit)
-	oldest := proofLife - now.Sub(s.report.at)
-	return slices.ContainsFunc(s.batchQueue(w.kind).Starts, func(start siteapi.JobStart) bool {
-		isPrompt := float64(start.WaitSeconds) <= siteapi.Soon.Seconds()
-		return isPrompt && float64(start.AgeSeconds) <= oldest.Seconds() && start.Size.Covers(size)
-	})
-}
 
 // isWorthMove reports whether a waiter should give up its place for the target.
 func (t target) isWorthMove(w *waiter, now time.Time) bool {
+	j := &w.job.Job
+	waited := now.Sub(w.since)
+	cost := w.costAt(t.site)
+	if waited>>min(w.job.Moves, maxDoublings) < MinPatience+cost+waitRatio*t.wait {
+		return false
+	}
+	if t.freeSince.IsZero() {
+		return !w.isNext && t.lastStart.After(w.since) && t.site.hasRunAsMany(j)
+	}
+
 	least := startsSoon
 	if w.isNext {
 		least = startsNow
 	}
-	if t.site.prospectOf(&w.job.Job, w.kind) < least {
-		return false
-	}
-
-	waited := now.Sub(w.since)
-	cost := w.costAt(t.site)
-	if waited>>min(w.job.Moves, maxDoublings) < MinPatience+cost {
+	if t.site.prospectOf(j, w.kind) < least {
 		return false
 	}
 
@@ -73,8 +54,8 @@ func (t target) isWorthMove(w *waiter, now time.Time) bool {
 	if stake <= 0 || t.isProven {
 		return true
 	}
-	isBeingTried := len(t.site.trials) > 0 || t.site.promisedFor(w.job.Owner).Slots > 0
-	return !isBeingTried && now.Sub(t.freeSince) >= stake/stakeRatio
+	isBeingTried := len(t.site.trials) > 0 || t.site.promisedFor(j.Owner).Slots > 0
+	return !isBeingTried && now.Sub(t.freeSince) >= min(stake/stakeRatio, maxFreeTime)
 }
 
 // costAt estimates how long another site needs to prepare the waiter's job.

@@ -185,10 +185,14 @@ func (p *movePlan) targetsOf(w *waiter) []target {
 	}
 
 	for _, s := range p.sitesOf(w.kind) {
-		if s.hasOffered(&w.job.Job) && s.prospectOf(&w.job.Job, w.kind) >= startsSoon {
-			since := cmp.Or(p.freeBefore[freeKey{s, d}], p.now)
-			found = append(found, target{site: s, freeSince: since, isProven: s.hasProven(w, p.now)})
+		t, isTarget := s.asTarget(&w.job.Job, w.kind, p.now)
+		if !isTarget {
+			continue
 		}
+		if !t.freeSince.IsZero() {
+			t.freeSince = cmp.Or(p.freeBefore[freeKey{s, d}], t.freeSince)
+		}
+		found = append(found, t)
 	}
 	slices.SortFunc(found, compareTargets)
 	found = found[:min(len(found), maxTargets)]

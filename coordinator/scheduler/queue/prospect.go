@@ -32,7 +32,7 @@ func (q *Queue) SetReport(name string, p *siteapi.PollRequest, arrived time.Time
 	delete(q.starting, s)
 	for _, b := range p.Queues {
 		next.starts += b.StartCount
-		if len(b.Idle)+len(b.Turnover) > 0 {
+		if len(b.Idle)+len(b.Turnover)+len(b.Starts) > 0 {
 			q.starting[s] = struct{}{}
 		}
 	}

@@ -72,7 +72,7 @@ type Queue struct {
 	sites map[string]*site
 	open  map[*site]struct{} // sites with free room
 
-	starting  map[*site]struct{}    // sites that say that they would start some job
+	starting  map[*site]struct{}    // sites that report room for some job, or a start
 	busy      map[*site]struct{}    // sites with jobs that wait in their batch queues
 	deferred  map[string]struct{}   // see TakeDeferred
 	moves     map[string]*move      // by job

@@ -37,6 +37,7 @@ func (q *Queue) SetRun(r Run) {
 	q.runs[r.Job] = known
 	known.count(1)
 	known.site.runs[known] = struct{}{}
+	known.site.cores += r.Room.Cores
 }
 
 // HasRun reports whether a job has a site.
@@ -45,6 +46,10 @@ func (q *Queue) HasRun(job string) bool { return q.runs[job] != nil }
 // StartRun notes when the code of a job started. Before, the job may have waited at its site.
 func (q *Queue) StartRun(job string, at time.Time) {
 	if r := q.runs[job]; r != nil {
+		if r.started == 0 {
+			r.site.running += r.room.Cores
+			r.site.mostRunning = max(r.site.mostRunning, r.site.running)
+		}
 		r.started = seconds(at)
 		r.ends = at.UnixMicro() + r.limit*1e6
 		q.stopWaiting(job, r)
@@ -102,6 +107,9 @@ func (q *Queue) EndRun(job string, now time.Time) {
 	if r.started == 0 {
 		return
 	}
+	r.site.lastEnded = siteapi.Demand{Total: r.room}.Size(r.limit)
+	r.site.lastEnd = now
+
 	used := use{past: max(0, r.weight()*r.atMost(seconds(now)-r.started))}
 	r.owner.use.add(used, 1)
 	r.owner.group.use.add(used, 1)
@@ -116,6 +124,10 @@ func (q *Queue) dropRun(job string) *run {
 	delete(q.runs, job)
 	r.count(-1)
 	delete(r.site.runs, r)
+	r.site.cores -= r.room.Cores
+	if r.started != 0 {
+		r.site.running -= r.room.Cores
+	}
 	q.stopWaiting(job, r)
 	return r
 }

@@ -19,6 +19,7 @@ type site struct {
 	report report
 	kept
 	moving
+	experience
 
 	// What the site's policy says about the kinds, one bit for each number.
 	known, accepted []uint64

@@ -15,7 +15,7 @@ func TestMovesShortenWaits(t *testing.T) {
 	if with.WaitMean >= without.WaitMean {
 		t.Errorf("the mean wait is %.0f s with moves, want less than the %.0f s without", with.WaitMean, without.WaitMean)
 	}
-	if with.MovesPerJob > 1 || with.Delayed > 0.1 {
-		t.Errorf("got %+v, want at most one move per job, and at most a tenth of the jobs delayed", with)
+	if with.MovesPerJob > 1 || with.Delayed > with.MovesPerJob/2 {
+		t.Errorf("got %+v, want at most one move per job, and that most moves help", with)
 	}
 }
