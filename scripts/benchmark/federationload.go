@@ -21,6 +21,9 @@ const (
 	turnCores = 8 // that are free at a site during its turn
 )
 
+// queryTries is how often Slurm is asked, which drops a connection now and then on a busy machine.
+const queryTries = 3
+
 // turns says when other people leave turnCores free at a site. The zero value means that their load never changes.
 type turns struct {
 	length time.Duration
@@ -36,7 +39,11 @@ func (c slurmCluster) submitOthers(ctx context.Context, name string, jobs, cores
 
 // coresOfOthers returns how many cores the jobs of other people use now.
 func (c slurmCluster) coresOfOthers(ctx context.Context) (int, error) {
-	out, err := c.run(ctx, "squeue", "--noheader", "--states=R", "--name="+lastingJobs+","+turnJobs, "--format=%C")
+	query := []string{"squeue", "--noheader", "--states=R", "--name=" + lastingJobs + "," + turnJobs, "--format=%C"}
+	out, err := c.run(ctx, query...)
+	for try := 1; err != nil && try < queryTries; try++ {
+		out, err = c.run(ctx, query...)
+	}
 	if err != nil {
 		return 0, err
 	}
