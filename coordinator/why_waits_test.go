@@ -80,3 +80,26 @@ func TestMoveIsNoFailure(t *testing.T) {
 		coordtest.CheckHas(t, read("/api/v1/jobs/"+job), "the next attempt starts in 5 s")
 	})
 }
+
+// TestFreePersonalSiteStaysPrivate: only the owner of a personal site learns that it is free.
+func TestFreePersonalSiteStaysPrivate(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory)
+		den := w.AddSiteAs(coordtest.Alice, userapi.AddSite{Name: "den", Personal: true})
+		reportQueue(den, siteapi.BatchQueue{Cores: 8, Idle: []siteapi.NodeKind{{Count: 1, Cores: 8}}})
+		reportQueue(w.Site, siteapi.BatchQueue{Cores: 64})
+		why := func(token string, pairs ...string) string {
+			job := w.CreateAs(token, "trial", append(pairs, "PHASE", "RUN")...)
+			return w.GetAs(token, "/api/v1/jobs/"+coordtest.JobID(job)+"/why").Text()
+		}
+
+		coordtest.CheckHas(t, why(coordtest.Alice, setting.AvoidSiteField, "den.alice"), "without --avoid-site")
+		coordtest.CheckHas(t, why(coordtest.Alice, setting.SiteField, "paris"),
+			"another site is free, but the job is only for paris", "The site den.alice is free.")
+
+		text := why(coordtest.Bob, setting.SiteField, "paris")
+		if strings.Contains(text, "is free") || strings.Contains(text, "den.alice") {
+			t.Errorf("bob learns about the site of alice: %s", text)
+		}
+	})
+}
