@@ -67,15 +67,18 @@ func TestMovesWithNewLeader(t *testing.T) {
 
 // movesJobs is a part of TestNFS. The agent and the batch job have different views of the file that decides the race.
 func (u nfsUser) movesJobs() {
-	w := newMoveWorld(u.T, u.site.cluster, u.fs.Folder("moves", sitetest.Account))
-	tests := []func(){w.killAgentAtEachStep, w.startBeforeBlock}
-	if *soak {
-		tests = append(tests, w.killLeaderAtEachStep, w.moveMembers, w.movePackedRows)
+	run := func(name string, test func(*moveWorld)) {
+		u.Run(name, func(t *testing.T) {
+			test(newMoveWorld(t, u.site.cluster, u.fs.For(t).Folder("moves-"+name, sitetest.Account)))
+		})
 	}
-	for _, test := range tests {
-		test()
-		w.free.stop()
-		w.busy.stop()
+
+	run("agent", (*moveWorld).killAgentAtEachStep)
+	run("start", (*moveWorld).startBeforeBlock)
+	if *soak {
+		run("leader", (*moveWorld).killLeaderAtEachStep)
+		run("array", (*moveWorld).moveMembers)
+		run("packed", (*moveWorld).movePackedRows)
 	}
 }
 
