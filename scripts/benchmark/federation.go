@@ -71,13 +71,13 @@ func measureTurns(ctx context.Context, b *bench) error {
 	var sites []sitePlan
 	for i, name := range [turnSites]string{"first", "second", "third"} {
 		turn := turns{length: choose(b.quick, 60*time.Second, 100*time.Second), own: i}
-		sites = append(sites, sitePlan{name: name, cores: 32, taken: 32 - turnCores, turns: turn})
+		sites = append(sites, sitePlan{name: name, cores: 8, taken: 8 - turnCores, turns: turn})
 	}
 
 	var groups [][]*trial // the federation, and then each site alone
 	for _, w := range []work{
-		{rows: choose(b.quick, 72, 240), each: 20 * time.Second, isUnpacked: true},
-		{rows: choose(b.quick, 144, 600), each: 20 * time.Second},
+		{rows: choose(b.quick, 18, 60), each: 20 * time.Second, isUnpacked: true},
+		{rows: choose(b.quick, 36, 150), each: 20 * time.Second},
 	} {
 		group := []*trial{{work: w, sites: sites}}
 		for _, s := range sites {

@@ -18,7 +18,7 @@ const (
 
 const (
 	turnSites = 3 // that are free one after the other
-	turnCores = 8 // that are free at a site during its turn
+	turnCores = 2 // that are free at a site during its turn; with many more, this machine's CPU is the limit
 )
 
 // queryTries is how often Slurm is asked, which drops a connection now and then on a busy machine.
