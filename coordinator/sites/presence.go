@@ -316,12 +316,12 @@ func (p *Presence) Offers(all bool) []Offer {
 func (p *Presence) IsOffering(name string, offer uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	st := p.sites[name]
-	return st.hasOffer(offer) && !st.poll.Drain
+	return p.sites[name].hasOffer(offer)
 }
 
+// hasOffer also looks at the newest poll: an agent that stops sends one more, while its earlier poll is still held.
 func (st *sitePresence) hasOffer(offer uint64) bool {
-	return st.waiting > 0 && st.offer == offer && !st.isDistrusted()
+	return st.waiting > 0 && st.offer == offer && !st.isDistrusted() && !st.poll.Drain
 }
 
 // BeginGrant takes room from an offer, before leases are granted. It returns false if the offer has ended or cannot
