@@ -330,7 +330,7 @@ func (t *tx) returnLease(c *command.ReturnLease) *command.Result {
 		return t.failAttempt(&command.FailAttempt{Job: c.Job, Epoch: c.Epoch, Site: c.Site,
 			Class: string(definition.ClassLost), Message: c.Reason})
 	}
-	if why := t.countReturned(j, a); why != "" {
+	if why := t.countReturned(j, a, c.Moved); why != "" {
 		return t.failAttempt(&command.FailAttempt{Job: c.Job, Epoch: c.Epoch, Site: c.Site,
 			Class: string(definition.ClassUser), Message: why})
 	}

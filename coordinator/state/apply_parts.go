@@ -98,8 +98,10 @@ func (t *tx) stopsEarlyTooOften(a *Attempt) bool {
 		return false
 	}
 	count := 0
-	for a.FailureCode() == siteapi.FailureEarlyStop {
-		count++
+	for a.FailureCode() == siteapi.FailureEarlyStop || a.Moved {
+		if !a.Moved {
+			count++
+		}
 		before := new(Attempt)
 		if !t.get(keyAttempt(a.Job, a.Epoch-1), before) {
 			break

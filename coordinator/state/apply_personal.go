@@ -107,14 +107,15 @@ func (t *tx) checkOwnResults(j *Job, a *Attempt, m *command.Manifest) *command.R
 
 // countReturned counts the record of a lease that a personal site gives back, which it could repeat without end. It says
 // why the job must fail instead, or "".
-func (t *tx) countReturned(j *Job, a *Attempt) string {
-	const mostAttempts = 1000
+func (t *tx) countReturned(j *Job, a *Attempt, isMove bool) string {
+	const mostAttempts, mostExcused = 1000, 100
 	if !ids.IsPersonal(a.Site) || a.Cancelling || isFinal(j) {
 		return ""
 	}
 	a.ExtraBytes += int64(proto.Size(a))
 	u := t.usage(j.Owner)
-	if _, limit := t.limitsOf(j.Owner); limit > 0 && u.Bytes+a.ExtraBytes > limit {
+	isExcused := isMove && a.Epoch <= mostExcused // the coordinators have asked for it
+	if _, limit := t.limitsOf(j.Owner); !isExcused && limit > 0 && u.Bytes+a.ExtraBytes > limit {
 		return u.OverLimitText(u.Bytes+a.ExtraBytes, limit)
 	} else if a.Epoch > mostAttempts {
 		return "its site has given it back too often"
