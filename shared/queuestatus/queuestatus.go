@@ -56,7 +56,7 @@ func Of(q *siteapi.BatchQueue, age time.Duration) Status {
 	switch {
 	case slices.ContainsFunc(q.Blocked, isSmall):
 		s.State = Busy
-	case q.IsIdleUnknown && s.LongestWaitSeconds <= int64(siteapi.Soon.Seconds()):
+	case q.IsIdleUnknown && max(s.LongestWaitSeconds, q.UsualWaitSeconds) <= int64(siteapi.Soon.Seconds()):
 		s.State = Unknown
 	case q.IsIdleUnknown || *s.IdleCores == 0:
 		s.State = Busy

@@ -21,6 +21,8 @@ type BatchQueue struct {
 	// Idle is what nobody uses on the nodes, without what the site's waiting attempts are about to take. A node without
 	// a free core or without free memory is left out.
 	Idle []NodeKind `json:"idle,omitempty"`
+	// WholeNodes is set if each job takes its idle nodes for itself, however small it is.
+	WholeNodes bool `json:"wholeNodes,omitempty"`
 	// IsIdleUnknown is set if the batch system does not say what is idle.
 	IsIdleUnknown bool `json:"idleUnknown,omitempty"`
 	// Blocked are sizes of jobs that did not start although nodes were idle, for example because of a reservation or a
@@ -75,13 +77,15 @@ func (q *BatchQueue) IsBlocked(size JobSize) bool {
 // Places returns how many jobs with a demand and a run limit would start now, and how many more within the time Soon.
 func (q *BatchQueue) Places(d Demand, runLimit int64) (now, soon int) {
 	if !q.IsBlocked(d.Size(runLimit)) {
-		now = d.CountIn(q.Idle)
+		now = d.countIn(q.Idle, q.WholeNodes)
 	}
 	return now, d.CountIn(q.Turnover)
 }
 
 // CountIn returns how many jobs with this demand fit on some nodes at the same time.
-func (d Demand) CountIn(nodes []NodeKind) int {
+func (d Demand) CountIn(nodes []NodeKind) int { return d.countIn(nodes, false) }
+
+func (d Demand) countIn(nodes []NodeKind, takesWholeNodes bool) int {
 	parts := 0
 	for _, k := range nodes {
 		each := k.Cores / max(1, d.NodeCores)
@@ -91,7 +95,7 @@ func (d Demand) CountIn(nodes []NodeKind) int {
 		if d.NodeMemory > 0 && k.MemoryBytes > 0 {
 			each = min(each, int(k.MemoryBytes/d.NodeMemory))
 		}
-		if d.Nodes > 1 { // the parts of one job need different nodes
+		if takesWholeNodes || d.Nodes > 1 { // the parts of one job need different nodes
 			each = min(each, 1)
 		}
 		parts += each * k.Count
@@ -99,7 +103,7 @@ func (d Demand) CountIn(nodes []NodeKind) int {
 	return max(0, parts/max(1, d.Nodes))
 }
 
-// LimitQueues cuts the reports about batch queues to the sizes that the protocol allows.
+// LimitQueues cuts the reports about batch queues to the sizes and times that the protocol allows.
 func (r *PollRequest) LimitQueues() {
 	r.Queues = slices.Clone(atMost(r.Queues, MaxBatchQueues))
 	for i := range r.Queues {
@@ -107,7 +111,19 @@ func (r *PollRequest) LimitQueues() {
 		q.Idle = atMost(q.Idle, MaxKinds)
 		q.Blocked = atMost(q.Blocked, MaxKinds)
 		q.Turnover = atMost(q.Turnover, MaxKinds)
-		q.Starts = atMost(q.Starts, MaxKinds)
+		q.Starts = slices.Clone(atMost(q.Starts, MaxKinds))
+
+		limitSeconds(&q.UsualWaitSeconds, &q.LongestWaitSeconds)
+		for k := range q.Starts {
+			limitSeconds(&q.Starts[k].WaitSeconds, &q.Starts[k].AgeSeconds)
+		}
+	}
+}
+
+func limitSeconds(values ...*int64) {
+	const year = 366 * 24 * 3600
+	for _, seconds := range values {
+		*seconds = min(max(0, *seconds), year)
 	}
 }
 

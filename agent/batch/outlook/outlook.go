@@ -86,6 +86,7 @@ func (q *Queue) Report(now time.Time, nodes Nodes, jobs []Job) Report {
 
 	r := Report{Next: make(map[siteapi.AttemptRef]bool, len(pending))}
 	r.IsIdleUnknown = nodes.Asked.IsZero()
+	r.WholeNodes = nodes.AreWhole
 	r.NeedsNodes = q.judgeWaits(now, nodes, pending)
 	r.Blocked = q.blockedSizes(now)
 	q.describeStarts(now, &r.BatchQueue)
