@@ -34,6 +34,8 @@ type Answer struct {
 	Failed    bool      // the job failed there by the site's fault, so that others try first
 	FailsTest bool      // the test of the job's code fails there
 	Downtime  string    // its next planned downtime, for users; empty: none
+
+	doubtedUntil time.Time // the job does not move there before
 }
 
 // Answers returns what each online site answers to a job, by name, and what would help: sentences on which changes of the
@@ -147,7 +149,7 @@ func isDoubted(needs *shape.Needs, site *shape.Site) bool {
 	return needs.FailedAt(site.Name) || site.FailsTest(needs.Code())
 }
 
-// addKeptRoom adds until when sites keep room for other jobs.
+// addKeptRoom adds until when sites keep room for other jobs, or get no moved jobs.
 func (s *Scheduler) addKeptRoom(job string, answers []Answer) {
 	q := queueQuestion{Job: job}
 	for _, a := range answers {
@@ -155,9 +157,10 @@ func (s *Scheduler) addKeptRoom(job string, answers []Answer) {
 			q.Sites = append(q.Sites, a.Site)
 		}
 	}
-	kept := s.ask(q).KeptUntil
+	known := s.ask(q)
 	for i := range answers {
-		answers[i].KeptUntil = kept[answers[i].Site]
+		answers[i].KeptUntil = known.KeptUntil[answers[i].Site]
+		answers[i].doubtedUntil = known.DoubtedUntil[answers[i].Site]
 	}
 }
 
@@ -169,6 +172,9 @@ func (a *Answer) Text() string {
 	text := a.startText()
 	if a.HasJob {
 		return text
+	}
+	if !a.doubtedUntil.IsZero() {
+		text += "; a job that was moved there did not start, so the next try is at " + minuteText(a.doubtedUntil)
 	}
 	if !a.KeptUntil.IsZero() {
 		text += "; it keeps room for a large job until " + minuteText(a.KeptUntil)

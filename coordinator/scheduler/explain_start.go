@@ -23,6 +23,11 @@ func (s *Scheduler) outlookAt(needs *shape.Needs, site *shape.Site) outlook {
 	poll := site.Poll
 	o := outlook{Start: userapi.StartUnknown, Free: poll.Free}
 	if report := needs.QueueAt(site); report != nil {
+		if !report.IsBlocked(needs.Demand().Size(needs.RunLimit)) { // then the blocks of other jobs do not matter
+			report = new(*report)
+			report.Blocked = nil
+		}
+
 		age := s.cfg.Presence.ReportAge(site.Name)
 		o.Queue = new(queuestatus.Of(report, age))
 		o.Free = queuestatus.FreeRoom(poll.Free, []siteapi.BatchQueue{*report}, age)

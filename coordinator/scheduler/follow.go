@@ -136,7 +136,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		s.queue.Remove(id)
 		return false, s.updateRun(v, j)
 	}
-	s.noteMoved(v, j, now)
+	endedUs := s.noteMoved(v, j, now)
 	s.queue.EndRun(id, now)
 	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isStopped(j.Owner) {
 		s.queue.Remove(id)
@@ -153,6 +153,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		s.queue.Remove(id)
 		return false, err
 	}
+	read.Since = max(endedUs, j.QueuedUs, j.NotBeforeUs)
 	s.queue.Put(read.Job)
 	return true, nil
 }

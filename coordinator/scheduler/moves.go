@@ -73,18 +73,20 @@ func (s *Scheduler) planMoves() (wait time.Duration) {
 	return 0
 }
 
-// noteMoved tells the queue if a job has just been returned for a move. The caller holds mu.
-func (s *Scheduler) noteMoved(v *state.View, j *state.ActiveJob, now time.Time) {
+// noteMoved tells the queue if a job has just been returned for a move. It returns when the job's last attempt has
+// ended, or 0. The caller holds mu.
+func (s *Scheduler) noteMoved(v *state.View, j *state.ActiveJob, now time.Time) (endedUs int64) {
 	if j == nil || j.Epoch == 0 {
-		return
+		return 0
 	}
 	last, err := v.Attempt(j.ID, j.Epoch)
-	if err != nil || !last.Moved { // after an error, the job is placed like any other
-		return
+	if err != nil { // the job is placed like any other
+		return 0
 	}
-	if at := time.UnixMicro(last.ClosedUs); now.Sub(at) < queue.TakeWithin {
+	if at := time.UnixMicro(last.ClosedUs); last.Moved && now.Sub(at) < queue.TakeWithin {
 		s.queue.Moved(j.ID, last.Site, at)
 	}
+	return last.ClosedUs
 }
 
 // moveSource is the queue.MoveSource of a scheduler whose mu is held.

@@ -19,8 +19,9 @@ type queueQuestion struct {
 }
 
 type queueAnswer struct {
-	Turn      *queue.Turn          // nil: the job does not wait
-	KeptUntil map[string]time.Time // by site
+	Turn         *queue.Turn          // nil: the job does not wait
+	KeptUntil    map[string]time.Time // by site
+	DoubtedUntil map[string]time.Time // by site; see queue.Queue.DoubtedUntil
 }
 
 // Share makes the explanations of all nodes use the queue of the leader.
@@ -38,10 +39,13 @@ func (s *Scheduler) ask(q queueQuestion) queueAnswer {
 func (s *Scheduler) lookAtQueue(_ context.Context, q queueQuestion) (queueAnswer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	answer := queueAnswer{KeptUntil: map[string]time.Time{}}
+	answer := queueAnswer{KeptUntil: map[string]time.Time{}, DoubtedUntil: map[string]time.Time{}}
 	for _, site := range q.Sites {
 		if room, keeps := s.queue.Kept(site); keeps && room.Job != q.Job {
 			answer.KeptUntil[site] = room.From
+		}
+		if until, isDoubted := s.queue.DoubtedUntil(site, q.Job, s.cfg.Now()); isDoubted {
+			answer.DoubtedUntil[site] = until
 		}
 	}
 	if !q.Turn {

@@ -18,8 +18,28 @@ const (
 type experience struct {
 	cores, running, mostRunning int // cores of all runs, of the started ones, and of those at any time
 
-	lastEnded siteapi.JobSize
-	lastEnd   time.Time
+	// Starts and ends of jobs prove that the site's room can be used.
+	proofs    int // without a break of proofLife
+	lastProof time.Time
+	proven    siteapi.JobSize // of the last such job
+}
+
+func (x *experience) addProofs(n int, at time.Time) {
+	if at.Sub(x.lastProof) > proofLife {
+		x.proofs = 0
+		x.proven = siteapi.JobSize{}
+	}
+	x.proofs += n
+	x.lastProof = at
+}
+
+func (s *site) noteStart(r *run, at time.Time) {
+	s.running += r.room.Cores
+	s.mostRunning = max(s.mostRunning, s.running)
+	s.report.starts++ // so that the next report does not count it again
+	s.doubt = doubt{}
+	s.addProofs(1, at)
+	s.proven = r.size()
 }
 
 // target is a site at which some jobs could start earlier, with the evidence for that. Either the site is free, or it
@@ -28,7 +48,7 @@ type target struct {
 	site *site
 
 	freeSince time.Time // zero: the site is busy
-	isProven  bool      // such a job has just started or ended there
+	proofs    int       // recent starts and ends there, if one was of such a job
 
 	wait      time.Duration // at a busy site
 	lastStart time.Time
@@ -38,7 +58,7 @@ type target struct {
 func compareTargets(a, b target) int {
 	return cmp.Or(
 		cmp.Compare(a.wait, b.wait),
-		trueFirst(a.isProven, b.isProven),
+		cmp.Compare(b.proofs, a.proofs),
 		a.freeSince.Compare(b.freeSince),
 		cmp.Compare(a.site.Name, b.site.Name),
 	)
@@ -47,26 +67,29 @@ func compareTargets(a, b target) int {
 // asTarget returns the evidence that the site would start a job. It is false if there is none.
 func (s *site) asTarget(j *Job, k *kind, now time.Time) (target, bool) {
 	b := s.batchQueue(k)
-	if b == nil || s.isDoubted || !s.hasOffered(j) {
+	size := j.size()
+	isDoubted := s.doubt.appliesTo(size)
+	if b == nil || isDoubted && now.Before(s.doubt.until) || !s.hasOffered(j) {
 		return target{}, false
 	}
 
 	t := target{site: s}
-	size := j.Needs.Demand().Size(j.Needs.RunLimit)
 	start := latestStart(b, size)
 	if start != nil {
 		t.lastStart = s.report.at.Add(-time.Duration(start.AgeSeconds) * time.Second)
 	}
 
-	if s.prospectOf(j, k) >= startsSoon {
-		hasLeftRoom := s.lastEnded.Covers(size) && now.Sub(s.lastEnd) <= proofLife
-		t.isProven = hasLeftRoom || now.Sub(t.lastStart) <= proofLife
+	if s.claimFor(j, k) >= startsSoon {
+		isLargeEnough := s.proven.Covers(size) || now.Sub(t.lastStart) <= proofLife
+		if isLargeEnough && !isDoubted && now.Sub(s.lastProof) <= proofLife {
+			t.proofs = s.proofs
+		}
 		t.freeSince = now
 		return t, true
 	}
 
 	// A start on idle nodes says nothing about the wait now that the site is busy.
-	if start == nil || time.Duration(start.WaitSeconds)*time.Second <= siteapi.Soon {
+	if isDoubted || start == nil || time.Duration(start.WaitSeconds)*time.Second <= siteapi.Soon {
 		return target{}, false
 	}
 	t.wait = time.Duration(max(start.WaitSeconds, b.UsualWaitSeconds, b.LongestWaitSeconds)) * time.Second

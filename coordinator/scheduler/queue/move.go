@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/coordinator/shape"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
@@ -27,9 +28,11 @@ type move struct {
 	ref        siteapi.AttemptRef // at the old site
 	owner      string
 	room       siteapi.Capacity
-	from, to   *site // to is nil if an earlier leader began the move
+	from, to   *site // to is nil if any other site may get the job
 	isReturned bool
 	until      time.Time
+	kind       *kind // with needs, if the new site was free
+	needs      *shape.Needs
 }
 
 // moving is the part of a site that concerns moves.
@@ -43,8 +46,8 @@ type moving struct {
 	promised siteapi.Capacity            // for arriving jobs
 	private  map[string]siteapi.Capacity // the same by owner, if the room is kept only from that owner's jobs
 
-	trials    map[string]struct{} // jobs that were moved here, and have not started
-	isDoubted bool                // such a job has waited, and no job has started since
+	trials map[string]struct{} // jobs that were moved here, and have not started
+	doubt  doubt
 }
 
 // promisedFor returns the room that an owner's job must leave to arriving jobs.
@@ -90,18 +93,37 @@ func (q *Queue) endMove(job string) {
 	m.to.arriving = slices.DeleteFunc(m.to.arriving, func(other *move) bool { return other == m })
 	m.to.sumPromises()
 	q.deferred[m.to.Name] = struct{}{}
+	clear(q.freest)
 }
 
 // Moved notes that a site has returned a job for a move, and ends the job's run. Put or Remove must follow.
 func (q *Queue) Moved(job, from string, at time.Time) {
 	m := q.moves[job]
-	if m == nil {
+	if m == nil || !m.isReturned && m.hasLostTarget(at) { // nil: an earlier leader began the move, or it took long
+		q.endMove(job)
 		m = &move{ref: siteapi.AttemptRef{Job: job}, from: q.site(from)}
 		q.addMove(m)
 	}
 	m.isReturned = true
 	m.until = at.Add(TakeWithin)
 	q.EndRun(job, at)
+}
+
+// hasLostTarget reports whether the new site has gone, or has become full, since the move began.
+func (m *move) hasLostTarget(now time.Time) bool {
+	if m.to.isSilent(now) || m.to.Poll.Drain {
+		return true
+	}
+	if m.kind == nil {
+		return false
+	}
+
+	b := m.to.batchQueue(m.kind)
+	if b == nil {
+		return true
+	}
+	idle, soon := b.Places(m.needs.Demand(), m.needs.RunLimit)
+	return idle+soon == 0
 }
 
 // endRecall ends the move of a job that has not come back: its code has started, or its attempt has ended otherwise.
@@ -132,9 +154,13 @@ func (s *site) canReceive(e *entry) bool {
 	return !s.stale && !k.blocked && s.accepts(k) && k.room.Fits(s.free, s.Poll.Total)
 }
 
-// EndLateMoves ends the moves that take too long. It returns the queued jobs that any site may get now.
+// EndLateMoves ends the moves that take too long, or whose new site has gone. It returns the queued jobs that any
+// site may get now.
 func (q *Queue) EndLateMoves(now time.Time) (released []string) {
 	for job, m := range q.moves {
+		if !m.isReturned && m.to.isSilent(now) {
+			q.endMove(job)
+		}
 		if now.Before(m.until) {
 			continue
 		}

@@ -81,6 +81,7 @@ func (f *clusters) after(d time.Duration) string {
 func (f *clusters) giveBack(site, id string) {
 	f.jobs[id].Moves++
 	f.Moved(id, site, f.now)
+	f.jobs[id].Since = f.now.UnixMicro()
 	f.Put(f.jobs[id].Job)
 }
 
@@ -136,7 +137,7 @@ func TestFullSiteLeavesNewJobToSiteBetweenPolls(t *testing.T) {
 
 // TestWhenJobMoves: a job of two cores waits at big, and small has four idle cores, unless a case changes that.
 func TestWhenJobMoves(t *testing.T) {
-	const never = time.Hour
+	const never = 90 * time.Minute
 	asks := func(a ask) func(*clusters) {
 		return func(f *clusters) { f.jobs["a"].Needs = a.needs("x:ada") }
 	}
@@ -146,7 +147,9 @@ func TestWhenJobMoves(t *testing.T) {
 	hasWaited := func(starts ...siteapi.JobStart) func(*clusters) {
 		return func(f *clusters) {
 			f.now = f.now.Add(92*time.Minute - time.Second)
+			f.poll()
 			f.batchQueue("small").Starts = starts
+			f.batchQueue("small").StartCount = uint64(len(starts))
 		}
 	}
 	startedAfter := func(wait, age int64) func(*clusters) {
@@ -173,7 +176,8 @@ func TestWhenJobMoves(t *testing.T) {
 		"scattered cores": {reports(siteapi.BatchQueue{Idle: []siteapi.NodeKind{{Count: 4, Cores: 1}}}), never},
 		"idle not known":  {reports(siteapi.BatchQueue{IsIdleUnknown: true}), never},
 		"pinned":          {asks(ask{wanted: []string{"big"}}), never},
-		"failed there":    {asks(ask{failed: []string{"small"}}), never},
+		"failed there":    {asks(ask{failed: []string{"small"}}), queue.PreferOthers},
+		"failed at both":  {asks(ask{failed: []string{"small", "big"}}), queue.MinPatience},
 		"no free slot":    {func(f *clusters) { f.polls["small"].Free = siteapi.Capacity{} }, never},
 		"started":         {func(f *clusters) { f.StartRun("a", f.now) }, never},
 		"older agent":     {func(f *clusters) { f.polls["big"].Attempts[0].Recallable = false }, never},
@@ -327,13 +331,26 @@ func TestSiteIsNotBelievedUntilItStartsJob(t *testing.T) {
 	f.want("the site", f.place("a"), "small")
 	f.list("small", "a")
 
-	f.waitAt("big", "b", "ada", ask{})
+	f.batchQueue("small").Idle = node(8)
+	f.polls["small"].Free = siteapi.Capacity{Slots: 8, Cores: 8}
+	f.waitAt("big", "b", "ada", ask{cores: 4})
+	f.waitAt("big", "c", "ada", ask{cores: 4})
 	f.want("recalled while the moved job waits", f.after(2*siteapi.Soon), "")
 	f.EndRun("a", f.now)
 	f.want("recalled after its abort", f.after(time.Second), "")
 
-	f.batchQueue("small").StartCount++
-	f.want("recalled after a start", f.after(time.Second), "b")
+	f.waitAt("big", "smaller", "bob", ask{})
+	f.want("recalled of another size", f.after(queue.MinPatience), "smaller")
+	f.EndRun("smaller", f.now)
+
+	f.after(queue.DoubtPause)
+	f.want("recalled for another try", f.after(time.Minute), "c")
+	f.StartRun("c", f.now)
+
+	f.waitAt("big", "d", "ada", ask{cores: 4})
+	f.waitAt("small", "e", "ada", ask{cores: 4})
+	f.StartRun("e", f.now)
+	f.want("recalled after a start", f.after(queue.MinPatience), "b d")
 }
 
 func TestOneOldJobTriesUnprovenSite(t *testing.T) {
@@ -346,5 +363,25 @@ func TestOneOldJobTriesUnprovenSite(t *testing.T) {
 	f.want("recalled later", f.after(time.Hour), "c")
 
 	f.batchQueue("small").Starts = []siteapi.JobStart{{Size: siteapi.JobSize{Cores: 1}}}
-	f.want("recalled after a start", f.after(time.Second), "a b c")
+	f.batchQueue("small").StartCount = 1
+	f.want("recalled after one start", f.after(time.Second), "b c")
+}
+
+func TestMoveFollowsFreeRoom(t *testing.T) {
+	f := recallOne(t, "big")
+	f.batchQueue("small").Idle = nil
+	f.addFullSite("third", 8)
+	f.batchQueue("third").Idle = node(8)
+	f.after(time.Second)
+
+	f.giveBack("big", "a")
+	f.want("the site that has become full gets", f.offer("small", 4), "")
+	f.want("the site", f.place("a"), "third")
+}
+
+func TestRecallEndsWithItsTarget(t *testing.T) {
+	f := recallOne(t, "big")
+	delete(f.polls, "small")
+	f.SetOffline("small")
+	f.want("recalled", f.after(time.Second), "")
 }

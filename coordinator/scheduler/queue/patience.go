@@ -38,6 +38,9 @@ func (t target) isWorthMove(w *waiter, now time.Time) bool {
 	if waited>>min(w.job.Moves, maxDoublings) < MinPatience+cost+waitRatio*t.wait {
 		return false
 	}
+	if waited < PreferOthers && j.Needs.FailedAt(t.site.Name) && !j.Needs.FailedAt(w.run.site.Name) {
+		return false
+	}
 	if t.freeSince.IsZero() {
 		return !w.isNext && t.lastStart.After(w.since) && t.site.hasRunAsMany(j)
 	}
@@ -46,16 +49,21 @@ func (t target) isWorthMove(w *waiter, now time.Time) bool {
 	if w.isNext {
 		least = startsNow
 	}
-	if t.site.prospectOf(j, w.kind) < least {
+	if t.site.claimFor(j, w.kind) < least {
 		return false
 	}
 
 	stake := waited + cost - smallStake
-	if stake <= 0 || t.isProven {
+	if stake <= 0 && !t.site.doubt.appliesTo(j.size()) {
 		return true
 	}
-	isBeingTried := len(t.site.trials) > 0 || t.site.promisedFor(j.Owner).Slots > 0
-	return !isBeingTried && now.Sub(t.freeSince) >= min(stake/stakeRatio, maxFreeTime)
+
+	// An account may be limited to a few jobs, however much is idle. So one job tries first, and each start allows more.
+	unstarted := len(t.site.trials) + t.site.promisedFor(j.Owner).Slots
+	if unstarted > t.proofs {
+		return false
+	}
+	return t.proofs > 0 || now.Sub(t.freeSince) >= min(stake/stakeRatio, maxFreeTime)
 }
 
 // costAt estimates how long another site needs to prepare the waiter's job.

@@ -81,13 +81,16 @@ func (q *Queue) siteFor(e *entry, now time.Time) *site {
 		return nil
 	}
 
-	var best *site
+	var best option
 	for s := range q.open {
-		if (best == nil || s.isBetter(best, &e.Job, e.line.kind)) && q.canStart(e, s, now) {
-			best = s
+		if !s.hasRoom(e.line.kind.room) {
+			continue
+		}
+		if r := s.optionFor(&e.Job, e.line.kind); r.isBetter(best, &e.Job, e.line.kind) && q.canStart(e, s, now) {
+			best = r
 		}
 	}
-	return best
+	return best.site
 }
 
 func (q *Queue) canStart(e *entry, s *site, now time.Time) bool {
@@ -98,23 +101,36 @@ func (q *Queue) canStart(e *entry, s *site, now time.Time) bool {
 	return !s.plan(now) || s.holds == e || s.leavesRoom(k.room, e.Needs.RunLimit, now)
 }
 
+// option is a site with the wait that a job can expect there. The zero value is worse than any site.
+type option struct {
+	*site
+	prospect prospect
+	backlog  float64 // only if the job must wait
+}
+
+func (s *site) optionFor(j *Job, k *kind) option {
+	r := option{site: s, prospect: s.prospectOf(j, k)}
+	if r.prospect == mustWait {
+		r.backlog = s.backlogOf(k)
+	}
+	return r
+}
+
 // isBetter reports whether a site suits a job better than another one: it has more inputs in data folders, would start
 // the job earlier, has the packages of the code, more of the large inputs in its cache, or more room.
-func (s *site) isBetter(other *site, j *Job, k *kind) bool {
+func (s option) isBetter(other option, j *Job, k *kind) bool {
+	if other.site == nil {
+		return true
+	}
 	if mine, its := k.shape.DataAt(&s.Site), k.shape.DataAt(&other.Site); mine != its {
 		return mine > its
 	}
-
-	here, there := s.prospectOf(j, k), other.prospectOf(j, k)
-	if here != there {
-		return here > there
+	if s.prospect != other.prospect {
+		return s.prospect > other.prospect
 	}
-	if here == mustWait {
-		if mine, its := s.backlog(k), other.backlog(k); mine != its {
-			return mine < its
-		}
+	if s.backlog != other.backlog {
+		return s.backlog < other.backlog
 	}
-
 	if mine, its := s.readiness(k), other.readiness(k); mine != its {
 		return mine > its
 	}

@@ -15,6 +15,8 @@ const (
 	maxTargets = 8
 	// maxReads is how many jobs one plan reads. No lease is granted meanwhile.
 	maxReads = 500
+	// maxLooks is how often one plan compares a job with a site. The next plans take the jobs in another order.
+	maxLooks = 50_000
 	// readLife is the time after which a waiting job is read again.
 	readLife = time.Minute
 )
@@ -33,40 +35,31 @@ type movePlan struct {
 	source MoveSource
 	now    time.Time
 
-	sites      map[*kind][]*site
-	targets    map[demand][]target
-	freeBefore map[freeKey]time.Time // Queue.freeSince of the last plan
-	reads      int
-}
-
-// freeKey is a site that can start some jobs.
-type freeKey struct {
-	site *site
-	demand
+	accepting    map[*kind][]*site
+	targets      map[demand][]target
+	before       map[demand][]target // of the last plan
+	reads, looks int
 }
 
 // MayMove reports whether PlanMoves has anything to look at.
-func (q *Queue) MayMove() bool { return len(q.busy) > 0 || len(q.freeSince) > 0 }
+func (q *Queue) MayMove() bool { return len(q.busy) > 0 || len(q.lastTargets) > 0 }
 
 // PlanMoves chooses jobs that wait in batch queues for the sites that can start them; see Recalls. It must follow Match
 // and Place, so that these sites have nothing else to take. It reports whether time alone can lead to further moves.
 func (q *Queue) PlanMoves(source MoveSource, now time.Time) (isPending bool) {
 	p := movePlan{
 		Queue: q, source: source, now: now,
-		sites: map[*kind][]*site{}, targets: map[demand][]target{}, freeBefore: q.freeSince,
+		accepting: map[*kind][]*site{}, targets: map[demand][]target{}, before: q.lastTargets,
 	}
-	q.freeSince = map[freeKey]time.Time{}
+	q.lastTargets = map[demand][]target{}
 	q.doubtSites(now)
-	if len(q.starting) == 0 {
-		return false
-	}
 
 	candidates := p.candidates()
 	slices.SortFunc(candidates, p.compareWaiters)
 	for _, w := range candidates {
 		p.tryMove(w)
 	}
-	return len(candidates) > 0 || p.reads >= maxReads
+	return len(candidates) > 0 || p.reads >= maxReads || p.looks >= maxLooks
 }
 
 // candidates returns the waiters that another site could start.
@@ -149,31 +142,37 @@ func (p *movePlan) tryMove(w *waiter) {
 	}
 
 	if !w.isNext {
-		from.doubt(w)
+		from.failTrial(w, p.now)
 	}
-	p.addMove(&move{ref: w.ref, owner: w.job.Owner, room: w.kind.room, from: from, to: to, until: p.now.Add(ReturnWithin)})
+	m := &move{ref: w.ref, owner: w.job.Owner, room: w.kind.room, from: from, to: to, until: p.now.Add(ReturnWithin)}
+	if to.claimFor(&w.job.Job, w.kind) >= startsSoon {
+		m.kind = w.kind
+		m.needs = w.job.Needs
+	}
+	p.addMove(m)
 }
 
 // bestTarget returns the site to which a waiter should move now, or nil.
-func (p *movePlan) bestTarget(w *waiter) (best *site) {
+func (p *movePlan) bestTarget(w *waiter) *site {
 	if w.job == nil {
 		return nil
 	}
 
+	var best option
 	j := &w.job.Job
 	for _, t := range p.targetsOf(w) {
 		s := t.site
-		if s == w.run.site || len(s.arriving) >= MaxMoves || j.Needs.FailedAt(s.Name) || !s.hasOffered(j) {
+		if s == w.run.site || s.promisedFor(j.Owner).Slots >= MaxMoves || !s.hasOffered(j) {
 			continue
 		}
 		if !t.isWorthMove(w, p.now) || !s.hasRoom(w.kind.room) || !p.source.IsOffering(s.Name) {
 			continue
 		}
-		if best == nil || s.isBetter(best, j, w.kind) {
-			best = s
+		if r := s.optionFor(j, w.kind); r.isBetter(best, j, w.kind) {
+			best = r
 		}
 	}
-	return best
+	return best.site
 }
 
 // targetsOf returns the sites that could start jobs like that of a waiter.
@@ -184,38 +183,45 @@ func (p *movePlan) targetsOf(w *waiter) []target {
 		return found
 	}
 
+	if p.looks >= maxLooks {
+		p.lastTargets[d] = p.before[d]
+		return nil
+	}
+
 	for _, s := range p.sitesOf(w.kind) {
+		p.looks++
 		t, isTarget := s.asTarget(&w.job.Job, w.kind, p.now)
 		if !isTarget {
 			continue
 		}
-		if !t.freeSince.IsZero() {
-			t.freeSince = cmp.Or(p.freeBefore[freeKey{s, d}], t.freeSince)
+		for _, old := range p.before[d] {
+			if old.site == s && !t.freeSince.IsZero() {
+				t.freeSince = cmp.Or(old.freeSince, t.freeSince)
+			}
 		}
 		found = append(found, t)
 	}
 	slices.SortFunc(found, compareTargets)
-	found = found[:min(len(found), maxTargets)]
+	found = slices.Clone(found[:min(len(found), maxTargets)])
 
-	for _, t := range found {
-		p.freeSince[freeKey{t.site, d}] = t.freeSince
-	}
+	p.lastTargets[d] = found
 	p.targets[d] = found
 	return found
 }
 
-// sitesOf returns the sites that start some jobs, and that accept a kind.
+// sitesOf returns the sites that would take jobs of a kind.
 func (p *movePlan) sitesOf(k *kind) []*site {
-	found, isKnown := p.sites[k]
+	found, isKnown := p.accepting[k]
 	if isKnown || k.blocked {
 		return found
 	}
 
-	for s := range p.starting {
+	p.looks += len(p.sites)
+	for _, s := range p.sites {
 		if s.isAlternative(k, p.now) {
 			found = append(found, s)
 		}
 	}
-	p.sites[k] = found
+	p.accepting[k] = found
 	return found
 }

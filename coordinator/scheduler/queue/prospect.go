@@ -29,15 +29,17 @@ func (q *Queue) SetReport(name string, p *siteapi.PollRequest, arrived time.Time
 	s := q.site(name)
 	next := report{queues: p.Queues, at: arrived, offered: p.Free}
 
+	clear(q.freest)
 	delete(q.starting, s)
 	for _, b := range p.Queues {
 		next.starts += b.StartCount
-		if len(b.Idle)+len(b.Turnover)+len(b.Starts) > 0 {
+		if len(b.Idle)+len(b.Turnover) > 0 {
 			q.starting[s] = struct{}{}
 		}
 	}
-	if next.starts > s.report.starts {
-		s.isDoubted = false
+	if next.starts > s.report.starts && !s.report.at.IsZero() { // very short jobs report only their end
+		s.doubt = doubt{}
+		s.addProofs(int(min(next.starts-s.report.starts, MaxMoves)), arrived)
 	}
 
 	s.report = next
@@ -75,9 +77,22 @@ const (
 
 // prospectOf returns when one more job would start at the site.
 func (s *site) prospectOf(j *Job, k *kind) prospect {
+	claim := s.claimFor(j, k)
+	if claim > uncertain && s.doubt.appliesTo(j.size()) {
+		return uncertain
+	}
+	return claim
+}
+
+// claimFor is prospectOf by the site's report alone.
+func (s *site) claimFor(j *Job, k *kind) prospect {
 	b := s.batchQueue(k)
 	if b == nil {
 		return uncertain
+	}
+
+	if len(b.Idle)+len(b.Turnover) == 0 && !b.IsIdleUnknown {
+		return mustWait
 	}
 
 	// Partitions can share their nodes, so each new job counts for all of them.
@@ -90,17 +105,15 @@ func (s *site) prospectOf(j *Job, k *kind) prospect {
 		return uncertain
 	case ahead >= now+soon:
 		return mustWait
-	case s.isDoubted:
-		return uncertain
 	case ahead >= now:
 		return startsSoon
 	}
 	return startsNow
 }
 
-// backlog ranks sites at which a job must wait; less is better. It grows with each job that a site gets. So many jobs
+// backlogOf ranks sites at which a job must wait; less is better. It grows with each job that a site gets, so jobs
 // are spread over all busy sites, and have places in whichever batch queue advances first.
-func (s *site) backlog(k *kind) float64 {
+func (s *site) backlogOf(k *kind) float64 {
 	b := s.batchQueue(k)
 	wait := siteapi.Soon.Seconds() + float64(max(b.UsualWaitSeconds, b.LongestWaitSeconds))
 	ahead := (b.Waiting + s.report.leased.Slots + 1) * k.room.Cores
@@ -109,25 +122,45 @@ func (s *site) backlog(k *kind) float64 {
 
 // waitsForFreeSite reports whether a site leaves a new job to another site, which would start it earlier.
 func (q *Queue) waitsForFreeSite(e *entry, s *site, now time.Time) bool {
-	if len(q.starting) == 0 || now.Sub(time.UnixMicro(e.Place)) >= PreferFree {
+	if len(q.starting) == 0 || now.Sub(time.UnixMicro(max(e.Place, e.Since))) >= PreferFree {
 		return false
 	}
-	k := e.line.kind
-	here := s.prospectOf(&e.Job, k)
-	if here == startsNow {
+	here := s.prospectOf(&e.Job, e.line.kind)
+	if here == startsNow || q.bestProspect(e, now) <= max(here, uncertain) {
 		return false
+	}
+	q.deferred[s.Name] = struct{}{}
+	return true
+}
+
+// bestProspect returns when a job would start at the best site that reports room. It remembers that site, because each
+// busy site asks for the same jobs.
+func (q *Queue) bestProspect(e *entry, now time.Time) prospect {
+	k := e.line.kind
+	at := func(s *site) prospect {
+		if !s.isAlternative(k, now) || !s.hasOffered(&e.Job) || !e.line.move.allows(s) || e.Needs.FailedAt(s.Name) {
+			return mustWait
+		}
+		return s.prospectOf(&e.Job, k)
 	}
 
-	for other := range q.starting {
-		if !other.isAlternative(k, now) || e.Needs.FailedAt(other.Name) || q.waitsForData(e, other, now) {
-			continue
+	d := demand{e.line.lineKey, e.Needs.RunLimit}
+	best, isKnown := q.freest[d]
+	if isKnown && (best.site == nil || at(best.site) == best.prospect) {
+		return best.prospect
+	}
+
+	best = option{}
+	for s := range q.starting {
+		if found := at(s); found > best.prospect && !q.waitsForData(e, s, now) {
+			best = option{site: s, prospect: found}
 		}
-		if other.hasOffered(&e.Job) && other.prospectOf(&e.Job, k) > max(here, uncertain) {
-			q.deferred[s.Name] = struct{}{}
-			return true
+		if best.prospect == startsNow {
+			break
 		}
 	}
-	return false
+	q.freest[d] = best
+	return best.prospect
 }
 
 // isAlternative reports whether the site accepts jobs of a kind now, and nothing speaks against sending them there.

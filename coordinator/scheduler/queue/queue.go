@@ -22,11 +22,14 @@ type Job struct {
 	Owner    string
 	Needs    *shape.Needs
 	Place    int64  // when it was first queued, in microseconds; a retry keeps it
+	Since    int64  // when it last came into the queue, in microseconds; 0: at Place
 	Priority int    // among the jobs of its owner; the greatest is first
 	IsRow    bool   // of a sweep: it follows the single jobs of its owner that have the same priority
 	First    bool   // an operator has put it before the jobs of all owners
 	Inputs   string // SHA-256 of its large inputs, one per line
 }
+
+func (j *Job) size() siteapi.JobSize { return j.Needs.Demand().Size(j.Needs.RunLimit) }
 
 // ownRank orders the jobs of one owner; the greatest is first.
 func (j *Job) ownRank() int {
@@ -72,11 +75,12 @@ type Queue struct {
 	sites map[string]*site
 	open  map[*site]struct{} // sites with free room
 
-	starting  map[*site]struct{}    // sites that report room for some job, or a start
-	busy      map[*site]struct{}    // sites with jobs that wait in their batch queues
-	deferred  map[string]struct{}   // see TakeDeferred
-	moves     map[string]*move      // by job
-	freeSince map[freeKey]time.Time // without a break, as far as PlanMoves has seen
+	starting    map[*site]struct{}  // sites that report room for some job
+	freest      map[demand]option   // the best of them, until their room grows
+	busy        map[*site]struct{}  // sites with jobs that wait in their batch queues
+	deferred    map[string]struct{} // see TakeDeferred
+	moves       map[string]*move    // by job
+	lastTargets map[demand][]target // of the last PlanMoves
 
 	leases uint64               // so far
 	passed map[*entry]time.Time // jobs that were too large when it was their turn, and since when
@@ -102,6 +106,7 @@ func New(groupOf func(owner string) (group string, share int)) *Queue {
 		runs: map[string]*run{}, sites: map[string]*site{}, open: map[*site]struct{}{},
 		passed: map[*entry]time.Time{}, failed: map[*entry]struct{}{},
 		starting: map[*site]struct{}{}, busy: map[*site]struct{}{}, deferred: map[string]struct{}{}, moves: map[string]*move{},
+		freest: map[demand]option{},
 	}
 }
 

@@ -28,6 +28,8 @@ type run struct {
 	ends    int64   // at its run limit, in microseconds, if it has started
 }
 
+func (r *run) size() siteapi.JobSize { return siteapi.Demand{Total: r.room}.Size(r.limit) }
+
 // SetRun adds a job that has a site.
 func (q *Queue) SetRun(r Run) {
 	q.dropRun(r.Job)
@@ -47,8 +49,7 @@ func (q *Queue) HasRun(job string) bool { return q.runs[job] != nil }
 func (q *Queue) StartRun(job string, at time.Time) {
 	if r := q.runs[job]; r != nil {
 		if r.started == 0 {
-			r.site.running += r.room.Cores
-			r.site.mostRunning = max(r.site.mostRunning, r.site.running)
+			r.site.noteStart(r, at)
 		}
 		r.started = seconds(at)
 		r.ends = at.UnixMicro() + r.limit*1e6
@@ -107,8 +108,8 @@ func (q *Queue) EndRun(job string, now time.Time) {
 	if r.started == 0 {
 		return
 	}
-	r.site.lastEnded = siteapi.Demand{Total: r.room}.Size(r.limit)
-	r.site.lastEnd = now
+	r.site.addProofs(1, now)
+	r.site.proven = r.size()
 
 	used := use{past: max(0, r.weight()*r.atMost(seconds(now)-r.started))}
 	r.owner.use.add(used, 1)
@@ -148,6 +149,7 @@ func (q *Queue) Return(l Lease) {
 	q.dropRun(l.Job.ID)
 	s := q.site(l.Site)
 	s.report.leased = s.report.leased.Minus(l.Job.Needs.Capacity())
+	clear(q.freest)
 	if l.move != nil {
 		q.addMove(l.move)
 	}

@@ -71,22 +71,3 @@ func (q *Queue) stopWaiting(job string, r *run) {
 		s.pausedUntil = time.Time{}
 	}
 }
-
-// doubtSites stops believing the sites that have not started a job that was moved to them.
-func (q *Queue) doubtSites(now time.Time) {
-	for s := range q.busy {
-		for job := range s.trials {
-			if w := s.waiters[job]; w != nil && now.Sub(w.since) > siteapi.Soon {
-				s.doubt(w)
-			}
-		}
-	}
-}
-
-// doubt stops believing a site until its next start of a job, if a waiter was moved there in vain.
-func (s *site) doubt(w *waiter) {
-	if _, wasMoved := s.trials[w.ref.Job]; wasMoved {
-		delete(s.trials, w.ref.Job)
-		s.isDoubted = true
-	}
-}

@@ -1,11 +1,13 @@
 package schedulertest
 
 import (
+	"net/http"
 	"slices"
 	"testing"
 
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 )
 
 // TestWaitingJobMoves: the held poll of a full site gets the recall, and the held poll of an idle site gets the job.
@@ -39,6 +41,37 @@ func TestWaitingJobMoves(t *testing.T) {
 		}
 		if !slices.Equal(leases[0].RetryClasses, first.RetryClasses) {
 			t.Errorf("the job is retried after %v, want %v as before", leases[0].RetryClasses, first.RetryClasses)
+		}
+	})
+}
+
+func TestMoveDoesNotFailJobOverQuota(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newQuietWorld(t)
+		own := w.AddSiteAs(coordtest.Alice, userapi.AddSite{Name: "den", Personal: true})
+		w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN")
+		first := own.TakeLease()
+		send(w, http.MethodPatch, "/users/alice", object{"maxBytes": 10}, http.StatusNoContent)
+
+		own.Call(first.Path()+"/return", siteapi.ReturnRequest{Moved: true}, nil)
+		if next := w.Site.TakeLease(); next.Job != first.Job {
+			t.Errorf("the other site got %s, want %s", next.Job, first.Job)
+		}
+	})
+}
+
+func TestStoppedAgentGetsNoJobThroughItsHeldPoll(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newQuietWorld(t)
+		held := w.HoldPoll(w.Site, w.Site.PollRequest(4, 40))
+		last := w.Site.PollRequest(4, 0)
+		last.Drain = true
+		last.Problem = siteapi.AgentStopped
+		w.SendPoll(w.Site, last)
+
+		w.Run("trial")
+		if leases := (<-held).Leases; len(leases) > 0 {
+			t.Errorf("the stopped agent got %d leases, want none", len(leases))
 		}
 	})
 }
