@@ -71,7 +71,7 @@ func (a *Agent) grantSlots() {
 	if len(waiting) == 0 {
 		return
 	}
-	for at, predecessor := range choosePredecessors(waiting, slots, a.batch.ShortJobs()) {
+	for at, predecessor := range choosePredecessors(waiting, slots, a.totalCapacity(), a.batch.ShortJobs()) {
 		at.SetPredecessor(predecessor)
 	}
 }
@@ -115,9 +115,26 @@ func shareSlots(slots []attempt.Slot, total siteapi.Capacity) (granted, waiting 
 // choosePredecessors gives waiting attempts a short job of their own size, whose slot they will inherit. It stops at
 // the first attempt without one: that attempt needs the slots that later ones would inherit.
 func choosePredecessors(
-	waiting, slots []attempt.Slot, short map[*batch.Job]batch.ShortJob,
+	waiting, slots []attempt.Slot, total siteapi.Capacity, short map[*batch.Job]batch.ShortJob,
 ) map[*attempt.Attempt]*batch.Job {
+	// The start of a successor can be seen before the end of its predecessor. The slot must not be passed on twice.
 	hasSuccessor := map[*batch.Job]bool{}
+	for _, s := range slots {
+		if !s.IsAwaited && s.Predecessor != nil {
+			hasSuccessor[s.Predecessor] = true
+		}
+	}
+
+	var used siteapi.Capacity
+	for _, s := range slots {
+		if s.IsHeld && !hasSuccessor[s.Job] {
+			used = used.Plus(s.Size)
+		}
+	}
+	if !used.Fits(total, total) { // successors would keep the site above its limits
+		return nil
+	}
+
 	for _, s := range waiting {
 		hasSuccessor[s.Predecessor] = true
 	}

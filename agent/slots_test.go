@@ -19,6 +19,8 @@ func TestShareSlots(t *testing.T) {
 	waits := func(cores int, predecessor *batch.Job) attempt.Slot {
 		return attempt.Slot{Size: siteapi.Capacity{Slots: 1, Cores: cores}, IsAwaited: true, Predecessor: predecessor}
 	}
+	heir := holds(2, long)
+	heir.Predecessor = short
 
 	for name, c := range map[string]struct {
 		slots []attempt.Slot // the oldest first
@@ -40,14 +42,23 @@ func TestShareSlots(t *testing.T) {
 			[]attempt.Slot{holds(2, short), waits(2, short), waits(2, nil)},
 			[]string{"runs", "runs", "next"},
 		},
+		"a slot is passed on only once": {
+			[]attempt.Slot{holds(2, short), heir, waits(2, nil)},
+			[]string{"runs", "runs", "waits"},
+		},
+		"no successors above the limits": {
+			[]attempt.Slot{holds(2, short), holds(4, long), waits(2, nil)},
+			[]string{"runs", "runs", "waits"},
+		},
 		"the site has shrunk": {[]attempt.Slot{waits(8, nil), waits(1, nil)}, []string{"runs", "waits"}},
 	} {
 		for i := range c.slots {
 			c.slots[i].Attempt = new(attempt.Attempt)
 			c.slots[i].Since = time.Unix(int64(i), 0)
 		}
-		granted, waiting := shareSlots(c.slots, siteapi.Capacity{Slots: 4, Cores: 4})
-		chosen := choosePredecessors(waiting, c.slots, map[*batch.Job]batch.ShortJob{short: {}})
+		total := siteapi.Capacity{Slots: 4, Cores: 4}
+		granted, waiting := shareSlots(c.slots, total)
+		chosen := choosePredecessors(waiting, c.slots, total, map[*batch.Job]batch.ShortJob{short: {}})
 
 		var got []string
 		for _, s := range c.slots {
