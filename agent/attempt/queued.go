@@ -90,7 +90,7 @@ func (a *Attempt) expectsStart() bool {
 	if !isBeforeStart(a.entry.Stage) || a.order != orderNone || a.data.Recall == recallBlocked {
 		return false
 	}
-	return a.job == nil || a.job.Verdict().State != batch.Held
+	return a.job == nil || !a.job.IsHeld()
 }
 
 // waitsSince returns since when the attempt is ready for its start, or zero if it does not wait. The caller holds mu.

@@ -40,11 +40,11 @@ func (a *Attempt) Recall() {
 }
 
 // Move is Recall for a job that another site can start. It reports whether a recall has begun. A job that uses this
-// site's own paths, modules or batch options stays.
+// site's own paths, modules or batch options stays, and so does a job that a person holds.
 func (a *Attempt) Move() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.isRecallable() || a.queue.isBound {
+	if !a.isRecallable() || a.queue.isBound || !a.expectsStart() {
 		return false
 	}
 
@@ -143,12 +143,20 @@ func (a *Attempt) blockStart() bool {
 	return isBlocked
 }
 
-// cancelAndReturn returns the lease when the batch job is gone, so that a job is never in two batch queues.
-func (a *Attempt) cancelAndReturn(ctx context.Context) error {
+// withdrawJob cancels the batch job and waits until it is gone. If that takes long, the user sees why.
+func (a *Attempt) withdrawJob(ctx context.Context) error {
 	if a.mayRun() {
 		a.batchJob().Withdraw()
 	}
-	if err := a.stopJob(ctx); err != nil {
+	if a.stage() == journal.Submitted {
+		defer a.reportIfSlow(ctx, "submitted", "gives the job back when the batch system has cancelled it")()
+	}
+	return a.stopJob(ctx)
+}
+
+// cancelAndReturn returns the lease when the batch job is gone, so that a job is never in two batch queues.
+func (a *Attempt) cancelAndReturn(ctx context.Context) error {
+	if err := a.withdrawJob(ctx); err != nil {
 		return err
 	}
 

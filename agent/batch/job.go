@@ -139,6 +139,17 @@ func (j *Job) IsPacked() bool {
 	return j.isPacked()
 }
 
+// IsHeld reports whether a person holds the job, or all runners that could take it.
+func (j *Job) IsHeld() bool {
+	t := j.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if k := t.tickets[j.spec.key()]; k != nil {
+		return k.pack.isHeld
+	}
+	return j.verdict.State == Held
+}
+
 // WaitReason returns why the job or its runners wait, in the batch system's words. It may be empty.
 func (j *Job) WaitReason() string {
 	t := j.tracker

@@ -232,3 +232,15 @@ func TestAbortThatCannotBeWritten(t *testing.T) {
 		t.Error("the runner is never cancelled")
 	}
 }
+
+func TestTicketIsHeldWithItsRunners(t *testing.T) {
+	tracker := packTracker(t.TempDir(), Partition{})
+	j := tracker.Follow(Spec{Name: "row", Job: "row", Epoch: 1}, Ref{}, func() {})
+	k := tracker.newTicket(j, tracker.planPack(Spec{}))
+	for other, want := range map[State]bool{Held: true, Queued: false} {
+		tracker.noteListed(k.pack, []Status{{Ref: Ref{ID: "1"}, State: Held}, {Ref: Ref{ID: "2"}, State: other}})
+		if got := j.IsHeld(); got != want {
+			t.Errorf("one runner is held and one is %s: the job is held: %v, want %v", other, got, want)
+		}
+	}
+}

@@ -33,6 +33,7 @@ type pack struct {
 	plan    *packPlan          // nil: it is of an earlier run of the agent, and has got no ticket since
 	runners map[string]*runner // by id; those that the queue lists as alive, or will list
 	reason  string             // why its jobs wait
+	isHeld  bool               // a person holds all its runners
 
 	dismissed    []string  // ids of runners that have left the queue, and whose files are to be removed
 	used         time.Time // when it last had tickets or runners
@@ -315,6 +316,7 @@ func (t *Tracker) noteListed(p *pack, alive []Status) (surplus []Ref) {
 			t.refuse(p, s.Reason)
 		}
 	}
+	p.isHeld = len(alive) > 0 && !slices.ContainsFunc(alive, func(s Status) bool { return s.State != Held })
 	if len(waiting) > 0 {
 		t.setReason(p, cmp.Or(waiting[0].Reason, waitsInQueue))
 	} else if len(alive) > 0 {

@@ -28,7 +28,7 @@ The agent need not run. If it does, it follows within seconds.`,
 			if err := status.Drain(cfg.State, reason); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts no new jobs. One that it has just got may still start.\n"+
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts no new jobs. Jobs that it has already may still start.\n"+
 				"To see what runs: consort-agent status\n", cfg.Site)
 			return err
 		},

@@ -158,7 +158,7 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 			answer.Recall = append(answer.Recall, ref)
 		case recalled[a.Job] && s.isUnconfirmed(ref):
 			s.recallUnconfirmed(ctx, ref)
-		case a.Waiting && info.Recallable && s.cfg.ShouldMove(ref):
+		case a.Waiting && info.Recallable && info.WaitSeconds > 0 && s.cfg.ShouldMove(ref):
 			failpoint.Here("coordinator-before-move")
 			answer.Move = append(answer.Move, ref)
 		case !isListed && listBytes > maxListBytes: // the site polls again at once

@@ -16,12 +16,13 @@ type outlook struct {
 	Queue *queuestatus.Status // in which the job would wait; nil without a report
 	Free  siteapi.Capacity    // the part of the site's offer that is idle
 
-	isAtLimit bool // the site's offer has no room for the job, whatever is idle
+	isAtLimit     bool // the site's offer has no room for the job, whatever is idle
+	hasOlderAgent bool
 }
 
 func (s *Scheduler) outlookAt(needs *shape.Needs, site *shape.Site) outlook {
 	poll := site.Poll
-	o := outlook{Start: userapi.StartUnknown, Free: poll.Free}
+	o := outlook{Start: userapi.StartUnknown, Free: poll.Free, hasOlderAgent: len(poll.Queues) == 0}
 	if report := needs.QueueAt(site); report != nil {
 		if !report.IsBlocked(needs.Demand().Size(needs.RunLimit)) { // then the blocks of other jobs do not matter
 			report = new(*report)

@@ -64,7 +64,7 @@ func Of(q *siteapi.BatchQueue, age time.Duration) Status {
 		s.State = Free
 	}
 
-	s.Text = s.coresText() + s.waitsText()
+	s.Text = s.coresText(len(q.Turnover) > 0) + s.waitsText()
 	return s
 }
 
@@ -131,7 +131,7 @@ func idleRoom(q *siteapi.BatchQueue) (room siteapi.Capacity) {
 	return room
 }
 
-func (s *Status) coresText() string {
+func (s *Status) coresText(hasTurnover bool) string {
 	where := ""
 	if s.Partition != "" {
 		where = " in " + s.Partition
@@ -141,10 +141,13 @@ func (s *Status) coresText() string {
 	}
 
 	text := fmt.Sprintf("%d of %d cores idle%s", *s.IdleCores, s.Cores, where)
-	if *s.IdleCores > 0 && s.State == Busy {
-		text += ", but jobs do not start on them"
+	switch {
+	case *s.IdleCores == 0 || s.State != Busy:
+		return text
+	case hasTurnover:
+		return text + ", but lately only some jobs have started on them"
 	}
-	return text
+	return text + ", but jobs do not start on them"
 }
 
 func (s *Status) waitsText() (text string) {

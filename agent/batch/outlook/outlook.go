@@ -107,9 +107,7 @@ func (q *Queue) Report(now time.Time, nodes Nodes, jobs []Job) Report {
 		r.addWaiting(j.ID, now.Sub(j.Ready), getsIdle || getsLane)
 	}
 
-	if !slices.ContainsFunc(pending, func(j *followed) bool { return j.NeedsSlot }) { // a new job would need one too
-		r.Idle = Merge(idle)
-	}
+	r.Idle = Merge(idle)
 	r.Turnover = turnover(lanes)
 	return r
 }

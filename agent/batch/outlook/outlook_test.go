@@ -142,7 +142,7 @@ func TestSites(t *testing.T) {
 		}},
 		{"a wait for a slot blocks nothing", site{cores: 4, delay: hour}, func(s *site) {
 			s.jobs = []Job{{Demand: oneCore, Ready: s.now, NeedsSlot: true}}
-			s.after(60, seen{waiting: 1})
+			s.after(60, seen{places: 4, waiting: 1})
 		}},
 		{"full, and then empty", site{cores: 16, others: 16}, func(s *site) {
 			s.submit(5, 600)

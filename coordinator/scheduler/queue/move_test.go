@@ -283,6 +283,7 @@ func TestRoomIsReleasedWithoutMove(t *testing.T) {
 			f.giveBack("big", "a")
 			f.Remove("a")
 		},
+		"held":         func(f *clusters) { f.leased["a"] = f.now },
 		"not returned": func(f *clusters) { f.now = f.now.Add(queue.ReturnWithin) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -35,6 +35,9 @@ func (q *Queue) noteWaits(s *site, attempts []siteapi.AttemptInfo, arrived time.
 		if r == nil || r.site != s || r.started != 0 {
 			continue
 		}
+		if a.WaitSeconds <= 0 && a.Recallable { // for example, somebody has put it on hold
+			q.endRecall(a.Job)
+		}
 		if a.WaitSeconds <= 0 || !a.Recallable || a.Cancelling {
 			continue
 		}
