@@ -14,6 +14,8 @@ type queueFacts struct {
 
 	placement batch.Placement // known before the journal has it; likewise isBound
 	isBound   bool
+
+	isRecovered bool // an earlier process may have submitted it
 }
 
 // queueFactsOf returns the facts of an attempt that an earlier process has left.
@@ -21,6 +23,7 @@ func queueFactsOf(d *entryData) queueFacts {
 	return queueFacts{
 		ready:   firstTime(d.Ready, d.Facts.Submitted, d.Facts.Staged),
 		started: d.Facts.Started, ended: d.Facts.Ended, placement: d.Placement, isBound: d.IsBound,
+		isRecovered: d.MayRun,
 	}
 }
 

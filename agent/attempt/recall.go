@@ -47,6 +47,9 @@ func (a *Attempt) Move() bool {
 	if !a.isRecallable() || a.queue.isBound || !a.expectsStart() {
 		return false
 	}
+	if a.queue.isRecovered && a.job != nil && a.job.AwaitsFirstQuery() { // a hold is not known yet; the leader asks again
+		return false
+	}
 
 	a.moveReason = a.describeWait() + ", and another site can start it"
 	a.beginRecall()

@@ -150,6 +150,15 @@ func (j *Job) IsHeld() bool {
 	return j.verdict.State == Held
 }
 
+// AwaitsFirstQuery reports whether the queue is still to be read for the first time since the job is followed.
+func (j *Job) AwaitsFirstQuery() bool {
+	t := j.tracker
+	t.mu.Lock()
+	isRead := t.lastQuery.After(j.since)
+	t.mu.Unlock()
+	return !isRead && t.hasWork()
+}
+
 // WaitReason returns why the job or its runners wait, in the batch system's words. It may be empty.
 func (j *Job) WaitReason() string {
 	t := j.tracker

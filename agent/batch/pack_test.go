@@ -235,8 +235,13 @@ func TestAbortThatCannotBeWritten(t *testing.T) {
 
 func TestTicketIsHeldWithItsRunners(t *testing.T) {
 	tracker := packTracker(t.TempDir(), Partition{})
-	j := tracker.Follow(Spec{Name: "row", Job: "row", Epoch: 1}, Ref{}, func() {})
-	k := tracker.newTicket(j, tracker.planPack(Spec{}))
+	_, p := runningInPack(tracker)
+	j := tracker.Follow(Spec{Name: "row", Job: "row", Dir: filepath.Join(tracker.cfg.Work, "meta")}, Ref{}, func() {})
+	k := tracker.newTicket(j, p.plan)
+	if !j.AwaitsFirstQuery() {
+		t.Error("the job counts as checked, want that only after an answer of the queue")
+	}
+
 	for other, want := range map[State]bool{Held: true, Queued: false} {
 		tracker.noteListed(k.pack, []Status{{Ref: Ref{ID: "1"}, State: Held}, {Ref: Ref{ID: "2"}, State: other}})
 		if got := j.IsHeld(); got != want {
