@@ -23,6 +23,7 @@ func FromJob(job Job, authority string) (*Graph, error) {
 	b.addParameters()
 	b.addConfigFiles()
 	b.addInputs()
+	b.addProjectFiles()
 	b.addAttempts()
 	b.addTransfers()
 	b.addResults()
@@ -231,6 +232,7 @@ func (b *builder) addJob() {
 		l.addExit(d)
 	}
 	l.addFailure(job.Error)
+	l.addProject(&job.Project)
 	for _, note := range job.Notes {
 		l.addText(fedTerm("note"), note)
 	}

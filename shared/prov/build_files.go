@@ -18,6 +18,8 @@ func InputID(in *Input) QName {
 		return QName{"ent", in.Redacted}
 	case in.Job != "":
 		return ResultID(in.Job, in.Result)
+	case in.Owner != nil:
+		return ProjectFileID(*in.Owner, in.SHA256, in.Name)
 	case in.URL != "":
 		return ExternalID(in.URL, in.SHA256)
 	}

@@ -33,6 +33,8 @@ type Job struct {
 	Logs        []Log        `json:"logs,omitempty"`
 	Coordinator Program      `json:"controller,omitzero"`
 	Error       *Failure     `json:"error,omitempty"`
+	// Project is zero unless the job runs a script.
+	Project Project `json:"project,omitzero"`
 	// Notes say what was left out, renamed, cut or ended.
 	Notes []string `json:"notes,omitempty"`
 	// Destroyed is when the files of the job were deleted, and Reason why.
@@ -52,13 +54,16 @@ type Job struct {
 	InternalError      string `json:"internal_error,omitempty"`
 }
 
-// AllInputs returns the inputs, each followed by the results that it has gathered.
+// AllInputs returns the inputs, each followed by the results that it has gathered, and then the files of the project.
 func (j *Job) AllInputs() (all []*Input) {
 	for i := range j.Inputs {
 		all = append(all, &j.Inputs[i])
 		for n := range j.Inputs[i].Gathered {
 			all = append(all, &j.Inputs[i].Gathered[n])
 		}
+	}
+	for i := range j.Project.Files {
+		all = append(all, &j.Project.Files[i].Input)
 	}
 	return all
 }
@@ -173,7 +178,7 @@ type ConfigFile struct {
 	Fixed  bool   `json:"fixed,omitempty"`
 }
 
-// Input is an input file. Exactly one of Upload, URL and Job says where it came from.
+// Input is an input file. Exactly one of Upload, URL, Job and Owner says where it came from.
 type Input struct {
 	Role      string `json:"role"`
 	SHA256    string `json:"sha256,omitempty"`
@@ -185,6 +190,8 @@ type Input struct {
 	Upload string `json:"upload,omitempty"`
 	Name   string `json:"name,omitempty"`
 	URL    string `json:"url,omitempty"`
+	// Owner is the user in whose project the file was.
+	Owner *string `json:"owner,omitempty"`
 	// FormerID is the id of an imported file in the system that it comes from.
 	FormerID string `json:"former_id,omitempty"`
 	// Job and Result name a result of an earlier job. A member of a collection is <result>/<path>. Gone means that the

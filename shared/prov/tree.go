@@ -273,6 +273,9 @@ func (t *tree) drawActivity(b branch, label string, id QName, depth int) {
 			addLine("for", attrText(agent, nameName))
 		}
 	}
+	for _, line := range projectLines(st) {
+		addLine(line)
+	}
 	for _, c := range t.relations.configurations[id] {
 		if p, ok := t.relations.graph.Get(Entity, c.Ref(1)); ok {
 			addLine("with", parameterText(p))

@@ -12,7 +12,14 @@ type AttemptFiles struct {
 	Home    *HomeArchive `json:"home,omitempty"`
 	// Removed is a bitmap of the files and directories that a script has received and removed; see script.Index.
 	Removed []byte `json:"removed,omitempty"`
+	// Reads says which of these files the script has read; see script.Reads. It has at most MaxReads bytes.
+	Reads []byte `json:"reads,omitempty"`
+	// Unobserved is why the site could not observe reads, as in "the file system does not record access times".
+	Unobserved string `json:"unobserved,omitempty"`
 }
+
+// MaxReads leaves room for the other facts: a command of the log has Reads twice, as stored and as signed.
+const MaxReads = 8 << 10
 
 // HomeArchive is a tar file with what a script has saved in its temporary home directory. It is uploaded and sealed
 // with the outputs, under HomePath, but is not in the manifest.

@@ -36,6 +36,9 @@ func (f *form) reader() io.Reader {
 
 func newForm(s *Submission) (*form, error) {
 	fields := slices.Concat(s.Fields, settingFields(s.allSettings()))
+	if s.Sources != "" {
+		fields = append(fields, Field{SourcesField, s.Sources})
+	}
 	if !s.Draft {
 		fields = append(fields, Field{"PHASE", "RUN"})
 	}

@@ -32,6 +32,8 @@ type SubmitSweep struct {
 	OnlyFailed bool `json:"onlyFailed,omitempty"`
 	// Outdated are jobs whose files at a personal site have changed. With Replace, their rows run again.
 	Outdated []string `json:"outdated,omitempty"`
+	// Sources is a StoredSources.ID for the new jobs of a script.
+	Sources string `json:"sources,omitempty"`
 
 	// Key is sent as KeyHeader. With the key of the sweep's last change, a request changes nothing, not even failed rows.
 	Key string `json:"-"`

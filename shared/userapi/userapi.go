@@ -69,6 +69,7 @@ type Job struct {
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 
 	Command string `json:"command,omitempty"` // of a script, as it was typed
+	Git     *Git   `json:"git,omitempty"`     // from which a script was run
 
 	// Home has what a script has saved in its temporary home directory. Only the job's owner sees it.
 	Home *HomeArchive `json:"home,omitempty"`
@@ -283,6 +284,10 @@ type Attempt struct {
 	// Removed is a bitmap of the files and directories that a script has received and removed, by which "consort run"
 	// removes the outputs of earlier jobs. Only the job's owner sees it.
 	Removed []byte `json:"removed,omitempty"`
+	// Reads says which of its files a script has read, in the compact form that the site has signed. The provenance has
+	// these files by name. Readers of a shared job do not see this field.
+	Reads      []byte `json:"reads,omitempty"`
+	Unobserved string `json:"unobserved,omitempty"` // why the site could not observe reads
 
 	// Move is set if the job left this site before its code started, because another site could start it.
 	Move *Move `json:"move,omitempty"`

@@ -58,6 +58,7 @@ type Submission struct {
 	Sites      []string      // only at these sites, or at sites with these tags
 	AvoidSites []string      // not at these
 	Key        string        // see KeyHeader; empty: a new one
+	Sources    string        // of a script: a StoredSources.ID
 
 	// Settings can have every setting. One that is given here replaces its field above.
 	Settings setting.Values

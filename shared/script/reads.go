@@ -1,0 +1,65 @@
+package script
+
+import (
+	"bytes"
+	"compress/flate"
+	"io"
+)
+
+// Access is what a site has observed of one file that a script has received. The numbers are stored and signed.
+type Access byte
+
+// If the parts of a job disagree, the greater Access counts.
+const (
+	NotRead   Access = 0
+	MaybeRead Access = 1
+	Read      Access = 2
+)
+
+// Reads has an Access for each path of an Index. Directories are NotRead.
+type Reads []Access
+
+// Encode returns one byte for each path, compressed with DEFLATE.
+func (r Reads) Encode() []byte {
+	plain := make([]byte, len(r))
+	for i, access := range r {
+		plain[i] = byte(access)
+	}
+
+	var encoded bytes.Buffer
+	w, _ := flate.NewWriter(&encoded, flate.DefaultCompression) // the level is valid, and a Buffer cannot fail
+	_, _ = w.Write(plain)
+	_ = w.Close()
+	return encoded.Bytes()
+}
+
+// Reads is the reverse of Encode. If the report is missing or does not fit the index, all paths are MaybeRead.
+func (index Index) Reads(encoded []byte) (reads Reads, ok bool) {
+	plain, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(encoded)), int64(len(index))+1))
+	ok = err == nil && len(plain) == len(index)
+
+	reads = make(Reads, len(index))
+	for i := range reads {
+		reads[i] = MaybeRead
+		if ok && Access(plain[i]) <= Read {
+			reads[i] = Access(plain[i])
+		}
+	}
+	return reads, ok
+}
+
+// Add adds what another part of the same job has read.
+func (r Reads) Add(other Reads) {
+	for i := range r {
+		r[i] = max(r[i], other[i])
+	}
+}
+
+// Index returns the Index of the folder of a script that starts in a directory.
+func (folder Folder) Index(directory string) Index {
+	stored := make([]string, len(folder))
+	for i, f := range folder {
+		stored[i] = f.Path
+	}
+	return NewIndex(directory, stored)
+}

@@ -1,0 +1,53 @@
+package userapi
+
+import (
+	"context"
+	"net/url"
+)
+
+// ScriptSources says where the files of a script's project come from. Sources belong to jobs: they are outside the
+// script's digest, its signatures, and the key for reuse.
+type ScriptSources struct {
+	Git   *Git           `json:"git,omitempty"`
+	Files []ProducedFile `json:"files,omitempty"`
+	// Rows are the files that only some rows of a sweep receive, as in SubmitSweep.Files.
+	Rows map[string]SweepFile `json:"rows,omitempty"`
+}
+
+// Git is the state of the git repository from which a script was run.
+type Git struct {
+	Commit   string `json:"commit"`
+	Modified bool   `json:"modified"` // uploaded files differed from the commit, apart from the outputs of jobs
+}
+
+// Text returns the commit, and says whether files differed from it.
+func (g *Git) Text() string {
+	if g.Modified {
+		return g.Commit + " with uncommitted changes"
+	}
+	return g.Commit
+}
+
+// ProducedFile is a file of a project that an earlier job has produced. The server links the file to that job if the
+// caller may read the job, and one of its results has this content. Otherwise the record says that a step is missing.
+type ProducedFile struct {
+	Path   string `json:"path"` // as in folder.list
+	SHA256 string `json:"sha256"`
+	Job    string `json:"job,omitempty"` // empty for a job of another federation
+}
+
+// StoredSources is the response to ScriptSources.
+type StoredSources struct {
+	ID       string   `json:"id"`                 // for the field SCRIPT-SOURCES of a new job, or for a sweep's sources
+	Warnings []string `json:"warnings,omitempty"` // about retracted files
+}
+
+// SourcesField is the field of UWS with a StoredSources.ID. No parameter can have this name. A job without the field
+// gets the sources that were last stored for its version.
+const SourcesField = "SCRIPT-SOURCES"
+
+// StoreSources stores sources for jobs of name@version. A server that cannot store them yet responds "not found".
+func (c *Client) StoreSources(ctx context.Context, ref string, sources ScriptSources) (*StoredSources, error) {
+	stored := new(StoredSources)
+	return stored, c.postRepeatably(ctx, "/scripts/"+url.PathEscape(ref)+"/sources", "", sources, stored)
+}
