@@ -99,6 +99,10 @@ func attemptFiles(f *siteapi.AttemptFiles) *command.AttemptFiles {
 	if len(f.Removed) <= maxRemoved { // otherwise the client shows the note
 		c.Removed = f.Removed
 	}
+	if len(f.Reads) <= siteapi.MaxReads { // otherwise all files may have been read
+		c.Reads = f.Reads
+	}
+	c.Unobserved = usertext.Clip(f.Unobserved, maxText)
 	if f.Home != nil { // which checkHome has checked
 		c.Home = &command.HomeArchive{Sha256: f.Home.SHA256, Size: f.Home.Size, Files: f.Home.Files}
 		for _, p := range first(f.Home.Paths, siteapi.MaxHomePaths) {

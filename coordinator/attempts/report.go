@@ -169,7 +169,10 @@ func (s *Service) end(
 
 	if err := s.checkHome(a, e.facts.Files); isRefusal(err) {
 		e.leaveOut("the files of the temporary home directory are", err)
-		e.facts.Files = &siteapi.AttemptFiles{KeptIn: e.facts.Files.KeptIn, Removed: e.facts.Files.Removed}
+		files := *e.facts.Files
+		files.Home = nil
+		files.AllSent = false
+		e.facts.Files = &files
 	} else if err != nil {
 		return siteapi.Answer{}, err
 	}

@@ -575,6 +575,7 @@ type Command struct {
 	//	*Command_DeletePackages
 	//	*Command_SignScript
 	//	*Command_ExpireScript
+	//	*Command_StoreSources
 	//	*Command_LimitPersonalSites
 	//	*Command_ResolveJob
 	//	*Command_GatherRows
@@ -1336,6 +1337,15 @@ func (x *Command) GetExpireScript() *ExpireScript {
 	return nil
 }
 
+func (x *Command) GetStoreSources() *StoreSources {
+	if x != nil {
+		if x, ok := x.Body.(*Command_StoreSources); ok {
+			return x.StoreSources
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetLimitPersonalSites() *LimitPersonalSites {
 	if x != nil {
 		if x, ok := x.Body.(*Command_LimitPersonalSites); ok {
@@ -1798,6 +1808,10 @@ type Command_ExpireScript struct {
 	ExpireScript *ExpireScript `protobuf:"bytes,691,opt,name=expire_script,json=expireScript,proto3,oneof"`
 }
 
+type Command_StoreSources struct {
+	StoreSources *StoreSources `protobuf:"bytes,860,opt,name=store_sources,json=storeSources,proto3,oneof"`
+}
+
 type Command_LimitPersonalSites struct {
 	LimitPersonalSites *LimitPersonalSites `protobuf:"bytes,700,opt,name=limit_personal_sites,json=limitPersonalSites,proto3,oneof"`
 }
@@ -2017,6 +2031,8 @@ func (*Command_DeletePackages) isCommand_Body() {}
 func (*Command_SignScript) isCommand_Body() {}
 
 func (*Command_ExpireScript) isCommand_Body() {}
+
+func (*Command_StoreSources) isCommand_Body() {}
 
 func (*Command_LimitPersonalSites) isCommand_Body() {}
 
@@ -4628,6 +4644,7 @@ type CreateJob struct {
 	IgnoredFields       string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`               // of the request, as a text for its user
 	MoreMemory          *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                 // after a kill for memory; absent: the definition decides
 	Portals             []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                                // origins of the portals whose tokens have asked for it
+	Sources             string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                                // StoreSources.sha256; empty: the last sources of its version
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -4870,6 +4887,13 @@ func (x *CreateJob) GetPortals() []string {
 		return x.Portals
 	}
 	return nil
+}
+
+func (x *CreateJob) GetSources() string {
+	if x != nil {
+		return x.Sources
+	}
+	return ""
 }
 
 // UpdateJob changes a job. Parameters and inputs can change only in PENDING, run_limit_seconds until the job ends, and
@@ -6350,6 +6374,8 @@ type AttemptFiles struct {
 	AllSent       bool                   `protobuf:"varint,2,opt,name=all_sent,json=allSent,proto3" json:"all_sent,omitempty"` // the manifest has everything that the code has written there
 	Home          *HomeArchive           `protobuf:"bytes,3,opt,name=home,proto3" json:"home,omitempty"`
 	Removed       []byte                 `protobuf:"bytes,4,opt,name=removed,proto3" json:"removed,omitempty"` // see siteapi.AttemptFiles
+	Reads         []byte                 `protobuf:"bytes,5,opt,name=reads,proto3" json:"reads,omitempty"`
+	Unobserved    string                 `protobuf:"bytes,6,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6410,6 +6436,20 @@ func (x *AttemptFiles) GetRemoved() []byte {
 		return x.Removed
 	}
 	return nil
+}
+
+func (x *AttemptFiles) GetReads() []byte {
+	if x != nil {
+		return x.Reads
+	}
+	return nil
+}
+
+func (x *AttemptFiles) GetUnobserved() string {
+	if x != nil {
+		return x.Unobserved
+	}
+	return ""
 }
 
 // HomeArchive is a tar file with what a script has saved in its temporary home directory.
@@ -8442,6 +8482,7 @@ type Retract struct {
 	Sha256        string                 `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"` // of its content; not needed to withdraw
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // at most 1 KiB
 	Withdraw      bool                   `protobuf:"varint,4,opt,name=withdraw,proto3" json:"withdraw,omitempty"`
+	OfProject     bool                   `protobuf:"varint,860,opt,name=of_project,json=ofProject,proto3" json:"of_project,omitempty"` // a file of a script, which the state has no record of
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8500,6 +8541,13 @@ func (x *Retract) GetReason() string {
 func (x *Retract) GetWithdraw() bool {
 	if x != nil {
 		return x.Withdraw
+	}
+	return false
+}
+
+func (x *Retract) GetOfProject() bool {
+	if x != nil {
+		return x.OfProject
 	}
 	return false
 }
@@ -11921,6 +11969,107 @@ func (x *FolderPart) GetFiles() int32 {
 	return 0
 }
 
+// StoreSources keeps a stored file of projectfiles.Sources for jobs of a version of the principal's script.
+type StoreSources struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Sha256        string                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Makers        []string               `protobuf:"bytes,5,rep,name=makers,proto3" json:"makers,omitempty"` // the ids of the jobs that it links to, or their starts; see state.ShortenMakers
+	HasRows       bool                   `protobuf:"varint,6,opt,name=has_rows,json=hasRows,proto3" json:"has_rows,omitempty"`
+	Commit        string                 `protobuf:"bytes,7,opt,name=commit,proto3" json:"commit,omitempty"` // as in the file, which need not be read to show a job
+	Modified      bool                   `protobuf:"varint,8,opt,name=modified,proto3" json:"modified,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreSources) Reset() {
+	*x = StoreSources{}
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreSources) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreSources) ProtoMessage() {}
+
+func (x *StoreSources) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreSources.ProtoReflect.Descriptor instead.
+func (*StoreSources) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+}
+
+func (x *StoreSources) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StoreSources) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *StoreSources) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *StoreSources) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *StoreSources) GetMakers() []string {
+	if x != nil {
+		return x.Makers
+	}
+	return nil
+}
+
+func (x *StoreSources) GetHasRows() bool {
+	if x != nil {
+		return x.HasRows
+	}
+	return false
+}
+
+func (x *StoreSources) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *StoreSources) GetModified() bool {
+	if x != nil {
+		return x.Modified
+	}
+	return false
+}
+
 // SignScript stores the signatures of jobs that a version of the principal's script may have.
 type SignScript struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11933,7 +12082,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11945,7 +12094,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11958,7 +12107,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SignScript) GetName() string {
@@ -11994,7 +12143,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12155,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12168,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -12054,7 +12203,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12066,7 +12215,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12114,7 +12263,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12126,7 +12275,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12173,7 +12322,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12185,7 +12334,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12198,7 +12347,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -12254,7 +12403,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\x975\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xe75\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -12359,7 +12508,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0fdelete_packages\x18\xaa\x05 \x01(\v2\".consort.command.v1.DeletePackagesB\x04\x80\xb5\x18\fH\x00R\x0edeletePackages\x12H\n" +
 	"\vsign_script\x18\xb2\x05 \x01(\v2\x1e.consort.command.v1.SignScriptB\x04\x80\xb5\x18\fH\x00R\n" +
 	"signScript\x12N\n" +
-	"\rexpire_script\x18\xb3\x05 \x01(\v2 .consort.command.v1.ExpireScriptB\x04\x80\xb5\x18\fH\x00R\fexpireScript\x12a\n" +
+	"\rexpire_script\x18\xb3\x05 \x01(\v2 .consort.command.v1.ExpireScriptB\x04\x80\xb5\x18\fH\x00R\fexpireScript\x12N\n" +
+	"\rstore_sources\x18\xdc\x06 \x01(\v2 .consort.command.v1.StoreSourcesB\x04\x80\xb5\x18\rH\x00R\fstoreSources\x12a\n" +
 	"\x14limit_personal_sites\x18\xbc\x05 \x01(\v2&.consort.command.v1.LimitPersonalSitesB\x04\x80\xb5\x18\fH\x00R\x12limitPersonalSites\x12H\n" +
 	"\vresolve_job\x18\x96\x01 \x01(\v2\x1e.consort.command.v1.ResolveJobB\x04\x80\xb5\x18\vH\x00R\n" +
 	"resolveJob\x12H\n" +
@@ -12656,7 +12806,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xbc\t\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xdd\t\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -12695,7 +12845,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0eignored_fields\x18\xe6\x01 \x01(\tB\x04\x80\xb5\x18\vR\rignoredFields\x12+\n" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bB\x04\x80\xb5\x18\vH\x00R\n" +
 	"moreMemory\x88\x01\x01\x12\x1f\n" +
-	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportalsB\x0e\n" +
+	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\x12\x1f\n" +
+	"\asources\x18\xdc\x06 \x01(\tB\x04\x80\xb5\x18\rR\asourcesB\x0e\n" +
 	"\f_more_memory\"\xb1\x05\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
@@ -12829,12 +12980,16 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"note_codes\x18\xb4\x06 \x03(\tB\x04\x80\xb5\x18\rR\tnoteCodesB\f\n" +
 	"\n" +
-	"_exit_code\"\x91\x01\n" +
+	"_exit_code\"\xc7\x01\n" +
 	"\fAttemptFiles\x12\x17\n" +
 	"\akept_in\x18\x01 \x01(\tR\x06keptIn\x12\x19\n" +
 	"\ball_sent\x18\x02 \x01(\bR\aallSent\x123\n" +
 	"\x04home\x18\x03 \x01(\v2\x1f.consort.command.v1.HomeArchiveR\x04home\x12\x18\n" +
-	"\aremoved\x18\x04 \x01(\fR\aremoved\"e\n" +
+	"\aremoved\x18\x04 \x01(\fR\aremoved\x12\x14\n" +
+	"\x05reads\x18\x05 \x01(\fR\x05reads\x12\x1e\n" +
+	"\n" +
+	"unobserved\x18\x06 \x01(\tR\n" +
+	"unobserved\"e\n" +
 	"\vHomeArchive\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\tR\x06sha256\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x14\n" +
@@ -13020,12 +13175,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tbefore_us\x18\x02 \x01(\x03R\bbeforeUs\"C\n" +
 	"\x0eExpireRequests\x12\x1b\n" +
 	"\tbefore_us\x18\x01 \x01(\x03R\bbeforeUs\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"m\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x93\x01\n" +
 	"\aRetract\x12\x16\n" +
 	"\x06entity\x18\x01 \x01(\tR\x06entity\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1a\n" +
-	"\bwithdraw\x18\x04 \x01(\bR\bwithdraw\"\x1a\n" +
+	"\bwithdraw\x18\x04 \x01(\bR\bwithdraw\x12$\n" +
+	"\n" +
+	"of_project\x18\xdc\x06 \x01(\bB\x04\x80\xb5\x18\rR\tofProject\"\x1a\n" +
 	"\bMarkSeen\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1d\n" +
 	"\x05Names\x12\x14\n" +
@@ -13351,7 +13508,16 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"FolderPart\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\tR\x03set\x12\x14\n" +
-	"\x05files\x18\x02 \x01(\x05R\x05files\"\xbf\x01\n" +
+	"\x05files\x18\x02 \x01(\x05R\x05files\"\xcf\x01\n" +
+	"\fStoreSources\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x16\n" +
+	"\x06makers\x18\x05 \x03(\tR\x06makers\x12\x19\n" +
+	"\bhas_rows\x18\x06 \x01(\bR\ahasRows\x12\x16\n" +
+	"\x06commit\x18\a \x01(\tR\x06commit\x12\x1a\n" +
+	"\bmodified\x18\b \x01(\bR\bmodified\"\xbf\x01\n" +
 	"\n" +
 	"SignScript\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -13381,7 +13547,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 136)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -13522,13 +13688,14 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*ReleasePackages)(nil),               // 136: consort.command.v1.ReleasePackages
 	(*DeletePackages)(nil),                // 137: consort.command.v1.DeletePackages
 	(*FolderPart)(nil),                    // 138: consort.command.v1.FolderPart
-	(*SignScript)(nil),                    // 139: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 140: consort.command.v1.ExpireScript
-	(*ResetRows_Row)(nil),                 // 141: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 142: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 143: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 144: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 145: google.protobuf.EnumValueOptions
+	(*StoreSources)(nil),                  // 139: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 140: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 141: consort.command.v1.ExpireScript
+	(*ResetRows_Row)(nil),                 // 142: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 143: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 144: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 145: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 146: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -13603,119 +13770,120 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	135, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
 	136, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
 	137, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	139, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	140, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	78,  // 74: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
-	31,  // 75: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	32,  // 76: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	120, // 77: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	121, // 78: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	122, // 79: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	124, // 80: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	125, // 81: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	126, // 82: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	51,  // 83: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	52,  // 84: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	97,  // 85: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	128, // 86: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	131, // 87: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	133, // 88: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	19,  // 89: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	39,  // 90: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	40,  // 91: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 92: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	132, // 93: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	12,  // 94: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 95: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	21,  // 96: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	28,  // 97: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	138, // 98: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
-	2,   // 99: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 100: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	33,  // 101: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	30,  // 102: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	29,  // 103: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	29,  // 104: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	66,  // 105: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 106: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 107: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 108: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 109: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 110: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 111: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 112: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	127, // 113: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	28,  // 114: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 115: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 116: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 117: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	53,  // 118: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	50,  // 119: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	55,  // 120: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	56,  // 121: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	57,  // 122: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	59,  // 123: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	60,  // 124: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	64,  // 125: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	62,  // 126: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	63,  // 127: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	61,  // 128: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	66,  // 129: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	69,  // 130: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 131: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	66,  // 132: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	75,  // 133: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 134: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 135: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 136: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 137: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	75,  // 138: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	73,  // 139: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 140: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	75,  // 141: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	74,  // 142: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	68,  // 143: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	116, // 144: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 145: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 146: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	75,  // 147: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	81,  // 148: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 149: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	92,  // 150: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	92,  // 151: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 152: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	108, // 153: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 154: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 155: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	66,  // 156: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	66,  // 157: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	66,  // 158: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 159: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	123, // 160: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	111, // 161: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	123, // 162: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	141, // 163: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 164: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	142, // 165: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	129, // 166: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 167: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 168: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	68,  // 169: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	130, // 170: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	66,  // 171: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	130, // 172: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 173: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	134, // 174: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	96,  // 175: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	66,  // 176: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	143, // 177: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	144, // 178: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	145, // 179: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	180, // [180:180] is the sub-list for method output_type
-	180, // [180:180] is the sub-list for method input_type
-	180, // [180:180] is the sub-list for extension type_name
-	178, // [178:180] is the sub-list for extension extendee
-	0,   // [0:178] is the sub-list for field type_name
+	140, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	141, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	139, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	78,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	31,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	32,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	120, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	121, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	122, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	124, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	125, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	126, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	51,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	52,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	97,  // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	128, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	131, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	133, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	19,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	39,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	40,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	132, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	12,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	21,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	28,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	138, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	33,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	30,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	29,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	29,  // 105: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	66,  // 106: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 107: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	38,  // 108: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 109: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 110: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 111: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	37,  // 112: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 113: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	127, // 114: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	28,  // 115: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 116: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 117: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	41,  // 118: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	53,  // 119: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	50,  // 120: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	55,  // 121: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	56,  // 122: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	57,  // 123: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	59,  // 124: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	60,  // 125: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	64,  // 126: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	62,  // 127: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	63,  // 128: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	61,  // 129: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	66,  // 130: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	69,  // 131: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 132: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	66,  // 133: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	75,  // 134: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 135: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 136: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 137: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 138: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	75,  // 139: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	73,  // 140: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 141: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	75,  // 142: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	74,  // 143: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	68,  // 144: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	116, // 145: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 146: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 147: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	75,  // 148: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	81,  // 149: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 150: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	92,  // 151: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	92,  // 152: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 153: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	108, // 154: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 155: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 156: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	66,  // 157: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	66,  // 158: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	66,  // 159: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 160: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	123, // 161: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	111, // 162: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	123, // 163: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	142, // 164: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 165: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	143, // 166: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	129, // 167: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 168: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 169: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	68,  // 170: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	130, // 171: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	66,  // 172: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	130, // 173: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 174: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	134, // 175: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	96,  // 176: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	66,  // 177: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	144, // 178: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	145, // 179: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	146, // 180: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	181, // [181:181] is the sub-list for method output_type
+	181, // [181:181] is the sub-list for method input_type
+	181, // [181:181] is the sub-list for extension type_name
+	179, // [179:181] is the sub-list for extension extendee
+	0,   // [0:179] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -13798,6 +13966,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeletePackages)(nil),
 		(*Command_SignScript)(nil),
 		(*Command_ExpireScript)(nil),
+		(*Command_StoreSources)(nil),
 		(*Command_LimitPersonalSites)(nil),
 		(*Command_ResolveJob)(nil),
 		(*Command_GatherRows)(nil),
@@ -13832,7 +14001,7 @@ func file_coordinator_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   136,
+			NumMessages:   137,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -69,6 +69,8 @@ type CreateRequest struct {
 	Key string
 	// Ignored are the names of fields that the request had, but that were left out. The notes of the job name them.
 	Ignored []string
+	// Sources is a userapi.StoredSources.ID. A request with other sources still counts as the same request.
+	Sources string
 }
 
 // Created is the answer to a CreateRequest.
@@ -210,6 +212,7 @@ func (s *Service) prepare(
 		Retry:               retryPolicy(d),
 		Run:                 r.Run,
 		Portals:             s.PortalsOf(p),
+		Sources:             r.Sources,
 	}
 	setSettings(body, r.Values)
 	body.IgnoredFields = listIgnored(r.Ignored)

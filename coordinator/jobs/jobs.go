@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
 	"consort/coordinator/uploads"
 	"consort/coordinator/watch"
@@ -94,6 +95,7 @@ type Service struct {
 	runs    runStats
 
 	checkedFiles checkedFiles
+	projects     *projectfiles.Service
 }
 
 // New returns a Service.
@@ -110,7 +112,10 @@ func New(cfg Config) *Service {
 	if cfg.MaxWaiters == 0 {
 		cfg.MaxWaiters = 1000
 	}
-	return &Service{cfg: cfg, waiters: waiters{max: cfg.MaxWaiters, waiting: map[string]int{}}}
+	return &Service{
+		cfg: cfg, waiters: waiters{max: cfg.MaxWaiters, waiting: map[string]int{}},
+		projects: projectfiles.New(cfg.Files, cfg.Definitions),
+	}
 }
 
 // view runs fn in one read transaction that contains every change acknowledged so far.

@@ -152,7 +152,7 @@ func (s *Service) renewal(f *follower) *command.CreateJob {
 		Resources: f.spec.Resources, Retry: f.spec.Retry, SiteChoice: f.spec.SiteChoice, MoreMemory: f.spec.MoreMemory,
 		Label: f.Label, Notify: f.Notify, Priority: f.Priority, ReuseLater: f.ReuseLater, Portals: f.spec.Portals,
 		RunLimitSeconds: f.RunLimitSeconds, MaxRunLimitSeconds: f.MaxRunLimitSeconds,
-		RetentionSeconds: f.RetentionSeconds, MaxRetentionSeconds: f.MaxRetentionSeconds,
+		RetentionSeconds: f.RetentionSeconds, MaxRetentionSeconds: f.MaxRetentionSeconds, Sources: f.spec.Sources,
 	}
 	if f.RetentionSeconds == 0 { // its owner chose the time
 		body.DestructionUs = f.DestructionUs

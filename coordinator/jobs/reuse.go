@@ -154,6 +154,9 @@ func (s *Service) reusable(v *state.View, p auth.Principal, id string) (*state.J
 	if retracted, err := v.Retracted(j); err != nil || len(retracted) > 0 {
 		return nil, err
 	}
+	if hasRead, err := s.hasReadRetracted(v, p, j); err != nil || hasRead {
+		return nil, err
+	}
 	return j, nil
 }
 

@@ -251,6 +251,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.changeStay(body.ChangeStay)
 	case *command.Command_LimitPersonalSites:
 		return t.limitPersonalSites(body.LimitPersonalSites)
+	case *command.Command_StoreSources:
+		return t.storeSources(body.StoreSources)
 	case *command.Command_SignScript:
 		return t.signScript(body.SignScript)
 	case *command.Command_ExpireScript:

@@ -44,6 +44,9 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
 	}
+	if refusal := t.chooseSources(c, spec); refusal != nil {
+		return refusal
+	}
 	if refusal := t.checkSources(spec.Inputs); refusal != nil {
 		return refusal
 	}

@@ -30,7 +30,7 @@ func (t *tx) retract(c *command.Retract) *command.Result {
 		return &command.Result{Message: fmt.Sprintf("%.256q was retracted at %s by %s: %s",
 			c.Entity, timeText(old.TimeUs), principalText(old.By), old.Reason)}
 	}
-	if !t.entityExists(c.Entity, c.Sha256) {
+	if !c.OfProject && !t.entityExists(c.Entity, c.Sha256) {
 		return refuse(command.Result_NOT_FOUND, "there is no entity %.256q with this content", c.Entity)
 	}
 

@@ -168,9 +168,16 @@ func (t *tx) expireScript(c *command.ExpireScript) *command.Result {
 		t.reviewScript(d.Name, d.Version)
 		return new(command.Result)
 	}
-	if len(t.storedKeys(prefixDraftJobs(d.Name, d.Version), 1)) == 0 {
-		t.removeScript(d)
+	if len(t.storedKeys(prefixDraftJobs(d.Name, d.Version), 1)) > 0 {
+		return &command.Result{Done: true}
 	}
+	if !t.removeSources(d) {
+		d.Sources = "" // an upload can still revive the version
+		t.saveScript(d)
+		t.reviewScript(d.Name, d.Version)
+		return new(command.Result)
+	}
+	t.removeScript(d)
 	return &command.Result{Done: true}
 }
 

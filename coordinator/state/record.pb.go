@@ -1357,6 +1357,7 @@ type Spec struct {
 	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	Portals            []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                               // as in CreateJob. It gets only credentials that all of them may use
+	Sources            string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                               // of a script; see command.StoreSources
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1473,6 +1474,13 @@ func (x *Spec) GetPortals() []string {
 		return x.Portals
 	}
 	return nil
+}
+
+func (x *Spec) GetSources() string {
+	if x != nil {
+		return x.Sources
+	}
+	return ""
 }
 
 // GatheredPart has the results of one GatherRows.
@@ -2309,6 +2317,7 @@ type Definition struct {
 	Signature           string                             `protobuf:"bytes,691,opt,name=signature,proto3" json:"signature,omitempty"`
 	Folder              []string                           `protobuf:"bytes,692,rep,name=folder,proto3" json:"folder,omitempty"`                                 // the sets of a script; none after its last job was archived
 	KeptUntilUs         int64                              `protobuf:"varint,693,opt,name=kept_until_us,json=keptUntilUs,proto3" json:"kept_until_us,omitempty"` // by its last upload, unless a job has followed
+	Sources             string                             `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                               // the last ones that were stored
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2488,6 +2497,13 @@ func (x *Definition) GetKeptUntilUs() int64 {
 		return x.KeptUntilUs
 	}
 	return 0
+}
+
+func (x *Definition) GetSources() string {
+	if x != nil {
+		return x.Sources
+	}
+	return ""
 }
 
 // DefinitionName is what belongs to the name of a definition, and stays when all its drafts are deleted.
@@ -5876,7 +5892,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x13\n" +
-	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\xfd\x04\n" +
+	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\x98\x05\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -5894,7 +5910,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"moreMemory\x88\x01\x01\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
 	"formerLogs\x12\x19\n" +
-	"\aportals\x18\xd8\x04 \x03(\tR\aportalsB\x0e\n" +
+	"\aportals\x18\xd8\x04 \x03(\tR\aportals\x12\x19\n" +
+	"\asources\x18\xdc\x06 \x01(\tR\asourcesB\x0e\n" +
 	"\f_more_memory\"C\n" +
 	"\fGatheredPart\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
@@ -5975,7 +5992,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"note_codes\x18\xb4\x06 \x03(\tR\tnoteCodes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
-	"valueNotes\"\xf3\x05\n" +
+	"valueNotes\"\x8e\x06\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -6000,7 +6017,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1d\n" +
 	"\tsignature\x18\xb3\x05 \x01(\tR\tsignature\x12\x17\n" +
 	"\x06folder\x18\xb4\x05 \x03(\tR\x06folder\x12#\n" +
-	"\rkept_until_us\x18\xb5\x05 \x01(\x03R\vkeptUntilUsB\x0e\n" +
+	"\rkept_until_us\x18\xb5\x05 \x01(\x03R\vkeptUntilUs\x12\x19\n" +
+	"\asources\x18\xdc\x06 \x01(\tR\asourcesB\x0e\n" +
 	"\f_packages_of\"n\n" +
 	"\x0eDefinitionName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +

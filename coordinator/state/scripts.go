@@ -2,6 +2,7 @@ package state
 
 import (
 	"hash/crc32"
+	"iter"
 	"math/bits"
 	"strconv"
 	"strings"
@@ -20,6 +21,8 @@ const (
 	scriptSignature = 's' // text:name text:version sha   the signature of a request
 	scriptUse       = 'u' // text:name text:version id    jobs and sweeps that need its folder
 	scriptDue       = 'e' // u64:time name@version        when to look whether it is needed; 0: at once
+	scriptSources   = 'o' // text:name text:version text  command.StoreSources, by its SHA-256
+	scriptMaker     = 'm' // text:maker sha name@version  sources, by each of their Makers
 )
 
 func scriptKey(kind byte, name, text string) key {
@@ -66,6 +69,41 @@ func (v *View) newestScript(name string) (found []*Definition, err error) {
 		return false
 	})
 	return found, err
+}
+
+// ScriptVersions yields the versions of a script, newest first.
+func (v *View) ScriptVersions(name string) iter.Seq2[*Definition, error] {
+	return func(yield func(*Definition, error) bool) {
+		err := v.eachScript(newKey(tagScript).text(name), func(d *Definition) bool { return yield(d, nil) })
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+// ScriptNames returns the wanted names among the scripts of all owners, including scripts that have no version left.
+func (v *View) ScriptNames(wants func(name string) bool) (names []string, err error) {
+	prefix := append(newKey(tagScriptPart), scriptLast)
+	err = v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		name, _, _ := strings.Cut(string(item.Key()[len(prefix):]), "\x00")
+		if wants(name) {
+			names = append(names, name)
+		}
+		return true, nil
+	})
+	return names, err
+}
+
+// JobsOfScript returns the ids of the jobs of a version, oldest first. Some may be deleted.
+func (v *View) JobsOfScript(name, version string) (jobs []string, err error) {
+	prefix := prefixDraftJobs(name, version)
+	err = v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		if id := string(item.Key()[len(prefix):]); ids.ValidJob(id) {
+			jobs = append(jobs, id)
+		}
+		return true, nil
+	})
+	return jobs, err
 }
 
 // ScriptsByLock returns one version of a script for each lock that any has.

@@ -25,7 +25,7 @@ const (
 // different ways to write the same character in Unicode, give the same words.
 func splitWords(text string) []string {
 	var words []string
-	for _, run := range strings.FieldsFunc(cases.Fold().String(norm.NFKC.String(text)), isBetweenWords) {
+	for _, run := range strings.FieldsFunc(Fold(text), isBetweenWords) {
 		for run != "" {
 			n := firstWord(run)
 			words = addWord(words, usertext.Clip(run[:n], maxWordBytes))
@@ -34,6 +34,9 @@ func splitWords(text string) []string {
 	}
 	return words
 }
+
+// Fold returns a text in the form in which the search compares it.
+func Fold(text string) string { return cases.Fold().String(norm.NFKC.String(text)) }
 
 // firstWord returns the length of the first word in a run of letters. Chinese and Japanese have no spaces between
 // words, so each of their characters is a word.

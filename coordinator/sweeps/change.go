@@ -146,6 +146,7 @@ func (n *saving) changeRows(rows []int, changes map[string][]string, r *userapi.
 // changeVersion gives new jobs to all rows that have not started, and returns a note on the rows that stay.
 func (n *saving) changeVersion() (notes []string) {
 	n.plan.HasVersions = true
+	n.plan.Sources = "" // they belong to the other version
 	for i := range n.plan.Rows {
 		if row := &n.plan.Rows[i]; row.Since < n.generation && n.old.Row(i).isUnstarted() {
 			row.Since, n.rows = n.generation, append(n.rows, i)

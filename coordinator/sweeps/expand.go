@@ -36,6 +36,7 @@ type expansion struct {
 
 func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, error) {
 	p := &plan{Format: planFormat, Fixed: map[string][]item{}, Settings: r.Settings, Reuse: r.Reuse, Key: r.Key}
+	p.Sources = r.Sources
 	e.plan, e.varies, e.rows = p, map[string]bool{}, 1
 	p.IsPaired = r.Pair
 	e.readFixed(p, r.Values)

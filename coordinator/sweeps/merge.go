@@ -186,6 +186,7 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 		}
 		before, state := &old.Rows[i], m.old.Row(i)
 		r, origin := *before, -1
+		r.Sources = ""
 		if n, isAsked := asked[r.Name]; isAsked {
 			r.Cells, r.Kept, origin = m.asked.Rows[n].Cells, m.mergeKept(r.Kept, m.asked.Rows[n].Kept), n
 			delete(asked, r.Name)
@@ -196,6 +197,9 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 				continue
 			}
 			unnamed++
+			if m.old.Definition.Version == m.definition.Version { // the new sources lack the files of this row
+				r.Sources = old.sourcesOf(before)
+			}
 		}
 		r.IsSurplus = false
 

@@ -45,6 +45,8 @@ type plan struct {
 	IsPaired    bool              `json:"paired,omitempty"`
 	Split       *split            `json:"split,omitempty"`
 	Former      map[string][]item `json:"former,omitempty"` // fixed values that only rows of earlier versions have
+
+	Sources string `json:"sources,omitempty"` // of a script, as in command.CreateJob; from feature level 13
 }
 
 type planRow struct {
@@ -59,6 +61,8 @@ type planRow struct {
 	Settings map[string][]string `json:"settings,omitempty"`
 
 	IsSurplus bool `json:"surplus,omitempty"` // a split has been replaced by one without its file
+
+	Sources string `json:"sources,omitempty"` // replaces plan.Sources, if the last submit did not have this row
 }
 
 // item is one value: a text, an uploaded file, or the result of a row of another sweep. The zero item is no value.
@@ -173,6 +177,14 @@ func (p *plan) value(r *planRow, name string) []item {
 		return textItems(texts)
 	}
 	return p.given(r, name)
+}
+
+// sourcesOf returns the sources of a script for the job of a row.
+func (p *plan) sourcesOf(r *planRow) string {
+	if p.Sources == "" {
+		return ""
+	}
+	return cmp.Or(r.Sources, p.Sources)
 }
 
 // names returns all names for which a row can have a value.

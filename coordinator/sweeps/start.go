@@ -121,6 +121,7 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 	if failure == "" {
 		body, err = st.cfg.Jobs.Prepare(ctx, st.owner, jobs.CreateRequest{
 			Definition: versionOf(record), Request: request, Run: true, Reuse: st.sweep.plan.Reuse,
+			Sources: st.sweep.plan.sourcesOf(r),
 		})
 		if err != nil && !isFinal(err) {
 			return nil, err

@@ -125,6 +125,9 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 		return view, err
 	}
 	view.Outdated = len(outdated) > 0
+	if view.Git, err = h.Jobs.Git(j); err != nil {
+		return view, err
+	}
 
 	ownFiles := h.Jobs.OwnFileNotes(request.Principal(c), j, attempts)
 	notes := slices.Concat(siteapi.JoinNotes(outdated, nil), j.CodedNotes(), siteapi.JoinNotes(ownFiles, nil))

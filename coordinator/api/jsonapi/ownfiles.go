@@ -17,6 +17,10 @@ func (h *Handlers) addOwnFiles(c *fiber.Ctx, view *userapi.Job, j *jobs.Job, att
 	for i, a := range attempts {
 		view.Attempts[i].KeptIn = h.Jobs.KeptIn(p, j, a)
 		view.Attempts[i].Removed = h.Jobs.Removed(p, j, a)
+		view.Attempts[i].Unobserved = a.GetFacts().GetFiles().GetUnobserved()
+		if h.Jobs.ReadsSources(p, j.Job) {
+			view.Attempts[i].Reads = a.GetFacts().GetFiles().GetReads()
+		}
 	}
 	if home := h.Jobs.Home(p, j); home != nil {
 		view.Home = &userapi.HomeArchive{

@@ -22,6 +22,8 @@ func (h *Handlers) scriptRoutes() []*route.Route {
 			TakesFiles(route.FilesByPath).Gives(userapi.DefinitionSummary{}),
 		route.New("POST /scripts/:name/signatures", "signScript", h.forScripts(h.signScript), "Sign jobs of a script").
 			Takes(userapi.SignedRequests{}).GivesNothing(),
+		route.New("POST /scripts/:name/sources", "storeSources", h.forScripts(h.storeSources),
+			"Say where the files of a script come from").Takes(userapi.ScriptSources{}).Gives(userapi.StoredSources{}),
 	}
 }
 
@@ -83,4 +85,21 @@ func (h *Handlers) signScript(c *fiber.Ctx) error {
 		return err
 	}
 	return sendSaved(c, false, h.Definitions.SignScript(request.Context(c), request.Principal(c), ref, signed.Requests))
+}
+
+func (h *Handlers) storeSources(c *fiber.Ctx) error {
+	ref, err := request.Param(c, "name")
+	if err != nil {
+		return err
+	}
+
+	var asked userapi.ScriptSources
+	if err := request.JSON(c, maxSweepBody, &asked); err != nil {
+		return err
+	}
+	stored, err := h.Jobs.StoreSources(request.Context(c), request.Principal(c), ref, &asked)
+	if err != nil {
+		return err
+	}
+	return c.JSON(stored)
 }

@@ -60,6 +60,9 @@ func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref st
 	if r.Reuse, err = takeReuse(form); err != nil {
 		return target{}, err
 	}
+	if r.Sources, _, err = form.Take(userapi.SourcesField); err != nil {
+		return target{}, err
+	}
 	if r.Request, err = takeJobRequest(form); err != nil {
 		return target{}, err
 	}

@@ -1,0 +1,211 @@
+// Package projectfiles knows which files of its project a script's job has read, and which jobs have produced them. It
+// checks no rights; package jobs does. DESIGN.md explains how this is stored.
+package projectfiles
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/prov"
+	"consort/shared/script"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+// Files is the content store.
+type Files interface {
+	Open(sha256 string) (*content.Reader, error)
+}
+
+// Definitions returns parsed definitions.
+type Definitions interface {
+	OfJob(name, version string) (*definition.Definition, error)
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	files       Files
+	definitions Definitions
+	parsed      *cache // folders and sources
+	outlines    *cache
+}
+
+// New returns a Service.
+func New(files Files, definitions Definitions) *Service {
+	return &Service{files, definitions, newCache(), newCache()}
+}
+
+// Project is what the job of a script has used of its project.
+type Project struct {
+	Git        *userapi.Git
+	Files      []File // that the job has read, or may have read
+	Unobserved string // why the site could not tell which files these are
+	// IsRecorded is false if both the client and the site are too old to say anything about the project.
+	IsRecorded bool
+	// HasHidden means that Files lacks outputs of jobs that the reader may not read.
+	HasHidden bool
+}
+
+// File is a file that a job has received.
+type File struct {
+	filelist.Entry // with the stored path
+	Link
+	Access  script.Access
+	IsOfRow bool // it is in an input of the job, and not in the script's folder
+	// IsReplaced marks the output of an earlier run of the same script, if the job has written the file again without
+	// being seen to read it. Such a run is no step of a study. Only Service.Of sets it.
+	IsReplaced bool
+
+	owner, directory string
+}
+
+// Link leads to the job that has produced a file. It is zero for the user's own files.
+type Link struct {
+	Job    string `json:"job,omitempty"`
+	Result string `json:"result,omitempty"` // RESULT, or RESULT/PATH in a collection
+	// IsUntraced means that a job has produced the file, but was deleted, not shared, or in another federation.
+	IsUntraced bool `json:"untraced,omitempty"`
+}
+
+// Name returns the path as the script sees it, without the keys of URLs.
+func (f *File) Name() string { return study.WithoutKeys(script.ResultPath(f.directory, f.Path)) }
+
+// Entity returns the local name of the file's entity.
+func (f *File) Entity() string {
+	if f.Job != "" {
+		return prov.ResultID(f.Job, f.Result).Local
+	}
+	return prov.ProjectFileID(f.owner, f.SHA256, path.Base(f.Name())).Local
+}
+
+// Of returns the project of a job. It is empty unless the job runs a script.
+func (s *Service) Of(v *state.View, j *state.Job) (*Project, error) {
+	project, err := s.Select(v, j, func(_ filelist.Entry, access script.Access) bool { return access != script.NotRead })
+	if err != nil {
+		return nil, err
+	}
+	return project, markReplaced(v, j, project.Files)
+}
+
+// Filter chooses among the files that a job has received.
+type Filter func(filelist.Entry, script.Access) bool
+
+// Select is Of with other files.
+func (s *Service) Select(v *state.View, j *state.Job, wants Filter) (*Project, error) {
+	project := new(Project)
+	if j.Deleted || !ids.IsScript(j.Definition) {
+		return project, nil
+	}
+	folder, err := s.folderOf(v, j.Definition, j.DefinitionVersion)
+	if err != nil || folder == nil {
+		return project, err
+	}
+	spec, err := v.Spec(j.Id)
+	if err != nil {
+		return nil, err
+	}
+	sources, err := s.readSources(spec.Sources)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := observe(v, j, folder)
+	if err != nil {
+		return nil, err
+	}
+
+	project.Git = sources.Git
+	project.Unobserved = seen.problem
+	project.IsRecorded = seen.isReported || spec.Sources != ""
+	isOfRow := map[string]bool{}
+	add := func(e filelist.Entry, access script.Access) {
+		if e.SHA256 != "" && wants(e, access) {
+			project.Files = append(project.Files, File{
+				Entry: e, Link: sources.linkOf(e), Access: access, IsOfRow: isOfRow[e.Path],
+				owner: j.Owner, directory: folder.directory,
+			})
+		}
+	}
+
+	for _, in := range spec.Inputs {
+		for _, e := range sources.Rows[in.Sha256] {
+			if !isOfRow[e.Path] {
+				isOfRow[e.Path] = true
+				add(filelist.Entry(e), seen.named)
+			}
+		}
+	}
+	for i, e := range folder.entries {
+		if !isOfRow[e.Path] {
+			add(e, seen.reads[i])
+		}
+	}
+	return project, nil
+}
+
+// markReplaced sets File.IsReplaced.
+func markReplaced(v *state.View, j *state.Job, files []File) error {
+	doubtful := map[string]*File{}
+	for i, f := range files {
+		if f.Access == script.MaybeRead && f.Job != "" {
+			doubtful[f.Path] = &files[i]
+		}
+	}
+	if len(doubtful) == 0 {
+		return nil
+	}
+
+	return eachResult(v, j, func(_ string, written *command.File) error {
+		f := doubtful[written.Path]
+		if f == nil {
+			return nil
+		}
+		maker, err := v.JobOrDeleted(f.Job)
+		f.IsReplaced = maker.GetDefinition() == j.Definition
+		return err
+	})
+}
+
+// eachResult calls visit for each file among the results of a job, with its Link.Result.
+func eachResult(v *state.View, j *state.Job, visit func(result string, f *command.File) error) error {
+	results, err := v.Results(j.Id)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	isCollection := map[string]bool{}
+	for _, o := range results.Outputs {
+		isCollection[o.Id] = o.Collection
+	}
+
+	for part, err := range v.ManifestParts(j.Id, j.ResultsEpoch, 0) {
+		for _, f := range part.GetFiles() {
+			result := f.Output
+			if isCollection[result] {
+				result += "/" + f.Path
+			}
+			err = cmp.Or(err, visit(result, f))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// detached returns the file without references to the text of its list, which can be large.
+func (f *File) detached() File {
+	c := *f
+	c.Path = strings.Clone(f.Path)
+	c.SHA256 = strings.Clone(f.SHA256)
+	return c
+}
