@@ -54,6 +54,9 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 	}
 	if err == nil {
 		r.script.Origin.Federation = r.federation
+		err = r.storeSources(ctx)
+	}
+	if err == nil {
 		err = submit()
 	}
 	if err = r.fitRefusal(ctx, err); errors.Is(err, errScriptChanged) {

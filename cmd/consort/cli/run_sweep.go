@@ -215,7 +215,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 			Name: r.asked.Sweep, Definition: r.job.Definition, Each: r.script.Rows.Each, Rows: r.script.Rows.Table,
 			Files: r.script.RowFiles(), Values: fieldValues(r.job.Fields), Settings: userapi.SettingTexts(r.job.Settings),
 			Replace: r.flags.replace, OnlyFailed: r.onlyFailed, Reuse: r.flags.reuse, Key: r.flags.key,
-			SweepLimits: readLimitFlags(r.cmd), Outdated: outdated,
+			SweepLimits: readLimitFlags(r.cmd), Outdated: outdated, Sources: r.job.Sources,
 		})
 		return err
 	})

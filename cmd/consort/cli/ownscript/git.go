@@ -64,6 +64,12 @@ func (o *Origin) projectLevels() int {
 	return levelsUp(o.Shown(top))
 }
 
+// ProjectOf returns the top of the project around a directory without links.
+func ProjectOf(dir string) string {
+	o := Origin{Here: dir}
+	return o.local(up(o.projectLevels()))
+}
+
 func listIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {
 	return listFiles(ctx, dir, options, "--others", "--ignored", "--exclude-standard", "--directory")
 }
@@ -74,7 +80,11 @@ func listFiles(ctx context.Context, dir string, options []string, which ...strin
 	git := exec.CommandContext(ctx, "git", words...)
 	git.Dir = dir
 	out, err := git.Output()
-	return slices.Sorted(strings.FieldsFuncSeq(string(out), func(r rune) bool { return r == 0 })), err
+	return slices.Sorted(slices.Values(splitAtNUL(out))), err
+}
+
+func splitAtNUL(out []byte) []string {
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })
 }
 
 func listWithoutRepository(ctx context.Context, dir string) ([]string, error) {

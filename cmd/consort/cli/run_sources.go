@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"context"
+	"errors"
+
+	"consort/shared/userapi"
+)
+
+// storeSources tells the server where the files of the stored script come from.
+func (r *scriptRun) storeSources(ctx context.Context) error {
+	r.job.Sources = ""
+	sources := r.script.Sources(ctx)
+	stored, err := r.c.StoreSources(ctx, r.job.Definition, sources)
+	if userapi.IsNotFound(err) {
+		if sources.Files != nil {
+			r.asked.Notef("Warning: the server needs an upgrade to record which jobs have produced the uploaded files.")
+		}
+		return nil
+	}
+
+	if isLastingRefusal(err) {
+		r.asked.Warnf("Warning: the provenance will not say which jobs have produced the uploaded files: %v", err)
+		// Without sources of its own, the job would get those of an earlier command.
+		stored, err = r.c.StoreSources(ctx, r.job.Definition, userapi.ScriptSources{Git: sources.Git})
+	}
+	if isLastingRefusal(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	r.job.Sources = stored.ID
+	for _, warning := range stored.Warnings {
+		r.asked.Warnf("Warning: %s", warning)
+	}
+	return nil
+}
+
+func isLastingRefusal(err error) bool {
+	_, isRefused := errors.AsType[*userapi.Problem](err)
+	return isRefused && !userapi.IsTemporary(err)
+}
