@@ -35,7 +35,8 @@ func (s *Service) filter(v *state.View, p auth.Principal, q *Query) func(*state.
 		if err != nil {
 			return false, err
 		}
-		return (q.Input == "" || j.hasInput(q.Input)) && !slices.ContainsFunc(q.Parameters, j.lacksValue), nil
+		hasInput := q.Input == "" || j.hasInput(q.Input) || s.hasReadPath(v, p, head, q.Input)
+		return hasInput && !slices.ContainsFunc(q.Parameters, j.lacksValue), nil
 	}
 }
 

@@ -30,6 +30,9 @@ func listOf(d *state.Definition) *command.BundleFile {
 	return nil
 }
 
+// Memory returns about how many bytes are needed for the Project of a job of a version.
+func Memory(d *state.Definition) int { return script.FolderMemory(listOf(d).GetSize()) }
+
 // folderOf returns nil for the reproduction of a published code.
 func (s *Service) folderOf(v *state.View, name, version string) (*folder, error) {
 	return load(s.parsed, name+"@"+version, func() (*folder, int, error) {

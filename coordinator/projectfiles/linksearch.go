@@ -25,7 +25,8 @@ type LinkSearch struct {
 	refs  map[string][]state.SourcesRef // by the start of a job's id
 	asked map[state.SourcesRef]int      // for how many jobs these sources were read
 	uses  map[state.SourcesRef]usesByMaker
-	files map[File]*File // many jobs share them
+	known map[string][]Use // answers of UsesOf
+	files map[File]*File   // many jobs share them
 	bytes int
 }
 
@@ -36,11 +37,15 @@ func (s *Service) NewLinkSearch(v *state.View, reserve func(bytes int) error) *L
 	return &LinkSearch{
 		service: s, view: v, reserve: reserve, refs: map[string][]state.SourcesRef{},
 		asked: map[state.SourcesRef]int{}, uses: map[state.SourcesRef]usesByMaker{}, files: map[File]*File{},
+		known: map[string][]Use{},
 	}
 }
 
 // UsesOf returns the uses of the files that are linked to a job.
 func (l *LinkSearch) UsesOf(job string) (all []Use, err error) {
+	if known, ok := l.known[job]; ok {
+		return known, nil
+	}
 	for _, start := range state.MakerStarts(job) {
 		if _, isKnown := l.refs[start]; !isKnown {
 			if l.refs[start], err = l.view.SourcesWithMaker(start); err != nil {
@@ -55,6 +60,7 @@ func (l *LinkSearch) UsesOf(job string) (all []Use, err error) {
 			all = append(all, uses[job]...)
 		}
 	}
+	l.known[job] = all
 	return all, nil
 }
 

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"strings"
 
 	"consort/coordinator/state"
 	"consort/shared/filelist"
-	"consort/shared/ids"
 	"consort/shared/script"
 )
 
@@ -18,12 +16,6 @@ import (
 type Use struct {
 	*File
 	User string // the job's id
-}
-
-// Scripts returns the names of an owner's scripts.
-func Scripts(v *state.View, owner string) ([]string, error) {
-	suffix := ids.ScriptName(owner, "")
-	return v.ScriptNames(func(name string) bool { return strings.HasSuffix(name, suffix) })
 }
 
 // UsesOfContent yields the uses of files with a SHA-256 by the jobs of some scripts. An error ends the sequence.

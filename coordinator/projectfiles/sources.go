@@ -13,7 +13,6 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
-	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
@@ -222,7 +221,7 @@ func endings(p string) iter.Seq[string] {
 // CheckMemory returns about how many bytes Check needs, together with the JSON of its result.
 func CheckMemory(d *state.Definition, asked *userapi.ScriptSources) int {
 	const each, perByte = 400, 6
-	bytes := script.FolderMemory(listOf(d).GetSize())
+	bytes := Memory(d)
 	for _, f := range asked.Files {
 		bytes += each + perByte*len(f.Path)
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/packages"
@@ -25,6 +26,7 @@ const (
 	SectionDefinition = "definition" // name, version, digest
 	SectionParameter  = "parameter"
 	SectionInput      = "input"    // by SHA-256
+	SectionUnread     = "unread"   // files of a script's project that differ, and that neither job has read
 	SectionResource   = "resource" // what the job asked for
 	SectionOutput     = "output"   // by SHA-256
 	SectionPackage    = "package"
@@ -32,7 +34,8 @@ const (
 )
 
 var sections = []string{
-	SectionDefinition, SectionParameter, SectionInput, SectionResource, SectionOutput, SectionPackage, SectionRun,
+	SectionDefinition, SectionParameter, SectionInput, SectionUnread, SectionResource, SectionOutput, SectionPackage,
+	SectionRun,
 }
 
 // Line compares one property of two jobs. The side of a job without that property is empty.
@@ -62,6 +65,9 @@ func (s *Service) Diff(ctx context.Context, p auth.Principal, a, b string) (*Dif
 			if err != nil {
 				return err
 			}
+			if err := memory.addProject(v, stored.job.Job); err != nil {
+				return err
+			}
 			if sides[i], err = s.newDiffSide(v, stored); err != nil {
 				return err
 			}
@@ -75,6 +81,9 @@ func (s *Service) Diff(ctx context.Context, p auth.Principal, a, b string) (*Dif
 }
 
 func compareSides(a, b *diffSide) *Diff {
+	a.addProjectLines(b)
+	b.addProjectLines(a)
+
 	d := &Diff{A: a.job, B: b.job, Same: true}
 	for _, section := range sections {
 		valuesA, valuesB := a.values[section], b.values[section]
@@ -96,7 +105,8 @@ func compareSides(a, b *diffSide) *Diff {
 type diffSide struct {
 	job    string
 	values map[string]map[string][]string
-	hidden map[property]bool // a value is replaced by a text
+	hidden map[property]bool             // a value is replaced by a text
+	files  map[string]*projectfiles.File // that a script has received, by the name of their line
 }
 
 type property struct{ section, name string }
@@ -123,7 +133,7 @@ const (
 
 func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, error) {
 	j := stored.job
-	side := &diffSide{j.Id, map[string]map[string][]string{}, map[property]bool{}}
+	side := &diffSide{job: j.Id, values: map[string]map[string][]string{}, hidden: map[property]bool{}}
 
 	side.add(SectionDefinition, "name", j.Job.Definition)
 	side.add(SectionDefinition, "version", j.DefinitionVersion)
@@ -176,7 +186,7 @@ func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, erro
 	}
 	side.addScript(j.Definition)
 	side.addRun(stored)
-	return side, nil
+	return side, s.addProjectToSide(v, side, stored)
 }
 
 // addRun adds the phase of the job, and what its last attempt reported.

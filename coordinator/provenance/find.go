@@ -56,7 +56,11 @@ func (s *Service) JobsUsing(
 			return err
 		}
 
-		uses, next, err := v.UsesOf(t.name, from, pageSize(limit))
+		byScripts, err := s.newUseFinder(v, p, nil).listUses(t.name)
+		if err != nil {
+			return err
+		}
+		uses, next, err := v.UsesWith(byScripts, t.name, from, pageSize(limit))
 		if err != nil {
 			return err
 		}
@@ -99,66 +103,6 @@ func (s *Service) newUse(v *state.View, p auth.Principal, u state.Use) (*Use, er
 		return &Use{Node: Node{ID: s.redactedID(p, n).String(), Kind: KindRedacted}}, nil
 	}
 	return &Use{Node: Node{ID: n.qname().String(), Kind: KindJob, Job: s.newJobInfo(p, job)}, Role: u.Role}, nil
-}
-
-// FilesWithContent lists the files with a SHA-256 that p may read. The error is ErrNotFound if there are none.
-func (s *Service) FilesWithContent(
-	ctx context.Context, p auth.Principal, sha256, cursor string, limit int,
-) (*Page[Node], error) {
-	sha256, _ = strings.CutPrefix(strings.ToLower(sha256), "sha256:")
-	queryKey := newQueryKey("content", sha256)
-	from, err := decodeCursor(queryKey, cursor)
-	if err != nil {
-		return nil, err
-	}
-
-	page := new(Page[Node])
-	err = s.view(ctx, func(v *state.View) error {
-		next := from
-		for read := 0; read < maxRightsChecks; {
-			var found []state.Occurrence
-			if found, next, err = v.Occurrences(sha256, next, pageSize(limit)-len(page.Items)); err != nil {
-				return err
-			}
-			read += len(found) + 1
-			if err := s.addReadableFiles(v, p, found, page); err != nil {
-				return err
-			}
-			if next == nil || len(page.Items) == pageSize(limit) {
-				break
-			}
-		}
-		page.Next = encodeCursor(queryKey, next)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-
-	if len(page.Items) == 0 && from == nil {
-		return nil, fmt.Errorf("%w: no file that you may read has the SHA-256 %.64q", ErrNotFound, sha256)
-	}
-	return page, nil
-}
-
-// addReadableFiles adds those of the found files that p may read.
-func (s *Service) addReadableFiles(v *state.View, p auth.Principal, found []state.Occurrence, page *Page[Node]) error {
-	for _, o := range found {
-		f, err := s.findFile(v, p, o.Entity)
-		if errors.Is(err, ErrNotFound) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if f.info.Retracted, err = currentRetraction(v, f.local); err != nil {
-			return err
-		}
-		page.Items = append(page.Items, Node{
-			ID: node{fileNode, f.local}.qname().String(), Kind: KindFile, File: &f.info,
-		})
-	}
-	return nil
 }
 
 // JobFilter selects jobs. An empty field matches all jobs.

@@ -25,7 +25,7 @@ func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, al
 		if v.Level() < command.LevelSecondRelease {
 			return usage.ErrLevel
 		}
-		options := traversalOptions{direction: Back, depth: All, limit: maxVisitedJobs, withFailed: true}
+		options := traversalOptions{direction: Back, depth: All, limit: maxVisitedJobs, withFailed: true, onlyJobs: true}
 		if alone {
 			options.limit = 1
 		}

@@ -181,7 +181,8 @@ func nodeOfEntity(local string) (node, bool) {
 		if _, _, ok := prov.ParseSoftwareID(local); ok {
 			return node{softwareNode, local}, true
 		}
-		return node{fileNode, local}, (first == "up" || first == "ext") && rest != ""
+		_, _, isOfProject := prov.ParseProjectFileID(local)
+		return node{fileNode, local}, isOfProject || (first == "up" || first == "ext") && rest != ""
 	case strings.HasPrefix(rest, "in.") || prov.ProvenanceID(first).Local == local:
 		return node{jobNode, first}, true
 	}

@@ -58,6 +58,7 @@ func (s *Service) Impact(ctx context.Context, p auth.Principal, entity, cursor s
 		}
 		found := s.newTraversal(v, p, memory, traversalOptions{
 			direction: Forth, depth: All, limit: limitOrMax(limit, MaxLineage), withFailed: true, from: from,
+			onlyJobs: true,
 		})
 		if err := found.run([]node{start.node}); err != nil {
 			return err
@@ -77,7 +78,7 @@ func (s *Service) findCopies(v *state.View, p auth.Principal, local string) ([]N
 	if err != nil || f.info.SHA256 == "" {
 		return nil, false, err
 	}
-	same, more, err := s.filesWithContent(v, p, f.info.SHA256, local, maxSameContent)
+	same, more, err := s.newUseFinder(v, p, nil).allWithContent(f.info.SHA256, local)
 	if err != nil {
 		return nil, false, err
 	}

@@ -27,7 +27,11 @@ func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id strin
 	if err != nil {
 		return nil, err
 	}
-	stored := &storedJob{job, attempts, p, withoutRows}
+	project, err := s.viewProject(ctx, p, job, withoutRows)
+	if err != nil {
+		return nil, err
+	}
+	stored := &storedJob{job, attempts, p, project.documented(), withoutRows}
 
 	internalBytes, _ := stored.internalSize()
 	release, err := reserve(ctx, stored.estimateMemory(allFacts.maxMembers)+internalFactor*internalBytes, stored)
@@ -36,7 +40,7 @@ func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id strin
 	}
 	answer := &Answer{Job: job, Focus: []prov.QName{prov.JobID(id)}, release: release}
 	if withoutRows {
-		answer.Gathered = GatheredBy(job)
+		answer.Gathered = stored.leaveOutRows()
 	}
 	if answer.Facts, answer.Graph, err = s.makeJobGraph(ctx, stored); err != nil {
 		release()
@@ -88,6 +92,7 @@ func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits fa
 	addStatus(facts, job)
 	addParameters(facts, job)
 	addInputs(facts, job)
+	addProject(facts, stored.project)
 	addAttempts(facts, job, stored.attempts)
 	addFetchedContent(facts)
 	s.hideSources(facts, stored)

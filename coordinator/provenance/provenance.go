@@ -4,6 +4,7 @@
 //   - query.go: a document about several jobs, as ProvSAP defines it
 //   - lineage.go: ancestors and descendants as a list
 //   - traversal.go: how relations are followed from job to job, and the limits of that
+//   - project.go: the files that a script has read, as its inputs; project_uses.go: the scripts that have read a file
 //   - retract.go: retractions, and what they change in documents; impact.go: the jobs that used a retracted file
 //   - verify.go: checks of files and hashes; verify_fragments.go: checks of what sites signed
 //   - diff.go: comparison of two jobs

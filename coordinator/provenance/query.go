@@ -128,7 +128,7 @@ func (s *Service) Query(ctx context.Context, p auth.Principal, q Query) (*Answer
 
 		b.lineage = s.newTraversal(v, p, memory, traversalOptions{
 			direction: q.Direction, depth: q.Depth, limit: limitOrMax(q.MaxRecords, MaxJobs), from: from,
-			sameContent: q.Same, followAgents: q.FollowAgents,
+			sameContent: q.Same, followAgents: q.FollowAgents, asDocuments: true,
 			withFailed: q.Failed, since: q.Since, until: q.Until, site: q.Site, withoutRows: q.WithoutRows,
 		})
 		if err := b.lineage.run(starts); err != nil {

@@ -40,15 +40,16 @@ type graphBuilder struct {
 	membersLeft, internalLeft, storedLeft int64
 	isIncomplete                          bool // one of these limits was reached
 
-	full     *prov.Graph         // everything about pageJobs and definitions
-	selected map[prov.QName]bool // the elements of full that the answer has
+	full        *prov.Graph            // everything about pageJobs and definitions
+	otherGraphs map[string]*prov.Graph // of otherJobs; one job can describe many files
+	selected    map[prov.QName]bool    // the elements of full that the answer has
 }
 
 func newGraphBuilder(s *Service, q Query) *graphBuilder {
 	b := &graphBuilder{
 		service: s, query: q, lineage: new(traversal),
 		pageJobs: map[string]*storedJob{}, otherJobs: map[string]*storedJob{}, sameContent: map[string][]string{},
-		internalLeft: maxInternal, storedLeft: maxStored,
+		internalLeft: maxInternal, storedLeft: maxStored, otherGraphs: map[string]*prov.Graph{},
 	}
 	if q.Members {
 		b.membersLeft = maxMembers
@@ -78,10 +79,16 @@ func (b *graphBuilder) readJob(v *state.View, id string) (*storedJob, error) {
 		return nil, nil
 	}
 	stored, err := b.service.readStoredJob(v, b.lineage.caller, id)
-	if err == nil {
-		b.storedLeft -= stored.storedBytes()
+	if err != nil {
+		return nil, err
 	}
-	return stored, err
+	project, err := b.service.readProject(v, b.lineage.caller, stored.job.Job, b.query.WithoutRows)
+	if err != nil {
+		return nil, err
+	}
+	stored.project = project.documented()
+	b.storedLeft -= stored.storedBytes()
+	return stored, nil
 }
 
 // build waits until there is memory for the graph of an answer, and then makes it.

@@ -17,6 +17,7 @@ var (
 	nameSHA256    = prov.QName{Prefix: "fed", Local: "sha256"}
 	nameSameAs    = prov.QName{Prefix: "fed", Local: "sameContentAs"}
 	provType      = prov.QName{Prefix: "prov", Local: "type"}
+	provRole      = prov.QName{Prefix: "prov", Local: "role"}
 	provLabel     = prov.QName{Prefix: "prov", Local: "label"}
 	uwsPhase      = prov.QName{Prefix: "uws", Local: "phase"}
 	voprovDataset = prov.QName{Prefix: "voprov", Local: "DatasetEntity"}
@@ -92,11 +93,14 @@ func (b *graphBuilder) addFile(ctx context.Context, answer *prov.Graph, n node, 
 			Kind: prov.Entity, ID: id, Attrs: []prov.Attr{{Name: provType, Value: prov.Name(voprovDataset)}},
 		}
 		if stored := b.otherJobs[f.viaJob]; stored != nil {
-			g, err := b.makeJobGraph(ctx, stored)
-			if err != nil {
-				return err
+			if b.otherGraphs[f.viaJob] == nil {
+				g, err := b.makeJobGraph(ctx, stored)
+				if err != nil {
+					return err
+				}
+				b.otherGraphs[f.viaJob] = g
 			}
-			if found, ok := g.Get(prov.Entity, id); ok {
+			if found, ok := b.otherGraphs[f.viaJob].Get(prov.Entity, id); ok {
 				st = found
 			}
 		}
@@ -123,6 +127,10 @@ func (b *graphBuilder) addMissingRelation(answer *prov.Graph, e edge) error {
 	from, to := lineage.idFor(e.from), lineage.idFor(e.to)
 	switch e.relation {
 	case Used:
+		if b.lacksProjectUse(e) {
+			role := []prov.Attr{{Name: provRole, Value: prov.String(e.role)}}
+			return answer.Add(prov.Statement{Kind: prov.Usage, Refs: []prov.QName{from, to}, Attrs: role})
+		}
 		if b.pageJobs[e.from.name] == nil {
 			return answer.Add(prov.Statement{Kind: prov.Usage, Refs: []prov.QName{from, to}})
 		}
@@ -143,6 +151,14 @@ func (b *graphBuilder) addMissingRelation(answer *prov.Graph, e edge) error {
 		return b.linkToContent(answer, lineage.files[e.from.name].info.SHA256, to)
 	}
 	return nil
+}
+
+// lacksProjectUse reports whether a search has found that a script may have read a file, although the job is too old to
+// have its project in its document.
+func (b *graphBuilder) lacksProjectUse(e edge) bool {
+	stored := b.pageJobs[e.from.name]
+	_, _, isOfProject := prov.ParseProjectFileID(e.to.name)
+	return isOfProject && (stored == nil || !stored.project.isRecorded)
 }
 
 // linkToContent adds the node of a content, and relates an entity to it. The entity may be zero.

@@ -39,6 +39,7 @@ func (s *Service) Retract(
 			return err
 		}
 		body = &command.Retract{Entity: t.name, Sha256: f.info.SHA256, Reason: reason, Withdraw: withdraw}
+		_, _, body.OfProject = prov.ParseProjectFileID(t.name)
 		return s.checkMayRetract(v, p, f)
 	})
 	if err != nil {
@@ -65,7 +66,12 @@ func (s *Service) checkMayRetract(v *state.View, p auth.Principal, f *readableFi
 	if s.cfg.Guard.Allow(p, auth.RetractAny, auth.Cluster) == nil {
 		return nil
 	}
-	if maker, _, made := makerOf(f.local); made {
+	maker, _, made := makerOf(f.local)
+	if _, _, isOfProject := prov.ParseProjectFileID(f.local); isOfProject { // only the jobs of its owner have it
+		maker = f.viaJob
+		made = true
+	}
+	if made {
 		job, err := v.JobOrDeleted(maker)
 		if err != nil {
 			return err

@@ -140,7 +140,11 @@ func (s *Service) isContentVisible(v *state.View, p auth.Principal, sha string) 
 	if err != nil || len(found) > 0 {
 		return true, err
 	}
-	return v.IsPublishedFile(sha)
+	if isPublished, err := v.IsPublishedFile(sha); isPublished || err != nil {
+		return true, err
+	}
+	found, err = s.newUseFinder(v, p, nil).filesWithContent(sha)
+	return len(found) > 0, err
 }
 
 func (s *Service) isAgentVisible(v *state.View, p auth.Principal, n node) (bool, error) {
@@ -239,6 +243,19 @@ type readableFile struct {
 // job that used it (see mayReadInput).
 // Otherwise the error is ErrNotFound.
 func (s *Service) findFile(v *state.View, p auth.Principal, local string) (*readableFile, error) {
+	f, missing := s.findIndexedFile(v, p, local)
+	if !errors.Is(missing, ErrNotFound) {
+		return f, missing
+	}
+	f, err := s.newUseFinder(v, p, nil).file(local)
+	if f == nil && err == nil {
+		return nil, missing
+	}
+	return f, err
+}
+
+// findIndexedFile is findFile without the slower search among the projects of scripts.
+func (s *Service) findIndexedFile(v *state.View, p auth.Principal, local string) (*readableFile, error) {
 	if job, result, ok := makerOf(local); ok {
 		maker, err := v.Job(job)
 		switch {
@@ -380,7 +397,7 @@ func (s *Service) filesWithContent(
 			if read++; o.Entity == except {
 				continue
 			}
-			f, err := s.findFile(v, p, o.Entity)
+			f, err := s.findIndexedFile(v, p, o.Entity)
 			if errors.Is(err, ErrNotFound) {
 				continue
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"consort/coordinator/jobs"
+	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
 	"consort/shared/meter"
 )
@@ -43,6 +44,15 @@ func (m *searchMemory) growTo(bytes int) error {
 func (m *searchMemory) addGathered(v *state.View, job string) error {
 	spec, _ := v.Spec(job) // reading the inputs reports the error
 	return m.growTo(m.bytes + nodeMemory*int(jobs.CountGathered(spec.GetInputs())))
+}
+
+// addProject counts the files of a script's job, before they are read.
+func (m *searchMemory) addProject(v *state.View, j *state.Job) error {
+	d, err := v.Definition(j.Definition, j.DefinitionVersion)
+	if err != nil {
+		return err
+	}
+	return m.growTo(m.bytes + projectfiles.Memory(d))
 }
 
 func (m *searchMemory) release() {

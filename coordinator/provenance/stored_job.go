@@ -15,6 +15,7 @@ type storedJob struct {
 	job      *jobs.Job
 	attempts []*state.Attempt
 	caller   auth.Principal
+	project  *Project // empty unless it was read for a document or a check
 
 	withoutRows bool
 }
@@ -26,12 +27,15 @@ func (s *Service) readStoredJob(v *state.View, p auth.Principal, id string) (*st
 		return nil, err
 	}
 	attempts, err := v.Attempts(id)
-	return &storedJob{job: job, attempts: attempts, caller: p}, err
+	return &storedJob{job: job, attempts: attempts, caller: p, project: new(Project)}, err
 }
+
+// projectFileBytes is what a file of a project counts in storedBytes.
+const projectFileBytes = 400
 
 // storedBytes returns the size of the job in the state.
 func (j *storedJob) storedBytes() int64 {
-	size := proto.Size(j.job.Job) + proto.Size(j.job.Spec)
+	size := proto.Size(j.job.Job) + proto.Size(j.job.Spec) + projectFileBytes*len(j.project.Inputs)
 	for _, a := range j.attempts {
 		size += proto.Size(a)
 	}
@@ -50,6 +54,7 @@ func (j *storedJob) gathered() int64 {
 // graph does not list collections of more than maxMembers files.
 func (j *storedJob) estimateMemory(maxMembers int64) int64 {
 	size := jobMemory + textFactor*j.storedBytes() + 2*fileMemory*j.gathered() // each file, and its use
+	size += 2 * fileMemory * int64(len(j.project.Inputs))
 	if j.job.Results == nil {
 		return size
 	}
@@ -95,5 +100,5 @@ func (j *storedJob) leaveOutRows() []Gathered {
 		return nil
 	}
 	j.withoutRows = true
-	return GatheredBy(j.job)
+	return append(GatheredBy(j.job), j.project.Gathered()...)
 }

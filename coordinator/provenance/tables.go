@@ -26,6 +26,7 @@ func (s *Service) Table(
 	}
 
 	b := newGraphBuilder(s, Query{Members: true})
+	b.lineage.caller = p
 	var err error
 	if b.authority, err = s.readAuthority(); err != nil {
 		return nil, err

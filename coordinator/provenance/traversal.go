@@ -26,6 +26,8 @@ type traversalOptions struct {
 	site                      string
 	from                      position // the first job of the page
 	withoutRows               bool
+	asDocuments               bool // back from a job, follow only the files of its project that its document has
+	onlyJobs                  bool // of the files of projects, follow only those that lead to further jobs
 }
 
 // seenJob is a job that a traversal visited.
@@ -71,6 +73,7 @@ type traversal struct {
 	caller  auth.Principal
 	options traversalOptions
 	memory  *searchMemory
+	scripts *useFinder
 
 	jobs    map[string]*seenJob
 	files   map[string]*seenFile
@@ -96,7 +99,7 @@ func (s *Service) newTraversal(v *state.View, p auth.Principal, memory *searchMe
 		q.from.asOf = v.LastTimeUs()
 	}
 	return &traversal{
-		service: s, view: v, caller: p, options: q, memory: memory,
+		service: s, view: v, caller: p, options: q, memory: memory, scripts: s.newUseFinder(v, p, memory),
 		jobs: map[string]*seenJob{}, files: map[string]*seenFile{}, hasEdge: map[edge]bool{},
 		visited: map[step]bool{}, seenContent: map[string]bool{}, knownUses: map[string][]state.ResultUse{},
 	}

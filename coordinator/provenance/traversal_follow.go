@@ -78,7 +78,7 @@ func (t *traversal) followInputs(s step, j *seenJob) error {
 			t.enqueue(step{n, Back, s.depth + 1})
 		}
 	}
-	return nil
+	return t.followProject(s, j)
 }
 
 // followResults continues from a job to its results. A result that no job used ends there.
@@ -95,6 +95,10 @@ func (t *traversal) followResults(s step, j *seenJob) error {
 		return err
 	}
 
+	byScripts, err := t.scripts.links.UsesOf(s.name)
+	if err != nil {
+		return err
+	}
 	for _, o := range results.Outputs {
 		n := node{fileNode, prov.ResultID(s.name, o.Id).Local}
 		info := outputInfo(s.name, o)
@@ -107,7 +111,7 @@ func (t *traversal) followResults(s step, j *seenJob) error {
 		if ok && !uses.More {
 			t.knownUses[n.name] = uses.By
 		}
-		if ok || t.options.sameContent {
+		if ok || len(byScripts) > 0 || t.options.sameContent {
 			t.enqueue(step{n, Forth, s.depth + 1})
 		}
 	}
@@ -124,7 +128,7 @@ func (t *traversal) followCollection(s step) error {
 	member := t.files[s.name]
 	c := t.addFile(collection, FileInfo{Job: job, Result: result, Collection: true})
 	if member.isVisible && !c.isVisible {
-		f, err := t.service.findFile(t.view, t.caller, collection)
+		f, err := t.service.findIndexedFile(t.view, t.caller, collection)
 		switch {
 		case errors.Is(err, ErrNotFound):
 			c.isVisible, c.viaJob = true, member.viaJob // the name of the member contains its name
@@ -149,6 +153,9 @@ func (t *traversal) followFile(s step) error {
 
 	if s.direction == Forth {
 		if err := t.followUses(s, f); err != nil {
+			return err
+		}
+		if err := t.followScripts(s); err != nil {
 			return err
 		}
 		return t.followMemberUses(s, f)
@@ -299,7 +306,7 @@ func (t *traversal) followSameContent(s step, f *seenFile) error {
 	}
 	t.seenContent[key] = true
 
-	others, more, err := t.service.filesWithContent(t.view, t.caller, f.info.SHA256, s.name, maxSameContent)
+	others, more, err := t.scripts.allWithContent(f.info.SHA256, s.name)
 	if err != nil {
 		return err
 	}
@@ -322,7 +329,7 @@ func (t *traversal) followSameContent(s step, f *seenFile) error {
 
 // followContent continues from a content to the files that have it.
 func (t *traversal) followContent(s step) error {
-	found, more, err := t.service.filesWithContent(t.view, t.caller, s.name, "", maxSameContent)
+	found, more, err := t.scripts.allWithContent(s.name, "")
 	if err != nil {
 		return err
 	}

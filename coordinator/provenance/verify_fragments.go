@@ -48,6 +48,7 @@ func (e *evidence) checkFragment(r *Report, what string, a *state.Attempt, f *si
 		fmt.Sprintf("fragment %d of %s is about this attempt", number, a.Site), "the fragment is about another attempt"))
 
 	e.compareWithState(r, what, a, payload)
+	checkReads(r, what, a, payload)
 }
 
 // open checks the signature, and returns the payload or what is wrong. It accepts all keys that the site ever had: it

@@ -66,6 +66,7 @@ func (t *tx) publishResults(j *Job, a *Attempt, m *command.Manifest, incomplete 
 		Epoch: a.Epoch, Parts: m.GetParts(), Outputs: m.GetOutputs(), Values: m.GetValues(), ValueNotes: m.GetValueNotes(),
 	})
 	j.ResultsEpoch, j.Incomplete, j.ResultWords = a.Epoch, incomplete, resultWords(m.GetOutputs())
+	j.ResultWords = append(j.ResultWords, t.outputWords(j)...)
 	j.ResultBytes = outputBytes(m.GetOutputs())
 }
 

@@ -45,6 +45,7 @@ func (t *tx) reuseResults(j *Job, spec *Spec, from string) *command.Result {
 	results.Epoch = epoch
 	t.put(keyResults(j.Id), results)
 	j.ReusedFrom, j.ResultsEpoch, j.ResultWords = from, epoch, resultWords(results.Outputs)
+	j.ResultWords = append(j.ResultWords, t.outputWords(j)...)
 	j.QueuedUs, j.StartedUs, j.ResultBytes = t.now, t.now, outputBytes(results.Outputs)
 	t.endJob(j, uws.Completed, "")
 	return nil

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -37,6 +38,29 @@ func (v *View) UsesOf(entity string, cursor []byte, limit int) (uses []Use, next
 		})
 	})
 	return uses, next, err
+}
+
+// UsesWith is UsesOf, merged with all of some further uses that the state does not store.
+func (v *View) UsesWith(further []Use, entity string, cursor []byte, limit int) (uses []Use, next []byte, err error) {
+	uses, next, err = v.UsesOf(entity, cursor, limit)
+	if err != nil || len(further) == 0 {
+		return uses, next, err
+	}
+
+	tail := func(u Use) []byte { return key(nil).newest(u.CreatedUs).raw(u.Job) }
+	for _, u := range further {
+		if bytes.Compare(tail(u), cursor) > 0 {
+			uses = append(uses, u)
+		}
+	}
+	slices.SortStableFunc(uses, func(a, b Use) int {
+		return cmp.Or(cmp.Compare(b.CreatedUs, a.CreatedUs), cmp.Compare(a.Job, b.Job))
+	})
+	uses = slices.CompactFunc(uses, func(a, b Use) bool { return a.Job == b.Job })
+	if len(uses) > limit {
+		return uses[:limit], tail(uses[limit-1]), nil
+	}
+	return uses, next, nil
 }
 
 // FoundJob is a job that a search found.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -43,6 +44,8 @@ type ListQuery struct {
 	Filter func(*Job) (bool, error)
 	// ShownLabel returns the label in which Search looks, so that nobody can search for hidden text. It may be nil.
 	ShownLabel func(*Job) string
+	// Scripts lets Search look at the files that scripts have read. It may be nil.
+	Scripts ScriptSearch
 	// LabelStart is how the labels begin that Filter accepts. With it, fewer jobs are read.
 	LabelStart string
 	// WithoutRows leaves out the jobs of the rows of sweeps, at no cost. SharedWith keeps those that were shared alone.
@@ -226,7 +229,7 @@ func (s *Store) openList(q ListQuery, from int64, activeLimit int) (*mergedList,
 	}
 	s.mu.RUnlock()
 
-	if err := findFiles(l.Txn, l.search); err != nil {
+	if err := errors.Join(findFiles(l.Txn, l.search), findScripts(q.Scripts, l.search)); err != nil {
 		l.close()
 		return nil, err
 	}
@@ -299,7 +302,9 @@ func (l *mergedList) matches(j *Job) bool {
 	if len(q.SharedWith) > 0 {
 		words = slices.Concat(j.LabelWords, j.ResultWords)
 	}
-	return !slices.ContainsFunc(l.search, func(s searchWord) bool { return !s.matches(j, words) })
+	return !slices.ContainsFunc(l.search, func(s searchWord) bool {
+		return !s.matches(j, words) && !s.matchesProject(q.Scripts, j)
+	})
 }
 
 // hasOwner reports whether the list has jobs of an owner.

@@ -28,6 +28,8 @@ type searchWord struct {
 	id     string     // empty if the word cannot be the start of an id
 	sha    string     // empty if the word cannot be the start of a SHA-256
 	made   []FoundJob // jobs with a result file that has this SHA-256
+
+	scripts []string // whose jobs can have read a file that matches
 }
 
 // parseSearch returns the words of a search, the longest first: fewer jobs have them.
@@ -139,7 +141,7 @@ func openSearch(txn *scan.Txn, it *scan.Iterator, q ListQuery, search []searchWo
 	}
 
 	for _, word := range others {
-		if slices.ContainsFunc(r.codes, word.matchesCode) {
+		if len(word.scripts) > 0 || slices.ContainsFunc(r.codes, word.matchesCode) {
 			continue // many jobs
 		}
 		found, complete, err := r.find(word)
@@ -260,8 +262,8 @@ func (r *wordReader) wordsLike(word *searchWord) (lists wordLists, few bool) {
 	if word.id != "" || len(word.made) > 0 {
 		return wordLists{}, false
 	}
-	for _, name := range r.codes {
-		if word.matchesCode(name) {
+	for _, name := range slices.Concat(r.codes, word.scripts) {
+		if word.matchesCode(name) || slices.Contains(word.scripts, name) {
 			ofCode := r.query
 			ofCode.Definition = name
 			lists.codes = append(lists.codes, prefixList(ofCode), partOfList(prefixList(ofCode), true))

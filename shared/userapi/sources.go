@@ -20,8 +20,11 @@ type Git struct {
 	Modified bool   `json:"modified"` // uploaded files differed from the commit, apart from the outputs of jobs
 }
 
-// Text returns the commit, and says whether files differed from it.
+// Text returns the commit, and says whether files differed from it. It is empty for nil.
 func (g *Git) Text() string {
+	if g == nil {
+		return ""
+	}
 	if g.Modified {
 		return g.Commit + " with uncommitted changes"
 	}

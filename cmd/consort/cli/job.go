@@ -228,6 +228,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"warning", j.DefinitionNotice},
 		{"newer version", j.NewerVersion},
 		{"command", j.Command},
+		{"git commit", j.Git.Text()},
 		{"label", j.Label},
 		{"owner", j.Owner},
 		{"phase", j.Phase},

@@ -134,6 +134,14 @@ func earlierJobs(j *userapi.Job, graph *prov.Graph) []earlierJob {
 			from = append(from, earlierJob{input.FromJob, "result was used as " + input.Name})
 		}
 	}
+	for use := range graph.Statements(prov.Usage) {
+		if use.Ref(0) != prov.JobID(j.ID) || isOfSweep[use.Ref(1)] {
+			continue
+		}
+		if job, role, ok := use.ProjectSource(); ok {
+			from = append(from, earlierJob{job, "output is " + role})
+		}
+	}
 	return from
 }
 

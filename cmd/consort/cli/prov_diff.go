@@ -129,7 +129,7 @@ func (a *App) printDiff(d *userapi.ProvDiff, all bool) error {
 func shortValues(section string, values []string) string {
 	short := make([]string, len(values))
 	for i, v := range values {
-		if (section == "input" || section == "output") && len(v) == 64 {
+		if (section == "input" || section == "unread" || section == "output") && len(v) == 64 {
 			v = v[:12]
 		}
 		short[i] = v

@@ -453,14 +453,11 @@ func (h *Handlers) addSameResults(c *fiber.Ctx, j *userapi.Job) error {
 		if in.Source != "upload" || in.SHA256 == "" {
 			continue
 		}
-		found, err := h.Provenance.FilesWithContent(request.Context(c), request.Principal(c), in.SHA256, "", maxSame)
-		if err != nil && httperror.Classify(err).Status != http.StatusNotFound {
+		found, err := h.Provenance.IndexedWithContent(request.Context(c), request.Principal(c), in.SHA256, maxSame)
+		if err != nil {
 			return err
 		}
-		if err != nil {
-			continue
-		}
-		for _, n := range found.Items {
+		for _, n := range found {
 			if n.File != nil && n.File.Job != "" {
 				in.SameAs = append(in.SameAs, n.ID)
 			}

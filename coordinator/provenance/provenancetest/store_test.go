@@ -13,6 +13,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/state"
 	"consort/shared/ids"
@@ -136,7 +137,9 @@ func (c *jobChains) complete(create *command.CreateJob, files []*command.File, f
 func (c *jobChains) service() *provenance.Service {
 	c.b.Helper()
 	guard := auth.New(auth.Config{}, state.NewAccounts(&state.User{Name: "alice"}))
-	return provenance.New(provenance.Config{Log: c, State: c, Guard: guard, Secret: []byte("secret")})
+	return provenance.New(provenance.Config{
+		Jobs: jobs.New(jobs.Config{Guard: guard}), Log: c, State: c, Guard: guard, Secret: []byte("secret"),
+	})
 }
 
 // TestInputsByURL: files from the same URL are the same entity only if their content is the same.

@@ -41,8 +41,8 @@ func stepViews(root string, s *userapi.Study) (all []stepView) {
 }
 
 // earlierSteps returns the steps behind a job that has gathered a sweep. They are read once for each view.
-func (v *jobView) earlierSteps(ctx context.Context, d *jobData) ([]stepView, error) {
-	if v.steps != nil || provenance.GatheredBy(d.Job) == nil {
+func (v *jobView) earlierSteps(ctx context.Context, d *jobData, sweeps []provenance.Gathered) ([]stepView, error) {
+	if v.steps != nil || sweeps == nil {
 		return v.steps, nil
 	}
 	s, err := v.Studies.Open(ctx, v.user, d.Id)

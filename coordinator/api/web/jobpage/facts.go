@@ -27,6 +27,7 @@ type jobFacts struct {
 	Parameters []parameterFact
 	Inputs     []inputFact
 	MoreInputs int
+	Project    *projectFacts
 
 	Notify             *notifyFact // nil if the user cannot change it
 	Owner              string
@@ -115,6 +116,11 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 		if used := provenance.EnvironmentOf(f.Lock, d.Attempt); used != nil {
 			f.Environments = []packages.Environment{*used}
 		}
+	}
+
+	var err error
+	if f.Project, err = v.projectFacts(ctx, d); err != nil {
+		return nil, err
 	}
 	return f, v.addInputs(ctx, d, f)
 }

@@ -223,7 +223,7 @@ func (v *jobView) parts(ctx context.Context, d *jobData) ([]live.Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	picture, err := v.lineage(ctx, d, facts.Inputs)
+	picture, err := v.lineage(ctx, d, facts)
 	if err != nil {
 		return nil, err
 	}

@@ -3,12 +3,16 @@ package jobpage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"consort/coordinator/content"
 	"consort/coordinator/provenance"
+	"consort/shared/ids"
+	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/usertext"
 )
@@ -56,36 +60,44 @@ type lineageNode struct {
 }
 
 // lineage draws the neighbours of a job. It is nil if there are none. Inputs that no job made link to their files.
-func (v *jobView) lineage(ctx context.Context, d *jobData, inputs []inputFact) (*lineagePicture, error) {
+func (v *jobView) lineage(ctx context.Context, d *jobData, facts *jobFacts) (*lineagePicture, error) {
 	back, err := v.Provenance.Lineage(ctx, v.user, provenance.LineageQuery{
 		ID: prov.JobID(d.Id).String(), Direction: provenance.Back, Depth: 2, Limit: 50, WithoutRows: true,
 	})
 	if err != nil {
-		return nil, err
+		return nil, unlessOnlyPicture(err)
 	}
 	forth, err := v.Provenance.Lineage(ctx, v.user, provenance.LineageQuery{
 		ID: prov.JobID(d.Id).String(), Direction: provenance.Forth, Depth: 2, Limit: 50,
 	})
 	if err != nil {
-		return nil, err
+		return nil, unlessOnlyPicture(err)
 	}
 	if len(back.Nodes)+len(forth.Nodes) < 3 {
 		return nil, nil
 	}
 
 	p := &lineagePicture{RecordURL: v.path("rest", d.Job.Job.Definition, d.Id, "provsvg"), CiteURL: v.path("cite", d.Id)}
-	if p.Steps, err = v.earlierSteps(ctx, d); err != nil {
+	if p.Steps, err = v.earlierSteps(ctx, d, facts.gathered(d)); err != nil {
 		return nil, err
 	}
 	drawing := lineageDrawing{view: v, focus: back.Focus, known: map[string]int{}, inputs: map[string]string{}}
-	for _, in := range inputs {
+	for _, in := range facts.Inputs {
 		drawing.inputs[in.id] = in.URL
 	}
 	drawing.add(back, columnInputs, columnMakers)
-	drawing.addSweeps(provenance.GatheredBy(d.Job), p.Steps)
+	drawing.addSweeps(facts.gathered(d), p.Steps)
 	drawing.add(forth, columnResults, columnUsers)
 	drawing.layOut(p)
 	return p, nil
+}
+
+// unlessOnlyPicture drops the errors after which the page is still useful without its picture.
+func unlessOnlyPicture(err error) error {
+	if _, isTooLarge := errors.AsType[*meter.LimitError](err); isTooLarge || content.IsUnreadable(err) {
+		return nil
+	}
+	return err
 }
 
 // lineageDrawing collects nodes and edges.
@@ -102,8 +114,9 @@ type lineageDrawing struct {
 
 // add adds the nodes of one direction: files go into one column, jobs into another.
 func (g *lineageDrawing) add(l *provenance.Lineage, files, jobs int) {
+	isReplaced := g.addMembers(l)
 	for _, n := range l.Nodes {
-		if _, known := g.known[n.ID]; known {
+		if _, known := g.known[n.ID]; known || files == columnInputs && isReplaced[n.ID] {
 			continue
 		}
 		column := files
@@ -132,6 +145,30 @@ func (g *lineageDrawing) add(l *provenance.Lineage, files, jobs int) {
 	}
 }
 
+// addMembers connects the files of collections with their jobs. It returns the collections of which jobs have used only
+// such files.
+func (g *lineageDrawing) addMembers(l *provenance.Lineage) (isReplaced map[string]bool) {
+	makers := map[string]string{}
+	isUsed := map[string]bool{}
+	for _, e := range l.Edges {
+		switch e.Relation {
+		case provenance.GeneratedBy:
+			makers[e.From] = e.To
+		case provenance.Used:
+			isUsed[e.To] = true
+		}
+	}
+
+	isReplaced = map[string]bool{}
+	for _, e := range l.Edges {
+		if e.Relation == provenance.MemberOf {
+			g.edges = append(g.edges, [2]string{makers[e.From], e.To})
+			isReplaced[e.From] = !isUsed[e.From]
+		}
+	}
+	return isReplaced
+}
+
 // addSweeps adds each sweep as the one maker of the inputs that have gathered it.
 func (g *lineageDrawing) addSweeps(inputs []provenance.Gathered, steps []stepView) {
 	for _, in := range inputs {
@@ -157,7 +194,7 @@ func (v *jobView) lineageNode(n provenance.Node) lineageNode {
 		node.Label, node.Title = "deleted", "A deleted job"
 	case n.Job != nil:
 		node.Title = cmp.Or(n.Job.Definition, "job") + " " + n.Job.ID
-		node.Label, node.URL = cmp.Or(n.Job.Definition, "job"), v.path("jobs", n.Job.ID)
+		node.Label, node.URL = cmp.Or(ids.ShortName(n.Job.Definition), "job"), v.path("jobs", n.Job.ID)
 	case n.File != nil:
 		node.Title = cmp.Or(n.File.Name, n.File.Result, n.File.URL, "file")
 		node.Label = node.Title
