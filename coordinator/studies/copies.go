@@ -2,38 +2,52 @@ package studies
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
-	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/study"
+	"consort/shared/script"
 )
 
-// A file that a user has fetched and sent again has lost its origin. It is not followed by its content, because the
-// folder of a script also has files that the script has never read. The user gets a warning.
+// A result has lost its origin if a user has copied it, has uploaded it for a published code, or has used an older client.
+// It is not followed by its content, because many jobs can have written the same bytes. The user gets a warning.
 
 // maxSent is how many of the files that users have sent are looked for among the results.
 const maxSent = 20_000
 
-// sentFile is an upload, or a file in the folder of a script.
+// sentFile is an upload, or a file without a link that a script has read.
 type sentFile struct {
-	path, code string
-	createdUs  int64 // of the job that has got it
+	name      string
+	stored    string // its path in a project; empty for an upload
+	isMaybe   bool   // it may not have been read
+	job       string // that has received it
+	createdUs int64  // of that job
 }
 
-func (w *Study) noteSent(r *record, files ...filelist.Entry) {
-	for _, f := range files {
-		if f.Size > 0 && f.Path != "" && len(w.sent) < maxSent {
-			if _, isKnown := w.sent[f.SHA256]; !isKnown {
-				w.memoryOfFiles += fileMemory + len(f.Path)
-			}
-			w.sent[strings.Clone(f.SHA256)] = sentFile{strings.Clone(f.Path), r.code.Name, r.job.CreatedUs}
-		}
+func (w *Study) noteSent(r *record, content filelist.Entry, f sentFile) {
+	if content.Size == 0 || f.name == "" || len(w.sent) >= maxSent {
+		return
 	}
+	known, isKnown := w.sent[content.SHA256]
+	if isKnown && (f.isMaybe || f.stored == "" && known.stored != "") {
+		return
+	}
+
+	if !isKnown {
+		w.memoryOfFiles += fileMemory + len(f.name)
+	}
+	f.job = r.ID
+	f.createdUs = r.job.CreatedUs
+	w.sent[strings.Clone(content.SHA256)] = f
+}
+
+func (w *Study) noteUnlinked(r *record, f *projectfiles.File) {
+	w.noteSent(r, f.Entry, sentFile{name: f.Name(), stored: f.Path, isMaybe: f.Access == script.MaybeRead})
 }
 
 func (w *Study) noteUploads(r *record, reserve reserveFunc) error {
@@ -48,13 +62,17 @@ func (w *Study) noteUploads(r *record, reserve reserveFunc) error {
 		if err != nil {
 			return err
 		}
-		w.noteSent(r, append(list, filelist.Entry{Path: in.FileName, SHA256: in.Sha256, Size: in.Size})...)
+		for _, f := range append(list, filelist.Entry{Path: in.FileName, SHA256: in.Sha256, Size: in.Size}) {
+			if !w.linked[f.SHA256] { // the files of a row are uploads, too
+				w.noteSent(r, f, sentFile{name: strings.Clone(f.Path)})
+			}
+		}
 	}
 	return nil
 }
 
-// makerOf returns the first job of another code that has made a content, unless the study has one. It may be nil.
-// Of a content that occurs often, it compares only some of the jobs.
+// makerOf returns the first job that has made a content, unless the study has one. It may be nil. Of a content that
+// occurs often, it compares only some of the jobs.
 func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 	const most = 20
 	found, _, err := v.Occurrences(sha, nil, most)
@@ -62,11 +80,10 @@ func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 		if o.Epoch == 0 || w.readable(v, w.caller, o.Job) != nil {
 			continue
 		}
-		j, err := v.Job(o.Job)
-		switch f := w.sent[sha]; {
+		switch j, err := v.Job(o.Job); {
 		case err != nil:
 			return nil, err
-		case j.Definition == f.code || j.EndedUs > f.createdUs:
+		case j.EndedUs > w.sent[sha].createdUs:
 		case w.stepBy[j.Id] != nil:
 			return nil, nil
 		case maker == nil || j.EndedUs < maker.EndedUs:
@@ -76,25 +93,128 @@ func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 	return maker, err
 }
 
-func (w *Study) warnOfCopies(v *state.View) error {
-	counts, examples := map[string]int{}, map[string]string{}
-	for _, sha := range slices.Sorted(maps.Keys(w.sent)) {
-		j, err := w.makerOf(v, sha)
+// eachWritten visits the files among the results of a job.
+func eachWritten(v *state.View, id string, visit func(*command.File)) error {
+	j, err := v.JobOrDeleted(id)
+	if err != nil {
+		return err
+	}
+	for part, err := range v.ManifestParts(id, j.ResultsEpoch, 0) {
 		if err != nil {
 			return err
-		} else if j == nil {
+		}
+		for _, f := range part.Files {
+			visit(f)
+		}
+	}
+	return nil
+}
+
+// forgetRewritten leaves out the files that a job has written again without being seen to read them, such as the figure
+// of the script's last run.
+func (w *Study) forgetRewritten(v *state.View) error {
+	byJob := map[string]map[string]string{} // contents by their paths
+	for sha, f := range w.sent {
+		if !f.isMaybe {
 			continue
 		}
-		source := definition.ResultScheme + j.Id
-		if sweep, err := v.Sweep(j.Sweep); err == nil && w.Guard.Allow(w.caller, auth.ReadJob, auth.Sweep(sweep)) == nil {
-			source = definition.SweepScheme + sweep.Name
+		if byJob[f.job] == nil {
+			byJob[f.job] = map[string]string{}
 		}
-		counts[source], examples[source] = counts[source]+1, w.sent[sha].path
+		byJob[f.job][f.stored] = sha
 	}
-	for _, source := range slices.Sorted(maps.Keys(counts)) {
-		w.warn("the record ends at copies of results (%s, such as %s). To include what has made them, run the later "+
-			"job with %s/RESULT in their place", study.Count(counts[source], "file"), examples[source], source)
+
+	for job, contents := range byJob {
+		if err := eachWritten(v, job, func(f *command.File) { delete(w.sent, contents[f.Path]) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copies are files with the content of one job's results.
+type copies struct {
+	maker *state.Job
+	files map[string]sentFile // by SHA-256
+}
+
+func (w *Study) findCopies(v *state.View) (map[string]copies, error) {
+	if err := w.forgetRewritten(v); err != nil {
+		return nil, err
+	}
+
+	byMaker := map[string]copies{}
+	for sha, f := range w.sent {
+		maker, err := w.makerOf(v, sha)
+		if err != nil {
+			return nil, err
+		}
+		if maker == nil {
+			continue
+		}
+		if byMaker[maker.Id].maker == nil {
+			byMaker[maker.Id] = copies{maker, map[string]sentFile{}}
+		}
+		byMaker[maker.Id].files[sha] = f
+	}
+	return byMaker, nil
+}
+
+// isMissingStep reports whether a file of a project also has the name of the result, so that its content is no accident.
+// It first removes the files that their maker has only passed on.
+func (w *Study) isMissingStep(v *state.View, c copies) (isMissing bool, err error) {
+	if w.Jobs.ReadsSources(w.caller, c.maker) {
+		_, err = w.Jobs.Projects().Select(v, c.maker, func(received filelist.Entry, access script.Access) bool {
+			if access == script.Read {
+				delete(c.files, received.SHA256)
+			}
+			return false
+		})
+	}
+	if err != nil {
+		return false, err
+	}
+
+	err = eachWritten(v, c.maker.Id, func(written *command.File) {
+		if path.Base(c.files[written.Sha256].stored) == path.Base(written.Path) {
+			isMissing = true
+		}
+	})
+	return isMissing, err
+}
+
+func (w *Study) warnOfCopies(v *state.View) error {
+	byMaker, err := w.findCopies(v)
+	if err != nil {
+		return err
 	}
 	w.sent = nil
+
+	bySource := map[string]names{}
+	isGap := map[string]bool{}
+	for _, c := range byMaker {
+		source := "job " + c.maker.Id
+		if sweep, err := v.Sweep(c.maker.Sweep); err == nil && w.Guard.Allow(w.caller, auth.ReadJob, auth.Sweep(sweep)) == nil {
+			source = "sweep " + sweep.Name
+		}
+		isMissing, err := w.isMissingStep(v, c)
+		if err != nil {
+			return err
+		}
+		isGap[source] = isGap[source] || isMissing
+		for _, f := range c.files {
+			addName(bySource, source, f.name)
+		}
+	}
+
+	const text = "the record ends at copies of results of %s, which were uploaded without their origin: %s"
+	for _, source := range slices.Sorted(maps.Keys(bySource)) {
+		files := bySource[source].text(shownNames)
+		if isGap[source] {
+			w.addGap("a step is missing: "+text, source, files)
+		} else {
+			w.warn(text, source, files)
+		}
+	}
 	return nil
 }

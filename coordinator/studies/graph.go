@@ -90,6 +90,9 @@ func (w *Study) draw(g *prov.Graph, s *step) error {
 	}
 	err := g.AddStep(s.ID, study.Title(&s.Step), lines)
 	for _, use := range s.Uses {
+		if use.Step == s.ID { // later rows have read the outputs of earlier ones
+			continue
+		}
 		if err == nil {
 			err = w.draw(g, w.steps[use.Step])
 		}

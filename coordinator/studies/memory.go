@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	fileMemory     = 200  // bytes that a Study keeps of a file, without its path
-	gatheredMemory = 1024 // bytes for a gathered result, while the job that has gathered it is read
+	fileMemory        = 200  // bytes that a Study keeps of a file, without its path
+	projectFileMemory = 350  // likewise, to recognise a file that further rows read
+	gatheredMemory    = 1024 // bytes for a gathered result, while the job that has gathered it is read
 )
 
 // reserveFunc waits until the request may hold so many bytes for the list that it reads next; see meter.Hold.Peak.

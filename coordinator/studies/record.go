@@ -31,6 +31,7 @@ type record struct {
 	caller  auth.Principal
 	job     *jobs.Job
 	ran     *jobs.Job // job, or the one whose results it has reused
+	member  *member   // while the Study is made
 	code    *state.Definition
 	inputs  []*command.Input // of job, in the order of Inputs
 	places  [][]int          // for each of Inputs and of its sources, the place among the gathered rows
@@ -61,7 +62,7 @@ func (s *Service) read(v *state.View, p auth.Principal, id string) (*record, err
 	}
 	r := &record{service: s, caller: p, job: j, ran: j, JobRecord: userapi.JobRecord{
 		ID: j.Id, Row: study.WithoutKeys(j.Row), Owner: j.Owner, Code: j.Job.Definition + "@" + j.DefinitionVersion,
-		Unfinished: j.Results == nil || j.Incomplete, Expired: uws.Phase(j.Phase) == uws.Archived,
+		Unfinished: isUnfinished(j), Expired: uws.Phase(j.Phase) == uws.Archived,
 	}}
 	for r.ran.ReusedFrom != "" && r.mayRead(v, r.ran.ReusedFrom) {
 		if r.ran, err = s.Jobs.GetInView(v, p, r.ran.ReusedFrom); err != nil {
@@ -90,6 +91,8 @@ func (s *Service) read(v *state.View, p auth.Principal, id string) (*record, err
 	}
 	return r, r.readInputs(v)
 }
+
+func isUnfinished(j *jobs.Job) bool { return j.Results == nil || j.Incomplete }
 
 func (r *record) mayRead(v *state.View, source string) bool {
 	if r.service.readable(v, r.caller, source) != nil {

@@ -1,6 +1,8 @@
 // Package studies describes all jobs behind a result, with each sweep as one step. It knows nothing of HTTP.
 //
 //	walk.go    finds the jobs and the steps
+//	project.go follows the files that scripts have read
+//	order.go   puts the steps in order
 //	copies.go  where the record ends at results that were sent again
 //	record.go  what a crate has of one job
 //	files.go   the content of the files that records name
@@ -24,6 +26,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
+	"consort/shared/study"
 	"consort/shared/uws"
 )
 
@@ -78,9 +81,10 @@ func (w *Study) WriteJobs(to io.Writer) error {
 	if err := lines.Encode(&w.Study); err != nil {
 		return err
 	}
-	for _, step := range w.Steps {
+	for _, step := range w.placed {
+		written := study.WrittenGroups{}
 		before := new(record)
-		for _, m := range w.steps[step.ID].members {
+		for _, m := range step.members {
 			err := w.State.View(func(v *state.View) error {
 				r, err := w.read(v, w.caller, m.id)
 				if err == nil {
@@ -88,6 +92,9 @@ func (w *Study) WriteJobs(to io.Writer) error {
 				}
 				return err
 			})
+			if m.hasProject {
+				before.Project = m.project.record(written)
+			}
 			if err == nil {
 				err = lines.Encode(&before.JobRecord)
 			}

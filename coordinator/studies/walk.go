@@ -11,6 +11,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
 	"consort/coordinator/usage"
 	"consort/shared/ids"
@@ -21,9 +22,10 @@ import (
 )
 
 const (
-	jobMemory  = 400 // bytes that a Study keeps of a job, without its values
-	stepMemory = 4 << 10
-	maxMissing = 5 // rows that a step names
+	jobMemory   = 550 // bytes that a Study keeps of a job, without its values
+	stepMemory  = 4 << 10
+	maxMissing  = 5 // rows that a step names
+	maxWarnings = 50
 )
 
 // Study is a userapi.Study with the ids of its jobs.
@@ -38,34 +40,48 @@ type Study struct {
 	stepBy map[string]*step // by job; nil until it is read
 	steps  map[string]*step
 	found  []*step
+	placed []*step // as in Steps
+	notes  projectNotes
+	linked map[string]bool // contents of the files that have a link
 	codes  map[string]userapi.StudyCode
 	sent   map[string]sentFile // by SHA-256
 	use    usage.Footprint
 
 	addresses, hidden, counted map[string]bool // counted has jobs whose use is summed, and hashes of inputs
 	expired, imported, staying int
-	memoryOfFiles              int   // bytes for the files in sent and counted
+	lacksSource                bool  // one of hidden has made an input
+	memoryOfFiles              int   // bytes for the files in sent, counted and the projects
 	longestLists               int64 // bytes of the lists of one job's folders
 }
 
 type step struct {
 	userapi.Step
 	summary  study.Summary
-	members  []member
-	sources  map[userapi.StepUse]bool // with jobs in place of steps
+	members  []*member
+	grouper  study.Grouper[projectfiles.File]
+	groups   []*group // by the grouper's numbers
+	before   []*step  // that it uses
 	isPlaced bool
 }
 
 type member struct {
-	id  string
-	row uint32
+	id         string
+	row        uint32
+	sources    []source
+	project    project
+	hasProject bool
 }
+
+// source is a job whose result is in an input.
+type source struct{ input, job string }
 
 func (s *Service) newStudy(p auth.Principal) *Study {
 	return &Study{
 		Study:   userapi.Study{Codes: []userapi.StudyCode{}},
 		Service: s, caller: p, stepBy: map[string]*step{}, steps: map[string]*step{}, codes: map[string]userapi.StudyCode{},
 		addresses: map[string]bool{}, hidden: map[string]bool{}, counted: map[string]bool{}, sent: map[string]sentFile{},
+		linked: map[string]bool{},
+		notes:  projectNotes{makers: map[string]string{}, untraced: map[string]names{}, replaced: names{}, unobserved: map[string]int{}},
 	}
 }
 
@@ -82,29 +98,37 @@ func (w *Study) enqueue(job string) {
 
 func (w *Study) stepOf(id string) *step {
 	if w.steps[id] == nil {
-		w.steps[id] = &step{Step: userapi.Step{ID: id}, sources: map[userapi.StepUse]bool{}}
+		w.steps[id] = &step{Step: userapi.Step{ID: id}}
 		w.found = append(w.found, w.steps[id])
 	}
 	return w.steps[id]
 }
 
+func (w *Study) checkSize(steps int) error {
+	if len(w.queue) > study.MaxJobs || steps > study.MaxSteps {
+		return meter.Limitf("more than %d jobs or %d steps are behind it; name an earlier step", study.MaxJobs, study.MaxSteps)
+	}
+	return nil
+}
+
 func (w *Study) walk(ctx context.Context) error {
 	for next := 0; next < len(w.queue); next++ {
-		if len(w.queue) > study.MaxJobs || len(w.steps) > study.MaxSteps {
-			return meter.Limitf("more than %d jobs or %d steps are behind it; name an earlier step", study.MaxJobs, study.MaxSteps)
+		if err := w.checkSize(len(w.steps)); err != nil {
+			return err
 		}
 		if err := w.visit(ctx, w.queue[next]); err != nil {
 			return err
 		}
 	}
-	for _, s := range w.found {
-		if err := w.place(ctx, s); err != nil {
-			return err
-		}
+	if err := w.order(ctx); err != nil {
+		return err
 	}
 	w.Addresses, w.Footprint = slices.Sorted(maps.Keys(w.addresses)), *w.use.View()
 	w.Methods, w.BibTeX = study.Methods(&w.Study), study.BibTeX(&w.Study)
 	if err := w.State.View(w.addWarnings); err != nil {
+		return err
+	}
+	if err := w.State.View(w.warnOfProjects); err != nil {
 		return err
 	}
 	return w.State.View(w.warnOfCopies)
@@ -128,6 +152,9 @@ func (w *Study) visit(ctx context.Context, id string) error {
 	if err := w.addCode(r, reserve); err != nil {
 		return err
 	}
+	if err := w.addProject(r, reserve); err != nil {
+		return err
+	}
 	if err := w.noteUploads(r, reserve); err != nil {
 		return err
 	}
@@ -140,6 +167,7 @@ func (w *Study) addJob(id string) (added *record, err error) {
 		r, err := w.read(v, w.caller, id)
 		if errors.Is(err, command.ErrNotFound) {
 			w.hidden[id] = true
+			w.lacksSource = true
 			return nil
 		} else if err != nil {
 			return err
@@ -167,7 +195,8 @@ func (w *Study) add(v *state.View, r *record) error {
 	if s == nil {
 		s = w.stepOf(r.ID)
 	}
-	w.stepBy[r.ID], s.members = s, append(s.members, member{r.ID, r.job.RowIndex})
+	r.member = &member{id: r.ID, row: r.job.RowIndex}
+	w.stepBy[r.ID] = s
 	s.summary.Add(&r.JobRecord)
 	for _, in := range r.Inputs {
 		if in.URL != "" {
@@ -175,17 +204,26 @@ func (w *Study) add(v *state.View, r *record) error {
 		}
 		for _, from := range in.From {
 			w.enqueue(from.Job)
-			s.sources[userapi.StepUse{Input: in.Name, Step: from.Job}] = true
+			r.member.sources = append(r.member.sources, source{in.Name, from.Job})
 		}
 	}
+	s.addMember(r.member)
 	for _, id := range r.hidden {
 		w.hidden[id] = true
+		w.lacksSource = w.lacksSource || id != r.ran.ReusedFrom
 	}
 	if r.Unfinished {
 		w.warn("job %s has not completed", r.ID)
 	}
 	w.addFiles(r)
 	return nil
+}
+
+func (s *step) addMember(m *member) {
+	if last := len(s.members) - 1; last >= 0 && slices.Equal(m.sources, s.members[last].sources) {
+		m.sources = s.members[last].sources // all rows may have gathered the same large sweep
+	}
+	s.members = append(s.members, m)
 }
 
 // addFiles notes how large the files of a job are, and when they expire.
@@ -257,7 +295,6 @@ func (w *Study) addCode(r *record, reserve reserveFunc) error {
 		return nil
 	}
 	files, err := w.filesOfCode(d, r.job.Definition, reserve)
-	w.noteSent(r, files...)
 	for _, f := range files {
 		if !w.counted[f.SHA256] {
 			w.counted[strings.Clone(f.SHA256)] = true // a part of the list would keep all of it in memory
@@ -265,38 +302,6 @@ func (w *Study) addCode(r *record, reserve reserveFunc) error {
 			w.memoryOfFiles += fileMemory
 		}
 	}
-	return err
-}
-
-// place adds a step after those that it uses.
-func (w *Study) place(ctx context.Context, s *step) error {
-	if s.isPlaced {
-		return nil
-	}
-	uses := map[userapi.StepUse]bool{}
-	for use := range s.sources {
-		if from := w.stepBy[use.Step]; from != nil {
-			uses[userapi.StepUse{Input: use.Input, Step: from.ID}] = true
-		}
-	}
-	s.isPlaced, s.StepFacts, s.summary, s.sources = true, s.summary.Facts(), study.Summary{}, nil
-	s.Uses = slices.SortedFunc(maps.Keys(uses), func(a, b userapi.StepUse) int {
-		return cmp.Or(cmp.Compare(a.Step[1:], b.Step[1:]), cmp.Compare(a.Input, b.Input)) // the time follows the first letter
-	})
-	for _, use := range s.Uses {
-		if err := w.place(ctx, w.steps[use.Step]); err != nil {
-			return err
-		}
-	}
-	slices.SortFunc(s.members, func(a, b member) int { return cmp.Or(cmp.Compare(a.row, b.row), cmp.Compare(a.id, b.id)) })
-	for _, ref := range slices.Sorted(maps.Keys(s.Codes)) {
-		if c, isNew := w.codes[ref]; isNew {
-			w.Codes = append(w.Codes, c)
-			delete(w.codes, ref)
-		}
-	}
-	err := w.findMissing(ctx, s)
-	w.Steps = append(w.Steps, s.Step)
 	return err
 }
 
@@ -313,7 +318,7 @@ func (w *Study) findMissing(ctx context.Context, s *step) error {
 	var failed, others []string
 	replaced := 0
 	for i := range rows.Len() {
-		_, isUsed := slices.BinarySearchFunc(s.members, uint32(i), func(m member, row uint32) int { return cmp.Compare(m.row, row) })
+		_, isUsed := slices.BinarySearchFunc(s.members, uint32(i), func(m *member, row uint32) int { return cmp.Compare(m.row, row) })
 		switch job, phase := rows.Job(i); {
 		case isUsed && w.stepBy[job] == nil:
 			replaced++
@@ -334,18 +339,28 @@ func (w *Study) findMissing(ctx context.Context, s *step) error {
 }
 
 func (w *Study) warn(format string, args ...any) {
-	const most = 50
-	if len(w.Warnings) < most {
+	if len(w.Warnings) < maxWarnings {
 		w.Warnings = append(w.Warnings, study.WithoutKeys(fmt.Sprintf(format, args...)))
-	} else if len(w.Warnings) == most {
+	} else if len(w.Warnings) == maxWarnings {
 		w.Warnings = append(w.Warnings, "further warnings are left out")
+	}
+}
+
+// addGap warns that a step is known to be missing.
+func (w *Study) addGap(format string, args ...any) {
+	w.warn(format, args...)
+	if len(w.Gaps) < maxWarnings {
+		w.Gaps = append(w.Gaps, study.WithoutKeys(fmt.Sprintf(format, args...)))
 	}
 }
 
 func (w *Study) addWarnings(v *state.View) error {
 	w.ClusterID, w.Authority = v.Cluster()
-	if len(w.hidden) > 0 {
-		w.warn("jobs or sweeps that are deleted, or that you may not read, are left out with all behind them: %d", len(w.hidden))
+	const leftOut = "jobs or sweeps that are deleted, or that you may not read, are left out with all behind them: %d"
+	if w.lacksSource {
+		w.addGap(leftOut, len(w.hidden))
+	} else if len(w.hidden) > 0 {
+		w.warn(leftOut, len(w.hidden))
 	}
 	if w.expired > 0 {
 		w.warn("files of %s have expired", study.Count(w.expired, "job"))

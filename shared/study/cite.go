@@ -67,7 +67,7 @@ func Methods(s *userapi.Study) string {
 		}
 		codes = append(codes, name+" ("+strings.Join(about, "; ")+")")
 	}
-	text := "The results were computed with " + inWords(codes) + "."
+	text := "The results were computed with " + inWords(codes) + "." + commitsText(s.Steps)
 	if len(s.Addresses) > 0 {
 		text += " Input data came from " + inWords(shortAddresses(s.Addresses)) + "."
 	}
@@ -75,6 +75,25 @@ func Methods(s *userapi.Study) string {
 		text += " The computations ran through Consort at " + inWords(sites) + "."
 	}
 	return text + useText(&s.Footprint.Total)
+}
+
+func commitsText(steps []userapi.Step) string {
+	var commits []string
+	for _, step := range steps {
+		if step.Project == nil {
+			continue
+		}
+		for _, git := range step.Project.Commits {
+			git.Commit = fmt.Sprintf("git commit %.12s", git.Commit)
+			if !slices.Contains(commits, git.Text()) {
+				commits = append(commits, git.Text())
+			}
+		}
+	}
+	if commits == nil {
+		return ""
+	}
+	return " The scripts were run from " + inWords(commits) + "."
 }
 
 // shortAddresses names only the servers of many addresses.

@@ -5,6 +5,7 @@
 //	credit.go   the credit of a code in a stored crate
 //	cite.go     a paragraph and BibTeX entries for a paper
 //	inputs.go   how the results of jobs become the inputs of others
+//	groups.go   the files that scripts have read, stored once for all rows
 //	keys.go     what must not be published
 //	table.go    the table of a sweep as such an input
 package study
@@ -74,6 +75,16 @@ func Lines(study *userapi.Study, s *userapi.Step) (lines []Line) {
 			missing += fmt.Sprintf(" and %d more", more)
 		}
 		add("missing", missing)
+	}
+	if s.Part > 0 {
+		add("part", fmt.Sprintf("%d, with %s; later rows of this sweep depend on earlier ones", s.Part, Count(s.Jobs, "row")))
+	}
+	if p := s.Project; p != nil {
+		for _, git := range p.Commits {
+			add("git commit", git.Text())
+		}
+		add("read", p.Read)
+		add("may have read", p.MaybeRead)
 	}
 	for i, texts := range [][]string{s.Varied, s.Fixed} {
 		for _, text := range texts {

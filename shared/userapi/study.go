@@ -20,6 +20,7 @@ type Study struct {
 	Methods   string      `json:"methods"` // a paragraph for a paper
 	BibTeX    string      `json:"bibtex"`
 	Warnings  []string    `json:"warnings,omitempty"` // what is hidden, expired, retracted or withdrawn
+	Gaps      []string    `json:"gaps,omitempty"`     // the warnings that say that a step is missing
 
 	Expires time.Time `json:"expires,omitzero"` // when the next of its files are deleted
 	Bytes   int64     `json:"bytes,omitempty"`  // of the inputs and results of the caller's own jobs
@@ -33,10 +34,14 @@ type Step struct {
 	Unused  int       `json:"unused,omitempty"`  // rows that are missing in the study
 	Missing []string  `json:"missing,omitempty"` // the first of these, each with the reason
 	Uses    []StepUse `json:"uses,omitempty"`
+
+	// Part counts from 1 if rows of a sweep depend on its earlier rows. The sweep is then several steps with the same id.
+	Part    int          `json:"part,omitempty"`
+	Project *StepProject `json:"project,omitempty"` // of a script
 	StepFacts
 }
 
-// StepUse is an input that has results of another step.
+// StepUse is an input that has results of another step, or all files of a project that this step has produced.
 type StepUse struct {
 	Input string `json:"input"`
 	Step  string `json:"step"` // its id
@@ -100,6 +105,7 @@ type JobRecord struct {
 	Defaults  []siteapi.Parameter `json:"defaults,omitempty"`
 	Redacted  bool                `json:"redacted,omitempty"` // keys were removed from URLs among the values
 	Inputs    []RecordInput       `json:"inputs,omitempty"`
+	Project   *RecordProject      `json:"project,omitempty"` // of a script
 
 	Results  [][]RecordFile    `json:"results,omitempty"` // the parts of its manifest
 	Stays    map[string]bool   `json:"stays,omitempty"`   // results that were never sent: whether their site has them
