@@ -385,6 +385,7 @@ func (a *Attempt) advance(ctx context.Context, stage journal.Stage) error {
 		return a.awaitEnd(ctx)
 	case journal.Ended:
 		defer a.reportSlowUpload(ctx)()
+		a.observeReads(ctx)
 		return a.checkResult(ctx)
 	case journal.Uploading:
 		defer a.reportSlowUpload(ctx)()

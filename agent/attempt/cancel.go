@@ -79,6 +79,7 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 
 func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error) {
 	defer a.reportSlowUpload(ctx)()
+	a.observeReads(ctx)
 	a.noteLeftovers()
 	a.noteNetwork()
 	left, err := a.sendIncompleteOutputs(ctx)

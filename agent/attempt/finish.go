@@ -111,6 +111,8 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 		return siteapi.FailRequest{}, errors.New("the journal has no reason for the failure of the attempt")
 	}
 
+	a.observeReads(ctx)
+
 	var incomplete manifest
 	var err error
 	outcome := outcomeFailed

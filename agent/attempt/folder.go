@@ -65,6 +65,8 @@ const (
 	attemptFile   = "attempt.json"  // copy of the journal entry, written before the submit; see copyEntry
 	manifestFile  = "manifest.json" // the sealed outputs
 	inputListFile = "inputs"        // see writeInputList
+	marksFile     = "marks.json"    // see markFiles
+	readsFile     = "reads.json"    // see reportOf
 )
 
 // Names in meta/, in addition to those of package batch.

@@ -120,7 +120,7 @@ const (
 
 // signFragment returns this site's signed description of the attempt.
 func (a *Attempt) signFragment(outcome, manifestHash string, facts siteapi.Facts) (*siteapi.Fragment, error) {
-	facts.Files = nil
+	facts.Files = signedFiles(facts.Files)
 	facts.NoteCodes = nil
 	p := siteapi.FragmentPayload{
 		Site: a.rt.Site, ClusterID: a.rt.ClusterID, Job: a.lease.Job, Epoch: a.lease.Epoch,
@@ -134,6 +134,14 @@ func (a *Attempt) signFragment(outcome, manifestHash string, facts siteapi.Facts
 		p.Inputs = append(p.Inputs, siteapi.File{Path: in.Name, SHA256: in.SHA256, Size: in.Size})
 	}
 	return a.rt.Fragments.Sign(a.rt.Key, p)
+}
+
+// signedFiles leaves out what only the job's owner may know: fragments are shared and exported.
+func signedFiles(f *siteapi.AttemptFiles) *siteapi.AttemptFiles {
+	if f == nil || f.Reads == nil && f.Unobserved == "" {
+		return nil
+	}
+	return &siteapi.AttemptFiles{Reads: f.Reads, Unobserved: f.Unobserved}
 }
 
 // shortArgv returns the command line, cut after maxArgv bytes.

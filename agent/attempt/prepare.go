@@ -209,6 +209,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.spreadAbove(bundle.Definition.Script); err != nil {
 		return nil, preparationFailure(err)
 	}
+	earlierReads := a.readsOfInterrupted(ctx, earlier)
 	err = a.continueFrom(ctx, earlier, in.folder)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -224,6 +225,14 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	ownBatchJob, err := a.needsOwnBatchJob(bundle, in.folder, values, &permission)
 	if err != nil {
 		return nil, err
+	}
+
+	err = a.markFiles(ctx, bundle, argv, &permission, earlierReads)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if err != nil {
+		return nil, preparationFailure(err)
 	}
 
 	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)

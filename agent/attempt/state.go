@@ -56,6 +56,8 @@ type entryData struct {
 	Nest          string            `json:"nest,omitempty"`       // scriptNest for a script
 	LeftBehind    bool              `json:"leftBehind,omitempty"` // see leaveBehind
 	Removed       []byte            `json:"removed,omitempty"`    // see siteapi.AttemptFiles
+	Reads         []byte            `json:"reads,omitempty"`      // likewise
+	Unobserved    string            `json:"unobserved,omitempty"` // likewise
 }
 
 func (a *Attempt) stage() journal.Stage {

@@ -59,7 +59,10 @@ func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
 	}
 
 	a.mu.Lock()
-	files := &siteapi.AttemptFiles{AllSent: sent.isWhole && !a.data.LeftBehind, Home: sent.home, Removed: a.data.Removed}
+	files := &siteapi.AttemptFiles{
+		AllSent: sent.isWhole && !a.data.LeftBehind, Home: sent.home, Removed: a.data.Removed,
+		Reads: a.data.Reads, Unobserved: a.data.Unobserved,
+	}
 	a.mu.Unlock()
 	hasNothingToLose := files.AllSent && (sent.parts == 0 || sent.isCheckpoint)
 	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.dir.hasStarted() {

@@ -48,6 +48,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 		return nil, nil, err
 	}
 	all = withoutGivenAbove(all, unchanged)
+	a.countPassedOn(b, all)
 	a.noteNamesOfNest(all)
 	all = a.leaveAtSite(ctx, d, all)
 	if d.Reproduction == nil {

@@ -233,7 +233,7 @@ func (p Program) script(dir string) string {
 		"@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
-		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(),
+		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(), "@PROBES@", ProbesScript,
 	).WriteString(&text, wrapperText)
 	return text.String()
 }

@@ -104,11 +104,13 @@ write_exit() {
 
 @NODES@
 @OUTPUTS@
+@PROBES@
 # finish STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk before
 # the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
 finish() {
 	trap '' TERM HUP USR1 USR2 XCPU PIPE # the code has ended
 	! has_new_refusals || until_written create "$dir/refusals"
+	use_probes
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || until_written write_exit "$1" sync
 	"$sync" "$dir" "$dir"/* 2>/dev/null

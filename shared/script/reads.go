@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/flate"
 	"io"
+	"slices"
 )
 
 // Access is what a site has observed of one file that a script has received. The numbers are stored and signed.
@@ -31,6 +32,25 @@ func (r Reads) Encode() []byte {
 	_, _ = w.Write(plain)
 	_ = w.Close()
 	return encoded.Bytes()
+}
+
+// EncodeWithin is Encode with a limit in bytes. To meet it, more and more runs of paths become MaybeRead, beginning with
+// those in which the Access changes most often. So a lone file that was read, like the script, stays Read.
+func (r Reads) EncodeWithin(limit int) (encoded []byte, isExact bool) {
+	const runLength = 64
+
+	encoded = r.Encode()
+	isExact = len(encoded) <= limit
+	coarse := slices.Clone(r)
+	for allowed := runLength / 2; len(encoded) > limit && allowed >= 0; allowed-- {
+		for run := range slices.Chunk(coarse, runLength) {
+			if len(slices.Compact(slices.Clone(run))) > allowed {
+				copy(run, slices.Repeat(Reads{MaybeRead}, runLength))
+			}
+		}
+		encoded = coarse.Encode()
+	}
+	return encoded, isExact
 }
 
 // Reads is the reverse of Encode. If the report is missing or does not fit the index, all paths are MaybeRead.

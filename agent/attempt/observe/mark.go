@@ -1,0 +1,123 @@
+// Package observe finds out from access times which files a job has read. DESIGN.md has the rules and their reasons.
+package observe
+
+import (
+	"context"
+	"os"
+	"path"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// markAge is how much older than its modification time a file's access time becomes. It satisfies both conditions of
+// relatime, and is far from the age at which sites purge scratch files.
+const markAge = 25 * time.Hour
+
+// File is a file that a job receives. The zero value stands for a directory.
+type File struct {
+	Path    string `json:"path,omitempty"` // below the root
+	SHA256  string `json:"sha256,omitempty"`
+	IsNamed bool   `json:"named,omitempty"` // on the command line
+	// MayBeCached is whether the job can use the content without opening the file.
+	MayBeCached bool `json:"cached,omitempty"`
+}
+
+type markedFile struct {
+	File
+	Before   state `json:"before,omitzero"` // zero: the file could not be marked
+	HasSpare bool  `json:"spare,omitempty"` // see addSpareBlock
+}
+
+// Marks is the state of a job's files before its start. It is stored as JSON.
+type Marks struct {
+	Files  []markedFile `json:"files"`
+	Probes probes       `json:"probes"`
+}
+
+// Mark dates the access times of files back, and creates the probes in a directory below the root. From then on, only
+// the job may read or move these files. Failures show in the Report.
+func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) *Marks {
+	m := marker{tree: newTree(root)}
+	defer m.close()
+	m.learnFileSystem()
+
+	marks := &Marks{Files: make([]markedFile, len(files))}
+	for i, f := range files {
+		marks.Files[i].File = f
+		if f.Path != "" && ctx.Err() == nil {
+			marks.Files[i] = m.mark(f)
+		}
+	}
+	marks.Probes = m.createProbes(probeDir)
+	return marks
+}
+
+type marker struct {
+	*tree
+	isLocal     bool // reads from the page cache change access times too
+	takesSpares bool
+}
+
+func (m *marker) learnFileSystem() {
+	const zfsMagic = 0x2fc12fc1
+
+	var system unix.Statfs_t
+	dir, err := m.enter(".")
+	if err != nil || unix.Fstatfs(dir, &system) != nil {
+		return
+	}
+	switch uint32(system.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.TMPFS_MAGIC:
+		m.isLocal = true
+		m.takesSpares = true
+	case unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, zfsMagic:
+		m.isLocal = true
+	}
+}
+
+func (m *marker) mark(f File) markedFile {
+	marked := markedFile{File: f}
+	dir, err := m.enter(path.Dir(f.Path))
+	if err != nil {
+		return marked
+	}
+	name := path.Base(f.Path)
+	var placed unix.Stat_t
+	if unix.Fstatat(dir, name, &placed, unix.AT_SYMLINK_NOFOLLOW) != nil || placed.Mode&unix.S_IFMT != unix.S_IFREG {
+		return marked
+	}
+
+	if !m.isLocal && withFile(dir, name, unix.O_RDONLY, dropCache) != nil {
+		marked.MayBeCached = true
+	}
+	if m.takesSpares && placed.Size > 0 {
+		marked.HasSpare = withFile(dir, name, unix.O_WRONLY, addSpareBlock) == nil
+	}
+
+	accessed := unix.NsecToTimespec(placed.Mtim.Nano() - int64(markAge))
+	if unix.UtimesNanoAt(dir, name, []unix.Timespec{accessed, placed.Mtim}, unix.AT_SYMLINK_NOFOLLOW) != nil {
+		return marked
+	}
+	if before, err := statAt(dir, name); err == nil && before.Accessed < before.Modified {
+		marked.Before = before
+	}
+	return marked
+}
+
+func withFile(dir int, name string, flags int, use func(fd int) error) error {
+	fd, err := unix.Openat(dir, name, flags|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	return use(fd)
+}
+
+// dropCache makes a job on the agent's machine read from the file server, which alone keeps access times.
+func dropCache(fd int) error {
+	if err := unix.Fdatasync(fd); err != nil {
+		return err
+	}
+	return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)
+}

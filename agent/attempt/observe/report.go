@@ -1,0 +1,118 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"consort/shared/script"
+)
+
+// Report is what a job has read. It is stored as JSON.
+type Report struct {
+	Reads      script.Reads `json:"reads"`                // for each File
+	Unobserved string       `json:"unobserved,omitempty"` // see siteapi.AttemptFiles
+}
+
+// Add adds the report of an earlier attempt whose files the job has received.
+func (r *Report) Add(earlier Report) {
+	if len(earlier.Reads) != len(r.Reads) {
+		earlier.Reads = slices.Repeat(script.Reads{script.MaybeRead}, len(r.Reads))
+		earlier.Unobserved = "the job has continued an attempt whose reads are unknown"
+	}
+	r.Reads.Add(earlier.Reads)
+	r.Unobserved = cmp.Or(r.Unobserved, earlier.Unobserved)
+}
+
+// Job is what the files do not tell about an ended job.
+type Job struct {
+	// Logs are the paths that were replaced by a log before the script started.
+	Logs []string
+	// Original calls use with the content that a file had before the job.
+	Original func(sha256 string, size int64, use func(*os.File) error) error
+}
+
+type observer struct {
+	*tree
+	job         Job
+	problem     string // see probes.check
+	isDisturbed bool
+}
+
+// Report compares the files with their marks. It reads some of them, so only the first report is exact.
+func (m *Marks) Report(ctx context.Context, root *os.Root, job Job) Report {
+	o := observer{tree: newTree(root), job: job}
+	defer o.close()
+	o.problem, o.isDisturbed = m.Probes.check(o.tree)
+
+	reads := make(script.Reads, len(m.Files))
+	for i, f := range m.Files {
+		if f.Path != "" && !slices.Contains(job.Logs, f.Path) {
+			reads[i] = o.access(ctx, f)
+		}
+	}
+	m.addImports(root, reads)
+	return Report{Reads: reads, Unobserved: o.problem}
+}
+
+func (o *observer) access(ctx context.Context, f markedFile) script.Access {
+	after, err := o.stat(f.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR): // removed or renamed
+		return script.Read
+	case err != nil, f.Before == state{}:
+		return readIf(f.IsNamed)
+	case !after.isRegular:
+		return script.Read
+	case after.Inode != f.Before.Inode, after.Birth != f.Before.Birth: // the access time is gone with the old file
+		return script.MaybeRead
+	case after.links > 1:
+		return script.Read
+	case after.Modified != f.Before.Modified, after.Size != f.Before.Size:
+		return o.accessOfWritten(ctx, f, after)
+	case f.IsNamed, o.showsRead(f, after):
+		return script.Read
+	case after.Changed != f.Before.Changed: // a program may have restored the access time
+		return script.MaybeRead
+	case o.showsNoRead(f, after):
+		return script.NotRead
+	}
+	return script.MaybeRead
+}
+
+// accessOfWritten decides whether the job has used the content that it received in a file that it has also written.
+func (o *observer) accessOfWritten(ctx context.Context, f markedFile, after state) script.Access {
+	if o.showsRead(f, after) {
+		mayBeNewContent := after.Birth == "" || after.Accessed > after.Modified
+		isTouched := after.Accessed == after.Modified && o.hasContent(ctx, f.Path, f.SHA256)
+		return readIf(!mayBeNewContent && !isTouched)
+	}
+
+	isWriteLast := after.Changed == after.Modified // otherwise a program may have set the times
+	if o.showsNoRead(f, after) && isWriteLast && o.isOverwritten(ctx, f, after) {
+		return script.NotRead
+	}
+	return script.MaybeRead
+}
+
+// showsRead is false for an old access time that was copied from another file, as by cp -p.
+func (o *observer) showsRead(f markedFile, after state) bool {
+	return !o.isDisturbed && after.Accessed > f.Before.Accessed+int64(markAge/2)
+}
+
+func (o *observer) showsNoRead(f markedFile, after state) bool {
+	leavesTrace := o.problem == "" && f.Before.Size > 0 && !f.MayBeCached
+	return leavesTrace && after.Accessed == f.Before.Accessed
+}
+
+func readIf(isCertain bool) script.Access {
+	if isCertain {
+		return script.Read
+	}
+	return script.MaybeRead
+}

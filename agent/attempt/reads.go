@@ -1,0 +1,223 @@
+package attempt
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"consort/agent/attempt/observe"
+	"consort/agent/jobfile"
+	"consort/shared/definition"
+	"consort/shared/script"
+	"consort/shared/siteapi"
+)
+
+const (
+	maxMarksBytes = 256 << 20
+	// maxObservation limits fetching and comparing the content of overwritten files. The rest may have been read.
+	maxObservation = time.Minute
+)
+
+// storedMarks is the content of marksFile.
+type storedMarks struct {
+	Marks   observe.Marks   `json:"marks"`
+	Start   string          `json:"start"`             // the script's working directory, in the attempt's folder
+	Earlier *observe.Report `json:"earlier,omitempty"` // of the interrupted attempt that this one continues
+}
+
+// markFiles begins the observation of a script's reads. It must be the last step of the preparation that uses its files.
+func (a *Attempt) markFiles(
+	ctx context.Context, b *definition.Bundle, argv []string, site *Permission, earlier *observe.Report,
+) error {
+	s := b.Definition.Script
+	if s == nil {
+		return nil
+	}
+	given, err := script.FolderOf(b)
+	if err != nil {
+		return err
+	}
+	root, err := jobfile.OpenFolder(string(a.dir), string(a.dir))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	top := path.Join("work", scriptNest(s))
+	start := path.Join(top, s.Directory)
+	isArgument := pathsOfArguments(start, argv)
+	sharesModules := sharesCompiledModules(b.Definition, site)
+
+	index := given.Index(s.Directory)
+	files := make([]observe.File, len(index))
+	for _, f := range given {
+		if i, isFile := slices.BinarySearch(index, f.Path); isFile {
+			p := path.Join(top, script.ResultPath("", f.Path))
+			files[i] = observe.File{
+				Path: p, SHA256: f.SHA256, IsNamed: s.Named[f.Path] != "" || isArgument[p],
+				MayBeCached: sharesModules && path.Ext(p) == ".py",
+			}
+		}
+	}
+
+	marks := observe.Mark(ctx, root, "meta", files)
+	return a.dir.writeOwn(marksFile, storedMarks{Marks: *marks, Start: start, Earlier: earlier})
+}
+
+// pathsOfArguments completes Script.Named, which has a limited length and lacks the values of a row.
+func pathsOfArguments(start string, argv []string) map[string]bool {
+	paths := map[string]bool{}
+	for _, word := range argv {
+		_, value, _ := strings.Cut(word, "=")
+		for _, p := range []string{word, value} {
+			if !path.IsAbs(p) {
+				paths[path.Join(start, p)] = true
+			}
+		}
+	}
+	return paths
+}
+
+// sharesCompiledModules reports whether Python may find modules that another job has compiled. Only in containers do
+// the files of two jobs have the same paths.
+func sharesCompiledModules(d *definition.Definition, site *Permission) bool {
+	const variable = "PYTHONPYCACHEPREFIX"
+	_, isDefined := d.Run.Environment[variable]
+	return site.Image != "" && (isDefined || site.Variables[variable] != "")
+}
+
+// observeReads ends the observation. It must come before the agent reads or moves a file of the ended job, and can be
+// repeated.
+func (a *Attempt) observeReads(ctx context.Context) {
+	a.mu.Lock()
+	isDue := a.data.Nest != "" && a.data.End != nil && a.data.Reads == nil
+	a.mu.Unlock()
+	if !isDue {
+		return
+	}
+	if report := a.reportOf(ctx, a.dir); report.Reads != nil {
+		a.setReads(report)
+	}
+}
+
+// setReads stores a report for the last message. The next save writes it to the journal.
+func (a *Attempt) setReads(report observe.Report) {
+	encoded, isExact := report.Reads.EncodeWithin(siteapi.MaxReads)
+	if !isExact {
+		a.notef("the list of the files that the script has read is too long; some are recorded as \"may have been read\"")
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Reads = encoded
+	a.data.Unobserved = report.Unobserved
+}
+
+// readsOfInterrupted must come before continueFrom, which reads the earlier attempt's files.
+func (a *Attempt) readsOfInterrupted(ctx context.Context, earlier *interrupted) *observe.Report {
+	if earlier == nil {
+		return nil
+	}
+	return new(a.reportOf(ctx, earlier.dir))
+}
+
+// reportOf returns what the job in a folder has read, or the zero value. The first report replaces the marks, so that
+// the agent's own reads never count, even if the journal is lost.
+func (a *Attempt) reportOf(ctx context.Context, dir folder) observe.Report {
+	var report observe.Report
+	if dir.readOwn(readsFile, &report) == nil {
+		return report
+	}
+	var stored storedMarks
+	if dir.readOwn(marksFile, &stored) != nil { // an older agent has prepared the job, or the folder is lost
+		return observe.Report{}
+	}
+	root, err := jobfile.OpenFolder(string(dir), string(dir))
+	if err != nil {
+		return observe.Report{}
+	}
+	defer root.Close()
+
+	report = observe.Report{Reads: make(script.Reads, len(stored.Marks.Files))}
+	if dir.hasStarted() {
+		ctx, cancel := context.WithTimeout(ctx, maxObservation)
+		defer cancel()
+		report = stored.Marks.Report(ctx, root, a.observedJob(ctx, dir, stored.Start))
+	}
+	if stored.Earlier != nil {
+		report.Add(*stored.Earlier)
+	}
+
+	if err := dir.writeOwn(readsFile, report); err != nil {
+		a.logger.Warn("cannot store which files the job has read", "error", err)
+	}
+	_ = dir.remove(dir.ownFile(marksFile)) // a second report could only have more reads
+	return report
+}
+
+func (a *Attempt) observedJob(ctx context.Context, dir folder, start string) observe.Job {
+	job := observe.Job{Original: func(sum string, size int64, use func(*os.File) error) error {
+		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), sum, size); err != nil {
+			return err
+		}
+		return a.rt.Cache.Use(sum, use)
+	}}
+	for _, log := range []string{stdoutFile, stderrFile} {
+		if name := string(dir.readStart(log+logName, unix.PathMax)); name != "" && !path.IsAbs(name) {
+			job.Logs = append(job.Logs, path.Join(start, name))
+		}
+	}
+	return job
+}
+
+// countPassedOn counts the files whose old content becomes a result without a read: the targets of symbolic links, and
+// the unchanged files of a changed dataset.
+func (a *Attempt) countPassedOn(b *definition.Bundle, outputs []sentFile) {
+	a.mu.Lock()
+	data := a.data
+	a.mu.Unlock()
+
+	var passedOn []string
+	for _, f := range outputs {
+		if f.Size > 0 && f.ModifiedNs < data.InputTime.Add(-writtenGap).UnixNano() {
+			passedOn = append(passedOn, f.localPath())
+		}
+	}
+	if passedOn == nil || data.Reads == nil {
+		return
+	}
+
+	given, _ := script.FolderOf(b) // markFiles has parsed it
+	index := given.Index(b.Definition.Script.Directory)
+	reads, _ := index.Reads(data.Reads)
+	for _, p := range passedOn {
+		if i, found := slices.BinarySearch(index, p); found {
+			reads[i] = max(reads[i], script.MaybeRead)
+		}
+	}
+	a.setReads(observe.Report{Reads: reads, Unobserved: data.Unobserved})
+}
+
+func (dir folder) writeOwn(name string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return dir.write(dir.ownFile(name), data)
+}
+
+func (dir folder) readOwn(name string, into any) error {
+	f, _, err := dir.open(dir.ownFile(name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return json.NewDecoder(io.LimitReader(f, maxMarksBytes)).Decode(into)
+}
