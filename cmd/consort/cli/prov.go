@@ -2,10 +2,10 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -54,17 +54,12 @@ With --format json or n, print the provenance document of this one job instead, 
 			if namesSweep(args[0]) && result == "" {
 				return a.showSweep(cmd.Context(), c, args[0], format, ascii)
 			}
-			if info, err := os.Stat(args[0]); err == nil && info.Mode().IsRegular() && !ids.ValidJob(args[0]) {
-				if args[0], result, err = a.findMaker(cmd.Context(), c, args[0]); err != nil {
-					return err
-				}
-			}
-			job, err := a.findJob(cmd.Context(), c, args[0])
+			job, made, err := a.findMaker(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
 			if format == "tree" {
-				return a.printTree(cmd.Context(), c, job, result, ascii)
+				return a.printTree(cmd.Context(), c, job, cmp.Or(made, result), ascii)
 			}
 			doc, err := c.Provenance(cmd.Context(), job.ID, format)
 			if err != nil {

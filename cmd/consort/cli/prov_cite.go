@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,37 +11,19 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/flagvalue"
-	"consort/shared/ids"
-	"consort/shared/prov"
 	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
 func namesSweep(text string) bool { return strings.HasPrefix(text, definition.SweepScheme) }
 
-// findStudy returns the identifier of the job, result or sweep that the user has named. For a file on disk, it is that
-// of a result with its content.
+// findStudy returns the identifier of the job, result or sweep that the user has named. For a file on disk, see findFile.
 func (a *App) findStudy(ctx context.Context, c *userapi.Client, text string) (string, error) {
 	nodes, err := a.findNodes(ctx, c, text)
 	if err != nil {
 		return "", err
 	}
-	node := nodes[max(0, slices.IndexFunc(nodes, func(id string) bool { return strings.HasPrefix(id, "ent:j") }))]
-	if len(nodes) > 1 {
-		a.notify("%d files have this content. This is about %s.", len(nodes), node)
-	}
-	return node, nil
-}
-
-// findMaker returns the job and the result that have the content of a file on disk.
-func (a *App) findMaker(ctx context.Context, c *userapi.Client, file string) (job, result string, err error) {
-	node, err := a.findStudy(ctx, c, file)
-	job, result, _ = strings.Cut(strings.TrimPrefix(node, "ent:"), ".r.")
-	if err != nil || !ids.ValidJob(job) {
-		return "", "", cmp.Or(err, fmt.Errorf("jobs have used %s, but none that you may read has made it", file))
-	}
-	result, err = prov.Unescape(result)
-	return job, result, err
+	return nodes[0], nil
 }
 
 func (a *App) provCiteCommand() *cobra.Command {

@@ -15,7 +15,7 @@ import (
 
 func (a *App) provDiffCommand() *cobra.Command {
 	var all, data bool
-	cmd := command("diff JOB JOB", "Compare two jobs",
+	cmd := command("diff JOB|FILE JOB|FILE", "Compare two jobs",
 		`Compare two jobs: definition and version, parameters, inputs and outputs by their SHA-256, resources, site, image and
 software. Only differences, and what cannot be compared because it is hidden, are printed; --all prints everything.
 
@@ -42,11 +42,11 @@ Exit status: 0 no differences, 1 differences. With --data, outputs with identica
 }
 
 func (a *App) compareRecords(ctx context.Context, c *userapi.Client, first, second string, all, data bool) error {
-	one, err := a.findJob(ctx, c, first)
+	one, _, err := a.findMaker(ctx, c, first)
 	if err != nil {
 		return err
 	}
-	other, err := a.findJob(ctx, c, second)
+	other, _, err := a.findMaker(ctx, c, second)
 	if err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func listMembers(ctx context.Context, c *userapi.Client, job, result string) (ma
 }
 
 func (a *App) provVerifyCommand() *cobra.Command {
-	cmd := command("verify JOB|sweep:NAME", "Check that the files and the record of a job were not changed",
+	cmd := command("verify JOB|FILE|sweep:NAME", "Check that the files and the record of a job were not changed",
 		`Ask the server to check a job. It computes the SHA-256 of the stored results, logs and inputs again, checks the
 signatures of the sites that ran the job, and compares what they signed with the record.
 
@@ -245,7 +245,7 @@ Exit status: 0 all checks passed, 1 a check failed.`,
 			if namesSweep(args[0]) {
 				return a.verifySweep(cmd.Context(), c, args[0])
 			}
-			job, err := a.findJob(cmd.Context(), c, args[0])
+			job, _, err := a.findMaker(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}

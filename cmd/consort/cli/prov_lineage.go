@@ -33,8 +33,8 @@ func (a *App) provLineageCommand() *cobra.Command {
 		`Show the jobs and files from which a job, a result or a file on your disk was made. With --forth, show what was made
 from it instead. This covers the jobs of all users and sites.
 
-Name a result as JOB/RESULT, and a file of a collection as JOB/RESULT/PATH. A file on your disk is recognised by its
-SHA-256, whatever its name.
+Name a result as JOB/RESULT, and a file of a collection as JOB/RESULT/PATH. A file on your disk means the job that
+wrote it there. If this machine has no record of the file, it is recognised by its SHA-256.
 
 Each line is a job or a file. The indented lines below it are what it was made from, or with --forth what was made from
 it. Jobs and files that you may not read are shown without details.`,
@@ -149,7 +149,7 @@ func (a *App) addLineage(
 }
 
 // findNodes returns the provenance identifiers for what the user named: a job, a result, a file on disk, or such an
-// identifier. A file on disk can have several, as others may have the same content.
+// identifier. A file on disk can have several, as jobs may also have received it as an upload.
 func (a *App) findNodes(ctx context.Context, c *userapi.Client, text string) ([]string, error) {
 	if namesSweep(text) {
 		id, err := findSweep(ctx, c, text)
@@ -159,7 +159,7 @@ func (a *App) findNodes(ctx context.Context, c *userapi.Client, text string) ([]
 		if info.IsDir() {
 			return nil, fmt.Errorf("%s is a folder: name one file", text)
 		}
-		return a.findNodesByContent(ctx, c, text)
+		return a.findFileNodes(ctx, c, text)
 	}
 	node, err := a.findNode(ctx, c, text)
 	return []string{node}, err
@@ -206,34 +206,6 @@ func isQualifiedName(text string) bool {
 		return ok
 	}
 	return false
-}
-
-// findNodesByContent finds the files on the server that have the same content as a file on disk.
-func (a *App) findNodesByContent(ctx context.Context, c *userapi.Client, name string) ([]string, error) {
-	sum, err := a.hashFile(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-
-	const maxFiles = 10
-	found, err := c.Content(ctx, sum, "", maxFiles)
-	if userapi.IsNotFound(err) || err == nil && len(found.Entities) == 0 {
-		return nil, &advice{
-			fmt.Errorf("no job that you may read has used or made a file with the content of %s (SHA-256 %s)", name, sum),
-			"The file may have changed since it was fetched. A new DATE card in a FITS header is enough.",
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	if found.Next != "" {
-		a.notify("More than %d files have this content; only the first ones are shown.", maxFiles)
-	}
-	var roots []string
-	for _, e := range found.Entities {
-		roots = append(roots, e.ID)
-	}
-	return roots, nil
 }
 
 // hashFile returns the SHA-256 of a file, and shows its progress.

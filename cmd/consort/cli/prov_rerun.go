@@ -23,7 +23,7 @@ type rerunFlags struct {
 
 func (a *App) provRerunCommand() *cobra.Command {
 	var f rerunFlags
-	cmd := command("rerun JOB", "Run a job again and compare the results",
+	cmd := command("rerun JOB|FILE", "Run a job again and compare the results",
 		`Run a job again with the same version of the definition, and the same parameters, inputs, resources and settings. No
 file is uploaded again. The new job's id is printed on standard output. Secret parameters are not stored: give them
 with -p. Flags such as --site replace a setting.
@@ -66,7 +66,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 	}
 	defer c.Close()
 	ctx := cmd.Context()
-	job, err := a.findJob(ctx, c, text)
+	job, _, err := a.findMaker(ctx, c, text)
 	if err != nil {
 		return err
 	}

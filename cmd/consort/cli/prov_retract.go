@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 
@@ -19,7 +18,7 @@ func (a *App) provRetractCommand() *cobra.Command {
 		r   userapi.Retract
 		yes bool
 	)
-	cmd := command("retract JOB/RESULT", "Mark a result as wrong, and list what was made from it",
+	cmd := command("retract JOB/RESULT|FILE", "Mark a result as wrong, and list what was made from it",
 		`Mark a result as wrong, so that nobody uses it any more. Everybody who sees its provenance also sees your reason.
 Nothing is deleted.
 
@@ -39,11 +38,7 @@ Only the owner of the job that made the result, and operators, can retract it. T
 				return err
 			}
 			defer c.Close()
-			if r.Entity, err = a.findNode(cmd.Context(), c, args[0]); err != nil {
-				if info, statErr := os.Stat(args[0]); statErr == nil && info.Mode().IsRegular() {
-					return usageError(cmd, "%s is a file on your disk: name the result as JOB/RESULT; "+
-						"find it with: consort prov lineage %s", args[0], a.system.quote(args[0]))
-				}
+			if r.Entity, err = a.findCertainNode(cmd.Context(), c, args[0]); err != nil {
 				return err
 			}
 			if strings.HasPrefix(r.Entity, "job:") {

@@ -123,6 +123,9 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 		return err
 	}
 
+	recorded := a.recordDownloads(cmd.Context(), c, f.dir)
+	defer recorded.save()
+
 	files := []fetchedFile{}
 	var lacking error // a job without results does not stop the others
 	for _, selected := range jobs {
@@ -143,7 +146,8 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 		if f.isSet() {
 			dir = filepath.Join(dir, userapi.SafeName(job.ID))
 		}
-		fetched, err := a.fetchResults(cmd.Context(), c, job, wanted, dir, f.replace)
+		step := recorded.step(job.ID, job.Definition, dir, append([]string{"job", "results", "get", job.ID}, names...)...)
+		fetched, err := a.fetchResults(cmd.Context(), c, job, wanted, dir, f.replace, step)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/userapi"
 )
 
@@ -26,6 +27,9 @@ type resultDownload struct {
 	names   *localNames
 	meter   *meter
 	files   []fetchedFile
+
+	step     *history.Step
+	received map[string]bool // the SHA-256 of the job's inputs
 }
 
 // fetchedFile is an element of the JSON output of "results get".
@@ -39,6 +43,7 @@ type fetchedFile struct {
 
 func (a *App) fetchResults(
 	ctx context.Context, c *userapi.Client, job *userapi.Job, wanted []userapi.Result, dir string, replace bool,
+	step *history.Step,
 ) ([]fetchedFile, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("create the folder: %w", err)
@@ -50,6 +55,11 @@ func (a *App) fetchResults(
 	defer root.Close()
 
 	f := &resultDownload{app: a, client: c, job: job.ID, dir: dir, root: root, replace: replace, meter: a.newMeter()}
+	f.step = step
+	f.received = map[string]bool{}
+	for _, input := range job.Inputs {
+		f.received[input.SHA256] = true
+	}
 	f.names = newLocalNames(root, a.system, func(message string) {
 		f.meter.clear()
 		a.notify("%s", safeLine(message))
@@ -78,6 +88,7 @@ type plannedFile struct {
 	userapi.Download
 	folder *localFolder // nil: it is in none
 	done   *fetchedFile
+	result string // ID or ID/PATH
 }
 
 // filesPerStep is how many files of a collection are fetched before their paths are printed.
@@ -137,7 +148,7 @@ func (f *resultDownload) plan(ctx context.Context, r userapi.Result) (*plannedRe
 		for _, m := range page.Members {
 			d := f.download(f.names.file(p.path, strings.TrimPrefix(m.Path, page.Root)), m.URL, m.SHA256, m.Size)
 			folder := enclosingFolder(folders, d.Name)
-			p.files = append(p.files, plannedFile{Download: d, folder: folder})
+			p.files = append(p.files, plannedFile{Download: d, folder: folder, result: r.ID + "/" + m.Path})
 			if folder != nil {
 				folder.add(d.Name, &d)
 				folder.end = len(p.files)
@@ -172,7 +183,7 @@ func (f *resultDownload) checkFolders(ctx context.Context, p *plannedResult) err
 }
 
 func (f *resultDownload) fetchSingle(ctx context.Context, p *plannedResult) error {
-	file := plannedFile{Download: f.download(p.path, p.URL, p.SHA256, p.Size)}
+	file := plannedFile{Download: f.download(p.path, p.URL, p.SHA256, p.Size), result: p.ID}
 	fetched, err := f.client.Download(ctx, f.root, file.Download)
 	if err != nil {
 		return err
@@ -292,17 +303,19 @@ func (file *plannedFile) isThere() bool {
 	return file.done != nil && (file.folder == nil || file.folder.isWhole)
 }
 
-// printPaths prints the paths of fetched files, or keeps them for the JSON output.
+// printPaths records fetched files, and prints their paths or keeps them for the JSON output.
 func (f *resultDownload) printPaths(files ...plannedFile) error {
 	f.meter.clear()
 	raw, closeRaw := f.app.rawOutput()
 	out := bufio.NewWriter(raw)
 	for _, file := range files {
-		switch {
-		case !file.isThere(): // the caller returns the error
-		case f.app.output == jsonFormat:
+		if !file.isThere() { // the caller returns the error
+			continue
+		}
+		f.note(file)
+		if f.app.output == jsonFormat {
 			f.files = append(f.files, *file.done)
-		default:
+		} else {
 			fmt.Fprintln(out, file.done.Path)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -41,6 +42,10 @@ type scriptRun struct {
 	again   bool
 	holder  string // under which the server keeps the uploaded files
 	hasSent bool
+
+	options     []history.Option // as they were typed
+	record      *history.Record
+	earlierRows *history.Step // the last delivery of the sweep, or nil
 
 	abortOnExit bool
 	tie         *tie // set with abortOnExit
@@ -165,6 +170,7 @@ func (r *scriptRun) checkFlags() error {
 }
 
 func (r *scriptRun) run(ctx context.Context) (err error) {
+	r.options = r.typedOptions()
 	if err := r.checkFlags(); err != nil {
 		return err
 	}

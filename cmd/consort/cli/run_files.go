@@ -45,6 +45,10 @@ func (f *scriptFiles) finish(ctx context.Context) {
 	if err := f.origin.SaveProducts(context.WithoutCancel(ctx)); err != nil {
 		f.insist("Warning: later jobs will not get the outputs that git ignores: %v", err)
 	}
+	if step := f.origin.Step; step != nil {
+		f.saveStep(f.record, step)
+		f.record.Prune(step.Dir)
+	}
 
 	byText := func(a, b fileTopic) int { return strings.Compare(a.text, b.text) }
 	for _, topic := range slices.SortedFunc(maps.Keys(f.said), byText) {
@@ -102,7 +106,7 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 
 // list returns the outputs of a job, with names that are possible in dir. The members of its collection come first.
 func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (ownscript.Outputs, error) {
-	out := ownscript.Outputs{Job: job}
+	out := ownscript.Outputs{Job: job, Results: map[int]string{}}
 	out.Download = func(string, map[int]string) error { return nil }
 	if len(job.Results) == 0 {
 		return out, nil
@@ -126,6 +130,7 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 				out.Folders = append(out.Folders, names.folder("", stored))
 			}
 			for _, m := range page.Members {
+				out.Results[len(out.Files)] = ownscript.FilesResult + "/" + m.Path
 				m.Path = names.file("", m.Path)
 				out.Files = append(out.Files, m)
 			}
@@ -135,6 +140,7 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 	members := len(out.Files)
 	values := f.origin.StoredValues() // a folder has all its files, so it can be a member
 	if r := findResult(job, ownscript.ValuesResult); r != nil && !r.Collection && !names.taken[f.system.normalName(values)] {
+		out.Results[members] = r.ID
 		out.Files = append(out.Files,
 			userapi.Member{Path: names.file("", values), URL: r.URL, SHA256: r.SHA256, Size: r.Size, Modified: r.Modified})
 	}

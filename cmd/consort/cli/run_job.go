@@ -53,6 +53,7 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 		return err
 	}
 	r.tie.set(tied{Job: made.ID})
+	r.recordJob(made.ID)
 	if err := r.saveOrigin(made.ID, &r.script.Origin); err != nil {
 		r.notify("Warning: --attach will not work for this job: %v", err)
 	}
@@ -145,6 +146,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 	if err := origin.OpenProducts(filepath.Dir(r.loginsFile())); err != nil {
 		r.notify("Warning: %v", err)
 	}
+	r.resumeStep(job, &origin)
 	r.tie.set(tied{Job: job.ID})
 	r.notify("Its files go to %s.", cmp.Or(origin.AtSite, origin.Results))
 	return r.finishJob(ctx, job, &origin)
@@ -174,6 +176,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 			r.insist("Warning: %s", note)
 		}
 		err = back.fetch(ctx, job, origin.Results)
+	}
+	if err == nil {
+		err = back.noteJob(ctx, job)
 	}
 	back.finish(ctx)
 	if err != nil {

@@ -37,6 +37,9 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
+	if err == nil {
+		back.noteSweep()
+	}
 	back.finish(ctx)
 	if len(back.withheld) > 0 {
 		r.insist("The server keeps the other files until their jobs expire. To download them, repeat the command with: %s",
@@ -97,6 +100,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 			if err == nil {
 				ends[i] = endOfScript(job)
 				f.script.AdviseOnList(job)
+				err = f.noteRow(ctx, row, job, dir)
 			}
 			return err
 		})

@@ -10,7 +10,10 @@ import (
 // storeSources tells the server where the files of the stored script come from.
 func (r *scriptRun) storeSources(ctx context.Context) error {
 	r.job.Sources = ""
-	sources := r.script.Sources(ctx)
+	r.record = r.openHistory(r.script.Origin.Here, r.script.Places()...)
+	sources := r.script.Sources(ctx, r.record)
+	r.prepareStep(ctx)
+
 	stored, err := r.c.StoreSources(ctx, r.job.Definition, sources)
 	if userapi.IsNotFound(err) {
 		if sources.Files != nil {

@@ -227,6 +227,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	}
 	r.tie.set(tied{Sweep: change.Sweep.ID})
 	r.signedSweeps().write(r.versionOf(r.project.Bundle.Digest), change.Sweep.ID)
+	r.recordSweep(change)
 	r.warnAll(change.Notes)
 	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))
 	if r.flags.replace && !r.again && change.Jobs() == 0 {

@@ -156,6 +156,15 @@ func (a *App) getSweepResults(
 	}
 	defer root.Close()
 
+	recorded := a.recordDownloads(ctx, c, f.dir)
+	defer recorded.save()
+	words := append([]string{"sweep", "results", "get", name}, results...)
+	for _, condition := range where {
+		words = append(words, "--where", condition)
+	}
+	step := recorded.step(s.ID, s.Definition, f.dir, words...)
+	step.Sweep = s.Name
+
 	folders := newLocalNames(root, a.system, func(message string) { a.notify("%s", safeLine(message)) })
 	files, lacking := []fetchedFile{}, []string{}
 	for _, row := range rows {
@@ -170,7 +179,7 @@ func (a *App) getSweepResults(
 		if len(wanted) == 0 {
 			continue
 		}
-		fetched, err := a.fetchResults(ctx, c, job, wanted, dir, f.replace)
+		fetched, err := a.fetchResults(ctx, c, job, wanted, dir, f.replace, step)
 		if err != nil {
 			return fmt.Errorf("row %s: %w", row.Name, err)
 		}

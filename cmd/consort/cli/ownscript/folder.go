@@ -27,6 +27,7 @@ import (
 type file struct {
 	info     fs.FileInfo
 	sha256   string
+	resolved string // see withoutLinks
 	start    []byte // enough to recognise a program
 	isOfRow  bool   // only some rows get it
 	isNamed  bool   // by the command

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/delivery"
 	"consort/shared/script"
 )
@@ -47,7 +48,10 @@ type Origin struct {
 
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 
-	products *products
+	Step *history.Step `json:"-"` // gets the delivered files; may be nil
+
+	products   *products
+	sentCounts map[string]int // of the files in Sent, by SHA-256
 }
 
 func (o *Origin) local(p string) string {

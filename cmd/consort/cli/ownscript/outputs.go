@@ -15,6 +15,7 @@ import (
 type Outputs struct {
 	Job     *userapi.Job // its ID must be valid in a file name
 	Files   []userapi.Member
+	Results map[int]string // ID or ID/PATH at the server, by the positions in Files
 	Folders []string
 	// Download writes some of Files into a directory. names has their names there, by their positions in Files.
 	Download func(dir string, names map[int]string) error
@@ -35,6 +36,7 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 
 	var held []heldFile
 	positions := map[*delivery.File]int{}
+	results := map[*delivery.File]string{}
 	for i, m := range out.Files {
 		local, why := o.Target(dir, m.Path)
 		if why == whyCode && o.isProduct(ctx, local) {
@@ -57,6 +59,7 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 		f := &delivery.File{Path: local, Size: m.Size, Modified: m.Modified, SHA256: func() string { return m.SHA256 }}
 		d.Files = append(d.Files, f)
 		positions[f] = i
+		results[f] = out.Results[i]
 		below, _ := filepath.Rel(dir, local) // both are absolute
 		row.Files[below] = m.SHA256
 	}
@@ -77,6 +80,7 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 	d.RanToEnd = ranToEnd(out.Job) && !o.hasInput(held) && isFaithfulCopy
 	report, err := d.Run(ctx)
 	o.noteProducts(d, report, out.Job.Phase == string(uws.Completed))
+	o.noteOutputs(d, report, results, err == nil)
 	o.noteOutdated(ctx, out.Job.ID, held)
 	if o.OnlyNamed && dir == o.Here { // the other files belong to the other steps
 		delete(report, delivery.Leftover)

@@ -6,6 +6,7 @@
 //
 //   - folder.go, git.go: which files are sent; arguments.go: those that arguments name; list.go: their list
 //   - extras.go, search.go: the rest of the project; produced.go, steps.go: what earlier jobs have made
+//   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
@@ -28,6 +29,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/sbatch"
@@ -119,6 +121,9 @@ type Script struct {
 	skipped  map[string]string // why, by the paths that were left out and below which there can be extras
 	extras   map[string]*file  // they are in files too, unless Continue has set them aside
 	loaded   []string          // modules outside the script's directory that belong to its source
+
+	received map[string]history.Input // by local path; set by Sources
+	tooNew   []string                 // the stored sweep does not have these files
 
 	emptyMetadata map[string]*file // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }

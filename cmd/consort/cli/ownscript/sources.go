@@ -1,35 +1,90 @@
 package ownscript
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
+	"path/filepath"
 	"slices"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
+	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
+// Places returns the project, and the directories outside it from which files are uploaded.
+func (s *Script) Places() []string {
+	project := ProjectOf(s.Origin.Here)
+	places := map[string]bool{project: true}
+	for p := range s.files {
+		if resolved := s.withoutLinks(p); !history.IsWithin(resolved, project) {
+			places[filepath.Dir(resolved)] = true
+		}
+	}
+	return slices.Collect(maps.Keys(places))
+}
+
+func (s *Script) withoutLinks(p string) string {
+	f := cmp.Or(s.files[p], new(file))
+	if f.resolved == "" {
+		f.resolved = delivery.WithoutLinks(s.local(p))
+	}
+	return f.resolved
+}
+
 // Sources says where the uploaded files come from. Call it when the files are final, and Origin.Federation is set.
-func (s *Script) Sources(ctx context.Context) userapi.ScriptSources {
+func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.ScriptSources {
 	sources := userapi.ScriptSources{Rows: s.RowFiles()}
-	var others []string
+	project := ProjectOf(s.Origin.Here)
+	s.received = map[string]history.Input{}
+	var own, doubtful []string
 	for p, e := range s.uploaded() {
-		made := s.Origin.products.files()[delivery.WithoutLinks(s.local(p))]
-		if made.SHA256 != e.SHA256 {
-			others = append(others, p)
-			continue
+		input := s.inputOf(p, e)
+		produced := userapi.ProducedFile{Path: e.Path, SHA256: e.SHA256}
+		makers := record.Makers(project, s.withoutLinks(p), input.Content)
+		switch len(makers) {
+		case 0:
+			own = append(own, p)
+		case 1:
+			input.Link(makers[0], s.withoutLinks(p))
+			if makers[0].Step.Federation == s.Origin.Federation {
+				produced.Job = makers[0].Job
+			}
+		default:
+			doubtful = append(doubtful, p)
 		}
 
-		produced := userapi.ProducedFile{Path: e.Path, SHA256: e.SHA256}
-		if made.Federation == s.Origin.Federation {
-			produced.Job = made.Job
+		s.received[s.local(p)] = input
+		if makers != nil {
+			sources.Files = append(sources.Files, produced)
 		}
-		sources.Files = append(sources.Files, produced)
 	}
-	sources.Git = s.gitState(ctx, others)
+
+	if doubtful != nil {
+		s.Notef("Warning: several jobs have written the content of these files, so their provenance ends here: %s", Some(doubtful))
+	}
+	sources.Git = s.gitState(ctx, own)
 	return sources
+}
+
+// inputOf describes an uploaded file. The script and the files of rows count as read, whatever the site reports.
+func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
+	f := cmp.Or(s.files[p], new(file))
+	input := history.Input{
+		Content: history.Content{SHA256: e.SHA256, Size: e.Size},
+		IsData:  p != s.main && !isCode(p, f.start),
+		IsOfRow: f.isOfRow || f.isOfNewRow,
+	}
+	if f.sha256 == e.SHA256 {
+		input.Content = history.ContentOf(f.info, e.SHA256)
+	}
+	if input.IsOfRow || p == s.main {
+		input.Access = script.Read
+	}
+	return input
 }
 
 // uploaded yields the files that the jobs receive, by their paths. A stored sweep can have older versions than s.files.

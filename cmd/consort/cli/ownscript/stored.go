@@ -58,6 +58,7 @@ func (s *Script) HasExtraFiles() bool {
 // Renew ends Continue, because the sweep gets a new version.
 func (s *Script) Renew() error {
 	s.Earlier = nil
+	s.tooNew = nil
 	maps.Copy(s.files, s.extras)
 	maps.DeleteFunc(s.files, func(p string, f *file) bool { return s.emptyMetadata[p] == f })
 	for _, f := range s.files {
@@ -101,6 +102,7 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 	for _, p := range slices.Concat(added, changed) {
 		delete(s.files, p)
 	}
+	s.tooNew = added
 	if s.Folder = earlier; added != nil {
 		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with --replace or --only-failed: %s",
 			Some(slices.Sorted(slices.Values(added))))

@@ -1,0 +1,126 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/shared/script"
+	"consort/shared/userapi"
+)
+
+// Inputs are the files that a step has received. After the delivery, only those remain that it may have read. The rows
+// of a sweep share one union.
+type Inputs struct {
+	Files map[string]Input `json:"files,omitempty"`
+	// Present has the names of the files that existed at the start, for each Family of the data in Files.
+	Present    map[string][]string `json:"present,omitempty"`
+	Index      script.Index        `json:"index,omitempty"`      // with local paths; only until the delivery
+	Unobserved string              `json:"unobserved,omitempty"` // why the reads are unknown
+	// HasVersions means that some rows of a sweep have run an earlier version of the script.
+	HasVersions bool `json:"hasVersions,omitempty"`
+
+	reads script.Reads // the reports so far
+}
+
+// Input is one of these files.
+type Input struct {
+	Content
+	Access script.Access `json:"access,omitempty"`
+	IsData bool          `json:"isData,omitempty"` // neither code nor a list of dependencies
+
+	IsOfRow      bool `json:"isOfRow,omitempty"`
+	IsOfOtherRow bool `json:"isOfOtherRow,omitempty"` // the sweep has this row from an earlier command
+
+	// If a job has produced the file:
+	Job    string `json:"job,omitempty"`
+	Result string `json:"result,omitempty"`
+	From   string `json:"from,omitempty"` // Step.Key, unless the file is a copy
+}
+
+// Link notes which job has produced the file at a path without links.
+func (f *Input) Link(made Product, path string) {
+	f.Job = made.Job
+	f.Result = made.Result
+	if made.Path == path {
+		f.From = made.key
+	}
+}
+
+// Family is the same for the files of one type in one directory.
+func Family(path string) string {
+	return filepath.Join(filepath.Dir(path), "*"+strings.ToLower(filepath.Ext(path)))
+}
+
+// Observe notes what a job has read in its last attempt, and in the parts which that attempt continues.
+func (in *Inputs) Observe(job *userapi.Job) {
+	if len(job.Attempts) == 0 {
+		in.addReport(nil, "")
+		return
+	}
+	wanted := job.Attempts[len(job.Attempts)-1].Epoch
+	for _, a := range slices.Backward(job.Attempts) {
+		if a.Epoch == wanted {
+			in.addReport(a.Reads, a.Unobserved)
+			wanted = a.Continues
+		}
+	}
+}
+
+func (in *Inputs) addReport(encoded []byte, problem string) {
+	reads, ok := in.Index.Reads(encoded)
+	if !ok {
+		problem = cmp.Or(problem, "the site has not reported them")
+	}
+	in.Unobserved = cmp.Or(in.Unobserved, problem)
+
+	if in.reads == nil {
+		in.reads = reads
+	}
+	in.reads.Add(reads)
+}
+
+// Inherit adds what the rows have read that a sweep keeps from an earlier command.
+func (in *Inputs) Inherit(earlier *Inputs) {
+	in.Unobserved = cmp.Or(in.Unobserved, earlier.Unobserved)
+	for path, old := range earlier.Files {
+		f, isReceived := in.Files[path]
+		switch {
+		case old.IsOfRow && !f.IsOfRow:
+			f = old
+			f.IsOfOtherRow = true
+		case in.HasVersions && !old.IsOfRow && f.SHA256 != old.SHA256:
+			f.Content = Content{} // no content is right for all rows
+		case !isReceived:
+			continue
+		case f.SHA256 == old.SHA256: // the rows keep their links
+			f.Job = old.Job
+			f.Result = old.Result
+		}
+		f.Access = max(f.Access, old.Access)
+		in.Files[path] = f
+	}
+}
+
+// Narrow applies the reports, and drops the files that no job has read.
+func (in *Inputs) Narrow() {
+	for i, access := range in.reads {
+		if f, isFile := in.Files[in.Index[i]]; isFile {
+			f.Access = max(f.Access, access)
+			in.Files[in.Index[i]] = f
+		}
+	}
+	in.Index = nil
+	in.reads = nil
+	maps.DeleteFunc(in.Files, func(_ string, f Input) bool { return f.Access == script.NotRead })
+
+	isRead := map[string]bool{}
+	for path, f := range in.Files {
+		if f.IsData && f.Access == script.Read {
+			isRead[Family(path)] = true
+		}
+	}
+	maps.DeleteFunc(in.Present, func(family string, _ []string) bool { return !isRead[family] })
+}

@@ -1,0 +1,125 @@
+// Package history is the client's record of the commands that have put files on this machine: what each has read, and
+// which job has written each file. Provenance and "consort status" use it.
+//
+// The record grants nothing. Which files are uploaded although git ignores them, and which a job may replace, is decided
+// by a separate record in package ownscript. Paths are absolute, and the names in the JSON must stay.
+package history
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/shared/filelist"
+)
+
+// Kind says which command a Step stands for.
+type Kind string
+
+// The kinds.
+const (
+	Run      Kind = "run"
+	Download Kind = "download"
+	Older    Kind = "older" // an older client has recorded only the outputs
+)
+
+// Step is a job of "consort run", one version of its sweep, or a download of results.
+type Step struct {
+	Name       string `json:"name"` // unique in the record
+	Kind       Kind   `json:"kind"`
+	Federation string `json:"federation"`
+	ID         string `json:"id"` // of the job or sweep
+	Sweep      string `json:"sweep,omitempty"`
+	Version    string `json:"version,omitempty"` // of a sweep's script
+	Title      string `json:"title,omitempty"`   // unless Kind is Run; it can come from a server
+
+	Dir     string   `json:"dir"`
+	Options []Option `json:"options,omitempty"`
+	Words   []string `json:"words,omitempty"` // the script and its arguments; of a download, all that follows "consort"
+	Main    string   `json:"main,omitempty"`  // the script
+	// References has each JOB or sweep:NAME whose results the command names, with the Key of its step or "".
+	References map[string]string `json:"references,omitempty"`
+	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay
+	UsesSite   string            `json:"usesSite,omitempty"` // at which the script uses files in place
+
+	First       time.Time `json:"first"` // when a step with this Key has first started
+	Started     time.Time `json:"started"`
+	IsDelivered bool      `json:"isDelivered,omitempty"`
+	HasFailed   bool      `json:"hasFailed,omitempty"`
+	IsForgotten bool      `json:"isForgotten,omitempty"` // by "consort status"
+
+	Rows    map[string]bool   `json:"rows,omitempty"`    // the delivered jobs of a sweep
+	Outputs map[string]Output `json:"outputs,omitempty"` // by paths without symbolic links
+	Inputs  *Inputs           `json:"-"`                 // see Record.LoadInputs
+}
+
+// Option is an option of "consort run".
+type Option struct {
+	Name     string `json:"name"`
+	Value    string `json:"value"`
+	IsSwitch bool   `json:"isSwitch,omitempty"`
+}
+
+// Content describes a file as it was.
+type Content struct {
+	SHA256   string `json:"sha256"`
+	Size     int64  `json:"size"`
+	Modified int64  `json:"modified,omitempty"` // Unix nanoseconds
+}
+
+// ContentOf describes a file whose SHA-256 is known.
+func ContentOf(info fs.FileInfo, sha256 string) Content {
+	return Content{sha256, info.Size(), info.ModTime().UnixNano()}
+}
+
+// Output is a file that a job has written. Without a SHA-256, the job has removed it.
+type Output struct {
+	Content
+	Job       string `json:"job"`
+	Result    string `json:"result,omitempty"` // ID or ID/PATH
+	Delivered int64  `json:"delivered"`        // Unix nanoseconds
+	IsCopy    bool   `json:"isCopy,omitempty"` // the job has received this content under another name
+}
+
+// Add records a file that has just got its content.
+func (s *Step) Add(path string, out Output) {
+	if info, err := os.Stat(path); err == nil {
+		out.Modified = info.ModTime().UnixNano()
+	}
+	out.Delivered = time.Now().UnixNano()
+	s.Outputs[path] = out
+}
+
+// Key is the same for the steps that repeat one command, also with other resources or with newer jobs as references.
+func (s *Step) Key() string {
+	words := slices.Clone(s.Words)
+	switch {
+	case s.Kind != Run:
+		return s.Name
+	case s.Sweep != "":
+		words = []string{"", s.Sweep}
+	}
+	for _, o := range s.Options {
+		if s.Sweep == "" && (o.Name == "dir" || o.Name == "env") {
+			words = append(words, o.Name, o.Value)
+		}
+	}
+
+	text := fmt.Sprintf("%q %q", s.Dir, words)
+	for job, key := range s.References {
+		if key != "" {
+			text = strings.ReplaceAll(text, ":"+job+"/", key)
+		}
+	}
+	return filelist.Hash([]byte(text))[:16]
+}
+
+// IsWithin reports whether a path is a directory or is below it.
+func IsWithin(path, dir string) bool {
+	const separator = string(filepath.Separator)
+	return dir == "" || strings.HasPrefix(path+separator, strings.TrimSuffix(dir, separator)+separator)
+}

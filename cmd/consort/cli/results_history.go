@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/delivery"
+	"consort/shared/ids"
+	"consort/shared/userapi"
+)
+
+// downloads records which job has produced each file that "results get" writes.
+type downloads struct {
+	app        *App
+	record     *history.Record
+	federation string
+	steps      []*history.Step
+}
+
+// realPath returns an absolute path without symbolic links.
+func realPath(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil { // after a link, ".." leads elsewhere
+		path = resolved
+	}
+	if !filepath.IsAbs(path) {
+		here, _ := os.Getwd() // without it, no relative path can be opened
+		path = filepath.Join(delivery.WithoutLinks(here), path)
+	}
+	return delivery.WithoutLinks(path)
+}
+
+func (a *App) recordDownloads(ctx context.Context, c *userapi.Client, dir string) *downloads {
+	dir = realPath(dir)
+	d := &downloads{app: a, record: a.openHistory(dir, dir)}
+	if server, err := c.Version(ctx); err == nil { // otherwise the download reports the error
+		d.federation = server.ClusterID
+	}
+	return d
+}
+
+// step returns the step for a job or sweep. words repeat the download within dir.
+func (d *downloads) step(id, code, dir string, words ...string) *history.Step {
+	dir = realPath(dir)
+	name := id + " " + dir
+	step := d.record.Step(name)
+	if step == nil {
+		step = &history.Step{
+			Name: name, Kind: history.Download, ID: id, Title: ids.ShortName(code), Dir: dir, Words: words,
+			First: time.Now(), Started: time.Now(), IsDelivered: true, Outputs: map[string]history.Output{},
+		}
+	}
+	if !slices.Equal(step.Words, words) { // the download of all results repeats both commands
+		step.Words = words[:slices.Index(words, "get")+2]
+	}
+	step.Federation = d.federation
+	d.steps = append(d.steps, step)
+	return step
+}
+
+// save also keeps the files of a download that has failed halfway.
+func (d *downloads) save() {
+	for _, step := range d.steps {
+		for path, out := range step.Outputs {
+			if made, _ := d.record.At(path); made.Job == out.Job && made.Step.Kind == history.Run { // that step knows more
+				delete(step.Outputs, path)
+			}
+		}
+		isValid := ids.ValidJob(step.ID) || ids.ValidSweep(step.ID) // status prints the id in commands
+		if isValid && len(step.Outputs) > 0 {
+			d.app.saveStep(d.record, step)
+		}
+	}
+}
+
+// note adds a file that is on the disk to the step.
+func (f *resultDownload) note(file plannedFile) {
+	f.step.Add(realPath(file.done.Path), history.Output{
+		Content: history.Content{SHA256: file.SHA256, Size: file.Size}, Job: f.job, Result: file.result,
+		IsCopy: f.received[file.SHA256],
+	})
+}

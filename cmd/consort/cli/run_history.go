@@ -1,0 +1,274 @@
+package cli
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/lazyregexp"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// This file keeps the record of a "consort run", for provenance and "consort status".
+
+// stateDir returns the directory with the client's records, or "" if the user has no home directory.
+func (a *App) stateDir() string {
+	if a.loginsFile() == "" {
+		return ""
+	}
+	return filepath.Dir(a.loginsFile())
+}
+
+// openHistory is ownscript.OpenHistory with a warning in place of the error.
+func (a *App) openHistory(dir string, paths ...string) *history.Record {
+	record, err := ownscript.OpenHistory(a.stateDir(), dir, paths...)
+	if err != nil {
+		a.notify("Warning: %v", err)
+	}
+	return record
+}
+
+func (a *App) saveStep(record *history.Record, step *history.Step) {
+	if err := record.Save(step); err != nil {
+		a.printMessage(safeLine("Warning: cannot record which files come from " + step.ID + ": " + err.Error()))
+	}
+}
+
+// unrecordedOptions are secret, or apply to one invocation only.
+var unrecordedOptions = []string{
+	"token", "output", "quiet", "detach", "key", "replace", "only-failed", "again", "update-packages", "resend",
+}
+
+func (r *scriptRun) typedOptions() (options []history.Option) {
+	r.cmd.Flags().Visit(func(f *pflag.Flag) {
+		if slices.Contains(unrecordedOptions, f.Name) {
+			return
+		}
+		values := []string{f.Value.String()}
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			options = append(options, history.Option{Name: f.Name, Value: value, IsSwitch: f.NoOptDefVal != ""})
+		}
+	})
+	return options
+}
+
+// prepareStep describes the command before it is submitted.
+func (r *scriptRun) prepareStep(ctx context.Context) {
+	origin := &r.script.Origin
+	step := &history.Step{
+		Kind: history.Run, Federation: r.federation, Sweep: r.asked.Sweep,
+		Dir: origin.Here, Options: r.options, Words: r.asked.Words, First: origin.Started, Started: origin.Started,
+		References: r.references(), Rows: map[string]bool{}, Outputs: map[string]history.Output{},
+		Inputs: r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@"))),
+	}
+	if _, isFile := step.Inputs.Files[origin.Main]; isFile {
+		step.Main = origin.Main
+	}
+	if origin.AtSite != "" {
+		step.AtSite = r.account.Name + ":" + origin.AtSite
+	}
+	if len(r.account.Paths) > 0 {
+		step.UsesSite = r.account.Name
+	}
+
+	key := step.Key()
+	for _, earlier := range r.record.Steps() {
+		if earlier.Key() == key {
+			step.First = earlier.First
+		}
+	}
+	origin.Step = step
+}
+
+var namesResults = lazyregexp.New(`^(?:[\w.-]+=@?|-[A-Za-z]|@)?(?:(?:consort|each):(j[0-9a-z]+)/|(sweep:[^/]+))`)
+
+// references returns history.Step.References.
+func (r *scriptRun) references() map[string]string {
+	keys := map[string]string{}
+	for _, word := range slices.Concat(r.asked.Words, r.flags.each) {
+		m := namesResults.FindStringSubmatch(word)
+		if m == nil {
+			continue
+		}
+		name := m[1] + m[2]
+		keys[name] = ""
+		for _, s := range r.record.Steps() {
+			isNamed := strings.HasPrefix(s.ID, name) || definition.SweepScheme+s.Sweep == name
+			if isNamed && s.Kind == history.Run && s.Federation == r.federation {
+				keys[name] = s.Key()
+			}
+		}
+	}
+	return keys
+}
+
+// recordJob saves the step of a submitted job. --key can find a job that has its step already.
+func (r *scriptRun) recordJob(id string) {
+	origin := &r.script.Origin
+	if known := r.record.Step(id); known != nil || !ids.ValidJob(id) { // status prints the id in commands
+		origin.Step = known
+		return
+	}
+
+	origin.Step.Name = id
+	origin.Step.ID = id
+	if origin.HasOtherFiles {
+		origin.Step.Inputs = &history.Inputs{Unobserved: "--key has found a job that received other files"}
+	}
+	r.saveStep(r.record, origin.Step)
+}
+
+// resumeStep finds the step of an attached job, and adds the options that decide which files go where.
+func (r *scriptRun) resumeStep(job *userapi.Job, origin *ownscript.Origin) {
+	r.record = r.openHistory(origin.Here, origin.Here)
+	step := r.record.Step(job.ID)
+	if step == nil {
+		step = &history.Step{
+			Name: job.ID, Kind: history.Older, Federation: origin.Federation, ID: job.ID, Title: job.Command,
+			Dir: origin.Here, First: origin.Started, Started: origin.Started, Outputs: map[string]history.Output{},
+		}
+	}
+	origin.Step = step
+
+	for _, o := range r.options {
+		if o.Name == "fetch" && !slices.Contains(step.Options, o) {
+			step.Options = append(step.Options, o)
+		}
+		if o.Name == "dir" && !step.IsDelivered {
+			step.Options = slices.DeleteFunc(step.Options, func(old history.Option) bool { return old.Name == "dir" })
+			step.Options = append(step.Options, history.Option{Name: "dir", Value: origin.Shown(origin.Results)})
+		}
+	}
+}
+
+// recordSweep saves the step of a submitted sweep. It replaces an earlier step that was never delivered.
+func (r *scriptRun) recordSweep(change *userapi.SweepChange) {
+	step := r.script.Origin.Step
+	step.Name = ids.NewKey()
+	step.ID = change.Sweep.ID
+	step.Version = change.Sweep.DefinitionVersion
+
+	for _, earlier := range r.record.Steps() {
+		if earlier.ID != step.ID || earlier.Key() != step.Key() {
+			continue
+		}
+		if change.Jobs() == 0 { // the results are not newer than before
+			step.Started = earlier.Started.Add(1)
+		}
+		if earlier.IsDelivered {
+			r.earlierRows = earlier
+		} else if len(earlier.Outputs) == 0 {
+			r.record.Remove(earlier)
+		}
+	}
+	r.saveStep(r.record, step)
+}
+
+// jobThatRan returns the job whose attempts have the reads of a job. A deleted job has no attempts.
+func jobThatRan(ctx context.Context, c *userapi.Client, job *userapi.Job) (*userapi.Job, error) {
+	if job.ReusedFrom == "" {
+		return job, nil
+	}
+	ran, err := c.Job(ctx, job.ReusedFrom)
+	if isLastingRefusal(err) {
+		return new(userapi.Job), nil
+	}
+	return ran, err
+}
+
+// noteJob completes the step of a single job whose files have arrived.
+func (f *scriptFiles) noteJob(ctx context.Context, job *userapi.Job) error {
+	step := f.origin.Step
+	if step == nil || step.IsDelivered || !uws.Phase(job.Phase).Final() {
+		return nil
+	}
+	ran, err := jobThatRan(ctx, f.c, job)
+	if err != nil {
+		return err
+	}
+
+	f.record.LoadInputs(step).Observe(ran)
+	step.Inputs.Narrow()
+	step.HasFailed = job.Phase != string(uws.Completed)
+	step.IsDelivered = true
+	return nil
+}
+
+// noteRow adds what a row has read. job has no attempts if an earlier command has delivered the row into dir.
+func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *userapi.Job, dir string) (err error) {
+	step := f.origin.Step
+	isComplete := row.Phase == string(uws.Completed)
+	isKnown := f.earlierRows != nil && f.earlierRows.Rows[row.Job]
+	isCurrent := row.DefinitionVersion == "" || row.DefinitionVersion == step.Version
+	if isComplete && !isKnown {
+		f.origin.NoteFetchedRow(ctx, dir, row.Job)
+		job, err = f.rowThatRan(ctx, job)
+	}
+	if err != nil {
+		return err
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !isComplete {
+		step.HasFailed = true
+		return nil
+	}
+	step.Rows[row.Job] = true
+	step.Inputs.HasVersions = step.Inputs.HasVersions || !isCurrent
+	switch {
+	case isKnown:
+	case isCurrent:
+		step.Inputs.Observe(job)
+	default:
+		step.Inputs.Unobserved = "some rows have run an earlier version"
+	}
+	return nil
+}
+
+func (f *scriptFiles) rowThatRan(ctx context.Context, job *userapi.Job) (*userapi.Job, error) {
+	if job.Definition != "" {
+		return jobThatRan(ctx, f.c, job)
+	}
+	whole, err := f.c.Job(ctx, job.ID)
+	if isLastingRefusal(err) {
+		return job, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return jobThatRan(ctx, f.c, whole)
+}
+
+// noteSweep completes the step of a sweep with the rows that it keeps from the previous command.
+func (f *scriptFiles) noteSweep() {
+	step := f.origin.Step
+	if earlier := f.earlierRows; earlier != nil {
+		results := realPath(f.origin.Results)
+		for path, out := range earlier.Outputs {
+			if _, isNew := step.Outputs[path]; !isNew && step.Rows[out.Job] && history.IsWithin(path, results) {
+				step.Outputs[path] = out
+			}
+		}
+		for job := range earlier.Rows {
+			if step.Rows[job] {
+				step.Inputs.Inherit(f.record.LoadInputs(earlier))
+				break
+			}
+		}
+	}
+	step.Inputs.Narrow()
+	step.IsDelivered = true
+}
