@@ -1,0 +1,206 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/status"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+func (a *App) projectStatusCommand() *cobra.Command {
+	var check bool
+	var forget []string
+	cmd := command("status", "Show which outputs of your project are out of date",
+		`List the files that jobs have produced in this project, and the jobs that are running or not yet downloaded. An output
+is out of date if a file that its job has read has changed, or is out of date itself.
+
+The command then prints the commands that bring everything up to date, in order. It takes them from this machine's
+record of your earlier commands, and runs nothing itself.
+
+Exit status with --check: 0 everything is up to date, 1 something is not or its state is unknown, 7 the files are
+up to date but the server could not be asked about retractions.`,
+		`  consort status
+  consort status --check -o json
+  consort status --forget figs/trial.pdf`,
+		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error { return a.showStatus(cmd.Context(), check, forget) })
+	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
+	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop listing the command with this `output`, job or sweep; repeatable")
+	return cmd
+}
+
+func (a *App) showStatus(ctx context.Context, check bool, forget []string) error {
+	here, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	here = realPath(here)
+	record, damage := ownscript.OpenHistory(a.stateDir(), here, "")
+	top := projectWithRuns(record, here)
+	if err := forgetSteps(record, top, forget); err != nil {
+		return err
+	}
+
+	project := status.New(record, top, here)
+	facts, unasked := a.askAbout(ctx, project)
+	disk := history.OpenDisk(a.stateDir(), top)
+	defer disk.Close()
+	report := project.Report(ctx, disk, facts, status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	if damage != nil {
+		report.UpToDate = false
+		report.Warnings = append(report.Warnings, damage.Error())
+	}
+	if unasked != nil {
+		report.Warnings = append(report.Warnings, "Running jobs and retractions were not checked: "+unasked.Error())
+	}
+	if err := a.printStatus(report); err != nil || !check {
+		return err
+	}
+	if !report.UpToDate {
+		return &statusError{status: exitFailure}
+	}
+	return unasked
+}
+
+// projectWithRuns returns the top of the project. Without git, that is the nearest directory in which a script was run.
+func projectWithRuns(record *history.Record, here string) string {
+	top := ownscript.ProjectOf(here)
+	if _, err := os.Stat(filepath.Join(top, ".git")); err == nil {
+		return top
+	}
+	hasRuns := map[string]bool{}
+	for _, s := range record.Steps() {
+		hasRuns[s.Dir] = hasRuns[s.Dir] || s.Kind != history.Download
+	}
+
+	home, _ := os.UserHomeDir() // without one, there is no record
+	home = realPath(home)
+	for dir := here; dir != filepath.Dir(dir) && !history.IsWithin(home, dir); dir = filepath.Dir(dir) {
+		if hasRuns[dir] {
+			return dir
+		}
+	}
+	return here
+}
+
+func forgetSteps(record *history.Record, top string, names []string) error {
+	if names == nil {
+		return nil
+	}
+	project := status.New(record, top, top)
+	var all []*history.Step
+	for _, name := range names {
+		steps := project.Steps(name, realPath(name))
+		if steps == nil {
+			return fmt.Errorf("--forget %s: this project has no such output, job or sweep", name)
+		}
+		all = append(all, steps...)
+	}
+
+	for _, s := range all {
+		s.IsForgotten = true
+		if err := record.Save(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// askAbout gives up soon, because most of the report needs no server.
+func (a *App) askAbout(ctx context.Context, project *status.Project) (status.Facts, error) {
+	c, err := a.clientFor(userapi.Config{RetryFor: time.Second})
+	if err != nil {
+		return status.Facts{}, err
+	}
+	defer c.Close()
+	return project.Ask(ctx, c)
+}
+
+func (a *App) printStatus(r *status.Report) error {
+	if a.output == jsonFormat {
+		return a.printJSON(r)
+	}
+	if len(r.Entries) == 0 {
+		a.notify("This machine has no record of outputs in %s.", r.Project)
+	} else if err := a.printStatusTable(r.Entries); err != nil {
+		return err
+	}
+
+	for _, warning := range r.Warnings {
+		a.printMessage("Warning: " + safeLine(warning))
+	}
+	if len(r.Commands) == 0 {
+		return nil
+	}
+	_, err := fmt.Fprintf(a.Out, "\nTo update, run:\n  %s\n", safeText(strings.Join(r.Commands, "\n  ")))
+	return err
+}
+
+func (a *App) printStatusTable(entries []status.Entry) error {
+	const longestCommand = 40
+	longestFile := 0
+	if isTerminal(a.Out) {
+		longestFile = a.terminalWidth(a.Out) / 2
+	}
+
+	var rows [][]string
+	for _, e := range entries {
+		state := string(e.State)
+		if e.Reason != "" {
+			state += ": " + e.Reason
+		}
+		for _, file := range fileCells(e) {
+			rows = append(rows, []string{truncate(file, longestFile), truncate(e.MadeBy, longestCommand), ageText(e.Started), state})
+		}
+	}
+	return a.printTable(a.makeRoom([]string{"FILE", "MADE BY", "WHEN", "STATE"}, rows, "WHEN", "MADE BY"), rows)
+}
+
+// fileCells returns one cell for each line of an entry. A sweep, or a job with many outputs, has one line.
+func fileCells(e status.Entry) []string {
+	const mostLines = 5
+	switch {
+	case len(e.Files) == 0:
+		return []string{""}
+	case len(e.Files) == 1, len(e.Files) <= mostLines && e.Sweep == "":
+		return e.Files
+	}
+
+	dir := path.Dir(e.Files[0])
+	for _, file := range e.Files {
+		for dir != path.Dir(dir) && !strings.HasPrefix(file, dir+"/") {
+			dir = path.Dir(dir)
+		}
+	}
+	if dir == "." {
+		return []string{fmt.Sprintf("%s and %d more", e.Files[0], len(e.Files)-1)}
+	}
+	return []string{fmt.Sprintf("%s/ (%s)", dir, study.Count(len(e.Files), "file"))}
+}
+
+func ageText(t time.Time) string {
+	age := time.Since(t)
+	switch {
+	case age < time.Minute:
+		return "now"
+	case age < time.Hour:
+		return fmt.Sprintf("%d min", int(age.Minutes()))
+	case age < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(age.Hours()))
+	}
+	return fmt.Sprintf("%d days", int(age.Hours()/24))
+}

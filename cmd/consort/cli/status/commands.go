@@ -1,0 +1,212 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/ownscript"
+)
+
+// Shell is what reads the commands: a POSIX shell, or PowerShell.
+type Shell struct {
+	Quote     func(word string) string
+	IsWindows bool
+}
+
+// quote also escapes the characters that a terminal must not get.
+func (sh Shell) quote(word string) string {
+	isControl := func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
+	if !strings.ContainsFunc(word, isControl) {
+		return sh.Quote(word)
+	}
+	if sh.IsWindows {
+		return `"` + inPowerShell(word) + `"`
+	}
+
+	var text strings.Builder
+	for _, b := range []byte(word) {
+		if b < ' ' || b > '~' || strings.ContainsRune(`'\!`, rune(b)) {
+			fmt.Fprintf(&text, `\%03o`, b)
+		} else {
+			text.WriteByte(b)
+		}
+	}
+	return "$'" + text.String() + "'"
+}
+
+// inPowerShell escapes a text for double quotes.
+func inPowerShell(word string) string {
+	var text strings.Builder
+	for _, r := range word {
+		if !unicode.IsPrint(r) || strings.ContainsRune("\"$`“”„", r) {
+			fmt.Fprintf(&text, "$([char]::ConvertFromUtf32(%d))", r)
+		} else {
+			text.WriteRune(r)
+		}
+	}
+	return text.String()
+}
+
+// around returns one word with a variable in its middle.
+func (sh Shell) around(before, variable, after string) string {
+	if sh.IsWindows {
+		return `"` + inPowerShell(before) + "${" + variable + "}" + inPowerShell(after) + `"`
+	}
+	return sh.quote(before) + `"$` + variable + `"` + sh.quote(after)
+}
+
+// line runs a command in a directory, and keeps its output in a variable unless that is "".
+func (sh Shell) line(dir, variable, command string) string {
+	if !strings.HasPrefix(dir, ".") && !sh.IsWindows { // against CDPATH, and names that begin with "-"
+		dir = "./" + dir
+	}
+	switch {
+	case dir == ".":
+	case sh.IsWindows:
+		command = "pushd -LiteralPath " + sh.quote(dir) + "; " + command + "; popd"
+	case variable == "":
+		command = "(cd " + sh.cdTarget(dir) + " && " + command + ")"
+	default:
+		command = "cd " + sh.cdTarget(dir) + " && " + command
+	}
+
+	switch {
+	case variable == "":
+		return command
+	case sh.IsWindows:
+		return "$" + variable + " = $(" + command + ")"
+	}
+	return variable + "=$(" + command + ")"
+}
+
+// cdTarget makes ".." lead to the real parent, also if the user has come through a symbolic link.
+func (sh Shell) cdTarget(dir string) string {
+	if strings.HasPrefix(dir, "..") {
+		return "-P " + sh.quote(dir)
+	}
+	return sh.quote(dir)
+}
+
+// commandWriter writes the commands of a Project.
+type commandWriter struct {
+	*Project
+	Shell
+	variables map[*task]string // for the new jobs that later commands name
+}
+
+func (p *Project) commands(shell Shell) []string {
+	w := commandWriter{p, shell, map[*task]string{}}
+	for _, t := range p.tasks {
+		for _, n := range t.needs {
+			namesNewJob := n.reference != "" && isJob(n.reference) && n.mustRun
+			if namesNewJob && w.variables[n.task] == "" {
+				w.variables[n.task] = fmt.Sprint("job", len(w.variables)+1)
+			}
+		}
+	}
+
+	lines := []string{}
+	for _, t := range p.tasks {
+		lines = append(lines, w.linesOf(t)...)
+	}
+	return lines
+}
+
+func (w commandWriter) linesOf(t *task) []string {
+	s := t.last()
+	switch {
+	case !t.mustRun && t.awaited == nil:
+		return nil
+	case !t.mustRun && s.Sweep == "":
+		return []string{w.attach(t.awaited, w.quote(t.awaited.ID))}
+	case t.obstacle != "":
+		w.notef("There is no command for %s, because %s.", title(s), t.obstacle)
+		return nil
+	case s.Kind == history.Older:
+		return nil
+	case s.Kind == history.Download:
+		return []string{"consort " + w.join(s, slices.Concat(s.Words, []string{"-d", w.shown(s.Dir)}))}
+	}
+
+	if t.edited != nil {
+		edited := ownscript.Some(w.entry(s, t.edited, "", "").Files)
+		w.notef("The commands overwrite your edits of these files, so copy them first: %s", edited)
+	}
+
+	variable := w.variables[t]
+	words := optionWords(s.Options)
+	switch {
+	case variable != "":
+		words = append(words, "--detach")
+	case s.Sweep != "" && t.mustForce:
+		words = append(words, "--again")
+	case s.Sweep != "":
+		words = append(words, "--replace")
+	}
+	if strings.HasPrefix(s.Words[0], "-") {
+		words = append(words, "--")
+	}
+
+	line := w.line(w.shown(s.Dir), variable, "consort run "+w.join(s, append(words, s.Words...)))
+	if variable == "" {
+		return []string{line}
+	}
+	return []string{line, w.attach(s, `"$`+variable+`"`)}
+}
+
+// attach returns the command that delivers the files of a job. It works in any directory, unless it names a file.
+func (w commandWriter) attach(s *history.Step, quotedJob string) string {
+	command := "consort run --attach " + quotedJob
+	dir := "."
+	for _, o := range s.Options {
+		if o.Name == "server" || o.Name == "token-file" {
+			command += " --" + o.Name + " " + w.quote(o.Value)
+			dir = w.shown(s.Dir)
+		}
+	}
+	return w.line(dir, "", command)
+}
+
+func optionWords(options []history.Option) (words []string) {
+	for _, o := range options {
+		switch {
+		case !o.IsSwitch:
+			words = append(words, "--"+o.Name, o.Value)
+		case o.Value == "true":
+			words = append(words, "--"+o.Name)
+		default:
+			words = append(words, "--"+o.Name+"="+o.Value)
+		}
+	}
+	return words
+}
+
+func (w commandWriter) join(s *history.Step, words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = w.withNewestJob(s, word)
+	}
+	return strings.Join(quoted, " ")
+}
+
+// withNewestJob quotes a word. A reference to a job that was repeated since, or will be, names the new job.
+func (w commandWriter) withNewestJob(s *history.Step, word string) string {
+	for job := range s.References {
+		before, after, isNamed := strings.Cut(word, ":"+job+"/")
+		source := w.followed(s, job)
+		switch {
+		case !isNamed || source == nil:
+		case w.variables[source] != "":
+			return w.around(before+":", w.variables[source], "/"+after)
+		case source.awaited != nil:
+			return w.quote(before + ":" + source.awaited.ID + "/" + after)
+		case source.done != nil:
+			return w.quote(before + ":" + source.done.ID + "/" + after)
+		}
+	}
+	return w.quote(word)
+}

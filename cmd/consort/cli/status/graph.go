@@ -1,0 +1,243 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/delivery"
+	"consort/shared/script"
+)
+
+// task is one command with all its runs.
+type task struct {
+	rank    int             // by the time of the first run
+	steps   []*history.Step // the oldest first
+	done    *history.Step   // whose files are here; may be nil
+	pending []*history.Step // not delivered
+
+	files    []string
+	leftover []string // earlier runs have written these files, and done has not
+	inputs   []input
+	needs    []need
+	isActive bool // it is part of the report
+
+	verdict
+}
+
+// input is a file whose content must still be the same.
+type input struct {
+	history.Input
+	path  string
+	maker *task // may be nil
+}
+
+// need says that a task comes after another one.
+type need struct {
+	*task
+	path      string // the file between them, or
+	reference string // JOB or sweep:NAME
+	isDoubt   bool   // the file may not have been read
+	isUsedUp  bool   // the file was rewritten or removed, so the other task must run each time
+	isOrder   bool   // both tasks write the file
+}
+
+func (t *task) last() *history.Step { return t.steps[len(t.steps)-1] }
+
+// collectTasks groups all steps, and returns the tasks by rank.
+func (p *Project) collectTasks() (tasks []*task) {
+	for _, s := range p.record.Steps() {
+		if s.IsForgotten {
+			continue
+		}
+		key := s.Key()
+		if p.byKey[key] == nil {
+			p.byKey[key] = new(task)
+			tasks = append(tasks, p.byKey[key])
+		}
+
+		t := p.byKey[key]
+		p.byStep[s] = t
+		t.steps = append(t.steps, s)
+		switch {
+		case !s.IsDelivered:
+			t.pending = append(t.pending, s)
+		case !s.HasFailed || len(s.Outputs) > 0:
+			t.done = s
+		}
+	}
+
+	slices.SortStableFunc(tasks, func(a, b *task) int { return a.steps[0].First.Compare(b.steps[0].First) })
+	for i, t := range tasks {
+		t.rank = i
+		p.collectFiles(t)
+	}
+	return tasks
+}
+
+func (p *Project) collectFiles(t *task) {
+	for _, s := range t.steps {
+		for _, path := range p.record.Current(s) {
+			if p.isLeftover(s, path) {
+				t.leftover = append(t.leftover, path)
+			} else {
+				t.files = append(t.files, path)
+			}
+		}
+	}
+	slices.Sort(t.files)
+	slices.Sort(t.leftover)
+}
+
+// isLeftover reports whether a later run of the same command has completed without writing an output.
+func (p *Project) isLeftover(s *history.Step, path string) bool {
+	done := p.byStep[s].done
+	if done == nil || done.HasFailed || !s.Started.Before(done.Started) {
+		return false
+	}
+	return done.Outputs[path].SHA256 == ""
+}
+
+// belongs reports whether a task has something to show in the project.
+func (p *Project) belongs(t *task) bool {
+	isInside := func(path string) bool { return history.IsWithin(path, p.top) }
+	hasResults := len(t.files)+len(t.leftover)+len(t.pending) > 0 || t.done != nil && t.done.AtSite != ""
+	return hasResults && isInside(t.last().Dir) || slices.ContainsFunc(t.files, isInside)
+}
+
+// activate adds a task to the report, and the tasks that it needs, also from other directories.
+func (p *Project) activate(t *task) {
+	if t.isActive {
+		return
+	}
+	t.isActive = true
+	if t.done == nil {
+		return
+	}
+
+	files := p.record.LoadInputs(t.done).Files
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		p.addInput(t, input{Input: files[path], path: path})
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.done.References)) {
+		if source := p.followed(t.done, name); source != nil {
+			t.needs = append(t.needs, need{task: source, reference: name})
+		}
+	}
+	for _, n := range t.needs {
+		p.activate(n.task)
+	}
+}
+
+// followed returns the task whose newest results a reference stands for, or nil. A command that names two runs of one
+// task compares them, and so means these very jobs.
+func (p *Project) followed(s *history.Step, reference string) *task {
+	for other, key := range s.References {
+		if other != reference && key == s.References[reference] {
+			return nil
+		}
+	}
+	if source := p.byKey[s.References[reference]]; source != p.byStep[s] {
+		return source
+	}
+	return nil
+}
+
+func (p *Project) addInput(t *task, in input) {
+	resolved := p.withoutLinks(in.path)
+	made, isProduct := p.record.At(resolved)
+	_, isRewritten := t.done.Outputs[resolved]
+	if isRewritten || isProduct && made.SHA256 == "" && in.From != "" {
+		from := p.byKey[in.From]
+		if from != nil && in.Access == script.Read && isOtherScript(from, t) {
+			t.needs = append(t.needs, need{task: from, path: in.path, isUsedUp: true})
+		}
+		return
+	}
+
+	if maker := p.byStep[made.Step]; maker != nil && made.SHA256 != "" && !p.isLeftover(made.Step, resolved) {
+		in.maker = maker
+		t.needs = append(t.needs, need{task: maker, path: in.path, isDoubt: in.Access != script.Read})
+	}
+	t.inputs = append(t.inputs, in)
+}
+
+// isOtherScript reports whether a task is an earlier step of t, and not a trial with other arguments.
+func isOtherScript(from, t *task) bool {
+	s := from.last()
+	return s.Kind == history.Run && from.rank < t.rank && (s.Main == "" || s.Main != t.done.Main)
+}
+
+func (p *Project) withoutLinks(path string) string {
+	if p.resolved[path] == "" {
+		p.resolved[path] = delivery.WithoutLinks(path)
+	}
+	return p.resolved[path]
+}
+
+// orderWriters makes the last writer of an input run again after the others, which would overwrite that file.
+func (p *Project) orderWriters() {
+	makers := map[string]*task{}
+	for _, t := range p.tasks {
+		for _, in := range t.inputs {
+			makers[p.withoutLinks(in.path)] = in.maker
+		}
+	}
+	for _, t := range p.tasks {
+		if t.done == nil {
+			continue
+		}
+		for _, path := range slices.Sorted(maps.Keys(t.done.Outputs)) {
+			if maker := makers[path]; maker != nil && maker != t && maker.last().Kind == history.Run {
+				maker.needs = append(maker.needs, need{task: t, path: path, isOrder: true})
+			}
+		}
+	}
+}
+
+// breakCycles ignores what a task reads from its own later steps. Otherwise each run would outdate another one for ever.
+func (p *Project) breakCycles() {
+	for _, t := range p.tasks {
+		isLater := map[*task]bool{t: true}
+		for _, n := range t.needs {
+			if _, isKnown := isLater[n.task]; isKnown {
+				continue
+			}
+			isLater[n.task] = n.rank > t.rank && n.reaches(t, map[*task]bool{})
+			if isLater[n.task] && !n.isDoubt && !n.isOrder {
+				p.notef("%s reads %s, which a later step writes. Changes of that file are ignored.", title(t.last()), p.nameOf(n))
+			}
+		}
+		t.needs = slices.DeleteFunc(t.needs, func(n need) bool { return isLater[n.task] })
+		t.inputs = slices.DeleteFunc(t.inputs, func(in input) bool { return isLater[in.maker] })
+	}
+}
+
+func (t *task) reaches(goal *task, seen map[*task]bool) bool {
+	if t == goal || seen[t] {
+		return t == goal
+	}
+	seen[t] = true
+	return slices.ContainsFunc(t.needs, func(n need) bool { return n.reaches(goal, seen) })
+}
+
+// inOrder puts each task after those that it needs.
+func inOrder(tasks []*task) (ordered []*task) {
+	seen := map[*task]bool{}
+	var visit func(*task)
+	visit = func(t *task) {
+		if seen[t] {
+			return
+		}
+		seen[t] = true
+		for _, n := range t.needs {
+			visit(n.task)
+		}
+		ordered = append(ordered, t)
+	}
+
+	for _, t := range tasks {
+		visit(t)
+	}
+	return ordered
+}

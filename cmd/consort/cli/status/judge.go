@@ -1,0 +1,324 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/script"
+)
+
+// verdict is the state of a task, and what to do about it.
+type verdict struct {
+	state  State
+	reason string
+
+	mustRun   bool
+	mustForce bool          // a sweep would find no change by itself
+	obstacle  string        // why no command helps
+	edited    []string      // outputs
+	awaited   *history.Step // the run whose files will replace those here
+}
+
+// bySeverity decides which of several findings is shown.
+var bySeverity = []State{UpToDate, Downloaded, Unknown, MaybeOutdated, Outdated, Failed}
+
+func (v *verdict) find(state State, reason string) {
+	if slices.Index(bySeverity, state) > slices.Index(bySeverity, v.state) {
+		v.state = state
+		v.reason = reason
+	}
+}
+
+// outdate is find for what a new run corrects.
+func (v *verdict) outdate(state State, reason string) {
+	v.find(state, reason)
+	v.mustRun = true
+}
+
+func (v *verdict) block(reason string) {
+	v.outdate(Outdated, reason)
+	v.obstacle = reason
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// judge looks at a task by itself.
+func (p *Project) judge(ctx context.Context, t *task) {
+	t.state = UpToDate
+	switch {
+	case t.done == nil:
+	case t.done.Kind == history.Run:
+		p.judgeRun(ctx, t)
+	case t.done.Kind == history.Download:
+		p.judgeDownload(t)
+	default:
+		t.files = slices.DeleteFunc(t.files, func(path string) bool { return !exists(path) })
+		t.find(Unknown, "an older client has not recorded the inputs")
+	}
+	p.judgePending(ctx, t)
+
+	last := t.last()
+	switch {
+	case last.Main != "" && !exists(last.Main):
+		t.obstacle = p.shown(last.Main) + " is missing"
+	case slices.Contains(last.Options, history.Option{Name: "rows", Value: "-"}):
+		t.obstacle = "its rows came from standard input"
+	}
+}
+
+func (p *Project) judgeRun(ctx context.Context, t *task) {
+	s := t.done
+	switch {
+	case s.HasFailed && s.Sweep != "":
+		t.outdate(Failed, "not all rows have completed")
+	case s.HasFailed:
+		t.outdate(Failed, "job "+s.ID+" has not completed")
+	}
+	if s.Inputs.Unobserved != "" {
+		t.find(Unknown, "reads were not observed: "+s.Inputs.Unobserved)
+	}
+	if s.UsesSite != "" {
+		t.find(Unknown, "the script uses files at "+s.UsesSite)
+	}
+
+	for _, in := range t.inputs {
+		p.judgeInput(ctx, t, in)
+	}
+	t.mustForce = t.mustForce || t.mustRun && s.Inputs.HasVersions
+	for _, path := range t.files {
+		p.judgeOutput(ctx, t, path)
+	}
+	if path := p.newFile(s.Inputs); path != "" {
+		t.outdate(MaybeOutdated, p.shown(path)+" is new")
+	}
+	p.judgeReferences(t)
+}
+
+func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
+	state := Outdated
+	if in.Access != script.Read {
+		state = t.doubt()
+	}
+	change := p.disk.Compare(ctx, in.path, in.Content)
+	name := p.shown(in.path)
+
+	switch {
+	case in.IsOfOtherRow && change == history.Edited:
+		t.block(name + " has changed, and the last command did not have its row")
+	case in.IsOfOtherRow:
+	case change == history.Edited:
+		t.outdate(state, name+" has changed")
+	case change == history.Missing && in.maker != nil && in.maker.last().Kind != history.Older:
+		in.maker.outdate(Outdated, name+" is missing")
+	case change == history.Missing:
+		t.outdate(state, name+" is missing")
+	case !p.facts.isRetracted(in.Job, in.Result, in.SHA256):
+	case p.isRenewable(in):
+		t.outdate(state, name+" is retracted")
+		t.mustForce = true
+	default:
+		t.outdate(state, name+" is retracted")
+		t.obstacle = name + " is retracted"
+	}
+}
+
+// isRenewable reports whether a retracted input will come from another job.
+func (p *Project) isRenewable(in input) bool {
+	made, _ := p.record.At(p.withoutLinks(in.path))
+	return in.maker != nil && (made.Step.Kind == history.Run || made.Job != in.Job)
+}
+
+// doubt returns the state after the change of a file that the task may have read.
+func (t *task) doubt() State {
+	if t.done.Inputs.Unobserved != "" {
+		return Unknown
+	}
+	return MaybeOutdated
+}
+
+func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
+	made, _ := p.record.At(path)
+	change := p.disk.Compare(ctx, path, made.Content)
+	latest, isOfLatest := t.done.Outputs[path]
+
+	switch {
+	case change == history.Missing:
+		t.outdate(Outdated, p.shown(path)+" is missing")
+	case change == history.Edited:
+		t.outdate(Outdated, p.shown(path)+" was edited")
+		t.edited = append(t.edited, path)
+		t.mustForce = true
+	case p.facts.isRetracted(made.Job, made.Result, made.SHA256):
+		t.outdate(Outdated, p.shown(path)+" is retracted")
+		t.mustForce = true
+	case isOfLatest && latest.SHA256 != made.SHA256:
+		t.outdate(Outdated, p.shown(path)+" is from another run")
+	}
+}
+
+// newFile returns a file that no job has produced, and that has appeared next to data of its type.
+func (p *Project) newFile(in *history.Inputs) string {
+	for _, family := range slices.Sorted(maps.Keys(in.Present)) {
+		dir := filepath.Dir(family)
+		if p.listed[dir] == nil {
+			p.listed[dir] = history.Families(dir)
+		}
+		for _, name := range p.listed[dir][family] {
+			if _, wasPresent := slices.BinarySearch(in.Present[family], name); wasPresent {
+				continue
+			}
+			path := filepath.Join(dir, name)
+			if made, _ := p.record.At(p.withoutLinks(path)); made.SHA256 == "" {
+				return path
+			}
+		}
+	}
+	return ""
+}
+
+// judgeReferences looks at the inputs that are not on this machine.
+func (p *Project) judgeReferences(t *task) {
+	isFollowed := false
+	for _, n := range t.needs {
+		isFollowed = isFollowed || n.reference != ""
+		isElsewhere := n.reference != "" || n.isUsedUp
+		if isElsewhere && n.done != nil && n.done.Started.After(t.done.Started) {
+			t.outdate(Outdated, title(n.done)+" has run again")
+			t.mustForce = true
+		}
+	}
+
+	problem := p.facts.Problems[t.done.ID]
+	onlySweeps := !slices.ContainsFunc(slices.Collect(maps.Keys(t.done.References)), isJob)
+	switch {
+	case problem == "":
+	case isFollowed || onlySweeps && problem == sourceChanged:
+		t.outdate(Outdated, problem)
+	default:
+		t.block(problem)
+	}
+}
+
+func isJob(reference string) bool { return !strings.Contains(reference, ":") }
+
+// judgeDownload drops the files that the user has deleted. judgeInput asks for those that a script needs.
+func (p *Project) judgeDownload(t *task) {
+	t.files = slices.DeleteFunc(t.files, func(path string) bool { return !exists(path) })
+	t.find(Downloaded, "")
+	for _, path := range t.files {
+		if out := t.done.Outputs[path]; p.facts.isRetracted(out.Job, out.Result, out.SHA256) {
+			t.find(Outdated, p.shown(path)+" is retracted")
+		}
+	}
+	if problem := p.facts.Problems[t.done.ID]; problem != "" {
+		t.find(Outdated, problem)
+	}
+}
+
+// judgePending decides whether the newest run is worth waiting for.
+func (p *Project) judgePending(ctx context.Context, t *task) {
+	isOvertaken := func(s *history.Step) bool { return t.done != nil && s.Started.Before(t.done.Started) }
+	t.pending = slices.DeleteFunc(t.pending, func(s *history.Step) bool {
+		state := p.facts.Progress[s.ID]
+		return state == gone || state != Running && (isOvertaken(s) || p.isDownloaded(s))
+	})
+	if len(t.pending) == 0 || isOvertaken(t.pending[len(t.pending)-1]) {
+		return
+	}
+
+	s := t.pending[len(t.pending)-1]
+	if p.facts.Progress[s.ID] == Failed || p.hasOldInputs(ctx, t, s) {
+		t.mustRun = true
+		return
+	}
+	t.awaited = s
+	t.mustRun = false
+	t.mustForce = false
+}
+
+// isDownloaded reports whether "results get" has fetched the files of a run.
+func (p *Project) isDownloaded(run *history.Step) bool {
+	fetched, isKnown := p.downloads[run.ID]
+	return isKnown && fetched.After(run.Started)
+}
+
+// hasOldInputs compares what a pending run has read. While it runs, the reads of the previous run stand in.
+func (p *Project) hasOldInputs(ctx context.Context, t *task, s *history.Step) bool {
+	isInput := map[string]bool{}
+	for _, in := range t.inputs {
+		isInput[in.path] = true
+	}
+	for path, f := range p.record.LoadInputs(s).Files {
+		_, isRewritten := s.Outputs[path]
+		counts := !isRewritten && (f.Access == script.Read || isInput[path])
+		if counts && p.disk.Compare(ctx, path, f.Content) != history.Same {
+			return true
+		}
+	}
+	return false
+}
+
+// propagate passes the verdicts on, until no earlier task has to run for a later one.
+func (p *Project) propagate() {
+	for again := true; again; {
+		again = false
+		for _, t := range p.tasks {
+			for _, n := range t.needs {
+				p.inherit(t, n)
+			}
+			for _, n := range t.needs {
+				isDue := t.mustRun && t.obstacle == ""
+				if isDue && n.isUsedUp && !n.mustRun && !p.isFresh(n) {
+					n.outdate(t.state, fmt.Sprintf("%s needs the original %s", title(t.last()), p.shown(n.path)))
+					again = true
+				}
+			}
+		}
+	}
+}
+
+// isFresh reports whether a file that gets used up has been written again.
+func (p *Project) isFresh(n need) bool {
+	made, _ := p.record.At(p.withoutLinks(n.path))
+	return p.byStep[made.Step] == n.task
+}
+
+func (p *Project) inherit(t *task, n need) {
+	// A reference to a pending run gets its results at the server.
+	willChange := n.mustRun || n.awaited != nil && (n.reference == "" || t.done.Started.Before(n.awaited.Started))
+	if n.isOrder {
+		if willChange && n.obstacle == "" {
+			t.outdate(MaybeOutdated, title(n.last())+" will overwrite "+p.shown(n.path))
+		}
+		return
+	}
+
+	state := n.state
+	switch {
+	case state == Failed, state.IsSettled() && willChange:
+		state = Outdated
+	case state.IsSettled(), n.last().Kind == history.Download && !willChange && p.facts.Problems[n.last().ID] == "":
+		return
+	}
+	if n.isDoubt && state != Unknown {
+		state = t.doubt()
+	}
+
+	t.find(state, "needs "+p.nameOf(n))
+	if willChange {
+		t.mustRun = true
+		t.mustForce = t.mustForce || n.reference != ""
+	}
+	if n.mustRun && t.obstacle == "" {
+		t.obstacle = n.obstacle
+	}
+}

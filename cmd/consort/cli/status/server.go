@@ -1,0 +1,154 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/prov"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// Facts are what the server knows. The zero value is a server that cannot be reached.
+type Facts struct {
+	Progress  map[string]State  // of the jobs and sweeps that were not delivered
+	Problems  map[string]string // with the inputs of a job that are results of other jobs
+	Retracted map[string]bool   // the entities, and the SHA-256 of those that are files of projects
+}
+
+const sourceChanged = "the source of an input has changed"
+
+func (f Facts) isRetracted(job, result, sha256 string) bool {
+	if job == "" || len(f.Retracted) == 0 {
+		return f.Retracted[sha256]
+	}
+	collection, _, _ := strings.Cut(result, "/")
+	return f.Retracted[prov.ResultID(job, result).String()] || f.Retracted[prov.ResultID(job, collection).String()]
+}
+
+// Ask collects the facts. After an error, it returns those that it has.
+func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
+	facts := Facts{map[string]State{}, map[string]string{}, map[string]bool{}}
+	if len(p.tasks) == 0 {
+		return facts, nil
+	}
+	server, err := askVersion(ctx, c)
+	if err != nil {
+		return facts, err
+	}
+
+	hasOthers := false
+	for _, t := range p.tasks {
+		for _, s := range append([]*history.Step{t.done}, t.pending...) {
+			switch {
+			case s == nil:
+			case s.Federation != server.ClusterID:
+				hasOthers = true
+			case !s.IsDelivered:
+				facts.Progress[s.ID], err = p.askProgress(ctx, c, s)
+			case s.Sweep == "" && (s.Kind == history.Download || len(s.References) > 0):
+				facts.Problems[s.ID], err = askProblem(ctx, c, s.ID)
+			}
+			if err != nil && !userapi.IsNotFound(err) {
+				return facts, err
+			}
+		}
+	}
+	if hasOthers {
+		p.notef("Some jobs belong to another federation than %s, so their phases and retractions were not checked.", c.Server())
+	}
+	return facts, askRetractions(ctx, c, facts.Retracted)
+}
+
+// askVersion does not wait long for a server behind a dead network.
+func askVersion(ctx context.Context, c *userapi.Client) (*userapi.Version, error) {
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	server, err := c.Version(soon)
+	if err != nil && soon.Err() != nil {
+		return nil, &userapi.Unreachable{Server: c.Server(), Err: errors.New("no response within 10 seconds")}
+	}
+	return server, err
+}
+
+// askProgress also narrows the inputs of a job that has completed.
+func (p *Project) askProgress(ctx context.Context, c *userapi.Client, s *history.Step) (State, error) {
+	if s.Sweep != "" {
+		sweep, err := c.Sweep(ctx, s.ID)
+		if err != nil {
+			return afterError(err)
+		}
+		return stateOf(sweep.Phase), nil
+	}
+
+	job, err := c.Job(ctx, s.ID)
+	if err != nil {
+		return afterError(err)
+	}
+	switch uws.Phase(job.Phase) {
+	case uws.Held:
+		p.notef("Job %s is held. Continue it with: consort job run %[1]s", s.ID)
+	case uws.Completed:
+		p.record.LoadInputs(s).Observe(job)
+		s.Inputs.Narrow()
+	default:
+	}
+	return stateOf(job.Phase), nil
+}
+
+func afterError(err error) (State, error) {
+	if userapi.IsNotFound(err) {
+		return gone, nil
+	}
+	return NotDownloaded, err
+}
+
+func stateOf(phase string) State {
+	switch uws.Phase(phase) {
+	case uws.Completed:
+		return NotDownloaded
+	case uws.Error:
+		return Failed
+	case uws.Aborted, uws.Archived:
+		return gone
+	default:
+		return Running
+	}
+}
+
+func askProblem(ctx context.Context, c *userapi.Client, id string) (string, error) {
+	job, err := c.Job(ctx, id)
+	switch {
+	case err != nil:
+		return "", err
+	case slices.ContainsFunc(job.Inputs, func(in userapi.Input) bool { return in.Retracted != nil }):
+		return "an input is retracted", nil
+	case job.Outdated:
+		return sourceChanged, nil
+	}
+	return "", nil
+}
+
+func askRetractions(ctx context.Context, c *userapi.Client, retracted map[string]bool) error {
+	const pageSize = 500
+	for cursor := ""; ; {
+		page, err := c.Retractions(ctx, cursor, pageSize)
+		if err != nil {
+			return err
+		}
+		for _, r := range page.Retractions {
+			retracted[r.Entity] = true
+			if _, sum, isOfProject := prov.ParseProjectFileID(strings.TrimPrefix(r.Entity, "ent:")); isOfProject {
+				retracted[sum] = true
+			}
+		}
+		if page.Next == "" || page.Next == cursor {
+			return nil
+		}
+		cursor = page.Next
+	}
+}

@@ -1,0 +1,181 @@
+// Package status decides which outputs of a project are out of date, and which commands update them.
+//
+//   - graph.go: the commands in the client's record, and what each needs
+//   - server.go: what only the server knows; judge.go: the states
+//   - commands.go: the lines to paste, which have no text from a server except valid ids
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/shellword"
+)
+
+// State is the state of an Entry. The texts are also in the JSON output.
+type State string
+
+// The states.
+const (
+	UpToDate      State = "up to date"
+	Outdated      State = "out of date"
+	MaybeOutdated State = "may be out of date"
+	Unknown       State = "unknown"
+	Failed        State = "failed"
+	Running       State = "running"
+	NotDownloaded State = "not downloaded"
+	Downloaded    State = "downloaded"
+	Leftover      State = "left over"
+
+	gone State = "gone" // the job was aborted or deleted, and is not shown
+)
+
+// IsSettled reports whether there is nothing to do.
+func (s State) IsSettled() bool { return s == UpToDate || s == Downloaded || s == Leftover }
+
+// Report is the JSON output of "consort status".
+type Report struct {
+	Project  string   `json:"project"`
+	UpToDate bool     `json:"upToDate"` // all entries are settled
+	Entries  []Entry  `json:"entries"`
+	Commands []string `json:"commands"`
+	Warnings []string `json:"warnings"`
+}
+
+// Entry is a job or a sweep with its files.
+type Entry struct {
+	Files   []string  `json:"files"` // relative to the working directory
+	MadeBy  string    `json:"madeBy"`
+	ID      string    `json:"id"`
+	Sweep   string    `json:"sweep,omitempty"`
+	Started time.Time `json:"started"`
+	State   State     `json:"state"`
+	Reason  string    `json:"reason,omitempty"`
+}
+
+// Project makes one Report.
+type Project struct {
+	record    *history.Record
+	top, here string
+	disk      *history.Disk
+	facts     Facts
+
+	tasks     []*task // those of the report, in order
+	byKey     map[string]*task
+	byStep    map[*history.Step]*task
+	downloads map[string]time.Time // by job or sweep
+
+	resolved map[string]string              // see withoutLinks
+	listed   map[string]map[string][]string // history.Families by directory
+	warnings []string
+}
+
+// New finds the commands of the project at top. here is the working directory.
+func New(record *history.Record, top, here string) *Project {
+	p := &Project{
+		record: record, top: top, here: here, warnings: []string{},
+		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
+		resolved: map[string]string{}, listed: map[string]map[string][]string{},
+	}
+	all := p.collectTasks()
+	for _, t := range all {
+		if p.belongs(t) {
+			p.activate(t)
+		}
+		if s := t.last(); s.Kind == history.Download {
+			p.downloads[s.ID] = s.Started
+		}
+	}
+
+	p.tasks = slices.DeleteFunc(all, func(t *task) bool { return !t.isActive })
+	p.orderWriters()
+	p.breakCycles()
+	p.tasks = inOrder(p.tasks)
+	return p
+}
+
+// Report compares the record with the disk.
+func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, shell Shell) *Report {
+	p.disk = disk
+	p.facts = facts
+	for _, t := range p.tasks {
+		p.judge(ctx, t)
+	}
+	p.propagate()
+
+	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell)}
+	for _, t := range p.tasks {
+		r.Entries = append(r.Entries, p.entriesOf(t)...)
+	}
+	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
+	r.Warnings = p.warnings
+	return r
+}
+
+func (p *Project) entriesOf(t *task) (entries []Entry) {
+	if t.done != nil {
+		e := p.entry(t.done, t.files, t.state, t.reason)
+		if t.done.AtSite != "" {
+			e.Files = append(e.Files, t.done.AtSite)
+		}
+		if len(e.Files) > 0 || t.mustRun && !t.state.IsSettled() {
+			entries = append(entries, e)
+		}
+	}
+	if left := slices.DeleteFunc(t.leftover, func(path string) bool { return !exists(path) }); len(left) > 0 {
+		made, _ := p.record.At(left[0])
+		entries = append(entries, p.entry(made.Step, left, Leftover, "not written by the last run"))
+	}
+
+	for _, s := range t.pending {
+		what := "job " + s.ID
+		if s.Sweep != "" {
+			what = "sweep " + s.Sweep
+		}
+		entries = append(entries, p.entry(s, nil, cmp.Or(p.facts.Progress[s.ID], NotDownloaded), what))
+	}
+	return entries
+}
+
+func (p *Project) entry(s *history.Step, paths []string, state State, reason string) Entry {
+	e := Entry{Files: []string{}, MadeBy: title(s), ID: s.ID, Sweep: s.Sweep, Started: s.Started.UTC(), State: state, Reason: reason}
+	for _, path := range paths {
+		e.Files = append(e.Files, p.shown(path))
+	}
+	return e
+}
+
+// Steps returns all runs of the commands that have a job, a sweep's name, or files at or below a path without links.
+func (p *Project) Steps(name, path string) (steps []*history.Step) {
+	for _, t := range p.tasks {
+		isNamed := slices.ContainsFunc(t.steps, func(s *history.Step) bool { return s.ID == name || s.Sweep == name })
+		hasFile := slices.ContainsFunc(slices.Concat(t.files, t.leftover), func(f string) bool { return history.IsWithin(f, path) })
+		if name != "" && (isNamed || hasFile) {
+			steps = append(steps, t.steps...)
+		}
+	}
+	return steps
+}
+
+func title(s *history.Step) string { return cmp.Or(s.Title, shellword.Join(s.Words)) }
+
+func (p *Project) shown(path string) string {
+	relative, _ := filepath.Rel(p.here, path) // it can be on another drive
+	return filepath.ToSlash(cmp.Or(relative, path))
+}
+
+func (p *Project) nameOf(n need) string {
+	if n.reference != "" {
+		return "the results of " + title(n.last())
+	}
+	return p.shown(n.path)
+}
+
+func (p *Project) notef(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}

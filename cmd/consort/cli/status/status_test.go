@@ -1,0 +1,175 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/delivery"
+	"consort/shared/script"
+	"consort/shared/shellword"
+)
+
+// world is a directory with a record. Each write gives a file new content, as an unseeded fit does.
+type world struct {
+	*testing.T
+	dir     string
+	record  *history.Record
+	scripts map[string][]string
+	clock   int64
+}
+
+func newWorld(t *testing.T) *world {
+	return &world{T: t, dir: delivery.WithoutLinks(t.TempDir()), record: history.New(), scripts: map[string][]string{}}
+}
+
+func (w *world) write(path string) {
+	w.clock++
+	if err := os.WriteFile(path, fmt.Append(nil, w.clock), 0o600); err != nil {
+		w.Fatal(err)
+	}
+}
+
+// do plays events: "edit FILE", "rm FILE", or a script with what it does: <read ?maybe >write -remove !fail !blind !detach.
+func (w *world) do(events string) {
+	for event := range strings.SplitSeq(events, ";") {
+		switch words := strings.Fields(event); words[0] {
+		case "edit":
+			w.write(filepath.Join(w.dir, words[1]))
+		case "rm":
+			_ = os.Remove(filepath.Join(w.dir, words[1]))
+		default:
+			w.run(words[0], words[1:])
+		}
+	}
+}
+
+func (w *world) run(name string, actions []string) {
+	w.clock++
+	in := &history.Inputs{Files: map[string]history.Input{}, Present: history.Families(w.dir)}
+	s := &history.Step{
+		Name: fmt.Sprint(w.clock), ID: "j1", Kind: history.Run, Dir: w.dir, Words: []string{name}, IsDelivered: true,
+		First: time.Unix(w.clock, 0), Started: time.Unix(w.clock, 0), Inputs: in, Outputs: map[string]history.Output{},
+	}
+	w.scripts[name] = nil
+	for _, action := range actions {
+		switch action {
+		case "!fail":
+			s.HasFailed = true
+		case "!blind":
+			in.Unobserved = "noatime"
+		case "!detach":
+			s.IsDelivered = false
+		default:
+			w.scripts[name] = append(w.scripts[name], action)
+			w.act(s, action[0], filepath.Join(w.dir, action[1:]))
+		}
+	}
+	maps.Copy(in.Present, history.Families(w.dir))
+	in.Narrow()
+	w.record.Add(s)
+}
+
+func (w *world) act(s *history.Step, kind byte, path string) {
+	if kind == '>' || !exists(path) {
+		w.write(path)
+	}
+	content := history.OpenDisk("", "").Content(w.Context(), path)
+	switch kind {
+	case '>':
+		s.Add(path, history.Output{Content: content, Job: s.Name})
+	case '-':
+		_ = os.Remove(path)
+		s.Add(path, history.Output{Job: s.Name})
+	default:
+		f := history.Input{Content: content, Access: script.Read, IsData: filepath.Ext(path) != ""}
+		if kind == '?' {
+			f.Access = script.MaybeRead
+		}
+		for _, made := range w.record.Makers(w.dir, path, content) {
+			f.Link(made, path)
+		}
+		s.Inputs.Files[path] = f
+	}
+}
+
+func (w *world) report() (r *Report, lines string) {
+	r = New(w.record, w.dir, w.dir).Report(w.Context(), history.OpenDisk("", ""), Facts{}, Shell{Quote: shellword.Quote})
+	for _, e := range r.Entries {
+		lines += fmt.Sprintf("%v %s: %s\n", e.Files, e.State, e.Reason)
+	}
+	return r, lines
+}
+
+func (w *world) wantUpdate(r *Report, events string) {
+	for _, command := range r.Commands {
+		name := strings.TrimPrefix(command, "consort run ")
+		w.run(name, w.scripts[name])
+	}
+	if after, lines := w.report(); !after.UpToDate || len(after.Commands) > 0 {
+		w.Errorf("%s\nafter %q, want everything up to date, but have\n%s", events, r.Commands, lines)
+	}
+}
+
+func TestStatesAndCommands(t *testing.T) {
+	const chain = "fit <model <a.fits >chain; plot <chain <style >fig; "
+	for _, c := range []struct{ events, line, commands string }{
+		{chain + "edit notes.md", "[fig] up to date", ""},
+		{chain + "edit model", "[fig] out of date: needs chain", "fit plot"},
+		{chain + "edit style", "[chain] up to date", "plot"},
+		{chain + "edit b.fits", "[chain] may be out of date: b.fits is new", "fit plot"},
+		{chain + "other >b.fits", "[chain] up to date", ""},
+		{chain + "rm chain", "[chain] out of date: chain is missing", "fit plot"},
+		{chain + "edit fig", "[fig] out of date: fig was edited", "plot"},
+		{chain + "fit2 <model >chain; edit model", "[fig] out of date: chain has changed", "fit2 plot"},
+		{chain + "fit <model >chain !fail", "[chain] failed", "fit plot"},
+		{chain + "typo !fail", "[fig] up to date", ""},
+		{chain + "plot <chain >other", "[fig] left over", ""},
+		{chain + "edit model; fit <model !detach", "[] not downloaded", "--attach j1 plot"},
+		{chain + "fit <model !detach; edit model", "[] not downloaded", "fit plot"},
+		{"plot <chain >fig; fit <model >chain; edit model", "[fig] out of date", "fit plot"},
+		{"fit ?empty >chain; edit empty", "[chain] may be out of date", "fit"},
+		{"fit ?notes >chain !blind; plot <chain >fig; edit notes", "[fig] unknown: needs chain", "fit plot"},
+		{"fit <state >state; fit <state >state", "[state] up to date", ""},
+		{"a <y <p >x; b <x >y; edit p", "[y] out of date: needs x", "a b"},
+		{"a <p >x; b <x <q >x; edit p", "[x] out of date: needs x", "a b"},
+		{"a <p >x; b <x <q >x; edit q", "b needs the original x", "a b"},
+		{"a <p >x; b <x <q >y -x; edit q", "[y] out of date: q has changed", "a b"},
+		{"a <p >x >log; b >y >log; edit p", "[log y] up to date", "a"},
+		{"a <p >x >y; b >x; c <x >z; edit p", "a will overwrite x", "a b c"},
+	} {
+		w := newWorld(t)
+		w.do(c.events)
+		r, lines := w.report()
+		commands := strings.ReplaceAll(strings.Join(r.Commands, " "), "consort run ", "")
+		if !strings.Contains(lines, c.line) || commands != c.commands {
+			t.Errorf("%s\n%sand the commands %q; want %q and %q", c.events, lines, commands, c.line, c.commands)
+		}
+		if !strings.Contains(commands, "--attach") {
+			w.wantUpdate(r, c.events)
+		}
+	}
+}
+
+// Any step can read any file, so these projects have cycles, and steps that ran in the wrong order.
+func TestCommandsUpdateRandomProjects(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		var events string
+		for step := range 5 {
+			events += fmt.Sprintf("s%d <f%d ?f%d >f%[1]d; ", step, random.IntN(8), random.IntN(8))
+		}
+		events += fmt.Sprintf("edit f%d; rm f%d", random.IntN(8), random.IntN(5))
+
+		w := newWorld(t)
+		w.do(events)
+		r, _ := w.report()
+		w.wantUpdate(r, events)
+	}
+}

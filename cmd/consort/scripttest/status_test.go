@@ -1,0 +1,100 @@
+package scripttest
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// inProject returns the user in a new directory, for a subtest.
+func inProject(t *testing.T, u user) *user {
+	u.T = t
+	u.home = newUser(t).home
+	return &u
+}
+
+// update checks the output of "consort status", pastes its commands, and expects that nothing is left to do.
+func (u *user) update(before string, words ...string) {
+	u.Helper()
+	u.ok(before+`
+		consort status; eval "$(consort status 2>&1 | sed -n 's/^  //p')"; consort status --check`, append(words, "To update")...)
+}
+
+func TestStatus(t *testing.T) {
+	u := atDev(t)
+	u.followPage("docs/users/status.md")
+	for name, test := range map[string]func(*user){
+		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
+		"links": linksOfFiles, "names": namesOfFiles,
+	} {
+		t.Run(name, func(t *testing.T) { test(inProject(t, *u)) })
+	}
+}
+
+func statusOfSweep(u *user) {
+	const sweep = `consort run -q --name scan --each 'f=@data/*.dat' `
+	u.ok(`mkdir data; echo 1 >data/a.dat; echo 2 >data/b.dat; echo k >k.par; echo n >notes.md
+		echo 'cat k.par $1 >y.out' >row.sh; echo 'cat scan/*/y.out >sum.txt' >sum.sh`)
+	u.update(sweep+`--detach row.sh {f}`, "sweep scan", "scan/ (2 files)")
+	u.ok(sweep + `row.sh {f}; consort run -q sum.sh; echo m >notes.md; consort status --check`)
+	u.ok("consort prov show sum.txt", "sweep scan")
+	u.update(`echo 3 >data/a.dat`, "data/a.dat has changed", "needs scan/", "--replace")
+	u.update(`echo j >k.par; `+sweep+`--only-failed row.sh {f}`, "k.par has changed")
+	u.ok("paste -s -d, sum.txt", "j,3,j,2")
+}
+
+func statusWithOptions(u *user) {
+	u.ok(`git init -q; mkdir 'a b' other; cd 'a b'; echo 1 >in.dat; echo 'cat in.dat >>log; echo "$1" >out.txt' >fit.sh
+		S=hush consort run -q --key one --secret S --cores 1 fit.sh $'it\'s\n\e[1m'; ! grep -r hush ~/.config/consort/history`)
+	u.update(`export S=hush; echo 2 >'a b/in.dat'; cd other`, "../a b/in.dat has changed", "--cores 1", "!--key", "!\x1b")
+	u.ok(`cat 'a b/out.txt'`, "it's\n\x1b[1m")
+	u.want(7, "consort status --check --server "+closedServer(), "up to date", "were not checked")
+}
+
+// closedServer returns the URL of a server that has stopped.
+func closedServer() string {
+	server := httptest.NewServer(nil)
+	server.Close()
+	return server.URL
+}
+
+func statusWithReferences(u *user) {
+	u.update(`echo 1 >in.dat; echo 'sed s/^/x/ in.dat >a.out' >a.sh; echo 'sed s/^/y/ $1 >b.out' >b.sh
+		job=$(consort run -q --detach a.sh); consort job wait $job; consort run -q b.sh consort:$job/files/a.out`,
+		"not downloaded", "--attach")
+	u.update(`echo 2 >in.dat`, "needs the results of a.sh")
+	u.ok("cat b.out", "yx2")
+	u.update(`consort prov retract a.out --reason wrong --yes`, "out of date: a.out is retracted")
+	u.want(1, `consort prov retract in.dat --reason wrong --yes; consort status --check`, "because in.dat is retracted", "!To update")
+}
+
+func linksOfFiles(u *user) {
+	published := u.ok(`mkdir a b; job=$(consort job submit -q probe -p text=linked --wait); here=$PWD
+		cd /; consort job results get -q $job result -d $here/b/got >/dev/null; echo $job`)
+	u.ok(`cd a; echo 'echo x=41 >gen.py; echo made >made.txt' >gen.sh; consort run -q --fetch gen.py gen.sh
+		mv made.txt moved.txt; cd ../b; echo 'cat "$@" got/* >all.txt' >all.sh; consort run -q all.sh ../a/gen.py ../a/moved.txt`)
+	u.ok("consort prov lineage b/all.txt", published, "files/gen.py", "files/made.txt")
+	u.ok("cd b; consort status", "downloaded", "../a/gen.py")
+
+	// A link is no privilege.
+	u.ok(`cd b; echo got >.gitignore; consort run -q sh -c 'test -z "$(ls got)"'`)
+	u.ok(`cd a; consort run sh -c 'echo x=42 >gen.py' 2>&1 | grep 'Not fetched'; cat gen.py`, "x=41")
+}
+
+func namesOfFiles(u *user) {
+	jobs := strings.Fields(u.ok(`echo raw >raw.txt; echo 'tr r R <raw.txt >figure.txt' >plot.sh
+		for dir in . . other; do job=$(consort run -q --detach -d $dir plot.sh); consort run -q --attach $job; echo $job; done`))
+	for _, command := range []string{"show", "lineage", "verify -o json"} {
+		u.ok("consort prov "+command+" figure.txt", jobs[1], "!"+jobs[2]+"/")
+	}
+	u.ok("consort prov lineage raw.txt --forth", jobs...)
+	u.want(1, "cp figure.txt copy.txt; consort prov cite copy.txt", "several jobs", jobs[1], jobs[2])
+
+	const withoutRecord = "XDG_CONFIG_HOME=$PWD/.none consort prov "
+	u.ok(withoutRecord+"cite figure.txt", "under this name: "+jobs[2]+" (plot.sh")
+	u.want(1, withoutRecord+"cite copy.txt", jobs...)
+	u.want(1, withoutRecord+"retract figure.txt --reason wrong --yes", "nothing was changed")
+
+	u.want(1, "echo more >>figure.txt; consort prov show figure.txt", "has changed since job "+jobs[1])
+	u.want(1, "consort job rm "+jobs[2]+"; consort prov show other/figure.txt", jobs[2]+", which was deleted")
+}
