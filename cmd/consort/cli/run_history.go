@@ -158,7 +158,7 @@ func (r *scriptRun) recordSweep(change *userapi.SweepChange) {
 	step := r.script.Origin.Step
 	step.Name = ids.NewKey()
 	step.ID = change.Sweep.ID
-	step.Version = change.Sweep.DefinitionVersion
+	_, step.Version, _ = strings.Cut(r.job.Definition, "@") // the sweep keeps its version if no row runs again
 
 	for _, earlier := range r.record.Steps() {
 		if earlier.ID != step.ID || earlier.Key() != step.Key() {
@@ -200,9 +200,8 @@ func (f *scriptFiles) noteJob(ctx context.Context, job *userapi.Job) error {
 	}
 
 	f.record.LoadInputs(step).Observe(ran)
-	step.Inputs.Narrow()
 	step.HasFailed = job.Phase != string(uws.Completed)
-	step.IsDelivered = true
+	step.Finish()
 	return nil
 }
 
@@ -269,6 +268,5 @@ func (f *scriptFiles) noteSweep() {
 			}
 		}
 	}
-	step.Inputs.Narrow()
-	step.IsDelivered = true
+	step.Finish()
 }

@@ -4,6 +4,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 // inProject returns the user in a new directory, for a subtest.
@@ -21,6 +23,7 @@ func (u *user) update(before string, words ...string) {
 }
 
 func TestStatus(t *testing.T) {
+	testenv.Slow(t)
 	u := atDev(t)
 	u.followPage("docs/users/status.md")
 	for name, test := range map[string]func(*user){

@@ -82,7 +82,7 @@ type Output struct {
 	Job       string `json:"job"`
 	Result    string `json:"result,omitempty"` // ID or ID/PATH
 	Delivered int64  `json:"delivered"`        // Unix nanoseconds
-	IsCopy    bool   `json:"isCopy,omitempty"` // the job has received this content under another name
+	IsCopy    bool   `json:"isCopy,omitempty"` // the job has read this content under another name
 }
 
 // Add records a file that has just got its content.
@@ -92,6 +92,23 @@ func (s *Step) Add(path string, out Output) {
 	}
 	out.Delivered = time.Now().UnixNano()
 	s.Outputs[path] = out
+}
+
+// Finish marks a run as delivered. Call it when Inputs has observed all jobs.
+func (s *Step) Finish() {
+	s.IsDelivered = true
+	s.Inputs.Narrow()
+
+	isRead := map[string]bool{}
+	for path, f := range s.Inputs.Files {
+		if _, isRewritten := s.Outputs[path]; !isRewritten {
+			isRead[f.SHA256] = true
+		}
+	}
+	for path, out := range s.Outputs {
+		out.IsCopy = isRead[out.SHA256]
+		s.Outputs[path] = out
+	}
 }
 
 // Key is the same for the steps that repeat one command, also with other resources or with newer jobs as references.

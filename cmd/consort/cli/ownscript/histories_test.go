@@ -31,7 +31,7 @@ var (
 func TestNoContentIsLost(t *testing.T) {
 	happened := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*histories; seed++ {
-		h := &history{
+		h := &scenario{
 			T: t, Rand: rand.New(rand.NewPCG(seed, 0)), dir: delivery.WithoutLinks(t.TempDir()),
 			owed: map[string]string{}, released: map[string]bool{}, happened: happened, stateDir: t.TempDir(),
 		}
@@ -53,7 +53,7 @@ func TestNoContentIsLost(t *testing.T) {
 	}
 }
 
-type history struct {
+type scenario struct {
 	*testing.T
 	*rand.Rand
 	dir      string
@@ -80,14 +80,14 @@ var (
 	storePaths = []string{"m.zarr/0", "m.zarr/1", "m.zarr/2"}
 )
 
-func pick[T any](h *history, choices ...T) T { return choices[h.IntN(len(choices))] }
+func pick[T any](h *scenario, choices ...T) T { return choices[h.IntN(len(choices))] }
 
-func (h *history) unique(prefix string) string {
+func (h *scenario) unique(prefix string) string {
 	h.numbers++
 	return fmt.Sprint(prefix, h.numbers)
 }
 
-func (h *history) logf(format string, args ...any) {
+func (h *scenario) logf(format string, args ...any) {
 	h.log = append(h.log, fmt.Sprintf(format, args...))
 }
 
@@ -112,7 +112,7 @@ func contents(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-func (h *history) checkContents() {
+func (h *scenario) checkContents() {
 	exists := map[string]bool{}
 	for p, content := range contents(h.T, h.dir) {
 		exists[content] = true
@@ -126,7 +126,7 @@ func (h *history) checkContents() {
 }
 
 // edit writes or removes a file, as the user does.
-func (h *history) edit() {
+func (h *scenario) edit() {
 	p := path.Join(pick(h, "", "", "res", "grid/1"), pick(h, slices.Concat(plainPaths, storePaths)...))
 	local := filepath.Join(h.dir, p)
 	if strings.HasPrefix(p, "grid/") && ReadRowFolder(filepath.Join(h.dir, "grid/1")).Sweep == "" {
@@ -149,7 +149,7 @@ func (h *history) edit() {
 }
 
 // start runs a single job, or the rows of a new sweep that has the name of the earlier ones.
-func (h *history) start() {
+func (h *scenario) start() {
 	c := Command{
 		Dir: h.dir, Words: []string{"true"}, Account: new(Account), Notef: func(string, ...any) {}, StateDir: h.stateDir,
 		Results: pick(h, "", "", "res", "grid"), Without: pick(h, nil, nil, []string{"out", "m.zarr"}, []string{"*.txt"}),
@@ -177,7 +177,7 @@ func (h *history) start() {
 	}
 }
 
-func (h *history) outputs(received map[string]string) map[string]string {
+func (h *scenario) outputs(received map[string]string) map[string]string {
 	outputs := map[string]string{}
 	for range h.IntN(6) {
 		p := pick(h, slices.Concat(plainPaths, storePaths)...)
@@ -196,7 +196,7 @@ func (h *history) outputs(received map[string]string) map[string]string {
 }
 
 // take returns a job whose delivery begins, or nil.
-func (h *history) take() *playedJob {
+func (h *scenario) take() *playedJob {
 	if len(h.pending) == 0 {
 		return nil
 	}
@@ -213,7 +213,7 @@ func (h *history) take() *playedJob {
 	return j
 }
 
-func (h *history) expire() {
+func (h *scenario) expire() {
 	if len(h.pending) > 0 {
 		h.logf("%s expires", h.pending[0].ID)
 		h.pending = h.pending[1:]
@@ -254,7 +254,7 @@ func (j *playedJob) saveProducts() error {
 	return j.origin.SaveProducts(context.Background())
 }
 
-func (h *history) delivered(j *playedJob, report delivery.Report, err error) {
+func (h *scenario) delivered(j *playedJob, report delivery.Report, err error) {
 	if err != nil {
 		h.Errorf("the delivery of %s fails: %v", j.ID, err)
 	}
@@ -266,7 +266,7 @@ func (h *history) delivered(j *playedJob, report delivery.Report, err error) {
 	}
 }
 
-func (h *history) finish() {
+func (h *scenario) finish() {
 	j := h.take()
 	if j == nil {
 		return
@@ -291,7 +291,7 @@ func (h *history) finish() {
 }
 
 // finishTwo starts a second command while the first one downloads.
-func (h *history) finishTwo() {
+func (h *scenario) finishTwo() {
 	if len(h.pending) < 2 {
 		return
 	}
@@ -330,7 +330,7 @@ func (m *mortal) Err() error {
 }
 
 // kill ends a command in the middle of its delivery. The job is delivered again later, unless it expires.
-func (h *history) kill() {
+func (h *scenario) kill() {
 	j := h.take()
 	if j == nil {
 		return

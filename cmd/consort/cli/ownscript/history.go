@@ -101,24 +101,13 @@ func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, resul
 
 	o.products.mu.Lock()
 	defer o.products.mu.Unlock()
-	if o.sentCounts == nil {
-		o.sentCounts = map[string]int{}
-		for _, sum := range o.Sent {
-			o.sentCounts[sum]++
-		}
-	}
-
 	for _, f := range d.Files {
 		if !isInPlace[f.Path] && !isWhole {
 			continue
 		}
-		others := o.sentCounts[f.SHA256()]
-		if o.Sent[o.Shown(f.Path)] == f.SHA256() {
-			others--
-		}
 		resolved := delivery.WithoutLinks(f.Path)
 		content := history.Content{SHA256: f.SHA256(), Size: f.Size}
-		o.Step.Add(resolved, history.Output{Content: content, Job: d.Job, Result: results[f], IsCopy: others > 0})
+		o.Step.Add(resolved, history.Output{Content: content, Job: d.Job, Result: results[f]})
 
 		if !isInPlace[f.Path] { // the user's version was kept, so its time says nothing about this content
 			out := o.Step.Outputs[resolved]

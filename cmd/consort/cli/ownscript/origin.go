@@ -50,8 +50,7 @@ type Origin struct {
 
 	Step *history.Step `json:"-"` // gets the delivered files; may be nil
 
-	products   *products
-	sentCounts map[string]int // of the files in Sent, by SHA-256
+	products *products
 }
 
 func (o *Origin) local(p string) string {

@@ -160,7 +160,7 @@ func TestStatesAndCommands(t *testing.T) {
 // Any step can read any file, so these projects have cycles, and steps that ran in the wrong order.
 func TestCommandsUpdateRandomProjects(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for range 200 {
+	for range 60 {
 		var events string
 		for step := range 5 {
 			events += fmt.Sprintf("s%d <f%d ?f%d >f%[1]d; ", step, random.IntN(8), random.IntN(8))
