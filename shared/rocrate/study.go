@@ -16,9 +16,9 @@ import (
 	"consort/shared/userapi"
 )
 
-// StudyFormat is the version of the crate of a study. A change of the paths, or of the facts in the metadata, needs a
-// new format. So does the first rewording of the page or of prose, because release 822ee551 compares their bytes.
-const StudyFormat = 1
+// StudyFormat is the newest version of the crate of a study. A change of the paths, or of the facts in the metadata, needs
+// a new format. Format 1 cannot be written with a reworded page or prose, because release 822ee551 compares their bytes.
+const StudyFormat = projectsFormat
 
 // Limits of one line of JSON. Its values need more memory than their text.
 const (
@@ -49,11 +49,13 @@ type Source struct {
 
 // FromServer reads what userapi.Client.StudyJobs has written. The Study uses the file until its end.
 func FromServer(f io.ReaderAt) (*Study, error) {
-	s := &Study{Format: StudyFormat, sources: map[string]*Source{}}
+	s := &Study{sources: map[string]*Source{}}
 	lines := newLines(io.NewSectionReader(f, 0, 1<<62))
 	if err := decodeLine(lines, &s.Study); err != nil {
 		return nil, err
 	}
+	s.Format = formatFor(&s.Study)
+
 	at := int64(len(lines.Bytes()) + 1)
 	starts := []int64{at}
 	for _, step := range s.Steps {
@@ -128,11 +130,15 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 		}
 		defer f.Close()
 		lines, before := newLines(f), new(userapi.JobRecord)
+		var groups study.ReadGroups
 		for n := range s.Steps[step].Jobs {
 			j := new(userapi.JobRecord)
 			err := decodeLine(lines, j)
 			if err == nil {
 				err = j.TakeInputs(before)
+			}
+			if err == nil {
+				err = groups.Complete(j)
 			}
 			if err != nil {
 				yield(nil, fmt.Errorf("line %d of %s: %w", n+1, s.jobsFile(step), err))
@@ -147,6 +153,9 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 		}
 	}
 }
+
+// IsLast reports whether a step is the last one, or an earlier part of the same sweep.
+func (s *Study) IsLast(step int) bool { return s.Steps[step].ID == s.Steps[len(s.Steps)-1].ID }
 
 // Source returns the definition of name@version, or nil if it is left out.
 func (s *Study) Source(ref string) *Source { return s.sources[ref] }

@@ -46,6 +46,11 @@ type checker struct {
 	listed  int // files and values in memory
 	items   int // of codes and jobs
 	loaded  int64
+
+	stepOf   map[string]int          // by job
+	folders  map[string]*folderCheck // of the current step, by name@version
+	groups   int                     // of files that are checked in the current step
+	omitting int                     // jobs whose records lack signed reads
 }
 
 // Check reads all files. It compares them with the records, the records with what the sites have signed and with each
@@ -53,7 +58,7 @@ type checker struct {
 func (a *Archive) Check(ctx context.Context) (*Report, error) {
 	c := &checker{
 		Archive: a, Report: Report{Keys: map[string]int{}}, digests: map[string]string{}, seen: map[string]bool{},
-		results: study.Results{}, cells: map[string][]study.Cell{}, buffer: make([]byte, 64<<10),
+		results: study.Results{}, cells: map[string][]study.Cell{}, buffer: make([]byte, 64<<10), stepOf: map[string]int{},
 	}
 	for i := range a.Codes {
 		if err := cmp.Or(ctx.Err(), c.checkCode(i)); err != nil {
@@ -64,6 +69,10 @@ func (a *Archive) Check(ctx context.Context) (*Report, error) {
 		if err := c.checkStep(ctx, step); err != nil {
 			return nil, err
 		}
+	}
+	if c.omitting > 0 {
+		c.Report.Warnings = append(c.Report.Warnings, fmt.Sprintf(
+			"the files in record/ leave out inputs that the sites have signed for %s", study.Count(c.omitting, "job")))
 	}
 	c.results, c.cells = nil, nil
 	if err := c.checkDocuments(); err != nil {
@@ -146,6 +155,9 @@ func sameJSON(a, b any) bool {
 }
 
 func (c *checker) checkStep(ctx context.Context, step int) error {
+	c.folders = map[string]*folderCheck{}
+	c.groups = 0
+
 	var summary study.Summary
 	title := study.Title(&c.Steps[step])
 	err := c.EachJob(step, func(j JobItems) error {
@@ -183,6 +195,10 @@ func (c *checker) checkJob(j JobItems) error {
 			return err
 		}
 	}
+	if err := c.checkProject(j); err != nil {
+		return err
+	}
+	c.stepOf[j.ID] = j.Step
 	c.results[j.ID], c.cells[j.ID] = study.Manifest(j.JobRecord), study.Cells(j.JobRecord)
 	if source := c.sources[j.Code]; source != nil {
 		return cmp.Or(checkDefaults(source.Definition, j.JobRecord), c.checkReturned(source.Definition, j))

@@ -19,6 +19,8 @@ type studyGraph struct {
 	g              *entityWriter
 	names          *plan // only for its iri
 	parts, actions []string
+	made           map[madeFile]string // ids
+	groups         [][]string          // ids for the groups of files of the current step
 }
 
 func (s *Study) title() string {
@@ -40,7 +42,7 @@ func (s *Study) addEntities(g *entityWriter, c *contents) error {
 	if err != nil {
 		return err
 	}
-	m := &studyGraph{Study: s, contents: c, g: g, names: &plan{namespaces: map[string]string{}}}
+	m := &studyGraph{Study: s, contents: c, g: g, names: &plan{namespaces: map[string]string{}}, made: map[madeFile]string{}}
 	for _, ns := range namespaces {
 		m.names.namespaces[ns.Prefix] = ns.IRI
 	}
@@ -49,6 +51,7 @@ func (s *Study) addEntities(g *entityWriter, c *contents) error {
 	}
 	owner, licence := "", ""
 	for step := range s.Steps {
+		m.groups = nil
 		err := s.EachJob(step, func(j JobItems) error {
 			owner = m.addJob(j)
 			return m.g.err
@@ -149,6 +152,7 @@ func (m *studyGraph) addJob(j JobItems) string {
 	for _, item := range j.Items {
 		if id := m.addItem(item); item.Kind == OfResult {
 			results = append(results, id)
+			m.noteResult(j, item, id)
 		} else if item.Input.IsList {
 			members[item.Input] = append(members[item.Input], id)
 		}
@@ -167,11 +171,12 @@ func (m *studyGraph) addJob(j JobItems) string {
 	for i, note := range j.Notes {
 		notes = append(notes, m.g.addValue(fmt.Sprintf("#%s-note-%d", j.ID, i+1), "note", note, ""))
 	}
+	read, ofProject := m.addProject(j)
 	e.link("agent", owner)
 	e.link("instrument", m.codeIRI(j.Code))
-	e.link("object", m.addObjects(j, members)...)
+	e.link("object", append(m.addObjects(j, members), read...)...)
 	e.link("result", results...)
-	e.link("additionalProperty", notes...)
+	e.link("additionalProperty", append(notes, ofProject...)...)
 	m.actions = append(m.actions, m.g.write(e))
 	return owner
 }

@@ -123,7 +123,7 @@ func TestEditedCrates(t *testing.T) {
 		{table, "k = 0.1", "k = 0.2", "has k = 0.2"},
 		{metadataFile, "0.123", "0.124", "does not fit"},
 		{studyFile, "0.123", "0.124", "otherwise than the records"},
-		{studyFile, `"format":1`, `"format":2`, "newer consort"},
+		{studyFile, `"format":1`, `"format":3`, "newer consort"},
 		{studyFile, `"steps":[`, `"steps":[` + strings.Repeat("0,", 30_000), "too large"},
 		{"../../x", "", "x", "could leave"},
 		{"link", "", "/etc/passwd", "is a link"},

@@ -77,6 +77,15 @@ func (r Results) Input(in *userapi.RecordInput) (filelist.List, error) {
 	return filelist.New(entries)
 }
 
+// File returns one file among the results of a job.
+func (r Results) File(job, result string) (filelist.Entry, error) {
+	found, err := r.find(userapi.RecordSource{Job: job, Result: result}, false)
+	if err != nil {
+		return filelist.Entry{}, err
+	}
+	return found[0], nil
+}
+
 // find returns what "consort:JOB/RESULT" names.
 func (r Results) find(from userapi.RecordSource, isList bool) (filelist.List, error) {
 	output, member, _ := strings.Cut(from.Result, "/")

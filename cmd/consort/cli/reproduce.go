@@ -42,7 +42,7 @@ A crate is a stranger's program. So it runs only in a sandbox that has no networ
 --check needs no server. It shows that the crate is consistent, not who has made it.
 
 Exit status: 0 nothing differs; 1 a step differs, or the crate is not consistent; 3 nothing differs, but some jobs could
-not run, or with --check have no signature.`
+not run, the crate lacks a step, or with --check a job has no signature.`
 
 // reproduction is one "consort reproduce".
 type reproduction struct {
@@ -259,7 +259,11 @@ func (r *reproduction) runSteps(ctx context.Context) error {
 		r.say("The last step has made %s: see %s", study.Count(saved, "file"), r.dir)
 	}
 	if r.output == jsonFormat {
-		err = errors.Join(err, r.printJSON(map[string]any{"same": status == nil, "steps": r.run.Steps}))
+		report := map[string]any{"same": status == nil, "steps": r.run.Steps}
+		if gaps := r.run.Crate.Gaps; gaps != nil {
+			report["gaps"] = gaps
+		}
+		err = errors.Join(err, r.printJSON(report))
 	}
 	return cmp.Or(err, status)
 }
@@ -278,6 +282,9 @@ func (r *reproduction) sayVerdicts(steps []*reproduce.Step) error {
 		if s.Largest != "" {
 			r.say("  largest difference of numbers: %s", s.Largest)
 		}
+		for _, text := range s.Notes {
+			r.say("  %s", text)
+		}
 		for _, text := range s.Obstacles {
 			incomplete = &statusError{status: exitIncomplete, message: "nothing differs, but not all jobs could run"}
 			r.say("  not run: %s", text)
@@ -288,6 +295,13 @@ func (r *reproduction) sayVerdicts(steps []*reproduce.Step) error {
 				r.say("  %s", text)
 			}
 		}
+	}
+
+	const most = 100
+	gaps := r.run.Crate.Gaps
+	for _, text := range gaps[:min(len(gaps), most)] {
+		incomplete = &statusError{status: exitIncomplete, message: "nothing differs in the steps that ran, but the crate lacks a step"}
+		r.say("Not reproduced: %s", text)
 	}
 	return cmp.Or(differs, incomplete)
 }

@@ -74,7 +74,7 @@ func TestVerdictNamesTheClock(t *testing.T) {
 
 	u.ok(`consort run --name clock --replace --each f=sweep:first/files sh -c true {f}; `+export+`figure
 		consort reproduce --check ~/s.crate.zip; consort prov show figure`, "newer jobs for 2 rows", "made by  sweep clock")
-	u.ok(`consort run sort -o sorted first/*/run*; consort prov cite sorted`, "the record ends at copies", "sweep:first/RESULT")
+	u.ok(`consort run sort -o sorted first/*/run*; consort prov cite sorted`, "script first", "!copies")
 }
 
 func TestWhatACrateLeavesOut(t *testing.T) {

@@ -116,6 +116,9 @@ func isSetup(p string) bool {
 	}, strings.ToLower(path.Base(p)))
 }
 
+// IsLoadedUnasked reports whether programs load a file because of its name alone.
+func IsLoadedUnasked(p string) bool { return isModule(strings.ToLower(p)) || isSetup(p) }
+
 // Why a file does not come back.
 const (
 	whyHidden  = "it is hidden"

@@ -132,7 +132,7 @@ func (o *Origin) isProduct(ctx context.Context, local string) bool {
 // mayBeProduct excludes the files that programs load without being asked.
 func (o *Origin) mayBeProduct(local string) bool {
 	p := strings.ToLower(o.Shown(local))
-	return !isModule(p) && !isSetup(p) && !o.isDependencyList(p)
+	return !IsLoadedUnasked(p) && !o.isDependencyList(p)
 }
 
 // noteProducts adds the files of a delivery that have got their own names.

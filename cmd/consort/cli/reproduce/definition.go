@@ -10,6 +10,8 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/rocrate"
+	"consort/shared/script"
 	"consort/shared/usertext"
 )
 
@@ -22,8 +24,8 @@ func whatOfSite(d *definition.Definition) string {
 }
 
 // ownBundle returns a code with the table [reproduction]. All that its jobs find stays as it is. What goes is what
-// could fetch or name a file, and what only checks the requests of users.
-func ownBundle(b *definition.Bundle, r definition.Reproduction) (*definition.Bundle, error) {
+// could fetch or name a file, and what only checks the requests of users. A script gets the given folder.
+func ownBundle(b *rocrate.Source, r definition.Reproduction, folder script.Folder) (*definition.Bundle, error) {
 	d, files, doc := b.Definition, b.Contents(), table{}
 	if err := toml.Unmarshal([]byte(usertext.Decode(files[definition.MainFile])), &doc); err != nil {
 		return nil, err
@@ -42,6 +44,10 @@ func ownBundle(b *definition.Bundle, r definition.Reproduction) (*definition.Bun
 	if s := d.Script; s != nil {
 		own := *s
 		own.Key, own.Site = r.Key, nil
+		if !slices.Equal(folder, b.Folder) {
+			own.Named = namedIn(folder, s.Named)
+			doc["files"] = replaceFolder(b, files, folder)
+		}
 		doc["script"] = own
 	}
 	for _, o := range tables(doc["output"]) {
@@ -68,6 +74,39 @@ func ownBundle(b *definition.Bundle, r definition.Reproduction) (*definition.Bun
 		return nil, err
 	}
 	return definition.FromUnpublished(definition.NewFiles(files))
+}
+
+// namedIn returns definition.Script.Named for another folder.
+func namedIn(folder script.Folder, recorded map[string]string) map[string]string {
+	named := map[string]string{}
+	for _, f := range folder {
+		if recorded[f.Path] != "" {
+			named[f.Path] = f.SHA256
+		}
+	}
+	return named
+}
+
+// replaceFolder changes the files of a script, and returns the list for its definition. The record of the source loses
+// the programs that an earlier step has generated anew.
+func replaceFolder(b *rocrate.Source, files map[string][]byte, folder script.Folder) (listed []string) {
+	isGone := map[string]bool{}
+	for _, f := range b.Folder {
+		isGone[f.SHA256] = true
+	}
+	for _, f := range folder {
+		delete(isGone, f.SHA256)
+	}
+
+	for _, path := range b.Definition.Files {
+		if isGone[b.File(path).SHA256] {
+			delete(files, path)
+		} else {
+			listed = append(listed, path)
+		}
+	}
+	files[definition.FolderFile] = folder.Text()
+	return listed
 }
 
 // openResources allows all that a job can have had, and less.

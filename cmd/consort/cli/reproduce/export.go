@@ -220,7 +220,7 @@ func (e *Export) findLarge(j rocrate.JobItems) func(rocrate.Item) bool {
 	}
 	share := max(4<<10, LargeBytes/int64(e.study.Steps[j.Step].Jobs))
 	return func(item rocrate.Item) bool {
-		isIntermediate := item.Kind == rocrate.OfResult && j.Step < len(e.study.Steps)-1
+		isIntermediate := item.Kind == rocrate.OfResult && !e.study.IsLast(j.Step)
 		return !e.AllFiles && isIntermediate && bytes[item.Output] > share && item.Size*files[item.Output] > share
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
 	"consort/shared/rocrate"
+	"consort/shared/script"
 	"consort/shared/setting"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -53,12 +54,17 @@ type Run struct {
 	returned map[string][]study.Cell
 	makers   map[string]string // the jobs of the new results that the crate lacks, by SHA-256
 	last     []lastFile
+
+	isRead     map[string]bool       // recorded jobs whose outputs a script has read
+	remade     map[string]*remadeJob // by these jobs
+	isOutdated map[string]bool       // contents of their results that they have not made again
 }
 
 // code is a definition of the crate as a script of the user.
 type code struct {
 	project  *solve.Project
 	obstacle string
+	lacking  string                // a file of its folder that the crate lacks
 	sites    map[string]siteChoice // by the request for resources
 }
 
@@ -75,13 +81,20 @@ type Step struct {
 	Sites     []string `json:"sites,omitempty"`
 	Obstacles []string `json:"obstacles,omitempty"` // why jobs cannot run
 	Sweeps    []string `json:"sweeps,omitempty"`
+	Notes     []string `json:"notes,omitempty"` // above all, where jobs have not got the new results of earlier steps
 	Verdict
+
+	notes   tally
+	isNoted map[[2]string]bool
 }
 
 // Plan sets Steps, and says what a user must know about the codes. It changes nothing at the server.
 func (r *Run) Plan(ctx context.Context) error {
 	r.codes, r.willRun, r.willMake = map[string]*code{}, map[string]bool{}, map[string]bool{}
 	r.results, r.returned, r.makers = study.Results{}, map[string][]study.Cell{}, map[string]string{}
+	r.isRead = map[string]bool{}
+	r.remade = map[string]*remadeJob{}
+	r.isOutdated = map[string]bool{}
 	for _, c := range r.Crate.Codes {
 		r.codes[c.Ref] = r.newCode(c.Ref)
 	}
@@ -102,22 +115,21 @@ func (r *Run) newCode(ref string) *code {
 	if used := whatOfSite(source.Definition); used != "" {
 		return &code{obstacle: name + " has used what only its owner's site has (" + used + ")"}
 	}
-	for _, f := range source.Folder.Contents() {
-		if !r.has(f.SHA256) {
-			return &code{obstacle: "the crate lacks files of the folder of " + name + ", such as " + f.Path + " (--input)"}
-		}
-	}
 	for _, p := range source.Definition.Parameters {
 		if variable := source.Definition.SecretVariable(p.Name); variable != "" && r.Secrets[variable] == "" {
 			return &code{obstacle: fmt.Sprintf("it needs the secret %s; give your own with --secret %[1]s", variable)}
 		}
 	}
-	b, err := ownBundle(source.Bundle, r.As)
+	b, err := ownBundle(source, r.As, source.Folder)
 	if err != nil {
 		return &code{obstacle: fmt.Sprintf("%s cannot become a script: %.300s", name, err)}
 	}
 	project := &solve.Project{Dir: r.Files.dir, Bundle: b, Note: func(text string) { r.Notef("%s", text) }}
-	return &code{project: project, sites: map[string]siteChoice{}}
+	c := &code{project: project, sites: map[string]siteChoice{}}
+	if i := slices.IndexFunc(source.Folder, func(f script.File) bool { return f.Size > 0 && !r.has(f.SHA256) }); i >= 0 {
+		c.lacking = source.Folder[i].Path
+	}
+	return c
 }
 
 // Software says from where a code gets its programs.
@@ -158,6 +170,7 @@ func (r *Run) sample() (map[string]bool, error) {
 	for step, about := range slices.Backward(r.Crate.Steps) {
 		var all, first, ofVersions []string
 		sources, versions := map[string][]string{}, map[string]bool{}
+		read := map[string][]*userapi.FileGroup{}
 		for j, err := range r.Crate.Jobs(step) {
 			if err != nil {
 				return nil, err
@@ -168,6 +181,9 @@ func (r *Run) sample() (map[string]bool, error) {
 				ofVersions = append(ofVersions, j.ID)
 			}
 			versions[j.Code] = true
+			if about.Sweep != "" {
+				read[j.ID] = j.FileGroups()
+			}
 			for _, in := range j.Inputs {
 				if about.Sweep != "" && len(in.From) == 1 {
 					sources[j.ID] = append(sources[j.ID], in.From[0].Job)
@@ -182,6 +198,7 @@ func (r *Run) sample() (map[string]bool, error) {
 		for _, id := range first {
 			if left > 0 && !chosen[id] {
 				chosen[id], left = true, left-1
+				addMakers(used, read[id])
 				for _, source := range sources[id] {
 					used[source] = true
 				}
@@ -194,12 +211,15 @@ func (r *Run) sample() (map[string]bool, error) {
 func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error {
 	about := &r.Crate.Steps[i]
 	step, sites := &Step{Title: study.Title(about), Jobs: about.Jobs, Verdict: Verdict{Word: notRun}}, map[string]bool{}
+	step.isNoted = map[[2]string]bool{}
 	var obstacles tally
 	var made []string
 	for j, err := range r.Crate.Jobs(i) {
 		if err != nil {
 			return err
-		} else if sample != nil && !sample[j.ID] {
+		}
+		addMakers(r.isRead, j.FileGroups())
+		if sample != nil && !sample[j.ID] {
 			continue
 		}
 		choice := siteChoice{whyNone: cmp.Or(r.codes[j.Code].obstacle, r.obstacle(j))}
@@ -241,6 +261,9 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 	source := r.Crate.Source(j.Code)
 	if source == nil || j.Redacted {
 		return "a value had a key in a URL"
+	}
+	if path := r.lackingFile(j); path != "" {
+		return "the crate lacks files of the folder of " + study.CodeName(j.Code) + ", such as " + path + " (--input)"
 	}
 	for _, p := range slices.Concat(j.Values, j.Defaults) {
 		in := source.Definition.Input(p.Name)

@@ -33,6 +33,7 @@ type group struct {
 	size    int
 	bytes   int
 	rows    []*row
+	links   links
 }
 
 // row is a job that will run.
@@ -69,8 +70,10 @@ func (r *Run) groups(step int) (all []*group, _ error) {
 		}
 		key, fields, bytes := fieldsOf(j)
 		g := open[key]
-		if g == nil || g.size == maxRows || g.bytes > maxBytes {
+		hasRoom := g != nil && g.size < maxRows && g.bytes <= maxBytes
+		if !hasRoom || !g.links.add(j) {
 			g = &group{fields: fields, columns: map[string]bool{definition.OriginalParameter: true}}
+			g.links.add(j)
 			g.name = fmt.Sprintf("%s.%d-%.20s", r.Name, step+1, notInName.ReplaceAllString(study.StepName(about), "_"))
 			if open[key], all = g, append(all, g); len(all) > 1 {
 				g.name += fmt.Sprint(".", len(all))
@@ -119,13 +122,19 @@ type submission struct {
 	requests []string
 	inputs   map[string]siteapi.Input // by the keys of Files
 	contents map[string]int64         // sizes by SHA-256
+
+	step     *Step
+	links    links
+	produced map[string]userapi.ProducedFile // by their paths
+	rowFiles map[string]userapi.SweepFile    // as in userapi.ScriptSources
 }
 
 // addInput adds a file or list, which has the new results of earlier jobs. Where a job has not made its result again,
 // the recorded one is used.
-func (r *Run) addInput(s *submission, key string, in *userapi.RecordInput) error {
+func (r *Run) addInput(s *submission, d *definition.Definition, key string, in *userapi.RecordInput) error {
 	files, err := r.results.Input(in)
 	if err != nil {
+		s.step.note("uses the author's copy, because the earlier step has not made the input again", in.Name)
 		files, err = study.Results(nil).Input(in)
 	}
 	if err == nil && in.IsTable() {
@@ -134,12 +143,16 @@ func (r *Run) addInput(s *submission, key string, in *userapi.RecordInput) error
 	if err != nil || len(files) == 0 {
 		return cmp.Or(err, fmt.Errorf("its input %s is empty", in.Name))
 	}
+	if d.Script != nil && in.IsList && d.Input(in.Name).InWorkFolder() {
+		r.renewRow(s, files)
+	}
+
 	file := userapi.SweepFile{Collection: true, Members: map[string]userapi.SweepFile{}}
 	for _, f := range files {
 		if file.Members[f.Path] = (userapi.SweepFile{SHA256: f.SHA256, Size: f.Size}); f.SHA256 == "" {
 			continue
 		}
-		if !r.has(f.SHA256) && r.makers[f.SHA256] == "" {
+		if !r.canSend(f.SHA256) {
 			return fmt.Errorf("an earlier step has not made its input %s, and the crate lacks it", in.Name)
 		}
 		s.contents[f.SHA256] = f.Size
@@ -175,6 +188,10 @@ func (r *Run) newTable(in *userapi.RecordInput) (filelist.Entry, error) {
 }
 
 func (r *Run) addRow(s *submission, d *definition.Definition, j *row) error {
+	if err := r.checkReads(s, j); err != nil {
+		return err
+	}
+
 	fields := values(j.JobRecord)
 	var parameters []siteapi.Parameter
 	var inputs []siteapi.Input
@@ -187,7 +204,7 @@ func (r *Run) addRow(s *submission, d *definition.Definition, j *row) error {
 		}
 		key := inputKey(&in) + "/" + cmp.Or(in.FileName, in.Name)
 		if _, isKnown := s.inputs[key]; !isKnown {
-			if err := r.addInput(s, key, &in); err != nil {
+			if err := r.addInput(s, d, key, &in); err != nil {
 				return err
 			}
 		}
@@ -211,17 +228,21 @@ func (r *Run) addRow(s *submission, d *definition.Definition, j *row) error {
 // submit starts the sweep of a group, or what it lacks. It removes the rows that cannot get their inputs.
 func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally) error {
 	first := g.rows[0].JobRecord
-	project, settings := r.codes[first.Code].project, r.request(first).Settings
+	project, settings := *r.codes[first.Code].project, r.request(first).Settings
 	if settings.Sites = step.Sites; g.columns[definition.ResourcePrefix] {
 		delete(g.columns, definition.ResourcePrefix)
 		for _, kind := range definition.ResourceKinds {
 			g.columns[kind.Field()] = true
 		}
 	}
-	s := &submission{inputs: map[string]siteapi.Input{}, contents: map[string]int64{}, SubmitSweep: userapi.SubmitSweep{
+	s := &submission{
+		inputs: map[string]siteapi.Input{}, contents: map[string]int64{},
+		step: step, links: g.links, produced: map[string]userapi.ProducedFile{}, rowFiles: map[string]userapi.SweepFile{},
+	}
+	s.SubmitSweep = userapi.SubmitSweep{
 		Name: g.name, Settings: userapi.SettingTexts(settings), Files: map[string]userapi.SweepFile{}, Replace: true,
 		Rows: &userapi.RowsTable{Columns: append([]string{"row"}, slices.Sorted(maps.Keys(g.columns))...)},
-	}}
+	}
 	g.rows = slices.DeleteFunc(g.rows, func(j *row) bool {
 		err := r.addRow(s, project.Bundle.Definition, j)
 		if err != nil {
@@ -232,13 +253,21 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 	if len(g.rows) == 0 {
 		return nil
 	}
-	for _, f := range r.Crate.Source(first.Code).Folder.Contents() {
+	folder := r.renewFolder(s, first.Code)
+	for _, f := range folder.Contents() {
 		s.contents[f.SHA256] = f.Size
 	}
 
-	err := r.send(ctx, g.name, s.contents)
+	var err error
+	project.Bundle, err = ownBundle(r.Crate.Source(first.Code), r.As, folder)
 	if err == nil {
-		s.Definition, err = r.Server.Store(ctx, project)
+		err = r.send(ctx, g.name, s.contents)
+	}
+	if err == nil {
+		s.Definition, err = r.Server.Store(ctx, &project)
+	}
+	if err == nil && len(g.links.files) > 0 {
+		err = r.storeSources(ctx, s)
 	}
 	if err == nil {
 		err = r.Server.Sign(ctx, s.Definition, project.Bundle.Digest, s.requests)

@@ -70,6 +70,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 				continue
 			}
 			r.noteResults(step, old, j)
+			r.noteOtherReads(r.Steps[step], g, j)
 			result, err := r.compareJobs(ctx, v, rowText(about, old.JobRecord), old.JobRecord, j)
 			if err != nil {
 				return err
@@ -98,6 +99,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 }
 
 func (r *Run) noteResults(step int, old *row, j *userapi.JobRecord) {
+	r.noteRemade(old.JobRecord, j)
 	r.results[old.ID] = study.Manifest(j)
 	for _, f := range r.results[old.ID] {
 		if !r.has(f.SHA256) {
@@ -110,9 +112,12 @@ func (r *Run) noteResults(step int, old *row, j *userapi.JobRecord) {
 			r.returned[old.ID] = append(r.returned[old.ID], cell)
 		}
 	}
-	if dir := "."; step == len(r.Steps)-1 && !j.Expired {
+	if dir := "."; r.Crate.IsLast(step) && !j.Expired {
 		if r.Crate.Steps[step].Sweep != "" {
 			dir = old.name
+		}
+		if part := r.Crate.Steps[step].Part; part > 0 {
+			dir = fmt.Sprint(part, ".", dir)
 		}
 		for _, item := range rocrate.ResultItems(dir, j) {
 			r.last = append(r.last, lastFile{userapi.StudyFile{Job: j.ID, SHA256: item.SHA256, Size: item.Size}, item.Place})

@@ -1,0 +1,244 @@
+package reproduce
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/script"
+	"consort/shared/userapi"
+)
+
+// A script finds the outputs of earlier steps among the files of its project. So its reproduction gets another folder.list,
+// in which these paths have the new content, and which is signed like any other. Only the crate chooses the paths.
+
+// remadeJob is the new job for a recorded one whose outputs a script has read.
+type remadeJob struct {
+	id    string
+	files map[string]userapi.RecordFile // by the GroupFile.Result of the recorded files
+}
+
+// links has the files that the jobs of a group have read, with their sources, by their paths.
+type links struct {
+	files  map[string]userapi.GroupFile
+	groups map[*userapi.FileGroup]bool
+}
+
+// add fails if a job has got one of these paths from another source, because the rows of a sweep share one folder.
+func (l *links) add(j *userapi.JobRecord) (ok bool) {
+	if l.files == nil {
+		l.files = map[string]userapi.GroupFile{}
+		l.groups = map[*userapi.FileGroup]bool{}
+	}
+
+	var added []userapi.GroupFile
+	for _, g := range j.FileGroups() {
+		if l.groups[g] {
+			continue
+		}
+		for _, f := range g.Files {
+			known, isKnown := l.files[f.Path]
+			if isKnown && (known.Job != f.Job || known.SHA256 != f.SHA256) {
+				return false
+			}
+			added = append(added, f)
+		}
+	}
+
+	for _, f := range added {
+		l.files[f.Path] = f
+	}
+	for _, g := range j.FileGroups() {
+		l.groups[g] = true
+	}
+	return true
+}
+
+// knowsReads reports whether a record names all files of its project that the job can have read.
+func knowsReads(j *userapi.JobRecord) bool { return j.Project != nil && !j.Project.Partial }
+
+// lackingFile returns the path of a file that a script needs, and that neither the crate nor an earlier step provides.
+func (r *Run) lackingFile(j *userapi.JobRecord) string {
+	if path := r.codes[j.Code].lacking; path != "" && !knowsReads(j) {
+		return path
+	}
+	for _, g := range j.FileGroups() {
+		for _, f := range g.Files {
+			if !r.has(f.SHA256) && !r.willRun[f.Job] {
+				return f.Path
+			}
+		}
+	}
+	return ""
+}
+
+// addMakers adds the jobs whose outputs are in some groups.
+func addMakers(jobs map[string]bool, groups []*userapi.FileGroup) {
+	for _, g := range groups {
+		for _, f := range g.Files {
+			if f.Job != "" {
+				jobs[f.Job] = true
+			}
+		}
+	}
+}
+
+// noteRemade finds the new file for each recorded result of a job, in the same way as the verdict.
+func (r *Run) noteRemade(old, j *userapi.JobRecord) {
+	if !r.isRead[old.ID] {
+		return
+	}
+	d := r.Crate.Source(old.Code).Definition
+	now := byName(j, d)
+	remade := &remadeJob{id: j.ID, files: map[string]userapi.RecordFile{}}
+	for name, f := range byName(old, d) {
+		remade.files[f.Output] = now[name]
+		remade.files[f.Output+"/"+f.Path] = now[name]
+		if now[name].SHA256 != f.SHA256 && f.Size > 0 {
+			r.isOutdated[f.SHA256] = true
+		}
+	}
+	r.remade[old.ID] = remade
+}
+
+// newVersion returns a file as an earlier step has written it again, with the new job. Otherwise it says why not.
+func (r *Run) newVersion(f *userapi.GroupFile) (_ filelist.Entry, job, whyNot string) {
+	recorded := filelist.Entry{Path: f.Path, SHA256: f.SHA256, Size: f.Size}
+	maker := r.remade[f.Job]
+	switch {
+	case f.Untraced:
+		return recorded, "", "the crate lacks the step that wrote the file"
+	case f.Job == "":
+		return recorded, "", ""
+	case !r.willRun[f.Job]:
+		return recorded, "", "the job that wrote the file was not run"
+	case maker == nil:
+		return recorded, "", "the job that wrote the file has not completed"
+	}
+
+	now := maker.files[f.Result]
+	if !ids.ValidSHA256(now.SHA256) {
+		return recorded, "", "the earlier step has not written the file again"
+	}
+	if now.SHA256 != f.SHA256 && r.As.Trusted && ownscript.IsLoadedUnasked(f.Path) { // the server could choose the code
+		return recorded, "", "a changed module or dependency list is passed on only in a sandbox, without --site"
+	}
+	return filelist.Entry{Path: f.Path, SHA256: now.SHA256, Size: now.Size}, maker.id, ""
+}
+
+// renew returns the file that the new jobs receive in place of a recorded one, and notes its source.
+func (r *Run) renew(s *submission, recorded filelist.Entry) filelist.Entry {
+	f := s.links.files[recorded.Path]
+	if f.SHA256 != recorded.SHA256 || f.Job == "" && !f.Untraced {
+		return recorded
+	}
+	now, job, _ := r.newVersion(&f)
+	if r.canSend(now.SHA256) {
+		s.produced[now.Path] = userapi.ProducedFile{Path: now.Path, SHA256: now.SHA256, Job: job}
+	}
+	return now
+}
+
+func (r *Run) canSend(sha string) bool { return r.has(sha) || r.makers[sha] != "" }
+
+// checkReads fails if a row cannot get a file that it has read. It notes where the row gets the author's copy.
+func (r *Run) checkReads(s *submission, j *row) error {
+	for _, g := range j.FileGroups() {
+		for i := range g.Files {
+			f := &g.Files[i]
+			now, _, whyNot := r.newVersion(f)
+			if !r.canSend(now.SHA256) {
+				return fmt.Errorf("the crate lacks its input %s, and %s", r.nameOf(j.Code, f.Path), whyNot)
+			}
+			if whyNot != "" {
+				s.step.note("uses the author's copy, because "+whyNot, r.nameOf(j.Code, f.Path))
+			}
+			j.hasNewInputs = j.hasNewInputs || now.SHA256 != f.SHA256
+		}
+	}
+	return nil
+}
+
+// nameOf returns a stored path as a script sees it.
+func (r *Run) nameOf(code, stored string) string {
+	return script.ResultPath(r.Crate.Source(code).Definition.Script.Directory, stored)
+}
+
+// renewRow changes the list of the files that one row adds to the folder. Their paths begin with the name of the list.
+func (r *Run) renewRow(s *submission, files filelist.List) {
+	list := userapi.SweepFile{Collection: true, Members: map[string]userapi.SweepFile{}}
+	name := ""
+	for i, f := range files {
+		name, f.Path, _ = strings.Cut(f.Path, "/")
+		now := r.renew(s, f)
+		files[i].SHA256 = now.SHA256
+		files[i].Size = now.Size
+		list.Members[files[i].Path] = userapi.SweepFile{SHA256: now.SHA256, Size: now.Size}
+	}
+	s.rowFiles[files.Hash()+"/"+name] = list
+}
+
+// renewFolder returns the folder for the new jobs of a script. The rows that need a missing file are removed already.
+func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
+	for _, f := range r.Crate.Source(code).Folder {
+		f.Entry = r.renew(s, f.Entry)
+		if f.Size > 0 && !r.canSend(f.SHA256) {
+			s.step.note("runs without files that the crate lacks, and that the original did not read (--input)", r.nameOf(code, f.Path))
+			continue
+		}
+		folder = append(folder, f)
+	}
+	return folder
+}
+
+// storeSources links the new jobs to those of the earlier steps.
+func (r *Run) storeSources(ctx context.Context, s *submission) error {
+	sources := userapi.ScriptSources{Files: slices.Collect(maps.Values(s.produced)), Rows: s.rowFiles}
+	stored, err := r.Client.StoreSources(ctx, s.Definition, sources)
+	if userapi.IsNotFound(err) {
+		if len(s.produced) > 0 {
+			s.step.note("the server needs an upgrade to link the provenance of the new jobs to the earlier steps", "")
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	s.Sources = stored.ID
+	for _, text := range stored.Warnings {
+		r.Notef("Warning: %s", text)
+	}
+	return nil
+}
+
+// noteOtherReads is for a new job that has read outputs of an earlier step which the original did not read.
+func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) {
+	first := g.rows[0]
+	if first.Project == nil || len(r.isOutdated) == 0 {
+		return
+	}
+	for _, read := range j.FileGroups() {
+		for _, f := range read.Files {
+			if _, wasRead := g.links.files[f.Path]; !wasRead && r.isOutdated[f.SHA256] && !f.Maybe {
+				step.note("has read the author's copy of a result that the original did not read", r.nameOf(first.Code, f.Path))
+			}
+		}
+	}
+}
+
+// note adds to Notes, once for each reason and file.
+func (s *Step) note(reason, file string) {
+	key := [2]string{reason, file}
+	if s.isNoted[key] {
+		return
+	}
+	s.isNoted[key] = true
+	s.notes.add(reason, file)
+	s.Notes = s.notes.lines()
+}
