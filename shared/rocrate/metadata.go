@@ -401,7 +401,11 @@ func (p *plan) addInput(g *entityWriter, in input) {
 		id: in.id, name: cmp.Or(in.facts.Name, in.facts.Result, in.facts.Role), mediaType: in.facts.MediaType,
 		sha256: in.facts.SHA256, size: in.facts.Size,
 	})
-	e["description"] = strings.TrimSpace("Input " + in.facts.Role + ". " + retractionNote(in.facts.Retracted))
+	use := "Input " + in.facts.Role
+	if in.isDoubtful {
+		use += ", which may have been read"
+	}
+	e["description"] = strings.TrimSpace(use + ". " + retractionNote(in.facts.Retracted))
 	g.add(e)
 }
 

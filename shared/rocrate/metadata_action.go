@@ -191,6 +191,13 @@ func (p *plan) addExecutionDetails(g *entityWriter) []string {
 	for i, note := range p.Job.Notes {
 		add("#note-"+strconv.Itoa(i+1), "note", note)
 	}
+	project := &p.Job.Project
+	if project.Commit != "" {
+		ids = append(ids, g.addCommit(project.Commit, project.Modified)...)
+	}
+	for i, warning := range project.Warnings {
+		add("#input-warning-"+strconv.Itoa(i+1), "warning about inputs", warning)
+	}
 	if from := p.Job.ReusedFrom; from != "" {
 		add("#reused-from", "job whose results these are", p.iri(prov.JobID(from)))
 	}

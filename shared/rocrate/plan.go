@@ -37,8 +37,9 @@ type folder struct {
 
 // input is an input file of the job.
 type input struct {
-	id    string
-	facts *prov.Input
+	id         string
+	facts      *prov.Input
+	isDoubtful bool // a script may have read it
 }
 
 // plan has the id and path of everything in the crate.
@@ -75,7 +76,10 @@ func newPlan(c *Crate) (*plan, error) {
 
 	p.attempt = decisiveAttempt(job.Attempts)
 	for i := range job.Inputs {
-		p.planInput(&job.Inputs[i])
+		p.planInput(&job.Inputs[i], false)
+	}
+	for i, f := range job.Project.Files {
+		p.planInput(&job.Project.Files[i].Input, f.Access != prov.AccessRead)
 	}
 	for i := range job.Results {
 		p.planResult(&job.Results[i])
@@ -137,11 +141,13 @@ func (p *plan) chooseID(wanted ...string) string {
 }
 
 // planInput chooses the id of an input: its public address, or else the IRI of its entity.
-func (p *plan) planInput(in *prov.Input) {
+func (p *plan) planInput(in *prov.Input, isDoubtful bool) {
 	var address, entity string
 	switch {
 	case in.Job != "":
 		entity = p.iri(prov.ResultID(in.Job, in.Result))
+	case in.Owner != nil:
+		entity = p.iri(prov.ProjectFileID(*in.Owner, in.SHA256, in.Name))
 	case in.URL != "":
 		address, entity = webAddress(prov.PublicURL(in.URL)), p.iri(prov.ExternalID(in.URL, in.SHA256))
 	default:
@@ -150,7 +156,7 @@ func (p *plan) planInput(in *prov.Input) {
 	if p.usedIDs[entity] {
 		return // the same file in another role is already there
 	}
-	p.inputs = append(p.inputs, input{p.chooseID(address, entity), in})
+	p.inputs = append(p.inputs, input{p.chooseID(address, entity), in, isDoubtful})
 }
 
 // webAddress returns an absolute address that is a valid id, or "".

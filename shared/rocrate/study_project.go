@@ -43,20 +43,23 @@ func (m *studyGraph) addProject(j JobItems) (inputs, properties []string) {
 		}
 		inputs = append(inputs, m.groups[g.Number]...)
 	}
-	return inputs, m.g.addProjectFacts("#"+j.ID+"-", j.Project.Git, j.Project.Unobserved)
+
+	if git := j.Project.Git; git != nil {
+		properties = m.g.addCommit(git.Commit, git.Modified)
+	}
+	if why := j.Project.Unobserved; why != "" {
+		properties = append(properties, m.g.addValue("#"+j.ID+"-unobserved", "why reads were not observed", why, ""))
+	}
+	return inputs, properties
 }
 
-// addProjectFacts returns the ids of their values. git may be nil.
-func (g *entityWriter) addProjectFacts(prefix string, git *userapi.Git, unobserved string) (ids []string) {
-	if git != nil {
-		modified := strconv.FormatBool(git.Modified)
-		ids = append(ids, g.addValue("#git-commit-"+git.Commit, "git commit", git.Commit, ""))
-		ids = append(ids, g.addValue("#git-modified-"+modified, "files differed from the git commit", modified, ""))
+// addCommit returns the ids of two values, which jobs share.
+func (g *entityWriter) addCommit(commit string, isModified bool) []string {
+	modified := strconv.FormatBool(isModified)
+	return []string{
+		g.addValue("#git-commit-"+commit, "git commit", commit, ""),
+		g.addValue("#git-modified-"+modified, "files differed from the git commit", modified, ""),
 	}
-	if unobserved != "" {
-		ids = append(ids, g.addValue(prefix+"unobserved", "why reads were not observed", unobserved, ""))
-	}
-	return ids
 }
 
 // addGroup returns the ids with which jobs refer to a group. The rows of a sweep refer to many files as one dataset.

@@ -10,7 +10,7 @@ import (
 const (
 	runCrate = "consort reproduce --site local -y -d new ~/s.crate.zip"
 
-	fitAndPlot = `echo 'mkdir -p out; date +%s%N >out/chain.txt' >fit.sh; echo 'cat out/chain.txt >fig.txt' >plot.sh
+	fitAndPlot = `echo 'mkdir -p out; date +%s%N >out/chain.txt' >fit.sh; echo 'cat -n out/chain.txt >fig.txt' >plot.sh
 		consort run fit.sh; consort run plot.sh; `
 	commitAll = "git init -q; git add .; git -c user.name=a -c user.email=a@example.org commit -qm first; "
 )
@@ -46,9 +46,9 @@ func keptSamples(u *user) {
 		sed -i s/A/B/ keep.sh; consort run keep.sh`)
 	u.want(1, in+export+"figure; "+runCrate, "2 steps", "first step that differs is 1", "!identical")
 
-	u.ok(inProject("copy")+`cp ~/samples/* .; sed -i s/B/C/ keep.sh; consort run keep.sh; consort prov cite figure`,
+	u.ok(inProject("copy")+`cp ~/samples/{keep.sh,samples,figure} .; sed -i s/B/C/ keep.sh; consort run keep.sh; consort prov cite figure`,
 		"a step is missing", "without their origin: samples")
-	u.want(3, in+"consort job delete --yes $(cat ~/first); "+export+"figure; "+runCrate,
+	u.want(3, in+"consort job rm --yes $(cat ~/first); "+export+"figure; "+runCrate,
 		"samples came from a job that is deleted", "uses the author's copy", "the crate lacks a step")
 }
 
@@ -89,7 +89,7 @@ func TestDownloadedResultIsAStep(t *testing.T) {
 	f := withChain(t)
 	u := f.alice
 	first := u.ok("consort -q job submit square -p x=3 --wait")
-	u.ok("consort job results " + first + " -d got; echo 'wc $(find got -name y.json) >count' >count.sh; consort run count.sh")
+	u.ok("consort job results get " + first + " -d got; echo 'wc $(find got -name y.json) >count' >count.sh; consort run count.sh")
 	u.ok(export+"count; consort reproduce --site rome -y ~/s.crate.zip", "job of square: identical", "job of count: identical")
 
 	last := u.ok("consort job ls | grep -v re- | grep -m1 count | cut -d' ' -f1")

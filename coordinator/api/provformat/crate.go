@@ -108,6 +108,7 @@ func (s Crates) build(ctx context.Context, p auth.Principal, list, id string) (*
 	})
 	record.InternalProvenance = nil // it is in the documents
 	crate := &jobCrate{&rocrate.Crate{Job: *record, Authority: s.Authority()}, answer.Job, jobMemory}
+	crate.memory += fileMemory * int64(len(record.Project.Files))
 	for i := range record.Results {
 		crate.memory += fileMemory * int64(len(record.Results[i].Members))
 	}

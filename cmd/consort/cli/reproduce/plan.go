@@ -57,7 +57,7 @@ type Run struct {
 
 	isRead     map[string]bool       // recorded jobs whose outputs a script has read
 	remade     map[string]*remadeJob // by these jobs
-	isOutdated map[string]bool       // contents of their results that they have not made again
+	isOutdated map[string]bool       // contents of recorded results that the new jobs have not made again
 }
 
 // code is a definition of the crate as a script of the user.

@@ -90,9 +90,6 @@ func addMakers(jobs map[string]bool, groups []*userapi.FileGroup) {
 
 // noteRemade finds the new file for each recorded result of a job, in the same way as the verdict.
 func (r *Run) noteRemade(old, j *userapi.JobRecord) {
-	if !r.isRead[old.ID] {
-		return
-	}
 	d := r.Crate.Source(old.Code).Definition
 	now := byName(j, d)
 	remade := &remadeJob{id: j.ID, files: map[string]userapi.RecordFile{}}
@@ -103,7 +100,9 @@ func (r *Run) noteRemade(old, j *userapi.JobRecord) {
 			r.isOutdated[f.SHA256] = true
 		}
 	}
-	r.remade[old.ID] = remade
+	if r.isRead[old.ID] {
+		r.remade[old.ID] = remade
+	}
 }
 
 // newVersion returns a file as an earlier step has written it again, with the new job. Otherwise it says why not.
@@ -217,7 +216,8 @@ func (r *Run) storeSources(ctx context.Context, s *submission) error {
 	return nil
 }
 
-// noteOtherReads is for a new job that has read outputs of an earlier step which the original did not read.
+// noteOtherReads is for a new job that has read a result without a link: the author has copied the file by hand, or the
+// original job did not read it.
 func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) {
 	first := g.rows[0]
 	if first.Project == nil || len(r.isOutdated) == 0 {
@@ -225,8 +225,8 @@ func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) {
 	}
 	for _, read := range j.FileGroups() {
 		for _, f := range read.Files {
-			if _, wasRead := g.links.files[f.Path]; !wasRead && r.isOutdated[f.SHA256] && !f.Maybe {
-				step.note("has read the author's copy of a result that the original did not read", r.nameOf(first.Code, f.Path))
+			if g.links.files[f.Path].Job == "" && r.isOutdated[f.SHA256] && !f.Maybe {
+				step.note("has read the author's copy of a result that has changed", r.nameOf(first.Code, f.Path))
 			}
 		}
 	}
