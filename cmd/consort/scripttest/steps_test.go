@@ -15,8 +15,8 @@ const (
 	commitAll = "git init -q; git add .; git -c user.name=a -c user.email=a@example.org commit -qm first; "
 )
 
-// inProject begins commands that run in a project of their own.
-func inProject(name string) string { return "mkdir -p ~/" + name + "; cd ~/" + name + "; " }
+// enter begins commands that run in a project of their own.
+func enter(name string) string { return "mkdir -p ~/" + name + "; cd ~/" + name + "; " }
 
 func TestStepsOfAProject(t *testing.T) {
 	u := atDev(t)
@@ -26,7 +26,7 @@ func TestStepsOfAProject(t *testing.T) {
 }
 
 func unseededFit(u *user) {
-	in := inProject("fit")
+	in := enter("fit")
 	u.ok(in + "echo private >notes.md; " + commitAll + fitAndPlot)
 	commit := u.ok(in + "git rev-parse --short=12 HEAD")
 	u.ok(in+"consort prov cite fig.txt", "script fit", "script plot", "git commit "+commit, "!copies", "!missing")
@@ -40,13 +40,13 @@ func unseededFit(u *user) {
 }
 
 func keptSamples(u *user) {
-	in := inProject("samples")
+	in := enter("samples")
 	u.ok(in + `echo '[ -e samples ] || date +%s%N >samples; echo A $(cat samples) >figure' >keep.sh
 		consort run keep.sh; consort job ls | grep -m1 keep | cut -d' ' -f1 >~/first
 		sed -i s/A/B/ keep.sh; consort run keep.sh`)
 	u.want(1, in+export+"figure; "+runCrate, "2 steps", "first step that differs is 1", "!identical")
 
-	u.ok(inProject("copy")+`cp ~/samples/{keep.sh,samples,figure} .; sed -i s/B/C/ keep.sh; consort run keep.sh; consort prov cite figure`,
+	u.ok(enter("copy")+`cp ~/samples/{keep.sh,samples,figure} .; sed -i s/B/C/ keep.sh; consort run keep.sh; consort prov cite figure`,
 		"a step is missing", "without their origin: samples")
 	u.want(3, in+"consort job rm --yes $(cat ~/first); "+export+"figure; "+runCrate,
 		"samples came from a job that is deleted", "uses the author's copy", "the crate lacks a step")
@@ -54,7 +54,7 @@ func keptSamples(u *user) {
 
 // programAndRows passes the time through a program above the working directory, a sweep, and the files of rows.
 func programAndRows(u *user) {
-	in := inProject("rows/scripts")
+	in := enter("rows/scripts")
 	u.ok(in + `echo 'printf "#!/bin/sh\necho %s\n" $(date +%N) >../tool; chmod +x ../tool' >build.sh
 		echo 'echo $1 $(../tool) >y' >scan.sh; echo 'echo twice $(cat $1) >z' >twice.sh; echo 'cat twice/*/z >sum' >sum.sh
 		(cd ..; ` + commitAll + `); consort run build.sh; chmod +x ../tool
@@ -69,7 +69,7 @@ func programAndRows(u *user) {
 }
 
 func sweepOfItsOwnRows(u *user) {
-	in := inProject("own")
+	in := enter("own")
 	u.ok(in + `echo 'echo $(cat $1) $(date +%N) >o' >grow.sh; echo seed >a; echo 'cat grow/*/o >b; echo pick >>b' >pick.sh
 		printf 'grow\nb\n' >.consortignore
 		consort run --name grow --each f=@a grow.sh {f}; consort run --with grow pick.sh
@@ -79,7 +79,7 @@ func sweepOfItsOwnRows(u *user) {
 }
 
 func fileNotWrittenAgain(u *user) {
-	in := inProject("once")
+	in := enter("once")
 	u.ok(in + `echo 'case $CONSORT_CORES in 1) echo once >table;; esac' >once.sh; echo 'wc table >count' >count.sh
 		consort run once.sh; consort run count.sh; ` + export + "count")
 	u.want(1, in+runCrate+" --cores 2", "author's copy, because the earlier step has not written the file again: table")
