@@ -220,6 +220,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
 		Downloader:    &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
 		Private:       a.cfg.PrivatePaths(),
+		IgnoreReads:   a.cfg.IgnoreReads,
 		IsLocal:       a.cfg.Batch.System == systemLocal,
 		Definitions:   &attempt.Definitions{},
 		Environments:  &environment.Store{IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger},

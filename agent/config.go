@@ -43,6 +43,7 @@ type Config struct {
 
 	MetricsFile string // for the textfile collector of the node exporter; empty: none
 	Bandwidth   int64  // bytes a second for files, in each direction; 0: no limit
+	IgnoreReads bool   // do not observe which files scripts read
 
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
 }
@@ -86,7 +87,8 @@ type configFile struct {
 	Cache   config.Size `toml:"cache,omitempty" comment:"Size of the cache for inputs."`
 	Metrics string      `toml:"metrics_file,omitempty" comment:"File with metrics, for the node exporter of Prometheus."`
 
-	Bandwidth config.Size `toml:"bandwidth,omitempty" comment:"Bytes a second for files, in each direction."`
+	Bandwidth   config.Size `toml:"bandwidth,omitempty" comment:"Bytes a second for files, in each direction."`
+	IgnoreReads bool        `toml:"ignore_reads,omitempty" comment:"Do not observe which files scripts read."`
 
 	Batch batchTable  `toml:"batch" comment:"The batch system, and what Consort may use of it (default: everything)."`
 	SFTP  []sftpTable `toml:"sftp" comment:"Servers for outputs, with the host keys pinned at enrolment."`
@@ -146,7 +148,7 @@ func LoadConfig(path string) (Config, error) {
 	cfg := Config{
 		Servers: f.Servers, Site: f.Site, Cluster: f.Cluster, State: f.State, Work: f.Work, KeyFile: f.Key,
 		Policy: f.Policy, Warnings: append(ignored.Warnings(), paths.Warnings...),
-		File: filepath.Join(dir, filepath.Base(path)), CAFile: f.CA, Keep: f.Keep,
+		File: filepath.Join(dir, filepath.Base(path)), CAFile: f.CA, Keep: f.Keep, IgnoreReads: f.IgnoreReads,
 		MinFree: int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics, Bandwidth: int64(f.Bandwidth),
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,

@@ -94,6 +94,7 @@ const (
 	LoseAnswer          // the request is handled, but the connection is closed before the answer
 	RefuseForGood       // answer 400
 	Cut                 // the connection is closed; the request has no effect
+	TooLarge            // answer 413
 )
 
 // Coordinator is a running coordinator.
@@ -360,6 +361,8 @@ func (c *Coordinator) withFaults(next http.Handler) http.Handler {
 			refuse(w, http.StatusServiceUnavailable, siteapi.CodeBusy, "as the test wants")
 		case RefuseForGood:
 			refuse(w, http.StatusBadRequest, siteapi.CodeInvalid, "as the test wants")
+		case TooLarge:
+			refuse(w, http.StatusRequestEntityTooLarge, "too-large", "as the test wants")
 		case Cut:
 			panic(http.ErrAbortHandler)
 		case LoseAnswer:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
@@ -61,6 +62,10 @@ func (a *Attempt) commit(ctx context.Context) error {
 	}
 	failpoint.Here("agent-before-commit")
 	answer, err := a.rt.Client.Commit(ctx, a.Ref(), message)
+	if client.IsTooLarge(err) && signedFiles(message.Facts.Files) != nil { // the results are more important
+		a.dropReads("")
+		return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil })
+	}
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (a *Attempt) markFiles(
 	ctx context.Context, b *definition.Bundle, argv []string, site *Permission, earlier *observe.Report,
 ) error {
 	s := b.Definition.Script
-	if s == nil {
+	if s == nil || a.rt.IgnoreReads {
 		return nil
 	}
 	given, err := script.FolderOf(b)
@@ -97,14 +97,27 @@ func sharesCompiledModules(d *definition.Definition, site *Permission) bool {
 // repeated.
 func (a *Attempt) observeReads(ctx context.Context) {
 	a.mu.Lock()
-	isDue := a.data.Nest != "" && a.data.End != nil && a.data.Reads == nil
+	isEndedScript := a.data.Nest != "" && a.data.End != nil
+	isDone := a.data.Reads != nil || a.data.Unobserved != ""
 	a.mu.Unlock()
-	if !isDue {
+	if !isEndedScript || isDone {
 		return
 	}
-	if report := a.reportOf(ctx, a.dir); report.Reads != nil {
+
+	switch report := a.reportOf(ctx, a.dir); {
+	case report.Reads != nil:
 		a.setReads(report)
+	case a.rt.IgnoreReads:
+		a.dropReads("the site has turned observation off")
 	}
+}
+
+// dropReads makes the last message give a reason instead of a report.
+func (a *Attempt) dropReads(reason string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Reads = nil
+	a.data.Unobserved = reason
 }
 
 // setReads stores a report for the last message. The next save writes it to the journal.

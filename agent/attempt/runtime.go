@@ -39,6 +39,7 @@ type Runtime struct {
 	Version      string             // of the agent
 	System       string             // name of the batch system: local, slurm, …
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
+	IgnoreReads  bool               // do not observe which files scripts read
 	Wrapper      WrapperOptions     // what the batch system leaves to the wrapper
 	IsLocal      bool               // the batch system is local: it takes each job at once, and uses its name as the id
 	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
