@@ -49,6 +49,7 @@ var sections = []section{
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},
 	{"script", "consort run of an edited script, compared with the script itself", measureScript},
+	{"reads", "consort run with and without observed reads, and with ten times the files or rows", measureObservation},
 	{"study", "the record and the crate of a job that has gathered 10,000 rows, compared with 1,000", measureStudy},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
