@@ -17,6 +17,7 @@ import (
 type downloads struct {
 	app        *App
 	record     *history.Record
+	dir        string
 	federation string
 	steps      []*history.Step
 }
@@ -35,7 +36,7 @@ func realPath(path string) string {
 
 func (a *App) recordDownloads(ctx context.Context, c *userapi.Client, dir string) *downloads {
 	dir = realPath(dir)
-	d := &downloads{app: a, record: a.openHistory(dir, dir)}
+	d := &downloads{app: a, dir: dir, record: a.openHistory(dir, dir)}
 	if server, err := c.Version(ctx); err == nil { // otherwise the download reports the error
 		d.federation = server.ClusterID
 	}
@@ -74,6 +75,7 @@ func (d *downloads) save() {
 			d.app.saveStep(d.record, step)
 		}
 	}
+	d.record.Prune(d.dir)
 }
 
 // note adds a file that is on the disk to the step.

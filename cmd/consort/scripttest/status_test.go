@@ -1,7 +1,10 @@
 package scripttest
 
 import (
+	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -28,7 +31,7 @@ func TestStatus(t *testing.T) {
 	u.followPage("docs/users/status.md")
 	for name, test := range map[string]func(*user){
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
-		"links": linksOfFiles, "names": namesOfFiles,
+		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources,
 	} {
 		t.Run(name, func(t *testing.T) { test(inProject(t, *u)) })
 	}
@@ -79,6 +82,8 @@ func linksOfFiles(u *user) {
 	u.ok("consort prov lineage b/all.txt", published, "files/gen.py", "files/made.txt")
 	u.ok("cd b; consort status", "downloaded", "../a/gen.py")
 
+	u.update("cd b; rm got/*", "consort job results get "+published+" result -d got")
+
 	// A link is no privilege.
 	u.ok(`cd b; echo got >.gitignore; consort run -q sh -c 'test -z "$(ls got)"'`)
 	u.ok(`cd a; consort run sh -c 'echo x=42 >gen.py' 2>&1 | grep 'Not fetched'; cat gen.py`, "x=41")
@@ -100,4 +105,24 @@ func namesOfFiles(u *user) {
 
 	u.want(1, "echo more >>figure.txt; consort prov show figure.txt", "has changed since job "+jobs[1])
 	u.want(1, "consort job rm "+jobs[2]+"; consort prov show other/figure.txt", jobs[2]+", which was deleted")
+}
+
+func refusedSources(u *user) {
+	server, err := url.Parse(u.ok("echo $CONSORT_SERVER"))
+	if err != nil {
+		u.Fatal(err)
+	}
+	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server) }}
+
+	for status, warning := range map[int]string{http.StatusNotFound: "!Warning", http.StatusRequestEntityTooLarge: "will not say"} {
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/sources") {
+				w.WriteHeader(status)
+				return
+			}
+			forward.ServeHTTP(w, r)
+		}))
+		u.Cleanup(proxy.Close)
+		u.ok("consort run -q --server "+proxy.URL+" echo it ran", "it ran", warning)
+	}
 }

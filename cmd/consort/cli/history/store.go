@@ -167,7 +167,7 @@ func (r *Record) Prune(dir string) {
 			continue
 		}
 		key := s.Key()
-		isLastRun := !isRepeated[key] && (len(s.Outputs) > 0 || s.AtSite != "") // later steps can have rewritten its files
+		isLastRun := !isRepeated[key] && (s.AtSite != "" || r.isRewritten(s))
 		isRepeated[key] = isRepeated[key] || !s.HasFailed
 		if isLastRun || len(r.Current(s)) > 0 {
 			continue
@@ -183,4 +183,14 @@ func (r *Record) Prune(dir string) {
 	for _, file := range r.abandoned {
 		_ = os.Remove(file) // or the next command does it
 	}
+}
+
+// isRewritten reports whether another script has replaced an output of a run, and so may depend on that run.
+func (r *Record) isRewritten(s *Step) bool {
+	for path := range s.Outputs {
+		if s.Kind == Run && (s.Main == "" || r.byPath[path].Step.Main != s.Main) {
+			return true
+		}
+	}
+	return false
 }

@@ -119,6 +119,9 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 		t.outdate(state, name+" has changed")
 	case change == history.Missing && in.maker != nil && in.maker.last().Kind != history.Older:
 		in.maker.outdate(Outdated, name+" is missing")
+		if made, _ := p.record.At(p.withoutLinks(in.path)); made.SHA256 != in.SHA256 {
+			t.outdate(state, name+" has changed")
+		}
 	case change == history.Missing:
 		t.outdate(state, name+" is missing")
 	case !p.facts.isRetracted(in.Job, in.Result, in.SHA256):
@@ -304,9 +307,11 @@ func (p *Project) inherit(t *task, n need) {
 
 	state := n.state
 	switch {
+	case n.last().Kind == history.Download && p.facts.Problems[n.last().ID] == "": // another download has the same bytes
+		return
 	case state == Failed, state.IsSettled() && willChange:
 		state = Outdated
-	case state.IsSettled(), n.last().Kind == history.Download && !willChange && p.facts.Problems[n.last().ID] == "":
+	case state.IsSettled():
 		return
 	}
 	if n.isDoubt && state != Unknown {
