@@ -246,8 +246,8 @@ func TestExport(t *testing.T) {
 	if o := w.run("prov", "export", "renamed.fits"); o.status != 0 || o.out != "PROV-JSON of ent:"+series+".r.table\n" {
 		t.Errorf("%+v", o)
 	}
-	if o := w.run("prov", "retract", "renamed.fits", "--reason", "x"); o.status != exitUsage ||
-		!strings.Contains(o.err, "prov lineage renamed.fits") {
+	if o := w.run("prov", "retract", "renamed.fits", "--reason", "x"); o.status != exitFailure ||
+		!strings.Contains(o.err, "Retract renamed.fits? 1 jobs") {
 		t.Errorf("%+v", o)
 	}
 	if o := w.run("prov", "graph", fold+"/nothing", "--to", "nothing.svg"); o.status != exitFailure || o.out != "" {
