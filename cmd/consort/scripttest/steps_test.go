@@ -37,6 +37,8 @@ func unseededFit(u *user) {
 	u.ok(in+"consort prov cite new/fig.txt", "script re-fit", "script re-plot", "!copies")
 
 	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different", "did not read (--input): notes.md")
+	u.ok(in+"consort prov retract out/chain.txt --reason unseeded --yes >/dev/null 2>&1; consort prov cite fig.txt",
+		"out/chain.txt is retracted: unseeded")
 }
 
 func keptSamples(u *user) {
@@ -76,6 +78,7 @@ func sweepOfItsOwnRows(u *user) {
 		consort run --name grow --replace --each f=@b grow.sh {f}`)
 	u.ok(in+"consort prov show sweep:grow; "+export+"sweep:grow", "3 steps with 3 jobs")
 	u.want(1, in+runCrate, "Step 1, sweep grow", "Step 2, job of pick: different", "Step 3, sweep grow", "has made 2 files", "!author's copy")
+	u.ok(in+"consort run --name grow --replace --each f=@grow/b/o grow.sh {f}; "+export+"sweep:grow", "4 steps with 4 jobs")
 }
 
 func fileNotWrittenAgain(u *user) {

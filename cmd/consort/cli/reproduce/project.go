@@ -157,6 +157,9 @@ func (r *Run) checkReads(s *submission, j *row) error {
 			if whyNot != "" {
 				s.step.note("uses the author's copy, because "+whyNot, r.nameOf(j.Code, f.Path))
 			}
+			if f.Untraced && r.Crate.Gaps == nil { // an older client has written the crate
+				r.Crate.Gaps = []string{"the step that wrote " + r.nameOf(j.Code, f.Path)}
+			}
 			j.hasNewInputs = j.hasNewInputs || now.SHA256 != f.SHA256
 		}
 	}
