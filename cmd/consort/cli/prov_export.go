@@ -216,7 +216,7 @@ func (a *App) export(cmd *cobra.Command, text, format string, s *exportScope, ex
 	}
 	defer c.Close()
 	ctx := cmd.Context()
-	roots, err := a.findNodes(ctx, c, text)
+	roots, err := a.findRoots(ctx, c, text)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -28,6 +29,16 @@ type namedFile struct {
 	isGuess bool               // this machine has no record, and several jobs have written this content
 	results []userapi.ProvNode // all with this content
 	inputs  []userapi.ProvNode // uploads, URLs and files of projects with this content
+}
+
+// doubtError means that a file can come from several jobs.
+type doubtError struct {
+	file *namedFile
+	why  string
+}
+
+func (e *doubtError) Error() string {
+	return fmt.Sprintf("several jobs have written the content of %s, and %s", e.file.name, e.why)
 }
 
 // namesFile reports whether an argument is a file on the disk.
@@ -60,7 +71,7 @@ func (a *App) findFile(ctx context.Context, c *userapi.Client, name string) (*na
 	case len(makers) == 1:
 		return f, a.takeRecorded(ctx, c, f, makers[0])
 	case len(makers) > 1:
-		return nil, withCandidates(ctx, c, fmt.Errorf("%s can be a copy of the outputs of several jobs", name), f.results)
+		return nil, withCandidates(ctx, c, &doubtError{f, "the file can be a copy of any of their outputs"}, f.results)
 	case last.SHA256 != "" && f.inputs == nil:
 		changed := fmt.Errorf("%s has changed since job %s wrote it; for the earlier version, name that job", name, last.Job)
 		return nil, withCandidates(ctx, c, changed, f.results)
@@ -186,7 +197,7 @@ func (a *App) chooseResult(ctx context.Context, c *userapi.Client, f *namedFile)
 		return nil
 	}
 
-	doubt := fmt.Errorf("several jobs have written the content of %s, and this machine has no record of the file", f.name)
+	doubt := &doubtError{f, "this machine has no record of the file"}
 	if _, isInput := closestNames(f.inputs, realPath(f.name)); !hasName && isInput {
 		return nil
 	}
@@ -291,6 +302,22 @@ func (a *App) findFileNodes(ctx context.Context, c *userapi.Client, name string)
 		}
 	}
 	return nodes, nil
+}
+
+// findRoots is findNodes for the commands that can show all candidates side by side.
+func (a *App) findRoots(ctx context.Context, c *userapi.Client, text string) ([]string, error) {
+	roots, err := a.findNodes(ctx, c, text)
+	doubt, isInDoubt := errors.AsType[*doubtError](err)
+	if !isInDoubt || len(doubt.file.results) == 0 {
+		return roots, err
+	}
+
+	all := slices.SortedStableFunc(slices.Values(slices.Concat(doubt.file.results, doubt.file.inputs)), newestFirst)
+	for _, n := range all[:min(len(all), maxCandidates)] {
+		roots = append(roots, n.ID)
+	}
+	a.printMessage(safeLine(fmt.Sprintf("Warning: %v. This shows %d of %d candidates.", doubt, len(roots), len(all))))
+	return roots, nil
 }
 
 // findMaker returns the job that the user has named. For a file, it returns the job that has written it, and the result.

@@ -95,7 +95,7 @@ func (a *App) printLineage(ctx context.Context, c *userapi.Client, text string, 
 	if namesSweep(text) {
 		return &advice{errors.New("this command lists single jobs and files"), "See the steps with: consort prov show " + text}
 	}
-	roots, err := a.findNodes(ctx, c, text)
+	roots, err := a.findRoots(ctx, c, text)
 	if err != nil {
 		return err
 	}

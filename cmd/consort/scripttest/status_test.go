@@ -101,6 +101,7 @@ func namesOfFiles(u *user) {
 	const withoutRecord = "XDG_CONFIG_HOME=$PWD/.none consort prov "
 	u.ok(withoutRecord+"cite figure.txt", "under this name: "+jobs[2]+" (plot.sh")
 	u.want(1, withoutRecord+"cite copy.txt", jobs...)
+	u.ok(withoutRecord+"lineage copy.txt", append(jobs, "3 of 3 candidates")...)
 	u.want(1, withoutRecord+"retract figure.txt --reason wrong --yes", "nothing was changed")
 
 	u.want(1, "echo more >>figure.txt; consort prov show figure.txt", "has changed since job "+jobs[1])
