@@ -148,6 +148,7 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/scripts/check"}:            {`{"source":"","job":{"values":{"data":["consort:JOB/answer"]}}}`},
 	{"POST", "/api/v1/scripts"}:                  {""},
 	{"POST", "/api/v1/scripts/:name/signatures"}: {`{"requests":[]}`},
+	{"POST", "/api/v1/scripts/:name/sources"}:    {`{}`},
 
 	{"PUT", "/api/v1/announcement"}: {`{"text":"stolen"}`},
 	{"POST", "/site/:site"}:         {"do=plan&end=2100-01-01&reason=stolen", "do=drain", "do=test"},

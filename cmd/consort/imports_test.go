@@ -77,7 +77,7 @@ var layers = [][]string{
 		"coordinator/imports", "coordinator/attention", "coordinator/credentials"},
 	{"coordinator/scheduler/queue"},
 	{"coordinator/jobs"},
-	{"coordinator/attempts", "coordinator/datalink"},
+	{"coordinator/attempts", "coordinator/datalink", "coordinator/projectfiles"},
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
 		"coordinator/notify", "coordinator/cluster", "coordinator/backup", "coordinator/uploads", "coordinator/usage"},

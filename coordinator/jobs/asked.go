@@ -22,6 +22,9 @@ func (j *Job) Asked() userapi.Job {
 			MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes,
 		},
 	}
+	if !j.hidesSources {
+		view.Sources = j.Spec.Sources
+	}
 	j.showSettings(&view)
 	return view
 }

@@ -61,14 +61,9 @@ func (s *Service) hasReadPath(v *state.View, p auth.Principal, j *state.Job, pat
 
 // hasReadFile reports true if the list of a job's files is damaged: the job may have read any file.
 func (s *Service) hasReadFile(v *state.View, p auth.Principal, j *state.Job, matches func(*projectfiles.File) bool) bool {
-	project, err := s.Project(v, p, j)
-	if err != nil {
-		return !errors.Is(err, state.ErrNotFound) // the list of jobs can be newer than the view
-	}
-	for i := range project.Files {
-		if matches(&project.Files[i]) {
-			return true
-		}
-	}
-	return false
+	isFound := false
+	_, err := s.projects.Visit(v, j, projectfiles.IsInput, func(f *projectfiles.File) {
+		isFound = isFound || matches(f) && s.MayKnowFile(v, p, j, f)
+	})
+	return isFound || err != nil && !errors.Is(err, state.ErrNotFound) // the list of jobs can be newer than the view
 }

@@ -32,6 +32,7 @@ type Job struct {
 
 	keyedURLs    map[int]string // by their index in Spec.Inputs, which has them without their keys; see InputURL
 	noTransfers  bool           // its reader may not have results sent that stay at their site
+	hidesSources bool           // its reader may not know Spec.Sources, which is a hash of what other jobs have made
 	quotesScript bool           // see mayQuoteScript
 	wholeSpec    *state.Spec    // Spec before anything was hidden from its reader
 }

@@ -88,7 +88,7 @@ func (f *File) Entity() string {
 
 // Of returns the project of a job. It is empty unless the job runs a script.
 func (s *Service) Of(v *state.View, j *state.Job) (*Project, error) {
-	project, err := s.Select(v, j, func(_ filelist.Entry, access script.Access) bool { return access != script.NotRead })
+	project, err := s.Select(v, j, IsInput)
 	if err != nil {
 		return nil, err
 	}
@@ -98,8 +98,22 @@ func (s *Service) Of(v *state.View, j *state.Job) (*Project, error) {
 // Filter chooses among the files that a job has received.
 type Filter func(filelist.Entry, script.Access) bool
 
+// IsInput is the Filter for the files that a job has read, or may have read.
+func IsInput(_ filelist.Entry, access script.Access) bool { return access != script.NotRead }
+
 // Select is Of with other files.
 func (s *Service) Select(v *state.View, j *state.Job, wants Filter) (*Project, error) {
+	var files []File
+	project, err := s.Visit(v, j, wants, func(f *File) { files = append(files, *f) })
+	if err != nil {
+		return nil, err
+	}
+	project.Files = files
+	return project, nil
+}
+
+// Visit is Select without the memory for Project.Files. The file is valid only during the call of visit.
+func (s *Service) Visit(v *state.View, j *state.Job, wants Filter, visit func(*File)) (*Project, error) {
 	project := new(Project)
 	if j.Deleted || !ids.IsScript(j.Definition) {
 		return project, nil
@@ -124,13 +138,16 @@ func (s *Service) Select(v *state.View, j *state.Job, wants Filter) (*Project, e
 	project.Git = sources.Git
 	project.Unobserved = seen.problem
 	project.IsRecorded = seen.isReported || spec.Sources != ""
+
+	var f File
 	isOfRow := map[string]bool{}
 	add := func(e filelist.Entry, access script.Access) {
 		if e.SHA256 != "" && wants(e, access) {
-			project.Files = append(project.Files, File{
+			f = File{
 				Entry: e, Link: sources.linkOf(e), Access: access, IsOfRow: isOfRow[e.Path],
 				owner: j.Owner, directory: folder.directory,
-			})
+			}
+			visit(&f)
 		}
 	}
 

@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/meter"
 )
 
@@ -46,13 +47,16 @@ func (m *searchMemory) addGathered(v *state.View, job string) error {
 	return m.growTo(m.bytes + nodeMemory*int(jobs.CountGathered(spec.GetInputs())))
 }
 
-// addProject counts the files of a script's job, before they are read.
+// addProject makes room for the files of one script's job at a time, before they are read.
 func (m *searchMemory) addProject(v *state.View, j *state.Job) error {
+	if !ids.IsScript(j.Definition) || j.Deleted {
+		return nil
+	}
 	d, err := v.Definition(j.Definition, j.DefinitionVersion)
 	if err != nil {
 		return err
 	}
-	return m.growTo(m.bytes + projectfiles.Memory(d))
+	return m.growTo(projectfiles.Memory(d))
 }
 
 func (m *searchMemory) release() {

@@ -15,7 +15,7 @@ type storedJob struct {
 	job      *jobs.Job
 	attempts []*state.Attempt
 	caller   auth.Principal
-	project  *Project // empty unless it was read for a document or a check
+	project  *Project // empty unless it was read for a document
 
 	withoutRows bool
 }

@@ -21,6 +21,9 @@ func (t *traversal) followProject(s step, j *seenJob) error {
 	if !j.isVisible {
 		return nil
 	}
+	if err := t.memory.addProject(t.view, j.job); err != nil {
+		return err
+	}
 	project, err := t.service.readProject(t.view, t.caller, j.job, t.options.withoutRows)
 	if err != nil {
 		return err

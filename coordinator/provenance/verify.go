@@ -84,7 +84,7 @@ func (s *Service) Verify(ctx context.Context, p auth.Principal, job string) (*Re
 	if err := s.checkFiles(ctx, r, e, manifest); err != nil {
 		return nil, err
 	}
-	if err := s.checkProject(ctx, r, e); err != nil {
+	if err := s.checkProject(ctx, p, r, e.job); err != nil {
 		return nil, err
 	}
 	for _, n := range e.retractions {
@@ -144,9 +144,6 @@ func (s *Service) readEvidence(v *state.View, p auth.Principal, id string) (*evi
 	}
 	inputs, err := s.readableInputs(v, p, stored.job.Job)
 	if err != nil {
-		return nil, err
-	}
-	if stored.project, err = s.readProject(v, p, stored.job.Job, false); err != nil {
 		return nil, err
 	}
 	e := &evidence{storedJob: stored, hidden: map[string]bool{}}

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"context"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
@@ -22,25 +25,37 @@ func checkReads(r *Report, what string, a *state.Attempt, p *siteapi.FragmentPay
 }
 
 // checkProject checks the files that a script has read in its project, and the record of where they come from.
-func (s *Service) checkProject(ctx context.Context, r *Report, e *evidence) error {
-	for _, warning := range e.project.Warnings {
-		r.addRemark("project", warning)
-	}
-	if sources := e.job.Spec.Sources; sources != "" {
+func (s *Service) checkProject(ctx context.Context, p auth.Principal, r *Report, j *jobs.Job) error {
+	if sources := j.Spec.Sources; sources != "" {
 		problem, err := s.checkContent(ctx, sources)
 		if err != nil {
 			return err
 		}
 		r.add("project: git commit and earlier jobs", problem == "", choose(problem == "", "unchanged", problem))
+		if problem != "" {
+			return nil
+		}
+	}
+
+	project, err := s.viewProject(ctx, p, j, false)
+	if content.IsUnreadable(err) {
+		r.add("inputs from the project: content", false, "their list cannot be read")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, warning := range project.Warnings {
+		r.addRemark("project", warning)
 	}
 
 	var files []storedFile
-	for _, in := range e.project.Inputs {
+	for _, in := range project.Inputs {
 		if in.Size > 0 && !in.IsOfRow { // the files of a row are checked with its input
 			files = append(files, storedFile{what: in.Name(), sha: in.SHA256})
 		}
 	}
-	if len(files) == 0 || uws.Phase(e.job.Phase) == uws.Archived {
+	if len(files) == 0 || uws.Phase(j.Phase) == uws.Archived {
 		return nil
 	}
 	return s.checkResultFiles(ctx, r, "inputs from the project", &command.Output{Collection: true}, files)

@@ -18,6 +18,7 @@ import (
 type modelScript struct {
 	version                     string // empty: it is not stored
 	hasFolder, isKept, isSigned bool
+	sources                     int
 	jobs, archived              []string
 }
 
@@ -43,7 +44,7 @@ func (m *scriptsModel) do(body proto.Message, isAccepted bool) *command.Result {
 func (m *scriptsModel) step() (passedUs int64) {
 	n := rapid.IntRange(0, 1).Draw(m.T, "edit")
 	s, sum := &m.edits[n], sha(fmt.Sprint("edit", n))
-	switch rapid.SampledFrom([]string{"upload", "sign", "run", "archive", "delete", "time passes"}).Draw(m.T, "step") {
+	switch rapid.SampledFrom([]string{"upload", "sign", "sources", "run", "archive", "delete", "time passes"}).Draw(m.T, "step") {
 	case "upload":
 		m.do(&command.HoldPackages{Lock: sum, OfFolder: true, Files: []*command.File{{Sha256: sha("data"), Size: 7}}}, true)
 		m.do(&command.PublishDefinition{Name: modelScriptName, Version: "1", Digest: sum,
@@ -57,6 +58,15 @@ func (m *scriptsModel) step() (passedUs int64) {
 		s.isSigned = s.hasFolder
 		m.do(&command.SignScript{Name: modelScriptName, Version: s.version,
 			Requests: []*command.SignScript_Request{{Sha256: sum, Signature: strings.Repeat("A", userkey.SignatureLen)}}}, s.hasFolder)
+	case "sources":
+		for range 2 { // several commands are needed to remove four
+			c := &command.StoreSources{Name: modelScriptName, Version: s.version, Sha256: sha(fmt.Sprint(n, s.sources)), Size: 3, Makers: []string{"j01"}}
+			m.do(c, s.hasFolder)
+			m.do(c, s.hasFolder)
+			if s.hasFolder {
+				s.sources++
+			}
+		}
 	case "run":
 		m.jobs++
 		c := createJob(m.jobs)
@@ -109,12 +119,13 @@ func (m *scriptsModel) bytes() (sum int64) {
 			data = 7
 		} else if len(s.archived) == 0 {
 			s.version = ""
+			s.sources = 0
 		}
 		if s.isSigned = s.isSigned && s.hasFolder; s.isSigned {
 			sum += signatureBytes
 		}
 		if s.version != "" {
-			sum += scriptBytes + scriptFileBytes + 10
+			sum += scriptBytes + scriptFileBytes + 10 + int64(s.sources)*(2*scriptFileBytes+3)
 		}
 	}
 	return sum + data

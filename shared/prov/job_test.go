@@ -198,6 +198,21 @@ func reused() Job {
 	return job
 }
 
+// project is the job of a script that has read a file of its owner, and may have read the output of an earlier job.
+func project() Job {
+	data := Input{Role: "../data/flux 1.txt", SHA256: strings.Repeat("a", 64), Size: new(int64(9)), Owner: new("alice"), Name: "flux 1.txt"}
+	chain := Input{Role: "chain.h5 (may have been read)", SHA256: strings.Repeat("b", 64), Job: job1, Result: "files/chain.h5"}
+	return Job{
+		ID: job2, Definition: Definition{Name: completed().Definition.Name, Version: completed().Definition.Version}, Owner: User{ID: "alice"}, Phase: "COMPLETED",
+		Created: at(100), Started: at(101), Ended: at(102),
+		Attempts: []Attempt{{Epoch: 1, Site: "paris", Leased: at(100), Started: at(101), Ended: at(102), Outcome: OutcomeCommitted}},
+		Project: Project{
+			Commit: strings.Repeat("c", 40), Modified: true, Warnings: []string{"reads were not observed"},
+			Files: []ProjectFile{{data, AccessRead}, {chain, AccessUnknown}},
+		},
+	}
+}
+
 // private is a job as seen by other users, who may not see one parameter.
 func private() Job {
 	job := completed()
@@ -241,6 +256,7 @@ var jobCases = []struct {
 	{"retried", retried, MemberID(job2, "images", "a/1.fits")},
 	{"retracted", retracted, ResultID(job1, "table")},
 	{"reused", reused, ResultID(job2, "table")},
+	{"project", project, JobID(job2)},
 	{"private", private, JobID(job1)},
 	{"internal", internal, ResultID(job1, "table")},
 	{"malformed", malformed, JobID(job1)},

@@ -154,8 +154,9 @@ func (t *tree) drawEntity(b branch, label string, id QName, depth int) {
 		t.writeLine(b.first, label, id.String(), "(not in this document)")
 		return
 	}
+	name, shownID := entityNames(st)
 	if t.drawn[id] {
-		t.writeLine(b.first, label, attrText(st, nameLabel), id.String(), "(see above)")
+		t.writeLine(b.first, label, name, shownID, "(see above)")
 		return
 	}
 	t.drawn[id] = true
@@ -173,7 +174,7 @@ func (t *tree) drawEntity(b branch, label string, id QName, depth int) {
 	if n := t.relations.memberCounts[id]; n > 0 {
 		about = append(about, fmt.Sprintf("%d files", n))
 	}
-	t.writeLine(b.first, label, attrText(st, nameLabel), strings.Join(about, ", "), id.String())
+	t.writeLine(b.first, label, name, strings.Join(about, ", "), shownID)
 
 	children := append(t.invalidationNotes(id), t.origins(id, depth)...)
 	if sha := attrText(st, nameSHA256); sha != "" {
@@ -184,6 +185,14 @@ func (t *tree) drawEntity(b branch, label string, id QName, depth int) {
 		t.writeLine(bar, "sha256 "+sha)
 	}
 	t.drawChildren(b, children)
+}
+
+// entityNames returns the label and the id of an entity. For a file of a project, they only repeat its path and SHA-256.
+func entityNames(st *Statement) (label, id string) {
+	if _, _, isOfProject := ParseProjectFileID(st.ID.Local); isOfProject {
+		return "", ""
+	}
+	return attrText(st, nameLabel), st.ID.String()
 }
 
 // invalidationNotes returns a line for each time that an entity was retracted or deleted.

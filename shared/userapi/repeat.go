@@ -25,6 +25,7 @@ type Repetition struct {
 	Fields  []Field  // of UWS: parameters, references to inputs, resources and settings
 	Secrets []string // secret parameters that the job had; their values cannot be repeated
 	Dropped []string // parameters, inputs and resources that the new definition does not have, or does not let users set
+	Sources string   // of a script whose version stays the same
 }
 
 // Request returns the request that repeats the job. What was a default stays a default, also if the new definition has
@@ -35,6 +36,9 @@ func (r Repeat) Request() Repetition {
 	r.addInputs(&again)
 	r.addResources(&again)
 	r.addSettings(&again)
+	if r.New.Name == r.Old.Name && r.New.Version == r.Old.Version {
+		again.Sources = r.Job.Sources
+	}
 	return again
 }
 

@@ -70,6 +70,8 @@ type Job struct {
 
 	Command string `json:"command,omitempty"` // of a script, as it was typed
 	Git     *Git   `json:"git,omitempty"`     // from which a script was run
+	// Sources is the StoredSources.ID of a script's job. Readers of a shared job do not see it.
+	Sources string `json:"sources,omitempty"`
 
 	// Home has what a script has saved in its temporary home directory. Only the job's owner sees it.
 	Home *HomeArchive `json:"home,omitempty"`

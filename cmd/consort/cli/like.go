@@ -64,6 +64,7 @@ func (a *App) addEarlierJob(
 	if len(again.Dropped) > 0 {
 		a.notify("Warning: left out, because %s does not have them: %s", s.Definition, strings.Join(again.Dropped, ", "))
 	}
+	s.Sources = again.Sources
 	return s.AddFields(again.Fields)
 }
 

@@ -81,11 +81,23 @@ func readLargeStudy(u *user, s *standalone) {
 	u.atOnce("POST", study+"/files", userapi.StudyFiles{Files: []userapi.StudyFile{file}}, 200, script)
 	u.atOnce("GET", study+"?id="+job, nil, 200, job)
 
+	u.atOnce("POST", "/api/v1/scripts/"+scriptOf(u, job)+"/sources", userapi.ScriptSources{}, 200, "id")
+	u.atOnce("GET", "/api/v1/jobs?input=run.sh", nil, 200, job)
+
 	// These routes walk the study in the same way.
 	u.expect("the records", 200, job)(u.send("GET", study+"/jobs?id="+job, "", nil))
 	u.expect("the page", 200, job)(u.send("GET", "/cite/"+job, "", nil))
 	until := time.Now().AddDate(0, 2, 0).Format(time.RFC3339)
 	u.expect("keeping it", 200, "changed")(u.postJSON("/provenance/study/keep", fmt.Sprintf(`{"id":%q,"until":%q}`, job, until)))
+}
+
+func scriptOf(u *user, id string) string {
+	var job userapi.Job
+	_, text := u.send("GET", "/api/v1/jobs/"+id, "", nil)
+	if err := json.Unmarshal([]byte(text), &job); err != nil {
+		u.Fatal(err)
+	}
+	return job.Definition + "@" + job.DefinitionVersion
 }
 
 func sendLargePackageLists(u *user) {

@@ -54,11 +54,11 @@ func (h *Handlers) createJob(c *fiber.Ctx) error {
 	if r.Definition == "" {
 		return httperror.BadRequest(`definition is missing: give the name of a code, as in {"definition": "NAME"}`)
 	}
-	return h.create(c, r, files, nil)
+	return h.create(c, r, files, "", nil)
 }
 
 // create creates a job, and answers with it.
-func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload, warnings []string) error {
+func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload, sources string, warnings []string) error {
 	key, err := request.IdempotencyKey(c)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload
 		return err
 	}
 	created, err := h.Jobs.Create(request.Context(c), request.Principal(c), jobs.CreateRequest{
-		Definition: r.Definition, Request: asked, Run: r.Run, Reuse: r.Reuse, Key: key,
+		Definition: r.Definition, Request: asked, Run: r.Run, Reuse: r.Reuse, Key: key, Sources: sources,
 	})
 	if err != nil {
 		return err

@@ -229,6 +229,7 @@ script.key = "ed25519:` + strings.Repeat("A", 43) + `"`
 	stored := parse[userapi.DefinitionSummary](c.T,
 		c.upload(200, "POST /scripts", part{"definition.toml", "main", source}, part{"folder.list", "list", "- 0 755 a/\n"}))
 	c.call(204, "POST /scripts/"+stored.Name+"@1/signatures", `{"requests":[]}`)
+	c.call(200, "POST /scripts/"+stored.Name+"@1/sources", `{}`)
 }
 
 func (c *contract) useImports() {

@@ -67,7 +67,7 @@ func (h *Handlers) repeatJob(c *fiber.Ctx) error {
 			published.Record.Ref(), newer))
 	}
 	r.ChangeJob = withFields(r.ChangeJob, again.Fields)
-	return h.create(c, userapi.CreateJob(r), files, warnings)
+	return h.create(c, userapi.CreateJob(r), files, again.Sources, warnings)
 }
 
 // givenNames returns the names that a request sets or unsets. It refuses to unset what neither definition has.
