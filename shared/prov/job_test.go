@@ -203,9 +203,10 @@ func project() Job {
 	data := Input{Role: "../data/flux 1.txt", SHA256: strings.Repeat("a", 64), Size: new(int64(9)), Owner: new("alice"), Name: "flux 1.txt"}
 	chain := Input{Role: "chain.h5 (may have been read)", SHA256: strings.Repeat("b", 64), Job: job1, Result: "files/chain.h5"}
 	return Job{
-		ID: job2, Definition: Definition{Name: completed().Definition.Name, Version: completed().Definition.Version}, Owner: User{ID: "alice"}, Phase: "COMPLETED",
+		ID: job2, Definition: Definition{Name: "plot", Version: "1"}, Owner: User{ID: "alice"}, Phase: "COMPLETED",
 		Created: at(100), Started: at(101), Ended: at(102),
-		Attempts: []Attempt{{Epoch: 1, Site: "paris", Leased: at(100), Started: at(101), Ended: at(102), Outcome: OutcomeCommitted}},
+		Parameters: []Parameter{{Name: "command-line", Type: "string", Values: []string{"plot.py"}}},
+		Attempts:   []Attempt{{Epoch: 1, Site: "paris", Leased: at(100), Started: at(101), Ended: at(102), Outcome: OutcomeCommitted}},
 		Project: Project{
 			Commit: strings.Repeat("c", 40), Modified: true, Warnings: []string{"reads were not observed"},
 			Files: []ProjectFile{{data, AccessRead}, {chain, AccessUnknown}},
