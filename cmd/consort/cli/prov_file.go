@@ -267,19 +267,45 @@ func withCandidates(ctx context.Context, c *userapi.Client, err error, nodes []u
 	}
 	lines := []string{"These files have the same content. Name the one that you mean, or its job:"}
 	for _, n := range slices.SortedFunc(slices.Values(nodes), newestFirst)[:min(len(nodes), maxCandidates)] {
-		line := n.ID + "  " + n.File.Name
-		if n.File.Result != "" {
-			line = n.File.Job + "/" + n.File.Result
-			if job, err := c.Job(ctx, n.File.Job); err == nil {
-				line += "  " + describeMaker(job)
-			}
-		}
-		lines = append(lines, "  "+safeLine(line))
+		lines = append(lines, "  "+safeLine(describeCandidate(ctx, c, n)))
 	}
 	if len(nodes) > maxCandidates {
 		lines = append(lines, fmt.Sprintf("  and %d more", len(nodes)-maxCandidates))
 	}
 	return &advice{err, strings.Join(lines, "\n")}
+}
+
+// describeCandidate tells a file from others with its content, by the job that has made it or by one that has used it.
+func describeCandidate(ctx context.Context, c *userapi.Client, n userapi.ProvNode) string {
+	line := n.File.Job + "/" + n.File.Result
+	id := n.File.Job
+	if n.File.Result == "" {
+		line = n.ID + "  " + cmp.Or(n.File.URL, n.File.Name)
+		id = anyUser(ctx, c, n.ID)
+		if id == "" {
+			return line
+		}
+		line += "  used by " + id
+	}
+
+	if job, err := c.Job(ctx, id); err == nil {
+		line += "  " + describeMaker(job)
+	}
+	return line
+}
+
+// anyUser returns a job that has used a file, or "".
+func anyUser(ctx context.Context, c *userapi.Client, file string) string {
+	lineage, err := c.Lineage(ctx, userapi.LineageQuery{ID: file, Direction: "forth", Depth: 1, Limit: 1})
+	if err != nil {
+		return ""
+	}
+	for _, n := range lineage.Nodes {
+		if n.Job != nil {
+			return n.Job.ID
+		}
+	}
+	return ""
 }
 
 // findFileNodes returns the result that a file is, and then the inputs as which jobs have received it.
@@ -336,8 +362,17 @@ func (a *App) findMaker(ctx context.Context, c *userapi.Client, text string) (_ 
 		text = f.made.File.Job
 		result = f.made.File.Result
 	}
-	job, err := a.findJob(ctx, c, text)
+	job, err := a.findJobOrExplain(ctx, c, text)
 	return job, result, err
+}
+
+// findJobOrExplain is findJob for an argument that could also have been a file.
+func (a *App) findJobOrExplain(ctx context.Context, c *userapi.Client, text string) (*userapi.Job, error) {
+	job, err := a.findJob(ctx, c, text)
+	if err != nil && strings.ContainsAny(text, `./\`) && !strings.Contains(text, "://") {
+		return nil, fmt.Errorf("%s is neither a file on your disk nor a job: %w", text, err)
+	}
+	return job, err
 }
 
 // findCertainNode is findNode, also for a file. It never guesses, because the caller changes the node.

@@ -175,7 +175,7 @@ func (a *App) findNode(ctx context.Context, c *userapi.Client, text string) (str
 	text = strings.TrimPrefix(text, "consort:")
 	job, result, ok := strings.Cut(text, "/")
 	if !ok || strings.Contains(text, "/rest/") {
-		found, err := a.findJob(ctx, c, text)
+		found, err := a.findJobOrExplain(ctx, c, text)
 		if err != nil {
 			return "", err
 		}

@@ -24,6 +24,8 @@ type scriptFiles struct {
 	mu       sync.Mutex
 	said     map[fileTopic][]string // paths by what is said about them
 	withheld []ownscript.Withheld
+
+	ownRows map[string]bool // the jobs of the rows that the command names; nil stands for all
 }
 
 // fileTopic is the beginning of a line that lists files.

@@ -71,7 +71,8 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 		Kind: history.Run, Federation: r.federation, Sweep: r.asked.Sweep,
 		Dir: origin.Here, Options: r.options, Words: r.asked.Words, First: origin.Started, Started: origin.Started,
 		References: r.references(), Rows: map[string]bool{}, Outputs: map[string]history.Output{},
-		Inputs: r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@"))),
+		OtherRows: map[string]bool{},
+		Inputs:    r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@"))),
 	}
 	if _, isFile := step.Inputs.Files[origin.Main]; isFile {
 		step.Main = origin.Main
@@ -84,10 +85,18 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	}
 
 	key := step.Key()
+	var previous *history.Step
 	for _, earlier := range r.record.Steps() {
-		if earlier.Key() == key {
-			step.First = earlier.First
+		if earlier.Key() != key {
+			continue
 		}
+		step.First = earlier.First
+		if earlier.IsDelivered && !earlier.HasFailed {
+			previous = earlier
+		}
+	}
+	if previous != nil {
+		step.KeepNew(r.record.LoadInputs(previous))
 	}
 	origin.Step = step
 }
@@ -205,6 +214,21 @@ func (f *scriptFiles) noteJob(ctx context.Context, job *userapi.Job) error {
 	return nil
 }
 
+// findOwnRows sets ownRows if the sweep has more rows than the command, and the server can select them.
+func (f *scriptFiles) findOwnRows(ctx context.Context, change *userapi.SweepChange) error {
+	if change.Where == "" || change.RowsFollow || change.Sweep.Counts.Rows <= f.script.Rows.Len() {
+		return nil
+	}
+	f.ownRows = map[string]bool{}
+	for row, err := range f.c.SweepRows(ctx, f.asked.Sweep, []string{change.Where}) {
+		if err != nil {
+			return err
+		}
+		f.ownRows[row.Job] = true
+	}
+	return nil
+}
+
 // noteRow adds what a row has read. job has no attempts if an earlier command has delivered the row into dir.
 func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *userapi.Job, dir string) (err error) {
 	step := f.origin.Step
@@ -221,6 +245,10 @@ func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *us
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	isLeftBehind := f.flags.replace && !isCurrent
+	if isLeftBehind || f.ownRows != nil && !f.ownRows[row.Job] {
+		step.OtherRows[realPath(dir)] = isComplete && isCurrent
+	}
 	if !isComplete {
 		step.HasFailed = true
 		return nil

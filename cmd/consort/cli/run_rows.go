@@ -35,6 +35,9 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 	var ends []error
 	back := &scriptFiles{scriptRun: r, origin: &r.script.Origin, said: map[fileTopic][]string{}}
 	if err == nil {
+		err = back.findOwnRows(ctx, change)
+	}
+	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
 	if err == nil {

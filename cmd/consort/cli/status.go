@@ -20,7 +20,7 @@ import (
 
 func (a *App) projectStatusCommand() *cobra.Command {
 	var check bool
-	var forget []string
+	var forget, ignore []string
 	cmd := command("status", "Show which outputs of your project are out of date",
 		`List the files that jobs have produced in this project, and the jobs that are running or not yet downloaded. An output
 is out of date if a file that its job has read has changed, or is out of date itself.
@@ -33,13 +33,16 @@ up to date but the server could not be asked about retractions.`,
 		`  consort status
   consort status --check -o json
   consort status --forget figs/trial.pdf`,
-		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error { return a.showStatus(cmd.Context(), check, forget) })
+		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
+			return a.showStatus(cmd.Context(), check, forget, ignore)
+		})
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
 	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop listing the command with this `output`, job or sweep; repeatable")
+	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "accept the new data, or the missing files of rows, at this `path`; repeatable")
 	return cmd
 }
 
-func (a *App) showStatus(ctx context.Context, check bool, forget []string) error {
+func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []string) error {
 	here, err := os.Getwd()
 	if err != nil {
 		return err
@@ -48,6 +51,9 @@ func (a *App) showStatus(ctx context.Context, check bool, forget []string) error
 	record, damage := ownscript.OpenHistory(a.stateDir(), here, "")
 	top := projectWithRuns(record, here)
 	if err := forgetSteps(record, top, forget); err != nil {
+		return err
+	}
+	if err := ignoreFiles(record, top, ignore); err != nil {
 		return err
 	}
 
@@ -115,6 +121,21 @@ func forgetSteps(record *history.Record, top string, names []string) error {
 		s.IsForgotten = true
 		if err := record.Save(s); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+func ignoreFiles(record *history.Record, top string, names []string) error {
+	for _, name := range names {
+		steps := status.New(record, top, top).Ignore(realPath(name))
+		if name == "" || steps == nil {
+			return fmt.Errorf("--ignore %s: this is neither new data nor the missing file of a row", name)
+		}
+		for _, s := range steps {
+			if err := record.Save(s); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

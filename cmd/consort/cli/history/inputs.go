@@ -22,6 +22,9 @@ type Inputs struct {
 	// HasVersions means that some rows of a sweep have run an earlier version of the script.
 	HasVersions bool `json:"hasVersions,omitempty"`
 
+	Unsent  []string `json:"unsent,omitempty"`  // new data that was not uploaded
+	Ignored []string `json:"ignored,omitempty"` // by "consort status --ignore"
+
 	reads script.Reads // the reports so far
 }
 
@@ -37,16 +40,27 @@ type Input struct {
 	// If a job has produced the file:
 	Job    string `json:"job,omitempty"`
 	Result string `json:"result,omitempty"`
-	From   string `json:"from,omitempty"` // Step.Key, unless the file is a copy
+	// Writers has the Step.Key of the command that has created the file, and of those that may have updated it since.
+	// A copy has none.
+	Writers []string `json:"writers,omitempty"`
 }
 
-// Link notes which job has produced the file at a path without links.
-func (f *Input) Link(made Product, path string) {
+// IsReadData reports whether the file is data that the job has certainly read.
+func (f Input) IsReadData() bool { return f.IsData && f.Access == script.Read }
+
+// Link notes which job has produced an input. resolved is its path without links.
+func (r *Record) Link(f *Input, made Product, path, resolved string) {
 	f.Job = made.Job
 	f.Result = made.Result
-	if made.Path == path {
-		f.From = made.key
+	if made.Path != resolved {
+		return
 	}
+
+	before := r.LoadInputs(made.Step).Files[path].Writers
+	if i := slices.Index(before, made.key); i >= 0 {
+		before = before[:i]
+	}
+	f.Writers = append(slices.Clone(before), made.key)
 }
 
 // Family is the same for the files of one type in one directory.
@@ -118,7 +132,7 @@ func (in *Inputs) Narrow() {
 
 	isRead := map[string]bool{}
 	for path, f := range in.Files {
-		if f.IsData && f.Access == script.Read {
+		if f.IsReadData() {
 			isRead[Family(path)] = true
 		}
 	}

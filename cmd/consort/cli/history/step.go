@@ -52,6 +52,10 @@ type Step struct {
 	HasFailed   bool      `json:"hasFailed,omitempty"`
 	IsForgotten bool      `json:"isForgotten,omitempty"` // by "consort status"
 
+	// OtherRows has the directories of the rows that a sweep keeps from earlier commands, and whether each row has
+	// completed with the current version.
+	OtherRows map[string]bool `json:"otherRows,omitempty"`
+
 	Rows    map[string]bool   `json:"rows,omitempty"`    // the delivered jobs of a sweep
 	Outputs map[string]Output `json:"outputs,omitempty"` // by paths without symbolic links
 	Inputs  *Inputs           `json:"-"`                 // see Record.LoadInputs

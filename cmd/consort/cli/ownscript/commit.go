@@ -55,9 +55,17 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 	if err != nil {
 		return false, err
 	}
+	ignored, err := listIgnored(ctx, top)
+	if err != nil {
+		return false, err
+	}
+
 	submodules := map[string][]string{}
 	for _, p := range paths {
 		entry := trackedEntry(tracked, p)
+		if entry == "" && isAmongIgnored(ignored, p) {
+			continue
+		}
 		if entry == "" || changed[entry] {
 			return true, nil
 		}
@@ -75,6 +83,18 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 		}
 	}
 	return false, nil
+}
+
+// isAmongIgnored reports whether the result of listIgnored has a path, or a link or directory above it.
+func isAmongIgnored(ignored []string, p string) bool {
+	for entry := range withFolders(p) {
+		_, isFile := slices.BinarySearch(ignored, entry)
+		_, isDir := slices.BinarySearch(ignored, entry+"/")
+		if isFile || isDir {
+			return true
+		}
+	}
+	return false
 }
 
 // trackedEntry returns the file, link or submodule under which git has a path, or "".

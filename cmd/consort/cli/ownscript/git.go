@@ -70,6 +70,21 @@ func ProjectOf(dir string) string {
 	return o.local(up(o.projectLevels()))
 }
 
+// SentByDefault returns a test for the names of the user's own files in dir: whether git lets a run from here upload them.
+func SentByDefault(ctx context.Context, here, dir string) func(name string) bool {
+	isBelow := isWithin(filepath.ToSlash(dir), filepath.ToSlash(here))
+	which := []string{"--cached"}
+	if isBelow {
+		which = append(which, "--others", "--exclude-standard")
+	}
+	listed, err := listFiles(ctx, dir, nil, which...)
+
+	return func(name string) bool {
+		_, isListed := slices.BinarySearch(listed, name)
+		return isListed || isBelow && err != nil // there is no repository
+	}
+}
+
 func listIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {
 	return listFiles(ctx, dir, options, "--others", "--ignored", "--exclude-standard", "--directory")
 }

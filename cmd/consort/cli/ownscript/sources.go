@@ -49,7 +49,7 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 		case 0:
 			own = append(own, p)
 		case 1:
-			input.Link(makers[0], s.withoutLinks(p))
+			record.Link(&input, makers[0], s.local(p), s.withoutLinks(p))
 			if makers[0].Step.Federation == s.Origin.Federation {
 				produced.Job = makers[0].Job
 			}

@@ -42,6 +42,15 @@ func TestCommit(t *testing.T) {
 	}
 }
 
+func TestIgnoredDataIsNoChange(t *testing.T) {
+	p := newProject(t, `git init -q; mkdir raw; touch a raw/n1 x.tmp; printf 'raw\n*.tmp\n' >.gitignore
+		git add -A; git -c user.name=a -c user.email=a@example.org commit -qm a`)
+	s := p.mustRead(Command{With: []string{"raw", "x.tmp"}})
+	if git := s.Sources(t.Context(), history.New()).Git; git == nil || git.Modified {
+		t.Errorf("the state is %+v, want a commit without changes", git)
+	}
+}
+
 func TestLinksFromOlderRecord(t *testing.T) {
 	p := newProject(t, "printf made >out; mkdir -p ~/state/produced")
 	s := p.mustRead(Command{})

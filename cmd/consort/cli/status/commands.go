@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
 )
 
 // Shell is what reads the commands: a POSIX shell, or PowerShell.
@@ -133,12 +132,11 @@ func (w commandWriter) linesOf(t *task) []string {
 	}
 
 	if t.edited != nil {
-		edited := ownscript.Some(w.entry(s, t.edited, "", "").Files)
-		w.notef("The commands overwrite your edits of these files, so copy them first: %s", edited)
+		w.notef("The commands overwrite your edits of these files, so copy them first: %s", w.some(t.edited))
 	}
 
 	variable := w.variables[t]
-	words := optionWords(s.Options)
+	words := optionWords(t.options())
 	switch {
 	case variable != "":
 		words = append(words, "--detach")

@@ -19,6 +19,9 @@ type task struct {
 	files    []string
 	leftover []string // earlier runs have written these files, and done has not
 	inputs   []input
+	usedUp   []input // they were rewritten or removed
+	newData  []newData
+	named    map[string]bool // see history.Step.Named
 	needs    []need
 	isActive bool // it is part of the report
 
@@ -102,7 +105,10 @@ func (p *Project) isLeftover(s *history.Step, path string) bool {
 func (p *Project) belongs(t *task) bool {
 	isInside := func(path string) bool { return history.IsWithin(path, p.top) }
 	hasResults := len(t.files)+len(t.leftover)+len(t.pending) > 0 || t.done != nil && t.done.AtSite != ""
-	return hasResults && isInside(t.last().Dir) || slices.ContainsFunc(t.files, isInside)
+	if slices.ContainsFunc(t.files, isInside) {
+		return true
+	}
+	return isInside(t.last().Dir) && (hasResults || p.isUndone(t))
 }
 
 // activate adds a task to the report, and the tasks that it needs, also from other directories.
@@ -119,6 +125,7 @@ func (p *Project) activate(t *task) {
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		p.addInput(t, input{Input: files[path], path: path})
 	}
+	p.findNewData(t)
 	for _, name := range slices.Sorted(maps.Keys(t.done.References)) {
 		if source := p.followed(t.done, name); source != nil {
 			t.needs = append(t.needs, need{task: source, reference: name})
@@ -147,11 +154,8 @@ func (p *Project) addInput(t *task, in input) {
 	resolved := p.withoutLinks(in.path)
 	made, isProduct := p.record.At(resolved)
 	_, isRewritten := t.done.Outputs[resolved]
-	if isRewritten || isProduct && made.SHA256 == "" && in.From != "" {
-		from := p.byKey[in.From]
-		if from != nil && in.Access == script.Read && isOtherScript(from, t) {
-			t.needs = append(t.needs, need{task: from, path: in.path, isUsedUp: true})
-		}
+	if isRewritten || isProduct && made.SHA256 == "" && in.Writers != nil {
+		p.addUsedUp(t, in)
 		return
 	}
 
@@ -160,12 +164,6 @@ func (p *Project) addInput(t *task, in input) {
 		t.needs = append(t.needs, need{task: maker, path: in.path, isDoubt: in.Access != script.Read})
 	}
 	t.inputs = append(t.inputs, in)
-}
-
-// isOtherScript reports whether a task is an earlier step of t, and not a trial with other arguments.
-func isOtherScript(from, t *task) bool {
-	s := from.last()
-	return s.Kind == history.Run && from.rank < t.rank && (s.Main == "" || s.Main != t.done.Main)
 }
 
 func (p *Project) withoutLinks(path string) string {

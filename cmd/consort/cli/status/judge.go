@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -23,6 +22,9 @@ type verdict struct {
 	obstacle  string        // why no command helps
 	edited    []string      // outputs
 	awaited   *history.Step // the run whose files will replace those here
+	unsent    []string      // new data that needs --with
+
+	hasSharedChange bool // in a file that all rows of a sweep get
 }
 
 // bySeverity decides which of several findings is shown.
@@ -68,7 +70,7 @@ func (p *Project) judge(ctx context.Context, t *task) {
 
 	last := t.last()
 	switch {
-	case last.Main != "" && !exists(last.Main):
+	case t.lacksScript():
 		t.obstacle = p.shown(last.Main) + " is missing"
 	case slices.Contains(last.Options, history.Option{Name: "rows", Value: "-"}):
 		t.obstacle = "its rows came from standard input"
@@ -97,9 +99,9 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	for _, path := range t.files {
 		p.judgeOutput(ctx, t, path)
 	}
-	if path := p.newFile(s.Inputs); path != "" {
-		t.outdate(MaybeOutdated, p.shown(path)+" is new")
-	}
+	p.judgeUsedUp(t)
+	p.judgeNewData(ctx, t)
+	p.judgeRows(t)
 	p.judgeReferences(t)
 }
 
@@ -110,11 +112,16 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 	}
 	change := p.disk.Compare(ctx, in.path, in.Content)
 	name := p.shown(in.path)
+	if change == history.Edited && !in.IsOfRow {
+		t.hasSharedChange = true
+	}
 
 	switch {
 	case in.IsOfOtherRow && change == history.Edited:
 		t.block(name + " has changed, and the last command did not have its row")
-	case in.IsOfOtherRow:
+	case in.IsOfOtherRow && p.facts.isRetracted(in.Job, in.Result, in.SHA256):
+		t.block(name + " is retracted, and the sweep still has its row")
+	case in.IsOfOtherRow, in.isLostRow(): // see judgeRows
 	case change == history.Edited:
 		t.outdate(state, name+" has changed")
 	case change == history.Missing && in.maker != nil && in.maker.last().Kind != history.Older:
@@ -122,6 +129,9 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 		if made, _ := p.record.At(p.withoutLinks(in.path)); made.SHA256 != in.SHA256 {
 			t.outdate(state, name+" has changed")
 		}
+	case change == history.Missing && in.IsReadData() && t.named[in.path]:
+		t.outdate(state, name+" is missing")
+		t.obstacle = "an argument names the missing file " + name
 	case change == history.Missing:
 		t.outdate(state, name+" is missing")
 	case !p.facts.isRetracted(in.Job, in.Result, in.SHA256):
@@ -168,26 +178,6 @@ func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
 	}
 }
 
-// newFile returns a file that no job has produced, and that has appeared next to data of its type.
-func (p *Project) newFile(in *history.Inputs) string {
-	for _, family := range slices.Sorted(maps.Keys(in.Present)) {
-		dir := filepath.Dir(family)
-		if p.listed[dir] == nil {
-			p.listed[dir] = history.Families(dir)
-		}
-		for _, name := range p.listed[dir][family] {
-			if _, wasPresent := slices.BinarySearch(in.Present[family], name); wasPresent {
-				continue
-			}
-			path := filepath.Join(dir, name)
-			if made, _ := p.record.At(p.withoutLinks(path)); made.SHA256 == "" {
-				return path
-			}
-		}
-	}
-	return ""
-}
-
 // judgeReferences looks at the inputs that are not on this machine.
 func (p *Project) judgeReferences(t *task) {
 	isFollowed := false
@@ -195,7 +185,11 @@ func (p *Project) judgeReferences(t *task) {
 		isFollowed = isFollowed || n.reference != ""
 		isElsewhere := n.reference != "" || n.isUsedUp
 		if isElsewhere && n.done != nil && n.done.Started.After(t.done.Started) {
-			t.outdate(Outdated, title(n.done)+" has run again")
+			state := Outdated
+			if n.isDoubt {
+				state = t.doubt()
+			}
+			t.outdate(state, title(n.done)+" has run again")
 			t.mustForce = true
 		}
 	}

@@ -2,6 +2,7 @@
 //
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
+//   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - commands.go: the lines to paste, which have no text from a server except valid ids
 package status
 
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/shellword"
 )
 
@@ -94,6 +96,7 @@ func New(record *history.Record, top, here string) *Project {
 
 	p.tasks = slices.DeleteFunc(all, func(t *task) bool { return !t.isActive })
 	p.orderWriters()
+	p.orderReaders()
 	p.breakCycles()
 	p.tasks = inOrder(p.tasks)
 	return p
@@ -111,6 +114,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell)}
 	for _, t := range p.tasks {
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
+		p.warnOfRepeats(t)
 	}
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
 	r.Warnings = p.warnings
@@ -167,6 +171,14 @@ func title(s *history.Step) string { return cmp.Or(s.Title, shellword.Join(s.Wor
 func (p *Project) shown(path string) string {
 	relative, _ := filepath.Rel(p.here, path) // it can be on another drive
 	return filepath.ToSlash(cmp.Or(relative, path))
+}
+
+func (p *Project) some(paths []string) string {
+	var names []string
+	for _, path := range paths {
+		names = append(names, p.shown(path))
+	}
+	return ownscript.Some(names)
 }
 
 func (p *Project) nameOf(n need) string {

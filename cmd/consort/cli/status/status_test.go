@@ -31,6 +31,7 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) write(path string) {
 	w.clock++
+	_ = os.MkdirAll(filepath.Dir(path), 0o700) // or the write fails
 	if err := os.WriteFile(path, fmt.Append(nil, w.clock), 0o600); err != nil {
 		w.Fatal(err)
 	}
@@ -55,7 +56,11 @@ func (w *world) run(name string, actions []string) {
 	in := &history.Inputs{Files: map[string]history.Input{}, Present: history.Families(w.dir)}
 	s := &history.Step{
 		Name: fmt.Sprint(w.clock), ID: "j1", Kind: history.Run, Dir: w.dir, Words: []string{name}, IsDelivered: true,
-		First: time.Unix(w.clock, 0), Started: time.Unix(w.clock, 0), Inputs: in, Outputs: map[string]history.Output{},
+		First: time.Now(), Started: time.Now(), Inputs: in, Outputs: map[string]history.Output{},
+	}
+	if main, _, hasArgument := strings.Cut(name, ":"); hasArgument {
+		s.Main = filepath.Join(w.dir, main)
+		w.write(s.Main)
 	}
 	w.scripts[name] = nil
 	for _, action := range actions {
@@ -93,7 +98,7 @@ func (w *world) act(s *history.Step, kind byte, path string) {
 			f.Access = script.MaybeRead
 		}
 		for _, made := range w.record.Makers(w.dir, path, content) {
-			f.Link(made, path)
+			w.record.Link(&f, made, path, path)
 		}
 		s.Inputs.Files[path] = f
 	}
@@ -141,6 +146,17 @@ func TestStatesAndCommands(t *testing.T) {
 		{"a <p >x; b <x <q >x; edit p", "[x] out of date: needs x", "a b"},
 		{"a <p >x; b <x <q >x; edit q", "b needs the original x", "a b"},
 		{"a <p >x; b <x <q >y -x; edit q", "[y] out of date: q has changed", "a b"},
+		{"a <p >x; b ?x <q >x; edit p", "[x] may be out of date: needs x", "a b"},
+		{"a <p >x; b ?x <q >x; edit q", "b needs the original x", "a b"},
+		{"a <p >x; b ?x >x; b ?x >x; b ?x >x; edit p", "p has changed", "a b"},
+		{"a <p >x; b ?x >x; a <p ?x >x", "a has run again", "b"},
+		{"a <p >x; b ?x >x; c ?x <q >x; a <p ?x >x; b ?x >x; c ?x <q >x; edit q", "q has changed", "a b c"},
+		{"a <p >x; b ?x >x; a <p >x; c <x >y", "[y] may be out of date: needs x", "b c"},
+		{"b <x >x; a <p >x; b <x >x; edit p", "needs x", "a b"},
+		{"a:1 >1.txt; sum <1.txt >s; a:2 >2.txt", "[s] may be out of date: 2.txt is new", "sum"},
+		{"a:1 >o/1/n.txt; sum <o/1/n.txt >s; a:2 >o/2/n.txt", "o/2/n.txt is new", "sum"},
+		{"a:1 >1.txt; sum <1.txt >s; b:2 >2.txt; a:2 >2.png", "[s] up to date", ""},
+		{"a:1 >1.txt; plot:1 <1.txt >s; a:2 >2.txt; plot:2 <2.txt >t", "[s] up to date", ""},
 		{"a <p >x >log; b >y >log; edit p", "[log y] up to date", "a"},
 		{"a <p >x >y; b >x; c <x >z; edit p", "a will overwrite x", "a b c"},
 	} {

@@ -1,0 +1,90 @@
+package status
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/shellword"
+)
+
+// want checks the states, warnings and commands of a report.
+func (w *world) want(text, commands string) {
+	w.Helper()
+	r, lines := w.report()
+	lines += strings.Join(r.Warnings, "\n")
+	if got := strings.Join(r.Commands, "; "); !strings.Contains(lines, text) || got != commands {
+		w.Errorf("have\n%s\nand the commands %q; want %q and %q", lines, got, text, commands)
+	}
+}
+
+func (w *world) step(i int) *history.Step { return w.record.Steps()[i] }
+
+func TestRepeatedUpdate(t *testing.T) {
+	w := newWorld(t)
+	w.do("mk <raw >cat; add ?cat >cat; add ?cat >cat")
+	w.want("[cat] may be out of date", "")
+	w.want("more than once. A clean run has these steps: mk; add", "")
+
+	facts := Facts{Retracted: map[string]bool{w.step(0).Inputs.Files[w.dir+"/raw"].SHA256: true}}
+	r := New(w.record, w.dir, w.dir).Report(t.Context(), history.OpenDisk("", ""), facts, Shell{Quote: shellword.Quote})
+	if r.UpToDate || len(r.Commands) > 0 {
+		t.Errorf("after the retraction of the raw data, have %+v; want outdated files and no command", r)
+	}
+}
+
+func TestListedFiles(t *testing.T) {
+	w := newWorld(t)
+	w.do("sum <a.dat <b.dat >s; edit c.dat; sum <a.dat <b.dat >s")
+	for _, s := range w.record.Steps() {
+		s.Words = []string{"sum", "a.dat", "b.dat"}
+	}
+	w.step(1).Inputs.Files[w.dir+"/c.dat"] = history.Input{} // uploaded, and not read
+	w.step(1).KeepNew(w.step(0).Inputs)
+	w.step(1).Finish()
+	w.want("run it with these added: c.dat", "")
+
+	New(w.record, w.dir, w.dir).Ignore(w.dir + "/c.dat")
+	w.want("[s] up to date", "")
+	w.do("rm a.dat")
+	w.want("an argument names the missing file a.dat", "")
+}
+
+func TestNewFileIsNotUploaded(t *testing.T) {
+	w := newWorld(t)
+	if err := exec.CommandContext(t.Context(), "git", "init", "-q", w.dir).Run(); err != nil {
+		t.Fatal(err)
+	}
+	w.do("fit <a.dat >s/out; edit b.dat")
+	w.want("b.dat is new", "consort run fit")
+
+	const command = "(cd ./s && consort run --with ../b.dat fit)"
+	w.step(0).Dir += "/s"
+	w.want("b.dat is new", command)
+	w.do("fit <a.dat >s/out")
+	w.step(1).Dir += "/s"
+	w.step(1).KeepNew(w.step(0).Inputs)
+	w.want("b.dat is new", command)
+}
+
+func TestOrphanedRows(t *testing.T) {
+	w := newWorld(t)
+	w.do("row <code <a.dat >scan/1/n; sum <scan/1/n >s")
+	sweep := w.step(0)
+	sweep.Sweep = "scan"
+	sweep.OtherRows = map[string]bool{w.dir + "/scan/1": false}
+	w.want("lacks outdated rows: scan/1", "")
+	sweep.OtherRows[w.dir+"/scan/1"] = true
+	w.want("[s] up to date", "")
+
+	night := sweep.Inputs.Files[w.dir+"/a.dat"]
+	night.IsOfRow = true
+	sweep.Inputs.Files[w.dir+"/a.dat"] = night
+	w.do("rm a.dat")
+	w.want("rows for missing files: a.dat", "")
+	New(w.record, w.dir, w.dir).Ignore(w.dir)
+	w.want("[s] up to date", "")
+	w.do("edit code")
+	w.want("lacks outdated rows: scan/1", "")
+}
