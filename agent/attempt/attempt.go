@@ -37,6 +37,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"consort/agent/attempt/observe"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/client"
@@ -109,6 +110,7 @@ type Attempt struct {
 	logTries        int  // see storeLogsIfPossible
 	reportsBare     bool // the end is reported without outputs and logs; see handleRefusal
 	resends         int  // see maxResends
+	held            observe.Held
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
 	watched   chan struct{} // a value when a user follows the logs
@@ -272,11 +274,12 @@ func (a *Attempt) wakeUp() {
 func (a *Attempt) Run(ctx context.Context) error {
 	a.rt.running.Add(1)
 	defer a.rt.running.Add(-1)
+	defer a.releaseFiles()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()
 	ctx = a.observeWaits(ctx, a.rt.Client.Report)
-	observe := retry.Observe(ctx)
+	noteError := retry.Observe(ctx)
 	a.waits.setOutside(retry.Observe(ctx))
 	defer a.waits.setOutside(nil)
 
@@ -296,7 +299,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 		if err = a.handleStepError(stage, err); err == nil {
 			if !a.isResending() {
 				pause.Reset()
-				observe(nil)
+				noteError(nil)
 			}
 			continue
 		}
@@ -305,7 +308,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 		}
 
 		a.logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
-		observe(err)
+		noteError(err)
 		if err := a.waitForRetry(ctx, &pause); err != nil {
 			return err
 		}
@@ -351,6 +354,7 @@ func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	case journal.Cancelling:
 		return a.stopAndClose(ctx)
 	case journal.Committed, journal.Closed:
+		a.releaseFiles()
 		return a.awaitForget(ctx)
 	}
 

@@ -67,9 +67,14 @@ func (a *Attempt) markFiles(
 		}
 	}
 
-	marks := observe.Mark(ctx, root, "meta", files)
+	a.releaseFiles() // of an earlier preparation
+	marks, held := observe.Mark(ctx, root, "meta", files)
+	a.held = held
 	return a.dir.writeOwn(marksFile, storedMarks{Marks: *marks, Start: start, Earlier: earlier})
 }
+
+// releaseFiles closes the descriptors that markFiles has opened.
+func (a *Attempt) releaseFiles() { a.held.Release() }
 
 // pathsOfArguments completes Script.Named, which has a limited length and lacks the values of a row.
 func pathsOfArguments(start string, argv []string) map[string]bool {
@@ -104,6 +109,7 @@ func (a *Attempt) observeReads(ctx context.Context) {
 		return
 	}
 
+	defer a.releaseFiles()
 	switch report := a.reportOf(ctx, a.dir); {
 	case report.Reads != nil:
 		a.setReads(report)
@@ -182,6 +188,9 @@ func (a *Attempt) observedJob(ctx context.Context, dir folder, start string) obs
 		}
 		return a.rt.Cache.Use(sum, use)
 	}}
+	if dir == a.dir {
+		job.Held = a.held
+	}
 	for _, log := range []string{stdoutFile, stderrFile} {
 		if name := string(dir.readStart(log+logName, unix.PathMax)); name != "" && !path.IsAbs(name) {
 			job.Logs = append(job.Logs, path.Join(start, name))

@@ -40,6 +40,7 @@ type TriedOutput struct {
 func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, onPrepared func()) (*Tried, error) {
 	a := withoutJournal(rt, lease)
 	defer a.deleteSecrets()
+	defer a.releaseFiles()
 	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
 		_, _ = log.Write(a.dir.readEnd(stderrFile, 0, maxSearched)) // of an installation

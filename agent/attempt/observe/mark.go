@@ -36,8 +36,8 @@ type Marks struct {
 }
 
 // Mark dates the access times of files back, and creates the probes in a directory below the root. From then on, only
-// the job may read or move these files. Failures show in the Report.
-func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) *Marks {
+// the job may read or move these files. Failures show in the Report. The caller must release Held.
+func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) (*Marks, Held) {
 	m := marker{tree: newTree(root)}
 	defer m.close()
 	m.learnFileSystem()
@@ -50,7 +50,7 @@ func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) *Ma
 		}
 	}
 	marks.Probes = m.createProbes(probeDir)
-	return marks
+	return marks, m.hold(marks.Files)
 }
 
 type marker struct {

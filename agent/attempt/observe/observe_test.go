@@ -34,6 +34,7 @@ type job struct {
 	*testing.T
 	root  *os.Root
 	marks *Marks
+	held  Held
 }
 
 func newJob(t *testing.T, dir string, files ...File) job {
@@ -52,7 +53,9 @@ func newJob(t *testing.T, dir string, files ...File) job {
 		must(t, root.WriteFile(f.Path, data, 0o700))
 		must(t, root.Chtimes(f.Path, time.Time{}, time.Now().Add(-time.Duration(i+4)*time.Second)))
 	}
-	return job{t, root, Mark(t.Context(), root, ".", files)}
+	marks, held := Mark(t.Context(), root, ".", files)
+	t.Cleanup(held.Release)
+	return job{t, root, marks, held}
 }
 
 // tick waits until the clock of the file system has advanced.
@@ -64,7 +67,7 @@ func (j job) run(lines string) Report {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		j.Fatalf("%s: %v: %s", lines, err, out)
 	}
-	return j.marks.Report(j.Context(), j.root, Job{Original: func(_ string, _ int64, use func(*os.File) error) error {
+	return j.marks.Report(j.Context(), j.root, Job{Held: j.held, Original: func(_ string, _ int64, use func(*os.File) error) error {
 		f, err := j.root.Open("original")
 		must(j.T, err)
 		defer f.Close()
@@ -110,14 +113,21 @@ func TestRules(t *testing.T) {
 		{"printf x 1<>d/f", maybe, maybe},
 		{"echo x | dd of=d/f seek=99 conv=notrunc", maybe, maybe},
 		{"truncate -s 5 d/f", maybe, maybe},
-		{"sed -i s/old/new/ d/f", maybe, maybe},
-		{"rm d/f; echo new >d/f", maybe, maybe}, // ext4 reuses the inode number
+		{"sed -i s/old/new/ d/f", yes, yes},
+		{"rm d/f; echo new >d/f", no, no},
+		{"echo new >g; mv g d/f; cat d/f", no, no},
+		{"rm -r d; mkdir d; echo new >d/f", no, no},
+		{"cat d/f; rm d/f; echo new >d/f", yes, yes},
+		{"mv d/f g; echo new >d/f", yes, yes},
+		{"gzip d/f; gzip -d d/f.gz", yes, yes},
+		{"touch d/f; rm d/f; echo new >d/f", maybe, maybe},
 	} {
 		for isNamed, want := range map[bool]script.Access{false: c.unnamed, true: c.named} {
 			j := newJob(t, t.TempDir(), File{Path: "d/f", IsNamed: isNamed}, File{Path: "other"})
 			if got := j.run(c.line + "; use_probes"); got.Reads[0] != want || got.Unobserved != "" {
 				t.Errorf("%s, named %v: got %+v, want %d for the first file", c.line, isNamed, got, want)
 			}
+			j.held.Release()
 		}
 	}
 }
@@ -160,6 +170,33 @@ func TestFilesWithoutTrace(t *testing.T) {
 		File{Path: "a.py"}, File{Path: "__pycache__/a.x.pyc"}, File{Path: "b.py"}, File{Path: "__pycache__/b.x.pyc"},
 		File{Path: "c.py"})
 	wantReport(t, j.run("cat __pycache__/a.*; echo >__pycache__/c.x.pyc; use_probes"), "", maybe, maybe, yes, yes, no, no, yes)
+}
+
+func TestHeldFiles(t *testing.T) {
+	needExactTimes(t)
+	before := descriptors.free
+	descriptors.free = 8
+	defer func() { descriptors.free = before }()
+
+	const replace = "rm newer older; echo >newer; echo >older; "
+	start := func() job { return newJob(t, t.TempDir(), File{Path: "newer"}, File{Path: "older"}) }
+
+	j := start()
+	wantReport(t, j.run("ls -l /proc/$$/fd | grep newer && exit 1; "+replace+"use_probes"), "", no, maybe)
+	j.held.Release()
+
+	j = start()
+	wantReport(t, j.run(replace), "ended before", maybe, maybe)
+	j.held.Release()
+
+	j = start()
+	j.held.Release() // as by a restart; ext4 then reuses the inode number
+	wantReport(t, j.run(replace+"use_probes"), "", maybe, maybe)
+	j.held.Release()
+
+	if descriptors.free != 8 {
+		t.Errorf("%d descriptors are free, want all 8", descriptors.free)
+	}
 }
 
 func TestAttemptsAddUp(t *testing.T) {

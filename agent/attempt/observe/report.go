@@ -31,6 +31,8 @@ func (r *Report) Add(earlier Report) {
 
 // Job is what the files do not tell about an ended job.
 type Job struct {
+	// Held is from Mark. It is empty after a restart of the agent.
+	Held Held
 	// Logs are the paths that were replaced by a log before the script started.
 	Logs []string
 	// Original calls use with the content that a file had before the job.
@@ -69,8 +71,8 @@ func (o *observer) access(ctx context.Context, f markedFile) script.Access {
 		return readIf(f.IsNamed)
 	case !after.isRegular:
 		return script.Read
-	case after.Inode != f.Before.Inode, after.Birth != f.Before.Birth: // the access time is gone with the old file
-		return script.MaybeRead
+	case after.Inode != f.Before.Inode, after.Birth != f.Before.Birth:
+		return o.accessOfReplaced(f)
 	case after.links > 1:
 		return script.Read
 	case after.Modified != f.Before.Modified, after.Size != f.Before.Size:
@@ -80,6 +82,24 @@ func (o *observer) access(ctx context.Context, f markedFile) script.Access {
 	case after.Changed != f.Before.Changed: // a program may have restored the access time
 		return script.MaybeRead
 	case o.showsNoRead(f, after):
+		return script.NotRead
+	}
+	return script.MaybeRead
+}
+
+// accessOfReplaced judges the old inode of a path that has a new one.
+func (o *observer) accessOfReplaced(f markedFile) script.Access {
+	old, isKnown := o.job.Held.stat(f)
+	switch {
+	case !isKnown:
+		return script.MaybeRead
+	case old.links > 0: // renamed
+		return script.Read
+	case old.Modified != f.Before.Modified: // the job may have set the times, or read only its own content
+		return script.MaybeRead
+	case o.showsRead(f, old):
+		return script.Read
+	case o.showsNoRead(f, old):
 		return script.NotRead
 	}
 	return script.MaybeRead

@@ -74,9 +74,12 @@ func (t *tree) stat(p string) (state, error) {
 	return statAt(dir, path.Base(p))
 }
 
+// statAt describes the descriptor itself if name is empty.
 func statAt(dir int, name string) (state, error) {
+	const flags = unix.AT_STATX_FORCE_SYNC | unix.AT_SYMLINK_NOFOLLOW | unix.AT_EMPTY_PATH
+
 	var s unix.Statx_t
-	err := unix.Statx(dir, name, unix.AT_STATX_FORCE_SYNC|unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &s)
+	err := unix.Statx(dir, name, flags, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &s)
 	if err != nil {
 		return state{}, os.NewSyscallError("statx", err)
 	}

@@ -32,17 +32,18 @@ var stepLanguages = []stepLanguage{
 		source: "step.sh", command: "sh step.sh", begin: "set -e",
 		exact: []string{
 			"cat @ >/dev/null", ". ./@", "cp @ @.copy", "cp -p @ @.kept", "ls -l @ >/dev/null", "echo '# by the shell' >@",
-			`old=$(cat @); echo "$old more" >@`,
+			`old=$(cat @); echo "$old more" >@`, "sed -i s/^/#/ @", "rm @; echo '# anew' >@",
 		},
-		vague: []string{"sed -i s/^/#/ @", "echo '# more' >>@", "tar --atime-preserve -cf - @ | wc -c", "touch @"},
+		vague: []string{"echo '# more' >>@", "tar --atime-preserve -cf - @ | wc -c", "touch @"},
 	},
 	{
 		source: "step.py", command: "python3 step.py", begin: "import mmap, os, shutil, model",
 		exact: []string{
 			"open('@').read()", "mmap.mmap(os.open('@', os.O_RDONLY), 0, prot=mmap.PROT_READ)[0]", "os.stat('@')",
 			"shutil.copyfile('@', '@.sent')", "open('@', 'w').write('# by Python\\n' * 999)", "open('@').close()",
+			"shutil.copyfile('@', 'new'); os.replace('new', '@')",
 		},
-		vague: []string{"open('@', 'r+').write('##')", "shutil.copy2('@', 'new'); os.replace('new', '@')"},
+		vague: []string{"open('@', 'r+').write('##')"},
 	},
 	{
 		source: "step.c", command: "./step", end: "}",
