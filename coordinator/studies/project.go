@@ -162,6 +162,7 @@ func (w *Study) follow(v *state.View, r *record, f *projectfiles.File) (userapi.
 	w.linked[f.SHA256] = true
 	if f.IsReplaced {
 		w.notes.replaced[f.Name()] = true
+		recorded.Replaced = true
 		return recorded, nil
 	}
 
@@ -270,7 +271,7 @@ func (w *Study) warnOfProjects(v *state.View) error {
 	}
 	if len(notes.replaced) > 0 {
 		w.warn("a script has replaced the output of its own earlier run, and may have read it first (%s); that run is not "+
-			"in the record", notes.replaced.text(shownNames))
+			"in the record, and a reproduction runs without that output", notes.replaced.text(shownNames))
 	}
 	for _, reason := range slices.Sorted(maps.Keys(notes.unobserved)) {
 		w.warn("the reads of %s were not observed (%s), so all uploaded files count as inputs",

@@ -31,6 +31,9 @@ type GroupFile struct {
 	Untraced bool   `json:"untraced,omitempty"` // the study lacks the job that has produced the file
 	Maybe    bool   `json:"maybe,omitempty"`    // the site could not tell whether the file was read
 	OfRow    bool   `json:"ofRow,omitempty"`    // the file is in an input of the job
+	// Replaced marks the output of an earlier run that the study lacks. The job has written the file again, and may have
+	// read it first.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // FileGroups returns the groups of the job's project, if it has one.

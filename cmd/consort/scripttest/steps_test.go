@@ -20,7 +20,7 @@ func enter(name string) string { return "mkdir -p ~/" + name + "; cd ~/" + name 
 
 func TestStepsOfAProject(t *testing.T) {
 	u := atDev(t)
-	for _, try := range []func(*user){unseededFit, keptSamples, programAndRows, sweepOfItsOwnRows, fileNotWrittenAgain} {
+	for _, try := range []func(*user){unseededFit, keptSamples, programAndRows, sweepOfItsOwnRows, fileNotWrittenAgain, replacedFiles} {
 		try(u)
 	}
 }
@@ -86,6 +86,21 @@ func fileNotWrittenAgain(u *user) {
 	u.ok(in + `echo 'case $CONSORT_CORES in 1) echo once >table;; esac' >once.sh; echo 'wc table >count' >count.sh
 		consort run once.sh; consort run count.sh; ` + export + "count")
 	u.want(1, in+runCrate+" --cores 2", "author's copy, because the earlier step has not written the file again: table")
+}
+
+func replacedFiles(u *user) {
+	in := enter("replaced")
+	u.ok(in + `echo 'rm -f table; echo 1 >table' >mk.sh; echo 'sed -i s/^/1/ table' >add.sh
+		for s in mk mk add add; do consort run $s.sh; done`)
+	u.ok(in+export+"table; "+runCrate, "3 steps with 3 jobs", "!earlier run")
+
+	// Setting the times and appending both leave a doubt.
+	const note = "which the original replaced and may have read: "
+	in = enter("doubt/scripts")
+	u.ok(in + `mkdir out; echo 'echo 1 >out/a; touch out/a' >anew.sh; consort run anew.sh; consort run anew.sh`)
+	u.ok(in+export+"out/a --data=false; "+runCrate, "job of anew: identical", note+"out/a")
+	u.ok(in + `echo 'echo 1 >>../b' >more.sh; consort run --fetch ../b more.sh; consort run --with ../b --fetch ../b more.sh`)
+	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"../b", "../b: ", "the crate lacks that run")
 }
 
 func TestDownloadedResultIsAStep(t *testing.T) {

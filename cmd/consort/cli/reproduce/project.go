@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -43,7 +44,7 @@ func (l *links) add(j *userapi.JobRecord) (ok bool) {
 		}
 		for _, f := range g.Files {
 			known, isKnown := l.files[f.Path]
-			if isKnown && (known.Job != f.Job || known.SHA256 != f.SHA256) {
+			if isKnown && !isSameSource(known, f) {
 				return false
 			}
 			added = append(added, f)
@@ -59,18 +60,22 @@ func (l *links) add(j *userapi.JobRecord) (ok bool) {
 	return true
 }
 
+func isSameSource(a, b userapi.GroupFile) bool {
+	return a.Job == b.Job && a.SHA256 == b.SHA256 && a.Replaced == b.Replaced
+}
+
 // knowsReads reports whether a record names all files of its project that the job can have read.
 func knowsReads(j *userapi.JobRecord) bool { return j.Project != nil && !j.Project.Partial }
 
 // lackingFile returns the path of a file that a script needs, and that neither the crate nor an earlier step provides.
 func (r *Run) lackingFile(j *userapi.JobRecord) string {
-	if path := r.codes[j.Code].lacking; path != "" && !knowsReads(j) {
-		return path
+	if lacking := r.codes[j.Code].lacking; lacking != "" && !knowsReads(j) {
+		return r.nameOf(j.Code, lacking)
 	}
 	for _, g := range j.FileGroups() {
 		for _, f := range g.Files {
-			if !r.has(f.SHA256) && !r.willRun[f.Job] {
-				return f.Path
+			if !r.has(f.SHA256) && !r.willRun[f.Job] && !f.Replaced {
+				return r.nameOf(j.Code, f.Path)
 			}
 		}
 	}
@@ -150,6 +155,12 @@ func (r *Run) checkReads(s *submission, j *row) error {
 	for _, g := range j.FileGroups() {
 		for i := range g.Files {
 			f := &g.Files[i]
+			if f.Replaced {
+				s.step.note("runs without an earlier run's output, which the original replaced and may have read", r.nameOf(j.Code, f.Path))
+				j.lacksReplaced = true
+				continue
+			}
+
 			now, _, whyNot := r.newVersion(f)
 			if !r.canSend(now.SHA256) {
 				return fmt.Errorf("the crate lacks its input %s, and %s", r.nameOf(j.Code, f.Path), whyNot)
@@ -168,7 +179,11 @@ func (r *Run) checkReads(s *submission, j *row) error {
 
 // nameOf returns a stored path as a script sees it.
 func (r *Run) nameOf(code, stored string) string {
-	return script.ResultPath(r.Crate.Source(code).Definition.Script.Directory, stored)
+	s := r.Crate.Source(code).Definition.Script
+	if s == nil {
+		return stored
+	}
+	return script.ResultPath(s.Directory, stored)
 }
 
 // renewRow changes the list of the files that one row adds to the folder. Their paths begin with the name of the list.
@@ -187,13 +202,34 @@ func (r *Run) renewRow(s *submission, files filelist.List) {
 
 // renewFolder returns the folder for the new jobs of a script. The rows that need a missing file are removed already.
 func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
+	var leftOut []string
 	for _, f := range r.Crate.Source(code).Folder {
 		f.Entry = r.renew(s, f.Entry)
-		if f.Size > 0 && !r.canSend(f.SHA256) {
+		switch {
+		case s.links.files[f.Path].Replaced: // the author's copy would hide that a step is missing
+			leftOut = append(leftOut, f.Path)
+		case f.Size > 0 && !r.canSend(f.SHA256):
 			s.step.note("runs without files that the crate lacks, and that the original did not read (--input)", r.nameOf(code, f.Path))
-			continue
+			leftOut = append(leftOut, f.Path)
+		default:
+			folder = append(folder, f)
 		}
-		folder = append(folder, f)
+	}
+	return withDirectoriesOf(folder, leftOut)
+}
+
+// withDirectoriesOf adds the directories of files that are left out, because a script may write into them.
+func withDirectoriesOf(folder script.Folder, leftOut []string) script.Folder {
+	exists := map[string]bool{}
+	for _, f := range folder {
+		exists[path.Dir(f.Path)] = true
+	}
+	for _, p := range leftOut {
+		dir := path.Dir(p)
+		if dir != "." && !exists[dir] && !script.IsFrame("", dir) {
+			exists[dir] = true
+			folder = append(folder, script.File{Entry: filelist.Entry{Path: dir + "/"}})
+		}
 	}
 	return folder
 }

@@ -39,9 +39,10 @@ type group struct {
 // row is a job that will run.
 type row struct {
 	*userapi.JobRecord
-	name         string
-	facts        siteapi.Facts // that its site has signed
-	hasNewInputs bool
+	name          string
+	facts         siteapi.Facts // that its site has signed
+	hasNewInputs  bool
+	lacksReplaced bool // see userapi.GroupFile.Replaced
 }
 
 // values returns those of a job for its reproduction.

@@ -179,7 +179,7 @@ func (r *Run) compareJobs(
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))))) {
 		a, b := before[name], now[name]
 		var result samedata.Result
-		where := strings.TrimPrefix(row+", "+cmp.Or(a.Path, b.Path), ", ")
+		where := strings.TrimPrefix(row+", "+r.nameOf(old.Code, cmp.Or(a.Path, b.Path)), ", ")
 		switch {
 		case a.Path == "" && wasUncollected(b):
 			continue
@@ -240,6 +240,9 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	}
 	if old.hasNewInputs {
 		all = append(all, "inputs: earlier steps have made other bytes")
+	}
+	if old.lacksReplaced {
+		all = append(all, "inputs: the original had the output of an earlier run, and the crate lacks that run")
 	}
 	facts := j.Payload().Facts
 	add("processor", old.facts.Processor, facts.Processor)
