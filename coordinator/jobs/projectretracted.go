@@ -20,68 +20,77 @@ type RetractedFile struct {
 	Retraction *state.Retraction
 }
 
-// RetractedFiles returns those of some files that are retracted, themselves or with their collection. A file without a
-// link also counts if it has the content of a retracted file that p may read, because users copy and rename files.
-func (s *Service) RetractedFiles(v *state.View, p auth.Principal, files []projectfiles.File) ([]RetractedFile, error) {
-	if len(files) == 0 {
-		return nil, nil
-	}
-	byEntity, byContent, err := retractionsInForce(v)
-	if err != nil || len(byEntity) == 0 {
-		return nil, err
-	}
+// Retractions has all retractions in force, for one caller in one view of the state.
+type Retractions struct {
+	guard  *auth.Guard
+	view   *state.View
+	caller auth.Principal
 
-	var found []RetractedFile
-	for i := range files {
-		f := &files[i]
-		var r *state.Retraction
-		if f.Job != "" {
-			collection, _, _ := strings.Cut(f.Result, "/")
-			r = cmp.Or(byEntity[f.Entity()], byEntity[prov.ResultID(f.Job, collection).Local])
-		} else {
-			r = s.retractionOfCopy(v, p, f, byContent[f.SHA256])
-		}
-		if r != nil {
-			found = append(found, RetractedFile{f, r})
-		}
-	}
-	slices.SortFunc(found, func(a, b RetractedFile) int { return cmp.Compare(a.File.Path, b.File.Path) })
-	return found, nil
+	byEntity  map[string]*state.Retraction
+	byContent map[string][]*state.Retraction
 }
 
-func retractionsInForce(v *state.View) (byEntity map[string]*state.Retraction, byContent map[string][]*state.Retraction, _ error) {
-	byEntity = map[string]*state.Retraction{}
-	byContent = map[string][]*state.Retraction{}
+// Retractions reads all retractions, which are far fewer than a project can have files.
+func (s *Service) Retractions(v *state.View, p auth.Principal) (*Retractions, error) {
+	all := &Retractions{s.cfg.Guard, v, p, map[string]*state.Retraction{}, map[string][]*state.Retraction{}}
 	for cursor := []byte(nil); ; {
 		page, next, err := v.Retractions(cursor, 1000)
 		for _, r := range page {
 			if r.WithdrawnUs == 0 {
-				byEntity[r.Entity] = r
-				byContent[r.Sha256] = append(byContent[r.Sha256], r)
+				all.byEntity[r.Entity] = r
+				all.byContent[r.Sha256] = append(all.byContent[r.Sha256], r)
 			}
 		}
 		if err != nil || next == nil {
-			return byEntity, byContent, err
+			return all, err
 		}
 		cursor = next
 	}
 }
 
-// retractionOfCopy chooses among the retractions of files with the content of f. It may return nil.
-func (s *Service) retractionOfCopy(
-	v *state.View, p auth.Principal, f *projectfiles.File, sameContent []*state.Retraction,
-) *state.Retraction {
-	for _, r := range sameContent {
-		if r.Entity == f.Entity() || f.Size > 0 && s.mayKnowRetraction(v, p, r) {
+// RetractedFiles is Retractions.Among for a single list.
+func (s *Service) RetractedFiles(v *state.View, p auth.Principal, files []projectfiles.File) ([]RetractedFile, error) {
+	if len(files) == 0 {
+		return nil, nil
+	}
+	all, err := s.Retractions(v, p)
+	return all.Among(files), err
+}
+
+// IsEmpty reports whether nothing is retracted.
+func (all *Retractions) IsEmpty() bool { return len(all.byEntity) == 0 }
+
+// Among returns the files that are retracted, themselves or with their collection. A file without a link also counts if
+// it has the content of a retracted file that the caller may read, because users copy and rename files.
+func (all *Retractions) Among(files []projectfiles.File) (found []RetractedFile) {
+	if all.IsEmpty() {
+		return nil
+	}
+	for i := range files {
+		if r := all.of(&files[i]); r != nil {
+			found = append(found, RetractedFile{&files[i], r})
+		}
+	}
+	slices.SortFunc(found, func(a, b RetractedFile) int { return cmp.Compare(a.File.Path, b.File.Path) })
+	return found
+}
+
+func (all *Retractions) of(f *projectfiles.File) *state.Retraction {
+	if f.Job != "" {
+		collection, _, _ := strings.Cut(f.Result, "/")
+		return cmp.Or(all.byEntity[f.Entity()], all.byEntity[prov.ResultID(f.Job, collection).Local])
+	}
+	for _, r := range all.byContent[f.SHA256] {
+		if r.Entity == f.Entity() || f.Size > 0 && all.mayKnow(r) {
 			return r
 		}
 	}
 	return nil
 }
 
-func (s *Service) mayKnowRetraction(v *state.View, p auth.Principal, r *state.Retraction) bool {
+func (all *Retractions) mayKnow(r *state.Retraction) bool {
 	owner, _, _ := prov.ParseProjectFileID(r.Entity)
-	if p.Owner() != "" && (p.Owner() == r.By || p.Owner() == owner) {
+	if user := all.caller.Owner(); user != "" && (user == r.By || user == owner) {
 		return true
 	}
 
@@ -89,8 +98,8 @@ func (s *Service) mayKnowRetraction(v *state.View, p auth.Principal, r *state.Re
 	if !ids.ValidJob(id) {
 		return false
 	}
-	maker, err := v.Job(id)
-	return err == nil && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(maker)) == nil
+	maker, err := all.view.Job(id)
+	return err == nil && all.guard.Allow(all.caller, auth.ReadJob, auth.Job(maker)) == nil
 }
 
 // RetractionWarnings returns a warning for each of the first retractions, and counts the other files.
@@ -110,8 +119,8 @@ func (s *Service) hasReadRetracted(v *state.View, p auth.Principal, j *state.Job
 	if !ids.IsScript(j.Definition) {
 		return false, nil
 	}
-	some, _, err := v.Retractions(nil, 1)
-	if err != nil || len(some) == 0 {
+	all, err := s.Retractions(v, p)
+	if err != nil || all.IsEmpty() {
 		return false, err
 	}
 
@@ -119,6 +128,5 @@ func (s *Service) hasReadRetracted(v *state.View, p auth.Principal, j *state.Job
 	if err != nil {
 		return false, err
 	}
-	retracted, err := s.RetractedFiles(v, p, project.Files)
-	return len(retracted) > 0, err
+	return len(all.Among(project.Files)) > 0, nil
 }

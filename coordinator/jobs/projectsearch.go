@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/projectfiles"
@@ -50,13 +51,16 @@ func (ps *projectSearch) HasRead(j *state.Job, word string) bool {
 	})
 }
 
-// hasReadPath reports whether a script has read a file whose path or name matches a pattern, or may have.
+// hasReadPath reports whether a script has read a file that matches a pattern, or may have.
 func (s *Service) hasReadPath(v *state.View, p auth.Principal, j *state.Job, pattern string) bool {
-	pattern = path.Clean(pattern)
-	return s.hasReadFile(v, p, j, func(f *projectfiles.File) bool {
-		name := f.Name()
-		return matchesPattern(pattern, name) || matchesPattern(pattern, path.Base(name))
-	})
+	pattern = path.Clean("/" + pattern)
+	return s.hasReadFile(v, p, j, func(f *projectfiles.File) bool { return endsAlike(pattern, path.Clean("/"+f.Name())) })
+}
+
+// endsAlike reports whether one of two rooted paths is the end of the other. The user and the job can have been in
+// different directories, so raw/a.txt matches a.txt and data/raw/a.txt.
+func endsAlike(pattern, name string) bool {
+	return matchesPattern("*"+pattern, name) || strings.HasSuffix(pattern, name)
 }
 
 // hasReadFile reports true if the list of a job's files is damaged: the job may have read any file.

@@ -30,6 +30,8 @@ type AffectedJob struct {
 	JobInfo
 	Steps   int      // number of jobs from the file to this one: 1 if it used the file itself
 	Results []string // qualified names
+	// IsUncertain: each way from the file to this job has a file that a script only may have read.
+	IsUncertain bool
 }
 
 // Impact returns the jobs that a file, or the results of a job, affect.
@@ -95,6 +97,7 @@ func (s *Service) findCopies(v *state.View, p auth.Principal, local string) ([]N
 // addAffectedJobs adds the jobs of the requested page that the caller may read, except for the start node, and their
 // results.
 func (t *traversal) addAffectedJobs(v *state.View, start node, impact *Impact) error {
+	isDoubtful := t.doubtfulEffects()
 	for _, n := range t.order {
 		if n.kind != jobNode || n == start || !t.isOnPage(n) {
 			continue
@@ -112,6 +115,7 @@ func (t *traversal) addAffectedJobs(v *state.View, start node, impact *Impact) e
 		impact.ResultCount += len(names)
 
 		a := AffectedJob{JobInfo: *t.service.newJobInfo(t.caller, j.job), Steps: (j.depth + 1) / 2, Results: names}
+		a.IsUncertain = isDoubtful[n]
 		if !t.service.readsAll(t.caller) {
 			a.Owner = ""
 		}

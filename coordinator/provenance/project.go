@@ -53,9 +53,15 @@ func projectFileInfo(f *projectfiles.File) FileInfo {
 	return FileInfo{SHA256: f.SHA256, Size: f.Size, Name: path.Base(f.Name()), Job: f.Job, Result: f.Result}
 }
 
-// ProjectOf returns the summary of the project of a job that p may read.
+// ProjectOf returns the summary of the project of a job that p may read, with the warnings of retractedEarlier.
 func (s *Service) ProjectOf(ctx context.Context, p auth.Principal, j *jobs.Job) (*Project, error) {
-	return s.viewProject(ctx, p, j, true)
+	project, err := s.viewProject(ctx, p, j, true)
+	if err != nil {
+		return nil, err
+	}
+	earlier, _, err := s.retractedEarlier(ctx, p, j) // Verify says if some jobs were left out
+	project.Warnings = append(project.Warnings, earlier...)
+	return project, err
 }
 
 func (s *Service) viewProject(ctx context.Context, p auth.Principal, j *jobs.Job, isSummary bool) (project *Project, err error) {

@@ -79,6 +79,7 @@ type traversal struct {
 	files   map[string]*seenFile
 	order   []node // jobs and files, in the order of their discovery
 	edges   []edge
+	isDoubt map[edge]bool // the file may not have been read; only on the way forth
 	hasEdge map[edge]bool // the content of edges
 
 	queue       []step
@@ -100,7 +101,7 @@ func (s *Service) newTraversal(v *state.View, p auth.Principal, memory *searchMe
 	}
 	return &traversal{
 		service: s, view: v, caller: p, options: q, memory: memory, scripts: s.newUseFinder(v, p, memory),
-		jobs: map[string]*seenJob{}, files: map[string]*seenFile{}, hasEdge: map[edge]bool{},
+		jobs: map[string]*seenJob{}, files: map[string]*seenFile{}, hasEdge: map[edge]bool{}, isDoubt: map[edge]bool{},
 		visited: map[step]bool{}, seenContent: map[string]bool{}, knownUses: map[string][]state.ResultUse{},
 	}
 }

@@ -1,6 +1,11 @@
 package provenance
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"consort/shared/script"
+)
 
 // maxEdges limits a traversal through projects, where each of many rows can have read many files.
 const maxEdges = 150_000
@@ -65,13 +70,15 @@ func (t *traversal) addProjectFile(in ProjectInput, viaJob string) node {
 
 // followScripts continues from a file or a collection to the scripts that have read it, or may have.
 func (t *traversal) followScripts(s step) error {
+	followed := map[string]script.Access{} // by job
 	for use, err := range t.scripts.usesOf(s.name) {
 		if err != nil || t.isFull || !t.hasRoomForEdge() {
 			return err
 		}
-		if t.options.onlyJobs && t.jobs[use.job.Id] != nil {
+		if t.options.onlyJobs && followed[use.job.Id] >= use.Access {
 			continue
 		}
+		followed[use.job.Id] = use.Access
 		j, err := t.addJob(use.job.Id, s.depth+1, false)
 		if err != nil {
 			return err
@@ -86,6 +93,9 @@ func (t *traversal) followScripts(s step) error {
 		}
 		user := node{jobNode, use.job.Id}
 		t.addEdge(user, file, Used, use.Role())
+		if use.Access != script.Read {
+			t.isDoubt[edge{user, file, Used, use.Role()}] = true
+		}
 		t.enqueue(step{user, Forth, s.depth + 1})
 	}
 	return nil
@@ -99,4 +109,35 @@ func (t *traversal) addReadFile(use scriptUse) node {
 	own := *use.File // the caller has produced it, but may not know how the other user has named it
 	own.Path = use.Result
 	return t.addProjectFile(ProjectInput{File: &own}, use.Job)
+}
+
+// doubtfulEffects returns the nodes of a traversal forth that depend on its start only if files were read that may not
+// have been.
+func (t *traversal) doubtfulEffects() map[node]bool {
+	if len(t.isDoubt) == 0 {
+		return nil
+	}
+	isDoubtful := map[node]bool{}
+	effects := map[node][]node{}
+	for _, e := range t.edges {
+		cause, effect := e.to, e.from
+		if e.relation == MemberOf {
+			cause, effect = effect, cause
+		}
+		isDoubtful[effect] = true
+		if !t.isDoubt[e] {
+			effects[cause] = append(effects[cause], effect)
+		}
+	}
+
+	certain := slices.DeleteFunc(slices.Clone(t.order), func(n node) bool { return isDoubtful[n] })
+	for i := 0; i < len(certain); i++ {
+		for _, effect := range effects[certain[i]] {
+			if isDoubtful[effect] {
+				delete(isDoubtful, effect)
+				certain = append(certain, effect)
+			}
+		}
+	}
+	return isDoubtful
 }

@@ -45,7 +45,14 @@ func (s *Service) checkProject(ctx context.Context, p auth.Principal, r *Report,
 	if err != nil {
 		return err
 	}
-	for _, warning := range project.Warnings {
+	earlier, isWhole, err := s.retractedEarlier(ctx, p, j)
+	if err != nil && !content.IsUnreadable(err) {
+		return err
+	}
+	if err != nil || !isWhole {
+		earlier = append(earlier, "not all earlier jobs were checked for retracted inputs; consort prov cite does that")
+	}
+	for _, warning := range append(project.Warnings, earlier...) {
 		r.addRemark("project", warning)
 	}
 

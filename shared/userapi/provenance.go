@@ -157,6 +157,8 @@ type ProvAffected struct {
 	ProvJob
 	Steps   int      `json:"steps"` // number of jobs from the file to this one
 	Results []string `json:"results"`
+	// Uncertain means that the job depends on the file only through files that scripts may have read.
+	Uncertain bool `json:"uncertain,omitempty"`
 }
 
 // ProvRetractions is one page of GET /api/v1/provenance/retractions.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/userapi"
 )
 
@@ -145,6 +146,7 @@ func (a *App) printImpact(i *userapi.ProvImpact) error {
 		return nil
 	}
 
+	defer a.noteUncertain(i.Jobs)
 	rows := make([][]string, len(i.Jobs))
 	for n, j := range i.Jobs {
 		rows[n] = []string{
@@ -153,6 +155,18 @@ func (a *App) printImpact(i *userapi.ProvImpact) error {
 		}
 	}
 	return a.printTable([]string{"STEPS", "JOB", "DEFINITION", "PHASE", "OWNER", "RESULTS", "CREATED (UTC)"}, rows)
+}
+
+func (a *App) noteUncertain(jobs []userapi.ProvAffected) {
+	var uncertain []string
+	for _, j := range jobs {
+		if j.Uncertain {
+			uncertain = append(uncertain, j.ID)
+		}
+	}
+	if uncertain != nil {
+		a.notify("These jobs may be unaffected, because it is unknown whether a file was read: %s", ownscript.Some(uncertain))
+	}
 }
 
 // maxSameNames is the number of files with the same content that a message names.

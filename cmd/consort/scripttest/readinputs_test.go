@@ -72,7 +72,10 @@ func (p twoSteps) checkInterfaces() {
 	p.alice.ok("consort prov verify "+p.plot, "files that the script has read", "inputs from the project")
 	p.alice.ok("consort job get "+p.plot, commit)
 
-	for _, filter := range []string{"--input raw.txt", "--input './ra*'", "--search RAW", "--search $(sha256sum <raw.txt | head -c 12)"} {
+	for _, filter := range []string{
+		"--input raw.txt", "--input './ra*'", "--input ../raw.txt", "--input $PWD/raw.txt",
+		"--search RAW", "--search $(sha256sum <raw.txt | head -c 12)",
+	} {
 		p.alice.ok("consort job ls "+filter, p.fit, "!"+p.plot)
 	}
 	p.alice.ok("consort job ls --search figure.txt", "!"+p.fit, p.plot)
@@ -173,7 +176,11 @@ func (p twoSteps) checkRetractions() {
 		p.alice.Errorf("job %s was reused although it has read a retracted file, want a new run", job.ReusedFrom)
 	}
 
-	p.alice.ok("consort prov retract raw.txt --reason cloudy --yes", p.fit, p.plot)
+	p.alice.ok("consort prov retract raw.txt --reason cloudy --yes", p.fit, p.plot, "!may be unaffected")
+	p.alice.ok("consort prov verify "+p.plot, "the results depend on raw.txt of job "+p.fit)
+	p.page(coordtest.Alice, "/jobs/"+p.plot, "cloudy")
+	p.page(coordtest.Bob, "/jobs/"+p.plot, "!cloudy")
+	p.alice.ok("consort prov retract unnamed --reason empty --yes", p.fit, "may be unaffected")
 	p.alice.ok("cp raw.txt copy.txt; consort run -q true", "copy.txt is retracted: cloudy")
 	p.bob.ok("seq 1000 >raw.txt; consort run -q true", "!cloudy")
 }

@@ -387,7 +387,7 @@ func (h *Handlers) getImpact(c *fiber.Ctx) error {
 	}
 	for _, j := range found.Jobs {
 		answer.Jobs = append(answer.Jobs, userapi.ProvAffected{
-			ProvJob: provJobView(c, j.JobInfo), Steps: j.Steps, Results: notNil(j.Results),
+			ProvJob: provJobView(c, j.JobInfo), Steps: j.Steps, Results: notNil(j.Results), Uncertain: j.IsUncertain,
 		})
 	}
 	return c.JSON(answer)
