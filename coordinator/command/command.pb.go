@@ -4644,7 +4644,7 @@ type CreateJob struct {
 	IgnoredFields       string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`               // of the request, as a text for its user
 	MoreMemory          *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                 // after a kill for memory; absent: the definition decides
 	Portals             []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                                // origins of the portals whose tokens have asked for it
-	Sources             string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                                // StoreSources.sha256; empty: the last sources of its version
+	Sources             string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                                // of a script: a StoreSources.sha256, or empty
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }

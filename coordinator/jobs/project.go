@@ -51,10 +51,26 @@ func (s *Service) ReadsSources(p auth.Principal, j *state.Job) bool {
 // outputs of other jobs, or the names of files that may only have lain next to the script.
 func (s *Service) MayKnowFile(v *state.View, p auth.Principal, j *state.Job, f *projectfiles.File) bool {
 	if f.Job == "" {
-		return f.Access == script.Read && !f.IsUntraced || s.ReadsSources(p, j)
+		isOwnFile := f.HasSources && !f.IsUntraced
+		return isOwnFile && f.Access == script.Read || s.ReadsSources(p, j)
 	}
 	isReadable, err := s.MayReadSource(v, p, j, f.Job)
 	return isReadable && err == nil
+}
+
+// mayReadRowFiles is MayReadInput for the files of a row, which can be the outputs of other jobs.
+func (s *Service) mayReadRowFiles(v *state.View, p auth.Principal, j *state.Job, in *command.Input) (bool, error) {
+	spec, err := v.Spec(j.Id)
+	if err != nil {
+		return false, err
+	}
+	links, err := s.projects.LinksOfInput(spec.Sources, in)
+	for link := range links {
+		if !s.MayKnowFile(v, p, j, &projectfiles.File{Link: link}) {
+			return false, nil
+		}
+	}
+	return err == nil, err
 }
 
 // Git returns the git commit of a script's job, or nil.

@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 )
 
 // Sources are what a job got from other jobs and its reader may not know: only this one job is shared with the reader.
@@ -34,7 +35,11 @@ func (s *Service) MayReadInput(v *state.View, p auth.Principal, j *state.Job, in
 	switch {
 	case in.FromJob != "":
 		return s.MayReadSource(v, p, j, in.FromJob)
-	case in.Gathering == nil || s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil:
+	case s.ReadsSources(p, j):
+		return true, nil
+	case in.Gathering == nil && ids.IsScript(j.Definition):
+		return s.mayReadRowFiles(v, p, j, in)
+	case in.Gathering == nil:
 		return true, nil
 	}
 	sweep, err := v.Sweep(in.Gathering.Sweep)

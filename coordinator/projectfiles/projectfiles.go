@@ -3,7 +3,6 @@
 package projectfiles
 
 import (
-	"cmp"
 	"errors"
 	"path"
 	"strings"
@@ -63,6 +62,9 @@ type File struct {
 	// IsReplaced marks the output of an earlier run of the same script, if the job has written the file again without
 	// being seen to read it. Such a run is no step of a study. Only Service.Of sets it.
 	IsReplaced bool
+
+	// HasSources is false if the client was too old to say which files other jobs have produced.
+	HasSources bool
 
 	owner, directory string
 }
@@ -145,14 +147,18 @@ func (s *Service) Visit(v *state.View, j *state.Job, wants Filter, visit func(*F
 		if e.SHA256 != "" && wants(e, access) {
 			f = File{
 				Entry: e, Link: sources.linkOf(e), Access: access, IsOfRow: isOfRow[e.Path],
-				owner: j.Owner, directory: folder.directory,
+				HasSources: spec.Sources != "", owner: j.Owner, directory: folder.directory,
 			}
 			visit(&f)
 		}
 	}
 
 	for _, in := range spec.Inputs {
-		for _, e := range sources.Rows[in.Sha256] {
+		files, err := s.rowFilesOf(v, j, in, sources)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range files {
 			if !isOfRow[e.Path] {
 				isOfRow[e.Path] = true
 				add(filelist.Entry(e), seen.named)
@@ -179,7 +185,7 @@ func markReplaced(v *state.View, j *state.Job, files []File) error {
 		return nil
 	}
 
-	return eachResult(v, j, func(_ string, written *command.File) error {
+	return EachResult(v, j, func(_ string, written *command.File) error {
 		f := doubtful[written.Path]
 		if f == nil {
 			return nil
@@ -190,8 +196,8 @@ func markReplaced(v *state.View, j *state.Job, files []File) error {
 	})
 }
 
-// eachResult calls visit for each file among the results of a job, with its Link.Result.
-func eachResult(v *state.View, j *state.Job, visit func(result string, f *command.File) error) error {
+// EachResult calls visit for each file among the results of a job, with its Link.Result.
+func EachResult(v *state.View, j *state.Job, visit func(result string, f *command.File) error) error {
 	results, err := v.Results(j.Id)
 	if errors.Is(err, state.ErrNotFound) {
 		return nil
@@ -205,15 +211,17 @@ func eachResult(v *state.View, j *state.Job, visit func(result string, f *comman
 	}
 
 	for part, err := range v.ManifestParts(j.Id, j.ResultsEpoch, 0) {
-		for _, f := range part.GetFiles() {
+		if err != nil {
+			return err
+		}
+		for _, f := range part.Files {
 			result := f.Output
 			if isCollection[result] {
 				result += "/" + f.Path
 			}
-			err = cmp.Or(err, visit(result, f))
-		}
-		if err != nil {
-			return err
+			if err := visit(result, f); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

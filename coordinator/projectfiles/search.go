@@ -18,11 +18,18 @@ type Use struct {
 	User string // the job's id
 }
 
-// UsesOfContent yields the uses of files with a SHA-256 by the jobs of some scripts. An error ends the sequence.
-func (s *Service) UsesOfContent(v *state.View, scripts []string, sha string) iter.Seq2[Use, error] {
-	wants := func(e filelist.Entry, access script.Access) bool { return access != script.NotRead && e.SHA256 == sha }
+// UsesOfContent yields the uses of the files with some SHA-256 by the jobs of some scripts. An error ends the sequence.
+func (s *Service) UsesOfContent(v *state.View, scripts, sums []string) iter.Seq2[Use, error] {
+	isWanted := map[string]bool{}
+	for _, sha := range sums {
+		isWanted[sha] = true
+	}
+	wants := func(e filelist.Entry, access script.Access) bool {
+		return access != script.NotRead && isWanted[e.SHA256]
+	}
+
 	return func(yield func(Use, error) bool) {
-		versions, err := s.versionsWithContent(v, scripts, sha)
+		versions, err := s.versionsWithContent(v, scripts, sums)
 		if err != nil {
 			yield(Use{}, err)
 			return
@@ -40,17 +47,25 @@ func (s *Service) UsesOfContent(v *state.View, scripts []string, sha string) ite
 	}
 }
 
-func (s *Service) versionsWithContent(v *state.View, scripts []string, sha string) (found []state.SourcesRef, _ error) {
+func (s *Service) versionsWithContent(v *state.View, scripts, sums []string) (found []state.SourcesRef, _ error) {
+	if len(scripts) == 0 {
+		return nil, nil
+	}
+	hasInRow, err := v.VersionsWithInputFile(sums) // outlines lack the rows of jobs without sources
+	if err != nil {
+		return nil, err
+	}
+
 	for _, name := range scripts {
 		for d, err := range v.ScriptVersions(name) {
 			if err != nil {
 				return nil, err
 			}
-			mayHave, err := s.mayHave(v, d, func(o *outline) bool { return o.mayHaveContent(sha) })
+			mayHave, err := s.mayHave(v, d, func(o *outline) bool { return slices.ContainsFunc(sums, o.mayHaveContent) })
 			if err != nil {
 				return nil, err
 			}
-			if mayHave {
+			if mayHave || hasInRow[d.Ref()] {
 				found = append(found, state.SourcesRef{Name: d.Name, Version: d.Version})
 			}
 		}

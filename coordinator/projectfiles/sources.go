@@ -188,7 +188,7 @@ func (sources *Sources) linkTo(v *state.View, maker *state.Job, files []userapi.
 		}
 	}
 
-	err := eachResult(v, maker, func(result string, f *command.File) error {
+	err := EachResult(v, maker, func(result string, f *command.File) error {
 		for end := range endings(f.Path) {
 			had, isWanted := results[ending{f.Sha256, end}]
 			if isWanted && (had == "" || end == f.Path) {

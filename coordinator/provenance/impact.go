@@ -60,7 +60,7 @@ func (s *Service) Impact(ctx context.Context, p auth.Principal, entity, cursor s
 		}
 		found := s.newTraversal(v, p, memory, traversalOptions{
 			direction: Forth, depth: All, limit: limitOrMax(limit, MaxLineage), withFailed: true, from: from,
-			onlyJobs: true,
+			onlyJobs: true, withCopies: true,
 		})
 		if err := found.run([]node{start.node}); err != nil {
 			return err

@@ -78,6 +78,7 @@ type Retraction struct {
 	Time   time.Time
 	By     string
 	Reason string
+	SHA256 string
 }
 
 // The relations of an Edge.

@@ -74,14 +74,20 @@ func (s *Service) viewProject(ctx context.Context, p auth.Principal, j *jobs.Job
 		if err := memory.addProject(v, j.Job); err != nil {
 			return err
 		}
-		project, err = s.readProject(v, p, j.Job, isSummary)
+		retractions, err := s.cfg.Jobs.Retractions(v, p)
+		if err != nil {
+			return err
+		}
+		project, err = s.readProject(v, p, j.Job, retractions, isSummary)
 		return err
 	})
 	return project, err
 }
 
-// readProject reads the project of a job that p may read.
-func (s *Service) readProject(v *state.View, p auth.Principal, j *state.Job, isSummary bool) (*Project, error) {
+// readProject reads the project of a job that p may read, with warnings for some retractions.
+func (s *Service) readProject(
+	v *state.View, p auth.Principal, j *state.Job, retractions *jobs.Retractions, isSummary bool,
+) (*Project, error) {
 	if !ids.IsScript(j.Definition) {
 		return new(Project), nil
 	}
@@ -89,13 +95,9 @@ func (s *Service) readProject(v *state.View, p auth.Principal, j *state.Job, isS
 	if err != nil {
 		return nil, err
 	}
-	retracted, err := s.cfg.Jobs.RetractedFiles(v, p, found.Files)
-	if err != nil {
-		return nil, err
-	}
 
 	project := &Project{Git: found.Git, job: j.Id, isRecorded: found.IsRecorded}
-	project.Warnings = append(jobs.RetractionWarnings(retracted), gapsOf(found, j)...)
+	project.Warnings = append(jobs.RetractionWarnings(retractions.Among(found.Files)), gapsOf(found, j)...)
 	for i := range found.Files {
 		project.Inputs = append(project.Inputs, ProjectInput{File: &found.Files[i]})
 	}

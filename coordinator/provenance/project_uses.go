@@ -71,7 +71,7 @@ func (f *useFinder) withContent(sha string, wants func(script string) bool) iter
 	if err != nil {
 		return func(yield func(projectfiles.Use, error) bool) { yield(projectfiles.Use{}, err) }
 	}
-	return f.service.cfg.Jobs.Projects().UsesOfContent(f.view, names, sha)
+	return f.service.cfg.Jobs.Projects().UsesOfContent(f.view, names, []string{sha})
 }
 
 // visible leaves out the uses that the caller may not know. Only the owner of a result learns that the hidden jobs of
@@ -114,7 +114,39 @@ func (f *useFinder) file(local string) (*readableFile, error) {
 			return &readableFile{local, projectFileInfo(use.File), use.job.Id}, nil
 		}
 	}
-	return nil, nil
+
+	_, sha, isOfProject := prov.ParseProjectFileID(local)
+	if !isOfProject {
+		return nil, nil
+	}
+	retracted, err := f.retractedWithContent(sha)
+	return retracted[local], err
+}
+
+// retractedWithContent returns the files of the caller's projects that have a retraction. It outlives the jobs that have
+// read the file, and can still be withdrawn.
+func (f *useFinder) retractedWithContent(sha string) (map[string]*readableFile, error) {
+	found := map[string]*readableFile{}
+	err := f.view.EachRetraction(func(r *state.Retraction) error {
+		owner, sum, _ := prov.ParseProjectFileID(r.Entity)
+		if sum == sha && f.service.cfg.Jobs.ReadsSources(f.caller, &state.Job{Owner: owner}) {
+			found[r.Entity] = &readableFile{local: r.Entity, info: FileInfo{SHA256: sha}}
+		}
+		return nil
+	})
+	return found, err
+}
+
+// usesOfContent yields the uses of the files with some SHA-256.
+func (f *useFinder) usesOfContent(sums []string) iter.Seq2[scriptUse, error] {
+	var err error
+	if f.scripts == nil {
+		f.scripts, err = f.readableScripts()
+	}
+	if err != nil {
+		return func(yield func(scriptUse, error) bool) { yield(scriptUse{}, err) }
+	}
+	return f.visible(f.service.cfg.Jobs.Projects().UsesOfContent(f.view, f.scripts, sums))
 }
 
 // filesWithContent returns the files with a SHA-256 that the caller may know only because scripts have read them, in
@@ -123,18 +155,15 @@ func (f *useFinder) filesWithContent(sha string) (files []*readableFile, err err
 	if !ids.ValidSHA256(sha) {
 		return nil, nil
 	}
-	if f.scripts == nil {
-		if f.scripts, err = f.readableScripts(); err != nil {
-			return nil, err
-		}
+	found, err := f.retractedWithContent(sha)
+	if err != nil {
+		return nil, err
 	}
-
-	found := map[string]*readableFile{}
-	for use, err := range f.visible(f.service.cfg.Jobs.Projects().UsesOfContent(f.view, f.scripts, sha)) {
+	for use, err := range f.usesOfContent([]string{sha}) {
 		if err != nil {
 			return nil, err
 		}
-		if local := use.Entity(); use.isReadable && found[local] == nil {
+		if local := use.Entity(); use.isReadable && (found[local] == nil || found[local].viaJob == "") {
 			found[local] = &readableFile{local, projectFileInfo(use.File), use.job.Id}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
@@ -30,6 +31,7 @@ type graphBuilder struct {
 	isFirstPage bool
 	lineage     *traversal
 	authority   string
+	retractions *jobs.Retractions // nil until the job of a script is read
 
 	pageJobs    map[string]*storedJob // the jobs of the page, by id; nil if there was no room
 	otherJobs   map[string]*storedJob // further jobs, which describe files of the page
@@ -82,7 +84,12 @@ func (b *graphBuilder) readJob(v *state.View, id string) (*storedJob, error) {
 	if err != nil {
 		return nil, err
 	}
-	project, err := b.service.readProject(v, b.lineage.caller, stored.job.Job, b.query.WithoutRows)
+	if b.retractions == nil && stored.job.Definition.Script != nil {
+		if b.retractions, err = b.service.cfg.Jobs.Retractions(v, b.lineage.caller); err != nil {
+			return nil, err
+		}
+	}
+	project, err := b.service.readProject(v, b.lineage.caller, stored.job.Job, b.retractions, b.query.WithoutRows)
 	if err != nil {
 		return nil, err
 	}

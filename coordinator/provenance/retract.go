@@ -39,7 +39,8 @@ func (s *Service) Retract(
 			return err
 		}
 		body = &command.Retract{Entity: t.name, Sha256: f.info.SHA256, Reason: reason, Withdraw: withdraw}
-		_, _, body.OfProject = prov.ParseProjectFileID(t.name)
+		_, err = s.findIndexedFile(v, p, t.name)
+		body.OfProject = errors.Is(err, ErrNotFound)
 		return s.checkMayRetract(v, p, f)
 	})
 	if err != nil {
@@ -66,12 +67,10 @@ func (s *Service) checkMayRetract(v *state.View, p auth.Principal, f *readableFi
 	if s.cfg.Guard.Allow(p, auth.RetractAny, auth.Cluster) == nil {
 		return nil
 	}
-	maker, _, made := makerOf(f.local)
-	if _, _, isOfProject := prov.ParseProjectFileID(f.local); isOfProject { // only the jobs of its owner have it
-		maker = f.viaJob
-		made = true
+	if owner, _, isOfProject := prov.ParseProjectFileID(f.local); isOfProject {
+		return s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(&state.Job{Owner: owner}))
 	}
-	if made {
+	if maker, _, made := makerOf(f.local); made {
 		job, err := v.JobOrDeleted(maker)
 		if err != nil {
 			return err
@@ -163,6 +162,7 @@ func (s *Service) Retractions(
 func newRetraction(r *state.Retraction) Retraction {
 	return Retraction{
 		Entity: node{fileNode, r.Entity}.qname().String(), Time: state.Time(r.TimeUs), By: r.By, Reason: r.Reason,
+		SHA256: r.Sha256,
 	}
 }
 

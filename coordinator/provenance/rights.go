@@ -55,7 +55,7 @@ func (s *Service) mayReadInput(v *state.View, p auth.Principal, j *state.Job, lo
 	}
 	spec, err := v.Spec(j.Id)
 	for _, in := range spec.GetInputs() {
-		if in.Gathering != nil && inputEntity(in, in.Sha256) == local {
+		if inputEntity(in, in.Sha256) == local {
 			return s.cfg.Jobs.MayReadInput(v, p, j, in)
 		}
 	}

@@ -27,6 +27,7 @@ type traversalOptions struct {
 	from                      position // the first job of the page
 	withoutRows               bool
 	asDocuments               bool // back from a job, follow only the files of its project that its document has
+	withCopies                bool // see followCopies
 	onlyJobs                  bool // of the files of projects, follow only those that lead to further jobs
 }
 

@@ -158,6 +158,11 @@ func (t *traversal) followFile(s step) error {
 		if err := t.followScripts(s); err != nil {
 			return err
 		}
+		if t.options.withCopies && s.depth == 0 {
+			if err := t.followCopies(s, f); err != nil {
+				return err
+			}
+		}
 		return t.followMemberUses(s, f)
 	}
 

@@ -29,7 +29,7 @@ func (t *traversal) followProject(s step, j *seenJob) error {
 	if err := t.memory.addProject(t.view, j.job); err != nil {
 		return err
 	}
-	project, err := t.service.readProject(t.view, t.caller, j.job, t.options.withoutRows)
+	project, err := t.service.readProject(t.view, t.caller, j.job, nil, t.options.withoutRows)
 	if err != nil {
 		return err
 	}
@@ -130,6 +130,7 @@ func (t *traversal) doubtfulEffects() map[node]bool {
 		}
 	}
 
+	delete(isDoubtful, t.order[0]) // the job that has made the start can have read the same bytes
 	certain := slices.DeleteFunc(slices.Clone(t.order), func(n node) bool { return isDoubtful[n] })
 	for i := 0; i < len(certain); i++ {
 		for _, effect := range effects[certain[i]] {

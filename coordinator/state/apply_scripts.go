@@ -172,8 +172,6 @@ func (t *tx) expireScript(c *command.ExpireScript) *command.Result {
 		return &command.Result{Done: true}
 	}
 	if !t.removeSources(d) {
-		d.Sources = "" // an upload can still revive the version
-		t.saveScript(d)
 		t.reviewScript(d.Name, d.Version)
 		return new(command.Result)
 	}

@@ -2317,7 +2317,6 @@ type Definition struct {
 	Signature           string                             `protobuf:"bytes,691,opt,name=signature,proto3" json:"signature,omitempty"`
 	Folder              []string                           `protobuf:"bytes,692,rep,name=folder,proto3" json:"folder,omitempty"`                                 // the sets of a script; none after its last job was archived
 	KeptUntilUs         int64                              `protobuf:"varint,693,opt,name=kept_until_us,json=keptUntilUs,proto3" json:"kept_until_us,omitempty"` // by its last upload, unless a job has followed
-	Sources             string                             `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                               // the last ones that were stored
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2497,13 +2496,6 @@ func (x *Definition) GetKeptUntilUs() int64 {
 		return x.KeptUntilUs
 	}
 	return 0
-}
-
-func (x *Definition) GetSources() string {
-	if x != nil {
-		return x.Sources
-	}
-	return ""
 }
 
 // DefinitionName is what belongs to the name of a definition, and stays when all its drafts are deleted.
@@ -5992,7 +5984,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"note_codes\x18\xb4\x06 \x03(\tR\tnoteCodes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
-	"valueNotes\"\x8e\x06\n" +
+	"valueNotes\"\xf3\x05\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -6017,8 +6009,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1d\n" +
 	"\tsignature\x18\xb3\x05 \x01(\tR\tsignature\x12\x17\n" +
 	"\x06folder\x18\xb4\x05 \x03(\tR\x06folder\x12#\n" +
-	"\rkept_until_us\x18\xb5\x05 \x01(\x03R\vkeptUntilUs\x12\x19\n" +
-	"\asources\x18\xdc\x06 \x01(\tR\asourcesB\x0e\n" +
+	"\rkept_until_us\x18\xb5\x05 \x01(\x03R\vkeptUntilUsB\x0e\n" +
 	"\f_packages_of\"n\n" +
 	"\x0eDefinitionName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +

@@ -86,6 +86,20 @@ func (v *View) RetractedMembers(collections []string) (map[string][]*Retraction,
 	return members, nil
 }
 
+// EachRetraction calls visit for all retractions, including withdrawn ones, until it fails.
+func (v *View) EachRetraction(visit func(*Retraction) error) error {
+	for cursor := []byte(nil); ; {
+		page, next, err := v.Retractions(cursor, 1000)
+		for i := 0; i < len(page) && err == nil; i++ {
+			err = visit(page[i])
+		}
+		if err != nil || next == nil {
+			return err
+		}
+		cursor = next
+	}
+}
+
 func (v *View) getRecord(k key, m proto.Message) (bool, error) { return readRecord(v.txn, k, m) }
 
 func findRetracted(j *Job, get recordReader) ([]string, error) {

@@ -75,9 +75,6 @@ func (t *tx) storeSources(c *command.StoreSources) *command.Result {
 			return refusal
 		}
 	}
-
-	d.Sources = c.Sha256
-	t.saveScript(d)
 	return new(command.Result)
 }
 
@@ -87,12 +84,10 @@ func (t *tx) countSources(d *Definition, c *command.StoreSources, change int64) 
 	return change * (scriptFileBytes*int64(1+len(c.Makers)) + t.countJobOf(d.PublishedBy, file, change))
 }
 
-// chooseSources sets the sources of a new job, after checkVersion.
+// chooseSources sets the sources of a new job.
 func (t *tx) chooseSources(c *command.CreateJob, spec *Spec) *command.Result {
 	switch {
-	case c.Failure != "":
-	case c.Sources == "":
-		spec.Sources = t.batch.versions[versionKey{c.Definition, c.Version}].GetSources()
+	case c.Sources == "", c.Failure != "":
 	case ids.ValidSHA256(c.Sources) && t.has(keySources(c.Definition, c.Version, c.Sources)):
 		spec.Sources = c.Sources
 	default:

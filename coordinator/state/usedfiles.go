@@ -37,3 +37,40 @@ func (v *View) JobWithFile(sha string) (id string, err error) {
 	})
 	return id, err
 }
+
+// VersionsWithInputFile returns name@version of the jobs that have a file with one of some SHA-256 in a folder among
+// their inputs, and have not expired.
+func (v *View) VersionsWithInputFile(sums []string) (map[string]bool, error) {
+	lists := map[string]bool{}
+	for _, sha := range sums {
+		err := v.eachHolder(sha, holderFolder, func(list []byte) { lists[hexSHA(list)] = true })
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	versions := map[string]bool{}
+	for list := range lists {
+		err := v.eachHolder(list, holderJob, func(attempt []byte) {
+			if j, err := v.Job(string(attempt[:ids.JobLen])); err == nil { // or it is deleted
+				versions[j.Definition+"@"+j.DefinitionVersion] = true
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return versions, nil
+}
+
+// eachHolder calls visit with the rest of each holder of one kind that refers to a file.
+func (v *View) eachHolder(sha string, kind byte, visit func(rest []byte)) error {
+	if !ids.ValidSHA256(sha) {
+		return nil
+	}
+	prefix := append(newKey(tagReference).sha(sha), kind)
+	return v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		visit(item.Key()[len(prefix):])
+		return true, nil
+	})
+}

@@ -49,6 +49,7 @@ type ProvRetraction struct {
 	Time   time.Time `json:"time"`
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason"`
+	SHA256 string    `json:"sha256,omitempty"` // of the entity
 }
 
 // ProvEdge is a relation between two nodes, from the effect to the cause:
@@ -157,7 +158,8 @@ type ProvAffected struct {
 	ProvJob
 	Steps   int      `json:"steps"` // number of jobs from the file to this one
 	Results []string `json:"results"`
-	// Uncertain means that the job depends on the file only through files that scripts may have read.
+	// Uncertain means that the job depends on the file only through files that scripts may have read, or through
+	// another file with the same content.
 	Uncertain bool `json:"uncertain,omitempty"`
 }
 

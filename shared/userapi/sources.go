@@ -45,8 +45,7 @@ type StoredSources struct {
 	Warnings []string `json:"warnings,omitempty"` // about retracted files
 }
 
-// SourcesField is the field of UWS with a StoredSources.ID. No parameter can have this name. A job without the field
-// gets the sources that were last stored for its version.
+// SourcesField is the field of UWS with a StoredSources.ID. No parameter can have this name.
 const SourcesField = "SCRIPT-SOURCES"
 
 // StoreSources stores sources for jobs of name@version. A server that cannot store them yet responds "not found".

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -143,7 +144,11 @@ func (a *App) addLineage(
 			all.Nodes = append(all.Nodes, n)
 		}
 	}
-	all.Edges = append(all.Edges, page.Edges...)
+	hasEdge := map[userapi.ProvEdge]bool{}
+	for _, e := range all.Edges {
+		hasEdge[e] = true
+	}
+	all.Edges = append(all.Edges, slices.DeleteFunc(page.Edges, func(e userapi.ProvEdge) bool { return hasEdge[e] })...)
 	all.Truncated = all.Truncated || page.Truncated
 	return page.Focus, nil
 }

@@ -165,7 +165,8 @@ func (a *App) noteUncertain(jobs []userapi.ProvAffected) {
 		}
 	}
 	if uncertain != nil {
-		a.notify("These jobs may be unaffected, because it is unknown whether a file was read: %s", ownscript.Some(uncertain))
+		a.notify("These jobs may be unaffected, because a read is uncertain, or was of a copy with the same bytes: %s",
+			ownscript.Some(uncertain))
 	}
 }
 

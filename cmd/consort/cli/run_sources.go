@@ -24,7 +24,6 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 
 	if isLastingRefusal(err) {
 		r.asked.Warnf("Warning: the provenance will not say which jobs have produced the uploaded files: %v", err)
-		// Without sources of its own, the job would get those of an earlier command.
 		stored, err = r.c.StoreSources(ctx, r.job.Definition, userapi.ScriptSources{Git: sources.Git})
 	}
 	if isLastingRefusal(err) {

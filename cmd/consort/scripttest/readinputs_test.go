@@ -48,6 +48,7 @@ func TestReadFilesAreInputs(t *testing.T) {
 	p.checkSweeps()
 	p.checkRetractions()
 	p.checkEndOfJobs()
+	p.checkCopies()
 }
 
 // page checks words of what Alice or Bob get at a path, as user.want does.
@@ -132,10 +133,16 @@ func (p twoSteps) checkProposals() {
 
 	unshared := userapi.ProducedFile{Path: "chain.txt", SHA256: p.bob.ok("sha256sum <chain.txt | head -c 64"), Job: p.fit}
 	notWritten := userapi.ProducedFile{Path: "style.txt", SHA256: p.bob.ok("sha256sum <style.txt | head -c 64"), Job: p.plot}
-	if _, err := bob.StoreSources(p.bob.Context(), ref, userapi.ScriptSources{Files: []userapi.ProducedFile{unshared, notWritten}}); err != nil {
+	stored, err := bob.StoreSources(p.bob.Context(), ref, userapi.ScriptSources{Files: []userapi.ProducedFile{unshared, notWritten}})
+	if err != nil {
 		p.bob.Fatal(err)
 	}
-	p.bob.ok("consort prov show $(consort -q job submit --wait "+ref+")", "the history ends at chain.txt and 1 more file", "!"+p.fit, "!"+p.plot)
+	made, err := bob.Submit(p.bob.Context(), userapi.Submission{Definition: ref, Sources: stored.ID})
+	if err != nil {
+		p.bob.Fatal(err)
+	}
+	p.bob.ok("consort job wait " + made.ID)
+	p.bob.ok("consort prov show "+made.ID, "the history ends at chain.txt and 1 more file", "!"+p.fit, "!"+p.plot)
 
 	for want, sources := range map[string]userapi.ScriptSources{
 		"has no file": {Files: []userapi.ProducedFile{{Path: "style.txt", SHA256: unshared.SHA256}}},
@@ -161,6 +168,11 @@ func (p twoSteps) checkSweeps() {
 	if got := p.alice.ok("consort prov lineage raw.txt --forth | grep -c ', wc-'"); got != "3" {
 		p.alice.Errorf("%s rows of the second sweep descend from the data, want 3", got)
 	}
+
+	row := p.View(p.alice.ok("consort prov lineage raw.txt --forth | grep -o 'j[0-9a-z]*, wc-' | head -c 27"))
+	p.alice.ok("consort job share --user bob " + row.ID)
+	p.page(coordtest.Bob, "/rest/"+row.Definition+"/"+row.ID+"/parameters/part", "not shared with you")
+	p.bob.ok("consort prov lineage -o json "+row.ID, "!"+row.Inputs[0].SHA256)
 	p.alice.ok("rm -r parts counts all.txt")
 }
 
@@ -181,7 +193,7 @@ func (p twoSteps) checkRetractions() {
 	p.page(coordtest.Alice, "/jobs/"+p.plot, "cloudy")
 	p.page(coordtest.Bob, "/jobs/"+p.plot, "!cloudy")
 	p.alice.ok("consort prov retract unnamed --reason empty --yes", p.fit, "may be unaffected")
-	p.alice.ok("cp raw.txt copy.txt; consort run -q true", "copy.txt is retracted: cloudy")
+	p.alice.ok("cp raw.txt copy.txt; consort run -q true", "copy.txt has the content of a retracted file: cloudy")
 	p.bob.ok("seq 1000 >raw.txt; consort run -q true", "!cloudy")
 }
 
@@ -197,4 +209,32 @@ func (p twoSteps) checkEndOfJobs() {
 	p.alice.ok("consort prov lineage "+p.plot, "deleted", "!raw.txt")
 	p.alice.ok("consort prov lineage --forth sha256:$(sha256sum <chain.txt | head -c 64) -o json", p.plot)
 	p.alice.ok("consort prov show "+p.alice.runStep("plot.sh"), "the history ends at chain.txt")
+	p.operator.ok("consort prov retract --yes --reason late ent:"+p.fit+".r.files_x2F_chain.txt", p.plot)
+	p.alice.ok("consort prov retract --yes --withdraw --reason clear raw.txt", "no longer retracted")
+}
+
+// checkCopies retracts files whose readers are linked to another job, or to none.
+func (p twoSteps) checkCopies() {
+	u := p.bob
+	u.ok("rm *; seq 5 >flux.txt; echo 'tac flux.txt >best.txt; cp flux.txt used.txt' >fit.sh")
+	first := u.runStep("fit.sh")
+	u.ok("rm best.txt used.txt")
+	u.runStep("--reuse fit.sh")
+	reader := u.runStep("wc best.txt")
+	u.ok("consort prov retract --yes --reason reused "+first+"/files", reader)
+	u.ok("consort prov verify "+reader, "best.txt has the content of a retracted file: reused")
+
+	u.runStep("fit.sh")
+	u.ok("consort run -q true", "!retracted")
+	u.ok("consort prov lineage --forth best.txt", "!"+reader, "--same")
+	u.ok("consort prov retract --yes --reason again best.txt", reader)
+	u.ok("HOME=$(mktemp -d -p ~) consort prov retract --yes --reason raw flux.txt -o json", `"entity": "ent:file.bob.`, first)
+}
+
+func TestRowsOfReleasedClientAreInputs(t *testing.T) {
+	testenv.Slow(t)
+	u := atDev(t)
+	released := testenv.Releases(t)[2].Programs(t).Consort
+	u.ok("mkdir d; echo 1 >d/a.dat; echo 2 >d/b.dat; " + released + " run -q --name old --each 'f=@d/*.dat' wc {f}")
+	u.ok("consort prov lineage --forth d/a.dat", "as d/a.dat: job", "!b.dat")
 }

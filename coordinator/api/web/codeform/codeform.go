@@ -171,6 +171,9 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	}
 
 	ask := jobs.CreateRequest{Definition: f.ref, Request: a.request, Run: true}
+	if f.earlier != nil {
+		ask.Sources = f.repetition(nil).Sources
+	}
 	if ask.Key, err = f.requestKey(key, a.request); err != nil {
 		return err
 	}
