@@ -191,6 +191,9 @@ func (a *App) chooseResult(ctx context.Context, c *userapi.Client, f *namedFile)
 		return nil
 	}
 	named, hasName := closestNames(f.results, realPath(f.name))
+	if _, isInput := closestNames(f.inputs, realPath(f.name)); !hasName && isInput { // jobs have only copied it
+		return nil
+	}
 	isOfOtherJob := func(n userapi.ProvNode) bool { return n.File.Job != named[0].File.Job }
 	if !slices.ContainsFunc(f.results, isOfOtherJob) {
 		f.made = &named[0]
@@ -198,9 +201,6 @@ func (a *App) chooseResult(ctx context.Context, c *userapi.Client, f *namedFile)
 	}
 
 	doubt := &doubtError{f, "this machine has no record of the file"}
-	if _, isInput := closestNames(f.inputs, realPath(f.name)); !hasName && isInput {
-		return nil
-	}
 	if !hasName {
 		return withCandidates(ctx, c, doubt, f.results)
 	}

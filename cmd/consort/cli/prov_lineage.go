@@ -109,6 +109,9 @@ func (a *App) printLineage(ctx context.Context, c *userapi.Client, text string, 
 		roots[i] = focus
 	}
 	all.Focus = roots[0]
+	if f.forth && !f.same && namesFile(text) {
+		defer a.noteOtherMakers(ctx, c, all)
+	}
 	if all.Truncated {
 		defer a.notify("There are more jobs. Show them with a higher --limit.")
 	}
@@ -124,6 +127,22 @@ func (a *App) printLineage(ctx context.Context, c *userapi.Client, text string, 
 	}
 	_, err = io.WriteString(a.Out, t.draw(roots, f.direction()))
 	return err
+}
+
+// noteOtherMakers says if the lineage of a file lacks other results with its content, as after a repeated run.
+func (a *App) noteOtherMakers(ctx context.Context, c *userapi.Client, l *userapi.Lineage) {
+	shown := map[string]*userapi.ProvFile{}
+	for _, n := range l.Nodes {
+		shown[n.ID] = n.File
+	}
+	if shown[l.Focus] == nil {
+		return
+	}
+
+	same, err := c.Content(ctx, shown[l.Focus].SHA256, "", maxCandidates)
+	if err == nil && slices.ContainsFunc(same.Entities, func(n userapi.ProvNode) bool { return shown[n.ID] == nil }) {
+		a.notify("Other results have the same content. Add --same to see what was made from them.")
+	}
 }
 
 // addLineage reads the lineage of a node and adds it to all. It returns the server's identifier of the node.

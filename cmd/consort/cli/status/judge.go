@@ -135,6 +135,10 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 	case change == history.Missing:
 		t.outdate(state, name+" is missing")
 	case !p.facts.isRetracted(in.Job, in.Result, in.SHA256):
+		if p.facts.Retracted[in.SHA256] { // a new run has not changed the bytes
+			t.obstacle = name + " has the content of a retracted file"
+			t.outdate(state, t.obstacle)
+		}
 	case p.isRenewable(in):
 		t.outdate(state, name+" is retracted")
 		t.mustForce = true

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -17,7 +19,7 @@ import (
 type Facts struct {
 	Progress  map[string]State  // of the jobs and sweeps that were not delivered
 	Problems  map[string]string // with the inputs of a job that are results of other jobs
-	Retracted map[string]bool   // the entities, and the SHA-256 of those that are files of projects
+	Retracted map[string]bool   // the entities, and their SHA-256
 }
 
 const sourceChanged = "the source of an input has changed"
@@ -61,7 +63,28 @@ func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 	if hasOthers {
 		p.notef("Some jobs belong to another federation than %s, so their phases and retractions were not checked.", c.Server())
 	}
-	return facts, askRetractions(ctx, c, facts.Retracted)
+	if err := askRetractions(ctx, c, facts.Retracted); err != nil || len(facts.Retracted) == 0 {
+		return facts, err
+	}
+	return facts, p.askReused(ctx, c, facts.Retracted)
+}
+
+// askReused adds the outputs of the jobs that have reused retracted outputs.
+func (p *Project) askReused(ctx context.Context, c *userapi.Client, retracted map[string]bool) error {
+	isReuse := func(o history.Option) bool { return o.Name == "reuse" }
+	for _, t := range p.tasks {
+		if t.done == nil || t.done.Sweep != "" || !slices.ContainsFunc(t.done.Options, isReuse) {
+			continue
+		}
+		job, err := c.Job(ctx, t.done.ID)
+		if err != nil && !userapi.IsNotFound(err) {
+			return err
+		}
+		if err == nil && retracted[prov.ResultID(job.ReusedFrom, ownscript.FilesResult).String()] {
+			retracted[prov.ResultID(job.ID, ownscript.FilesResult).String()] = true
+		}
+	}
+	return nil
 }
 
 // askVersion does not wait long for a server behind a dead network.
@@ -142,8 +165,8 @@ func askRetractions(ctx context.Context, c *userapi.Client, retracted map[string
 		}
 		for _, r := range page.Retractions {
 			retracted[r.Entity] = true
-			if _, sum, isOfProject := prov.ParseProjectFileID(strings.TrimPrefix(r.Entity, "ent:")); isOfProject {
-				retracted[sum] = true
+			if r.SHA256 != "" && r.SHA256 != ids.EmptySHA256 {
+				retracted[r.SHA256] = true
 			}
 		}
 		if page.Next == "" || page.Next == cursor {
