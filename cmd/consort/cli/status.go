@@ -167,7 +167,12 @@ func (a *App) printStatus(r *status.Report) error {
 	if len(r.Commands) == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(a.Out, "\nTo update, run:\n  %s\n", safeText(strings.Join(r.Commands, "\n  ")))
+
+	separator := " &&\n  "
+	if a.system == onWindows { // Windows PowerShell has no &&
+		separator = "\n  "
+	}
+	_, err := fmt.Fprintf(a.Out, "\nTo update, run:\n  %s\n", safeText(strings.Join(r.Commands, separator)))
 	return err
 }
 

@@ -31,7 +31,7 @@ func TestStatus(t *testing.T) {
 	u.followPage("docs/users/status.md")
 	for name, test := range map[string]func(*user){
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
-		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources,
+		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
 	} {
 		t.Run(name, func(t *testing.T) { test(inProject(t, *u)) })
 	}
@@ -47,6 +47,15 @@ func statusOfSweep(u *user) {
 	u.update(`echo 3 >data/a.dat`, "data/a.dat has changed", "needs scan/", "--replace")
 	u.update(`echo j >k.par; `+sweep+`--only-failed row.sh {f}`, "k.par has changed")
 	u.ok("paste -s -d, sum.txt", "j,3,j,2")
+}
+
+func statusWithUpdates(u *user) {
+	u.update(`echo 1 >g.dat; echo 2 >r.dat; echo 'cat $1.dat >>t.csv' >add.sh; consort run -q add.sh g; consort run -q add.sh r
+		echo 3 >g.dat; consort status; rm t.csv`, "g.dat has changed", "delete that file", "add.sh g &&")
+	u.ok("paste -s -d, t.csv", "3,2")
+
+	u.update(`echo 'rm -rf c.zarr; mkdir c.zarr; for f in .zarray $(cat n.cfg); do echo x >c.zarr/$f; done' >w.sh
+		echo 0 1 >n.cfg; consort run -q w.sh; echo 0 >n.cfg`, "!is missing")
 }
 
 func statusWithOptions(u *user) {

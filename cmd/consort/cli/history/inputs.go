@@ -17,6 +17,7 @@ type Inputs struct {
 	Files map[string]Input `json:"files,omitempty"`
 	// Present has the names of the files that existed at the start, for each Family of the data in Files.
 	Present    map[string][]string `json:"present,omitempty"`
+	Series     []Series            `json:"series,omitempty"`
 	Index      script.Index        `json:"index,omitempty"`      // with local paths; only until the delivery
 	Unobserved string              `json:"unobserved,omitempty"` // why the reads are unknown
 	// HasVersions means that some rows of a sweep have run an earlier version of the script.
@@ -43,6 +44,8 @@ type Input struct {
 	// Writers has the Step.Key of the command that has created the file, and of those that may have updated it since.
 	// A copy has none.
 	Writers []string `json:"writers,omitempty"`
+	// IsUpdated means that the step has read and rewritten the file, or has appended to it.
+	IsUpdated bool `json:"isUpdated,omitempty"`
 }
 
 // IsReadData reports whether the file is data that the job has certainly read.

@@ -102,6 +102,8 @@ func (s *Step) Add(path string, out Output) {
 func (s *Step) Finish() {
 	s.IsDelivered = true
 	s.Inputs.Narrow()
+	s.Inputs.Series = s.findSeries()
+	s.noteUpdates()
 
 	isRead := map[string]bool{}
 	for path, f := range s.Inputs.Files {

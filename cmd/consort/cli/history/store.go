@@ -157,10 +157,11 @@ func (r *Record) Remove(s *Step) {
 }
 
 // Prune removes the steps of a directory whose files have all been replaced. The newest ones stay, because the user may
-// have copied their files.
+// have copied their files, and so do the runs from which a current file descends.
 func (r *Record) Prune(dir string) {
 	const mostSteps, mostFiles = 100, 20_000
 	var steps, files int
+	unwanted := map[*Step]bool{}
 	isRepeated := map[string]bool{}
 	for _, s := range slices.Backward(r.Steps()) {
 		if s.Dir != dir || !s.IsDelivered {
@@ -176,8 +177,13 @@ func (r *Record) Prune(dir string) {
 		steps++
 		files += len(s.Outputs)
 		if steps > mostSteps || files > mostFiles {
-			r.Remove(s)
+			unwanted[s] = true
 		}
+	}
+
+	r.spareOrigins(unwanted)
+	for s := range unwanted {
+		r.Remove(s)
 	}
 
 	for _, file := range r.abandoned {

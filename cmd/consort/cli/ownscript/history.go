@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/history"
 	"consort/shared/delivery"
@@ -116,11 +117,26 @@ func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, resul
 		}
 	}
 
-	for _, local := range d.Removed {
+	for _, local := range slices.Concat(d.Removed, movedAway(d, report)) {
 		if _, err := os.Lstat(local); err != nil {
 			o.Step.Add(delivery.WithoutLinks(local), history.Output{Job: d.Job})
 		}
 	}
+}
+
+// movedAway returns the received files that may have left with the old version of a dataset. The report has only the
+// paths in the backup, so the names are compared.
+func movedAway(d *delivery.Delivery, report delivery.Report) (locals []string) {
+	isMoved := map[string]bool{}
+	for _, backup := range report[delivery.MovedAway] {
+		isMoved[filepath.Base(backup)] = true
+	}
+	for local := range d.Received {
+		if slices.ContainsFunc(strings.Split(local, string(filepath.Separator)), func(name string) bool { return isMoved[name] }) {
+			locals = append(locals, local)
+		}
+	}
+	return locals
 }
 
 // NoteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.

@@ -159,7 +159,9 @@ func (p *Project) addInput(t *task, in input) {
 		return
 	}
 
-	if maker := p.byStep[made.Step]; maker != nil && made.SHA256 != "" && !p.isLeftover(made.Step, resolved) {
+	maker := p.byStep[made.Step]
+	isWanted := isProduct && maker != t && !exists(in.path) // a deleted leftover is computed again
+	if maker != nil && made.SHA256 != "" && (isWanted || !p.isLeftover(made.Step, resolved)) {
 		in.maker = maker
 		t.needs = append(t.needs, need{task: maker, path: in.path, isDoubt: in.Access != script.Read})
 	}

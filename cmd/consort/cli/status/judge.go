@@ -40,6 +40,9 @@ func (v *verdict) find(state State, reason string) {
 // outdate is find for what a new run corrects.
 func (v *verdict) outdate(state State, reason string) {
 	v.find(state, reason)
+	if state == v.state && !v.mustRun { // the line says why there is a command
+		v.reason = reason
+	}
 	v.mustRun = true
 }
 
@@ -100,6 +103,8 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 		p.judgeOutput(ctx, t, path)
 	}
 	p.judgeUsedUp(t)
+	p.judgeLineage(ctx, t)
+	p.judgeOtherMaker(t)
 	p.judgeNewData(ctx, t)
 	p.judgeRows(t)
 	p.judgeReferences(t)
@@ -318,7 +323,7 @@ func (p *Project) inherit(t *task, n need) {
 
 	t.find(state, "needs "+p.nameOf(n))
 	if willChange {
-		t.mustRun = true
+		t.outdate(state, "needs "+p.nameOf(n))
 		t.mustForce = t.mustForce || n.reference != ""
 	}
 	if n.mustRun && t.obstacle == "" {

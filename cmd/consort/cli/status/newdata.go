@@ -37,8 +37,22 @@ func (p *Project) findNewData(t *task) {
 	for _, family := range slices.Sorted(maps.Keys(t.done.Inputs.Present)) {
 		p.addNewData(t, families[family], p.newOwnFiles(t, family))
 	}
+	for _, series := range t.done.Inputs.Series {
+		p.addNewDirs(t, series, families)
+	}
 	for _, kind := range slices.Sorted(maps.Keys(products)) {
 		p.addNewData(t, products[kind], p.newProducts(t, products[kind]))
+	}
+}
+
+// addNewDirs adds the user's files in the further directories of a series. families has the inputs.
+func (p *Project) addNewDirs(t *task, series history.Series, families map[string][]input) {
+	var read []input
+	for _, dir := range series.Known {
+		read = append(read, families[filepath.Join(series.Parent, dir, series.Family)]...)
+	}
+	for _, dir := range series.NewDirs() {
+		p.addNewData(t, read, slices.DeleteFunc(series.FilesIn(dir), func(path string) bool { return p.makerOf(path) != nil }))
 	}
 }
 

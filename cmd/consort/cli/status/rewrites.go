@@ -10,7 +10,8 @@ import (
 
 // This file is about steps that update a file in place. A site cannot always tell that from overwriting the file.
 
-// writersBefore returns the tasks that have prepared a file for t, in order. Trials of one script prepare nothing.
+// writersBefore returns the tasks that have prepared a file for t, in order. Runs of one script are trials, which
+// prepare nothing, unless the update is certain.
 func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 	hasOtherScript := false
 	for _, key := range in.Writers {
@@ -27,7 +28,7 @@ func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 		writers = append(writers, writer)
 		hasOtherScript = hasOtherScript || !isSameScript(writer, t)
 	}
-	if !hasOtherScript {
+	if !hasOtherScript && !in.IsUpdated {
 		return nil
 	}
 	return writers
@@ -46,7 +47,7 @@ func (p *Project) addUsedUp(t *task, in input) {
 		t.needs = append(t.needs, need{task: in.maker, path: in.path, isUsedUp: true, isDoubt: in.Access != script.Read})
 	}
 
-	isOldOutput := in.maker == nil && in.Job != "" && in.Access != script.Read
+	isOldOutput := in.maker == nil && in.Job != "" && in.Access != script.Read && !in.IsUpdated
 	if !isOldOutput {
 		t.usedUp = append(t.usedUp, in)
 	}
@@ -110,7 +111,8 @@ func (p *Project) judgeUsedUp(t *task) {
 // warnOfRepeats names a file that has got, or will get, one update twice.
 func (p *Project) warnOfRepeats(t *task) {
 	for _, in := range t.usedUp {
-		if in.maker == nil && t.mustRun && exists(in.path) {
+		isDue := t.mustRun && t.obstacle == "" && exists(in.path)
+		if in.maker == nil && isDue {
 			p.notef("%s rewrites %s, and no step restores the original. A new run starts from the rewritten file.",
 				title(t.done), p.shown(in.path))
 			return
@@ -119,6 +121,11 @@ func (p *Project) warnOfRepeats(t *task) {
 			p.notef("%s may have updated %s more than once. A clean run has these steps: %s. "+
 				`If the file is right, run "consort status --forget %s".`,
 				title(t.done), p.shown(in.path), p.titles(in.Writers), in.maker.last().ID)
+			return
+		}
+		isFirstUpdate := in.IsUpdated && len(in.Writers) == 1
+		if isDue && isFirstUpdate && in.maker.mustRun {
+			p.notef("If %s adds to an existing %s, delete that file before you run the commands.", title(in.maker.last()), p.shown(in.path))
 			return
 		}
 	}

@@ -3,6 +3,7 @@
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
+//   - lineage.go: files from other runs than the last run of their command
 //   - commands.go: the lines to paste, which have no text from a server except valid ids
 package status
 
@@ -74,6 +75,8 @@ type Project struct {
 
 	resolved map[string]string              // see withoutLinks
 	listed   map[string]map[string][]string // history.Families by directory
+	changed  map[*history.Step]string       // see changedSource
+	stale    map[string]string              // the files to delete, with the reasons
 	warnings []string
 }
 
@@ -83,6 +86,7 @@ func New(record *history.Record, top, here string) *Project {
 		record: record, top: top, here: here, warnings: []string{},
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
+		changed: map[*history.Step]string{}, stale: map[string]string{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {
@@ -110,6 +114,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 		p.judge(ctx, t)
 	}
 	p.propagate()
+	p.warnOfStaleFiles()
 
 	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell)}
 	for _, t := range p.tasks {
@@ -131,9 +136,20 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 			entries = append(entries, e)
 		}
 	}
-	if left := slices.DeleteFunc(t.leftover, func(path string) bool { return !exists(path) }); len(left) > 0 {
-		made, _ := p.record.At(left[0])
-		entries = append(entries, p.entry(made.Step, left, Leftover, "not written by the last run"))
+
+	var stale, left []string
+	for _, path := range t.leftover {
+		if p.stale[path] != "" {
+			stale = append(stale, path)
+		} else if exists(path) {
+			left = append(left, path)
+		}
+	}
+	if stale != nil {
+		entries = append(entries, p.entry(p.makerOf(stale[0]), stale, MaybeOutdated, p.stale[stale[0]]))
+	}
+	if left != nil {
+		entries = append(entries, p.entry(p.makerOf(left[0]), left, Leftover, "not written by the last run"))
 	}
 
 	for _, s := range t.pending {

@@ -77,7 +77,9 @@ func (w *world) run(name string, actions []string) {
 		}
 	}
 	maps.Copy(in.Present, history.Families(w.dir))
-	in.Narrow()
+	if s.IsDelivered {
+		s.Finish()
+	}
 	w.record.Add(s)
 }
 
@@ -167,6 +169,9 @@ func TestStatesAndCommands(t *testing.T) {
 		if !strings.Contains(lines, c.line) || commands != c.commands {
 			t.Errorf("%s\n%sand the commands %q; want %q and %q", c.events, lines, commands, c.line, c.commands)
 		}
+		if strings.Contains(c.events, "!detach") { // the next run delivers its file
+			w.scripts["fit"] = append(w.scripts["fit"], ">chain")
+		}
 		if !strings.Contains(commands, "--attach") {
 			w.wantUpdate(r, c.events)
 		}
@@ -179,7 +184,8 @@ func TestCommandsUpdateRandomProjects(t *testing.T) {
 	for range 60 {
 		var events string
 		for step := range 5 {
-			events += fmt.Sprintf("s%d <f%d ?f%d >f%[1]d; ", step, random.IntN(8), random.IntN(8))
+			other := (step + 1 + random.IntN(7)) % 8 // no command repairs a checkpoint
+			events += fmt.Sprintf("s%d <f%d ?f%d >f%[1]d; ", step, other, random.IntN(8))
 		}
 		events += fmt.Sprintf("edit f%d; rm f%d", random.IntN(8), random.IntN(5))
 

@@ -1,0 +1,89 @@
+package history
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/shared/delivery"
+	"consort/shared/script"
+)
+
+// Origin returns the run that has made the bytes of an input, or nil. The user's copy of an output has no origin, and
+// neither has a file that the reader may only have overwritten or cleared away.
+func (r *Record) Origin(reader *Step, path string, in Input) *Step {
+	if in.Writers == nil {
+		return nil
+	}
+	path = delivery.WithoutLinks(path)
+	out, isRewritten := reader.Outputs[path]
+	if out.SHA256 != "" && !in.IsUpdated {
+		return nil
+	}
+	if last := r.byPath[path]; !isRewritten && last.SHA256 == in.SHA256 { // a newer run can have confirmed the bytes
+		return last.Step
+	}
+
+	var origin *Step
+	for _, made := range r.byContent[in.SHA256] {
+		isNewer := origin == nil || made.Step.Started.After(origin.Started) // the steps of a sweep share jobs
+		if made.Job == in.Job && made.Path == path && isNewer {
+			origin = made.Step
+		}
+	}
+
+	isRemoved := isRewritten && out.SHA256 == "" // a site reports that as a read
+	if isRemoved && origin != nil && origin.Main == reader.Main {
+		return nil
+	}
+	return origin
+}
+
+// noteUpdates sets Input.IsUpdated. A site cannot tell appending from overwriting, but the delivered file can.
+func (s *Step) noteUpdates() {
+	for path, f := range s.Inputs.Files {
+		if f.Writers == nil {
+			continue
+		}
+		out := s.Outputs[delivery.WithoutLinks(path)]
+		switch {
+		case out.SHA256 == "":
+		case f.Access == script.Read:
+			f.IsUpdated = true
+		case filepath.Ext(path) == ".log", filepath.Base(path) == "log": // old lines belong there
+		case f.Size > 0 && out.Size > f.Size:
+			f.IsUpdated = beginsWith(path, f.Content)
+		}
+		s.Inputs.Files[path] = f
+	}
+}
+
+func beginsWith(path string, start Content) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+
+	hash := sha256.New()
+	_, err = io.CopyN(hash, f, start.Size)
+	return err == nil && hex.EncodeToString(hash.Sum(nil)) == start.SHA256
+}
+
+// spareOrigins takes the runs out of a set from which the current files descend.
+func (r *Record) spareOrigins(unwanted map[*Step]bool) {
+	queue := slices.DeleteFunc(r.Steps(), func(s *Step) bool { return len(r.Current(s)) == 0 })
+	seen := map[*Step]bool{}
+	for i := 0; i < len(queue) && len(unwanted) > 0; i++ {
+		for path, in := range r.LoadInputs(queue[i]).Files {
+			if origin := r.Origin(queue[i], path, in); origin != nil && !seen[origin] {
+				seen[origin] = true
+				delete(unwanted, origin)
+				queue = append(queue, origin)
+			}
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"consort/cmd/consort/cli/history"
+)
+
+// A task is up to date only if no source has changed for any run that has made what the task has read. The last run of
+// a command passes its state on through the needs. This file follows the earlier runs, whose files live on as caches,
+// object files and checkpoints. Repeating the command would use such a file again, so the user has to delete it.
+
+// changedSource returns a changed file that a run has read, directly or through other runs, or "".
+func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
+	if path, isKnown := p.changed[s]; isKnown || p.byStep[s] == nil {
+		return path
+	}
+	p.changed[s] = ""
+
+	files := p.record.LoadInputs(s).Files
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		changed := p.changedSource(ctx, p.record.Origin(s, path, files[path]))
+		if changed == "" && p.hasChanged(ctx, s, path) {
+			changed = path
+		}
+		if changed != "" {
+			p.changed[s] = changed
+			break
+		}
+	}
+	return p.changed[s]
+}
+
+// hasChanged compares an input of a run, unless the command writes that file itself or a job has used the file up.
+func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string) bool {
+	_, isRewritten := s.Outputs[p.withoutLinks(path)]
+	made, isProduct := p.record.At(p.withoutLinks(path))
+	isRemoved := isProduct && made.SHA256 == ""
+	if isRewritten || isRemoved || p.byStep[made.Step] == p.byStep[s] {
+		return false
+	}
+	return p.disk.Compare(ctx, path, s.Inputs.Files[path].Content) != history.Same
+}
+
+func (p *Project) judgeLineage(ctx context.Context, t *task) {
+	for _, in := range t.inputs {
+		if in.maker == nil && in.Writers != nil && p.disk.Compare(ctx, in.path, in.Content) == history.Same {
+			p.judgeKept(ctx, t, in.path, p.record.Origin(t.done, in.path, in.Input))
+		}
+	}
+
+	for _, in := range t.usedUp {
+		if in.maker != nil && in.maker.hasWritten(p.withoutLinks(in.path)) {
+			continue
+		}
+		isStale := p.judgeKept(ctx, t, in.path, p.record.Origin(t.done, in.path, in.Input))
+		if isStale && len(in.Writers) > 1 { // each command would repeat its update
+			t.mustRun = true
+			t.obstacle = p.shown(in.path) + " must be deleted first"
+		}
+	}
+
+	if len(t.done.Outputs) == 0 { // the run had nothing to do, so the earlier files are still its results
+		for _, path := range t.leftover {
+			if exists(path) {
+				p.judgeKept(ctx, t, path, p.makerOf(path))
+			}
+		}
+	}
+}
+
+func (t *task) hasWritten(path string) bool {
+	return t.done != nil && t.done.Outputs[path].SHA256 != ""
+}
+
+// judgeKept looks at a file that a task has taken from an earlier run, and reports whether the user must delete it.
+func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *history.Step) bool {
+	source := p.changedSource(ctx, origin)
+	if source == "" {
+		return false
+	}
+	reason := fmt.Sprintf("%s has content from before %s changed", p.shown(path), p.shown(source))
+	if !exists(path) {
+		t.outdate(MaybeOutdated, reason)
+		return false
+	}
+
+	t.find(MaybeOutdated, reason)
+	p.stale[p.withoutLinks(path)] = reason
+	return true
+}
+
+func (p *Project) warnOfStaleFiles() {
+	if len(p.stale) > 0 {
+		p.notef("A new run may keep the outdated content of these files, so delete them before you run their commands again: %s",
+			p.some(slices.Sorted(maps.Keys(p.stale))))
+	}
+}
+
+// judgeOtherMaker looks for an input that now comes from another command. That is a correction, or a second variant.
+func (p *Project) judgeOtherMaker(t *task) {
+	for _, in := range t.inputs {
+		if in.maker == nil || in.Writers == nil {
+			continue
+		}
+		before := p.byStep[p.record.Origin(t.done, in.path, in.Input)]
+		if before == nil || title(before.last()) == title(in.maker.last()) || t.files == nil {
+			continue
+		}
+
+		p.notef(`%s was made from %s; %s now comes from %s. To keep the earlier result, run "consort status --forget %s".`,
+			p.some(t.files), title(before.last()), p.shown(in.path), title(in.maker.last()), t.done.ID)
+		if p.hasSuccessor(t, in.maker) {
+			t.block(p.shown(in.path) + " no longer comes from " + title(before.last()))
+		}
+		return
+	}
+}
+
+// hasSuccessor reports whether the user has given the script of t other arguments for the files of a new maker.
+func (p *Project) hasSuccessor(t, maker *task) bool {
+	return slices.ContainsFunc(p.tasks, func(other *task) bool {
+		isNewer := other != t && other.rank > maker.rank
+		return isNewer && isSameScript(other, t) && slices.ContainsFunc(other.needs, func(n need) bool { return n.task == maker })
+	})
+}
