@@ -60,8 +60,9 @@ type File struct {
 	Access  script.Access
 	IsOfRow bool // it is in an input of the job, and not in the script's folder
 	// IsReplaced marks the output of an earlier run of the same script, if the job has written the file again without
-	// being seen to read it. Such a run is no step of a study. Only Service.Of sets it.
+	// being seen to read it. Such a run is no step of a study, unless MayBeAppendedTo. Only Service.Of sets it.
 	IsReplaced bool
+	longer     string // SHA-256 of what has replaced it, if that is longer
 
 	// HasSources is false if the client was too old to say which files other jobs have produced.
 	HasSources bool
@@ -171,29 +172,6 @@ func (s *Service) Visit(v *state.View, j *state.Job, wants Filter, visit func(*F
 		}
 	}
 	return project, nil
-}
-
-// markReplaced sets File.IsReplaced.
-func markReplaced(v *state.View, j *state.Job, files []File) error {
-	doubtful := map[string]*File{}
-	for i, f := range files {
-		if f.Access == script.MaybeRead && f.Job != "" {
-			doubtful[f.Path] = &files[i]
-		}
-	}
-	if len(doubtful) == 0 {
-		return nil
-	}
-
-	return EachResult(v, j, func(_ string, written *command.File) error {
-		f := doubtful[written.Path]
-		if f == nil {
-			return nil
-		}
-		maker, err := v.JobOrDeleted(f.Job)
-		f.IsReplaced = maker.GetDefinition() == j.Definition
-		return err
-	})
 }
 
 // EachResult calls visit for each file among the results of a job, with its Link.Result.

@@ -20,10 +20,14 @@ import (
 // maxSent is how many of the files that users have sent are looked for among the results.
 const maxSent = 20_000
 
+// tinySize is the size below which a file of a project is a copy only if it also has the name of the result.
+const tinySize = 16
+
 // sentFile is an upload, or a file without a link that a script has read.
 type sentFile struct {
 	name      string
 	stored    string // its path in a project; empty for an upload
+	isTiny    bool   // another job can have written the same bytes by chance
 	isMaybe   bool   // it may not have been read
 	job       string // that has received it
 	createdUs int64  // of that job
@@ -41,6 +45,7 @@ func (w *Study) noteSent(r *record, content filelist.Entry, f sentFile) {
 	if !isKnown {
 		w.memoryOfFiles += fileMemory + len(f.name)
 	}
+	f.isTiny = content.Size < tinySize
 	f.job = r.ID
 	f.createdUs = r.job.CreatedUs
 	w.sent[strings.Clone(content.SHA256)] = f
@@ -203,7 +208,9 @@ func (w *Study) warnOfCopies(v *state.View) error {
 		}
 		isGap[source] = isGap[source] || isMissing
 		for _, f := range c.files {
-			addName(bySource, source, f.name)
+			if isMissing || !f.isTiny || f.stored == "" {
+				addName(bySource, source, f.name)
+			}
 		}
 	}
 

@@ -160,7 +160,7 @@ func (w *Study) follow(v *state.View, r *record, f *projectfiles.File) (userapi.
 		return recorded, nil
 	}
 	w.linked[f.SHA256] = true
-	if f.IsReplaced {
+	if f.IsReplaced && !w.Jobs.Projects().MayBeAppendedTo(f) {
 		w.notes.replaced[f.Name()] = true
 		recorded.Replaced = true
 		return recorded, nil

@@ -297,6 +297,12 @@ func (r *reproduction) sayVerdicts(steps []*reproduce.Step) error {
 		}
 	}
 
+	if differs != nil {
+		if last := steps[len(steps)-1]; last.Identical+last.SameData == last.Jobs {
+			r.say("The last step has the same results, although an earlier step differs.")
+		}
+	}
+
 	const most = 100
 	gaps := r.run.Crate.Gaps
 	for _, text := range gaps[:min(len(gaps), most)] {

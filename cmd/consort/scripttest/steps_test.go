@@ -94,13 +94,18 @@ func replacedFiles(u *user) {
 		for s in mk mk add add; do consort run $s.sh; done`)
 	u.ok(in+export+"table; "+runCrate, "3 steps with 3 jobs", "!earlier run")
 
-	// Setting the times and appending both leave a doubt.
+	// Setting the times and patching both leave a doubt.
 	const note = "which the original replaced and may have read: "
 	in = enter("doubt/scripts")
 	u.ok(in + `mkdir out; echo 'echo 1 >out/a; touch out/a' >anew.sh; consort run anew.sh; consort run anew.sh`)
 	u.ok(in+export+"out/a --data=false; "+runCrate, "job of anew: identical", note+"out/a")
-	u.ok(in + `echo 'echo 1 >>../b' >more.sh; consort run --fetch ../b more.sh; consort run --with ../b --fetch ../b more.sh`)
+	u.ok(in + `echo 'printf 1 1<>../b' >more.sh; consort run --fetch ../b sh -c 'echo 22 >../b'
+		consort run --with ../b --fetch ../b more.sh; consort run --with ../b --fetch ../b more.sh`)
 	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"../b", "../b: ", "the crate lacks that run")
+
+	in = enter("appended")
+	u.ok(in + `echo 'echo $1 >>bands' >add.sh; consort run add.sh g; consort run add.sh r`)
+	u.ok(in+export+"bands; "+runCrate, "2 steps with 2 jobs", "!earlier run")
 }
 
 func TestDownloadedResultIsAStep(t *testing.T) {
