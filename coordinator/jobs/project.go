@@ -60,11 +60,7 @@ func (s *Service) MayKnowFile(v *state.View, p auth.Principal, j *state.Job, f *
 
 // mayReadRowFiles is MayReadInput for the files of a row, which can be the outputs of other jobs.
 func (s *Service) mayReadRowFiles(v *state.View, p auth.Principal, j *state.Job, in *command.Input) (bool, error) {
-	spec, err := v.Spec(j.Id)
-	if err != nil {
-		return false, err
-	}
-	links, err := s.projects.LinksOfInput(spec.Sources, in)
+	links, err := s.projects.LinksOfInput(v, j, in)
 	for link := range links {
 		if !s.MayKnowFile(v, p, j, &projectfiles.File{Link: link}) {
 			return false, nil

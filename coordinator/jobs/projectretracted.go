@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/prov"
+	"consort/shared/script"
 	"consort/shared/study"
 )
 
@@ -118,6 +119,9 @@ func (all *Retractions) Among(files []projectfiles.File) (found []RetractedFile)
 }
 
 func (all *Retractions) ofEntity(f *projectfiles.File) *state.Retraction {
+	if r := all.byEntity[prov.ResultID(f.Claimed, script.FilesResult).Local]; r != nil && all.mayKnow(r) {
+		return r
+	}
 	collection, _, _ := strings.Cut(f.Result, "/")
 	return cmp.Or(all.byEntity[f.Entity()], all.byEntity[prov.ResultID(f.Job, collection).Local])
 }

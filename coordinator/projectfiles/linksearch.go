@@ -3,6 +3,7 @@ package projectfiles
 import (
 	"slices"
 
+	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/shared/filelist"
 	"consort/shared/meter"
@@ -41,27 +42,33 @@ func (s *Service) NewLinkSearch(v *state.View, reserve func(bytes int) error) *L
 	}
 }
 
-// UsesOf returns the uses of the files that are linked to a job.
-func (l *LinkSearch) UsesOf(job string) (all []Use, err error) {
+// UsesOf returns the uses of the files that are linked to a job. If a stored list is unreadable, it returns that error
+// together with the other uses.
+func (l *LinkSearch) UsesOf(job string) (all []Use, damage error) {
 	if known, ok := l.known[job]; ok {
 		return known, nil
 	}
 	for _, start := range state.MakerStarts(job) {
 		if _, isKnown := l.refs[start]; !isKnown {
-			if l.refs[start], err = l.view.SourcesWithMaker(start); err != nil {
+			refs, err := l.view.SourcesWithMaker(start)
+			if err != nil {
 				return nil, err
 			}
+			l.refs[start] = refs
 		}
 		for _, ref := range l.refs[start] {
 			uses, err := l.usesIn(ref, job)
-			if err != nil {
+			if content.IsUnreadable(err) {
+				damage = err
+				l.uses[ref] = usesByMaker{}
+			} else if err != nil {
 				return nil, err
 			}
 			all = append(all, uses[job]...)
 		}
 	}
 	l.known[job] = all
-	return all, nil
+	return all, damage
 }
 
 // usesIn returns the uses by the jobs with some sources, at least those of one maker. If the search comes back for more

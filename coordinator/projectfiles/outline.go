@@ -69,7 +69,7 @@ func (s *Service) mayHave(v *state.View, d *state.Definition, test func(*outline
 		return true, err
 	}
 
-	all, err := v.SourcesOf(d)
+	all, err := v.SourcesOf(d.Name, d.Version)
 	for _, record := range all {
 		if !record.HasRows {
 			continue

@@ -76,6 +76,8 @@ type Link struct {
 	Result string `json:"result,omitempty"` // RESULT, or RESULT/PATH in a collection
 	// IsUntraced means that a job has produced the file, but was deleted, not shared, or in another federation.
 	IsUntraced bool `json:"untraced,omitempty"`
+	// Claimed is the job that the client has named for an untraced file. Only its retractions count.
+	Claimed string `json:"claimed,omitempty"`
 }
 
 // Name returns the path as the script sees it, without the keys of URLs.

@@ -41,15 +41,27 @@ func (s *Service) rowFilesOf(v *state.View, j *state.Job, in *command.Input, sou
 	return files, err
 }
 
-// LinksOfInput returns the links of the files that an input adds to the folder of a job with some sources.
-func (s *Service) LinksOfInput(sourcesID string, in *command.Input) (map[Link]bool, error) {
-	sources, err := s.readSources(sourcesID)
+// LinksOfInput returns the links of the files that an input adds to the folder of a job. For a job without sources, it
+// returns the links that other jobs of the version have for this input.
+func (s *Service) LinksOfInput(v *state.View, j *state.Job, in *command.Input) (map[Link]bool, error) {
+	spec, err := v.Spec(j.Id)
+	all := []*command.StoreSources{{Sha256: spec.GetSources()}}
+	if err == nil && spec.Sources == "" {
+		all, err = v.SourcesOf(j.Definition, j.DefinitionVersion)
+	}
 	if err != nil {
 		return nil, err
 	}
+
 	links := map[Link]bool{}
-	for _, f := range sources.Rows[in.Sha256] {
-		links[sources.linkOf(filelist.Entry(f))] = true
+	for _, record := range all {
+		sources, err := s.readSources(record.Sha256)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range sources.Rows[in.Sha256] {
+			links[sources.linkOf(filelist.Entry(f))] = true
+		}
 	}
 	delete(links, Link{})
 	return links, nil

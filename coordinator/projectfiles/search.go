@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/shared/filelist"
 	"consort/shared/script"
@@ -18,7 +19,7 @@ type Use struct {
 	User string // the job's id
 }
 
-// UsesOfContent yields the uses of the files with some SHA-256 by the jobs of some scripts. An error ends the sequence.
+// UsesOfContent yields the uses of the files with some SHA-256 by the jobs of some scripts. It goes on after an error.
 func (s *Service) UsesOfContent(v *state.View, scripts, sums []string) iter.Seq2[Use, error] {
 	isWanted := map[string]bool{}
 	for _, sha := range sums {
@@ -39,7 +40,7 @@ func (s *Service) UsesOfContent(v *state.View, scripts, sums []string) iter.Seq2
 				if err == nil {
 					use.File = new(use.detached())
 				}
-				if !yield(use, err) || err != nil {
+				if !yield(use, err) {
 					return
 				}
 			}
@@ -62,7 +63,7 @@ func (s *Service) versionsWithContent(v *state.View, scripts, sums []string) (fo
 				return nil, err
 			}
 			mayHave, err := s.mayHave(v, d, func(o *outline) bool { return slices.ContainsFunc(sums, o.mayHaveContent) })
-			if err != nil {
+			if err != nil && !content.IsUnreadable(err) { // usesIn reports that
 				return nil, err
 			}
 			if mayHave || hasInRow[d.Ref()] {

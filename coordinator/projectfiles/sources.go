@@ -159,10 +159,12 @@ func (sources *Sources) addLinks(
 		if f.SHA256 == ids.EmptySHA256 { // every job may have read it, so an empty log would join all histories
 			continue
 		}
-		sources.Links[f.Path] = linkedFile{f.SHA256, Link{IsUntraced: true}}
+		link := Link{IsUntraced: true}
 		if ids.ValidJob(f.Job) {
+			link.Claimed = f.Job
 			byJob[f.Job] = append(byJob[f.Job], f)
 		}
+		sources.Links[f.Path] = linkedFile{f.SHA256, link}
 	}
 
 	for id, files := range byJob {

@@ -88,7 +88,11 @@ func (page *contentPage) addIndexed(v *state.View) error {
 }
 
 func (page *contentPage) addOfProjects(v *state.View, skipped int) error {
-	files, err := page.service.newUseFinder(v, page.caller, nil).filesWithContent(page.sha)
+	finder := page.service.newUseFinder(v, page.caller, nil)
+	files, err := finder.filesWithContent(page.sha)
+	if len(page.items)+len(files) == 0 && err == nil {
+		err = finder.damage // "no job has used it" could be wrong
+	}
 	page.next = nil
 	for i := skipped; i < len(files) && err == nil; i++ {
 		if len(page.items) == page.limit {

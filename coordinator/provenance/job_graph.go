@@ -28,6 +28,9 @@ func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id strin
 		return nil, err
 	}
 	project, err := s.viewProject(ctx, p, job, withoutRows)
+	if err == nil && withoutRows && len(project.Gathered())+len(GatheredBy(job)) > 0 { // their inputs are not drawn
+		err = s.addEarlierWarnings(ctx, p, job, project)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -53,15 +53,13 @@ func projectFileInfo(f *projectfiles.File) FileInfo {
 	return FileInfo{SHA256: f.SHA256, Size: f.Size, Name: path.Base(f.Name()), Job: f.Job, Result: f.Result}
 }
 
-// ProjectOf returns the summary of the project of a job that p may read, with the warnings of retractedEarlier.
+// ProjectOf returns the summary of the project of a job that p may read, with the warnings about earlier jobs.
 func (s *Service) ProjectOf(ctx context.Context, p auth.Principal, j *jobs.Job) (*Project, error) {
 	project, err := s.viewProject(ctx, p, j, true)
 	if err != nil {
 		return nil, err
 	}
-	earlier, _, err := s.retractedEarlier(ctx, p, j) // Verify says if some jobs were left out
-	project.Warnings = append(project.Warnings, earlier...)
-	return project, err
+	return project, s.addEarlierWarnings(ctx, p, j, project)
 }
 
 func (s *Service) viewProject(ctx context.Context, p auth.Principal, j *jobs.Job, isSummary bool) (project *Project, err error) {
@@ -97,7 +95,7 @@ func (s *Service) readProject(
 	}
 
 	project := &Project{Git: found.Git, job: j.Id, isRecorded: found.IsRecorded}
-	project.Warnings = append(jobs.RetractionWarnings(retractions.Among(found.Files)), gapsOf(found, j)...)
+	project.Warnings = append(jobs.RetractionWarnings(retractions.Among(found.Files)), gapsOf(v, found, j)...)
 	for i := range found.Files {
 		project.Inputs = append(project.Inputs, ProjectInput{File: &found.Files[i]})
 	}
@@ -108,7 +106,7 @@ func (s *Service) readProject(
 }
 
 // gapsOf says what the record of a project lacks.
-func gapsOf(project *projectfiles.Project, j *state.Job) (gaps []string) {
+func gapsOf(v *state.View, project *projectfiles.Project, j *state.Job) (gaps []string) {
 	if project.Unobserved != "" && j.EndedUs != 0 {
 		gaps = append(gaps, "reads were not observed: "+project.Unobserved)
 	}
@@ -117,8 +115,13 @@ func gapsOf(project *projectfiles.Project, j *state.Job) (gaps []string) {
 	}
 
 	untraced := ProjectInput{More: -1}
+	isDeleted := map[string]bool{"": false}
 	for i, f := range project.Files {
-		if f.IsUntraced {
+		if _, isKnown := isDeleted[f.Job]; !isKnown {
+			_, err := v.Job(f.Job)
+			isDeleted[f.Job] = err != nil
+		}
+		if f.IsUntraced || isDeleted[f.Job] && !f.IsReplaced {
 			untraced.File = cmp.Or(untraced.File, &project.Files[i])
 			untraced.More++
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/content"
 	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
 	"consort/shared/ids"
@@ -28,6 +29,7 @@ type useFinder struct {
 	caller  auth.Principal
 	links   *projectfiles.LinkSearch
 	scripts []string // whose jobs the caller may read; nil until they are needed
+	damage  error    // of a stored list that was skipped, so that one bad file does not stop all searches
 }
 
 // newUseFinder returns a finder that counts its memory, unless memory is nil.
@@ -44,8 +46,8 @@ func (f *useFinder) usesOf(local string) iter.Seq2[scriptUse, error] {
 	return f.visible(func(yield func(projectfiles.Use, error) bool) {
 		if job, result, isMade := makerOf(local); isMade {
 			uses, err := f.links.UsesOf(job)
-			if err != nil {
-				yield(projectfiles.Use{}, err)
+			if err != nil && !yield(projectfiles.Use{}, err) {
+				return
 			}
 			for _, use := range uses {
 				if strings.HasPrefix(use.Result+"/", result+"/") && !yield(use, nil) {
@@ -80,6 +82,10 @@ func (f *useFinder) visible(all iter.Seq2[projectfiles.Use, error]) iter.Seq2[sc
 	return func(yield func(scriptUse, error) bool) {
 		var job *state.Job
 		for use, err := range all {
+			if content.IsUnreadable(err) {
+				f.damage = err
+				continue
+			}
 			if err == nil && job.GetId() != use.User {
 				job, err = f.view.Job(use.User)
 			}
@@ -115,22 +121,43 @@ func (f *useFinder) file(local string) (*readableFile, error) {
 		}
 	}
 
-	_, sha, isOfProject := prov.ParseProjectFileID(local)
-	if !isOfProject {
+	r, err := f.view.Retraction(local)
+	if errors.Is(err, state.ErrNotFound) {
 		return nil, nil
 	}
-	retracted, err := f.retractedWithContent(sha)
-	return retracted[local], err
+	if err != nil {
+		return nil, err
+	}
+	return f.ownRetracted(r), nil
 }
 
-// retractedWithContent returns the files of the caller's projects that have a retraction. It outlives the jobs that have
-// read the file, and can still be withdrawn.
+// ownRetracted returns the file of a retraction that the caller has made, or that is in the caller's project; or nil. A
+// retraction outlives its jobs and still causes warnings, so it must remain possible to withdraw it.
+func (f *useFinder) ownRetracted(r *state.Retraction) *readableFile {
+	owner, _, isOfProject := prov.ParseProjectFileID(r.Entity)
+	job, result, _ := makerOf(r.Entity)
+	if !isOfProject {
+		maker, _ := f.view.JobOrDeleted(job) // other entities have none
+		if !maker.GetDeleted() || !ids.IsScript(maker.Definition) {
+			return nil
+		}
+		owner = r.By
+	}
+
+	if !f.service.cfg.Jobs.ReadsSources(f.caller, &state.Job{Owner: owner}) {
+		return nil
+	}
+	return &readableFile{local: r.Entity, info: FileInfo{SHA256: r.Sha256, Job: job, Result: result}}
+}
+
 func (f *useFinder) retractedWithContent(sha string) (map[string]*readableFile, error) {
 	found := map[string]*readableFile{}
 	err := f.view.EachRetraction(func(r *state.Retraction) error {
-		owner, sum, _ := prov.ParseProjectFileID(r.Entity)
-		if sum == sha && f.service.cfg.Jobs.ReadsSources(f.caller, &state.Job{Owner: owner}) {
-			found[r.Entity] = &readableFile{local: r.Entity, info: FileInfo{SHA256: sha}}
+		if r.Sha256 != sha {
+			return nil
+		}
+		if file := f.ownRetracted(r); file != nil {
+			found[r.Entity] = file
 		}
 		return nil
 	})
@@ -220,5 +247,5 @@ func (f *useFinder) listUses(local string) (all []state.Use, _ error) {
 			all = append(all, state.Use{Job: use.job.Id, CreatedUs: use.job.CreatedUs, Role: use.Role()})
 		}
 	}
-	return all, nil
+	return all, f.damage
 }

@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/prov"
 )
 
@@ -77,6 +78,9 @@ func (s *Service) checkMayRetract(v *state.View, p auth.Principal, f *readableFi
 		}
 		if !job.Deleted {
 			return s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(job))
+		}
+		if ids.IsScriptOf(job.Definition, p.Owner()) { // a deleted job has no owner, but the name of a script has
+			return s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(&state.Job{Owner: p.Owner()}))
 		}
 	} else if uploaded, err := s.hasUploaded(v, p, f.local); uploaded || err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/script"
@@ -30,11 +31,10 @@ type earlierSearch struct {
 	warnings  []string
 }
 
-// retractedEarlier warns of retracted files that went into the inputs of a script's job, as far as p may know them.
-// isWhole is false if the history has too many jobs to look at all.
-func (s *Service) retractedEarlier(ctx context.Context, p auth.Principal, j *jobs.Job) (warnings []string, isWhole bool, _ error) {
+// addEarlierWarnings warns of retracted files that went into the inputs of a script's job, as far as p may know them.
+func (s *Service) addEarlierWarnings(ctx context.Context, p auth.Principal, j *jobs.Job, project *Project) error {
 	if j.Definition.Script == nil {
-		return nil, true, nil
+		return nil
 	}
 	memory := newSearchMemory(ctx)
 	defer memory.release()
@@ -55,7 +55,15 @@ func (s *Service) retractedEarlier(ctx context.Context, p auth.Principal, j *job
 		}
 		return err
 	})
-	return e.warnings, len(e.queue) <= maxEarlierJobs, err
+	if err != nil && !content.IsUnreadable(err) {
+		return err
+	}
+
+	project.Warnings = append(project.Warnings, e.warnings...)
+	if err != nil || len(e.queue) > maxEarlierJobs {
+		project.Warnings = append(project.Warnings, "not all earlier jobs were checked for retracted inputs; consort prov cite checks all")
+	}
+	return nil
 }
 
 func (e *earlierSearch) enqueue(job string, isCertain bool) {

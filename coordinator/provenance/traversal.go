@@ -116,6 +116,10 @@ func (t *traversal) run(starts []node) error {
 	t.hasRetractions = len(retractions) > 0
 
 	err = t.follow(starts)
+	if t.scripts.damage != nil && !t.hasMore {
+		t.hasMore = true
+		t.isCutOff = true
+	}
 	t.markPage()
 	return err
 }

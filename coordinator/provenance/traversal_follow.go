@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/shared/prov"
 )
@@ -96,7 +97,9 @@ func (t *traversal) followResults(s step, j *seenJob) error {
 	}
 
 	byScripts, err := t.scripts.links.UsesOf(s.name)
-	if err != nil {
+	if content.IsUnreadable(err) {
+		t.scripts.damage = err
+	} else if err != nil {
 		return err
 	}
 	for _, o := range results.Outputs {

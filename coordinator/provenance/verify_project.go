@@ -45,14 +45,10 @@ func (s *Service) checkProject(ctx context.Context, p auth.Principal, r *Report,
 	if err != nil {
 		return err
 	}
-	earlier, isWhole, err := s.retractedEarlier(ctx, p, j)
-	if err != nil && !content.IsUnreadable(err) {
+	if err := s.addEarlierWarnings(ctx, p, j, project); err != nil {
 		return err
 	}
-	if err != nil || !isWhole {
-		earlier = append(earlier, "not all earlier jobs were checked for retracted inputs; consort prov cite does that")
-	}
-	for _, warning := range append(project.Warnings, earlier...) {
+	for _, warning := range project.Warnings {
 		r.addRemark("project", warning)
 	}
 

@@ -123,8 +123,8 @@ func (v *View) Sources(name, version, sha string) (*command.StoreSources, error)
 }
 
 // SourcesOf returns all sources of a version.
-func (v *View) SourcesOf(d *Definition) ([]*command.StoreSources, error) {
-	return readAll[command.StoreSources](v, scriptKey(scriptSources, d.Name, d.Version))
+func (v *View) SourcesOf(name, version string) ([]*command.StoreSources, error) {
+	return readAll[command.StoreSources](v, scriptKey(scriptSources, name, version))
 }
 
 // SourcesRef names the sources of a version of a script.

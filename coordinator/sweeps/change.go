@@ -99,6 +99,9 @@ func (s *Service) retry(
 	}
 	if isNewVersion {
 		change.Notes = append(change.Notes, n.changeVersion()...)
+		if err := s.takeScriptSources(n.plan, n.published.Record); err != nil {
+			return nil, err
+		}
 	}
 	doubts, err := s.checkRetry(ctx, n)
 	if err != nil {
@@ -146,7 +149,6 @@ func (n *saving) changeRows(rows []int, changes map[string][]string, r *userapi.
 // changeVersion gives new jobs to all rows that have not started, and returns a note on the rows that stay.
 func (n *saving) changeVersion() (notes []string) {
 	n.plan.HasVersions = true
-	n.plan.Sources = "" // they belong to the other version
 	for i := range n.plan.Rows {
 		if row := &n.plan.Rows[i]; row.Since < n.generation && n.old.Row(i).isUnstarted() {
 			row.Since, n.rows = n.generation, append(n.rows, i)

@@ -180,12 +180,7 @@ func (p *plan) value(r *planRow, name string) []item {
 }
 
 // sourcesOf returns the sources of a script for the job of a row.
-func (p *plan) sourcesOf(r *planRow) string {
-	if p.Sources == "" {
-		return ""
-	}
-	return cmp.Or(r.Sources, p.Sources)
-}
+func (p *plan) sourcesOf(r *planRow) string { return cmp.Or(r.Sources, p.Sources) }
 
 // names returns all names for which a row can have a value.
 func (p *plan) names(r *planRow) []string {

@@ -78,20 +78,6 @@ func (s *Service) checkNameIsUsable(p auth.Principal, name string) error {
 	})
 }
 
-// checkScriptSources refuses sources with which the job of each row would be refused.
-func (s *Service) checkScriptSources(d *state.Definition, id string) error {
-	if id == "" {
-		return nil
-	}
-	return s.cfg.State.View(func(v *state.View) error {
-		stored, err := v.Sources(d.Name, d.Version, id)
-		if stored == nil && err == nil {
-			return fmt.Errorf("%w: %s", command.ErrInvalid, state.UnknownSources)
-		}
-		return err
-	})
-}
-
 func checkSettingFields(settings map[string][]string) error {
 	if err := setting.CheckFields(settings); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)

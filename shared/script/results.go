@@ -13,6 +13,9 @@ import (
 // levels follows: ../figures/a.png is stored as .consort-above/1/figures/a.png.
 const AboveDir = definition.ReservedDir + "-above"
 
+// FilesResult is the result with all that a script has written.
+const FilesResult = "files"
+
 // OutsideDir takes the place of ".." in a directory for results, which nothing may leave.
 const OutsideDir = "outside"
 

@@ -78,10 +78,6 @@ func (a *App) retract(ctx context.Context, c *userapi.Client, text string, r use
 	if err != nil {
 		return adviseNotFound(err, text)
 	}
-	found, err := a.readImpact(ctx, c, r.Entity)
-	if err != nil {
-		return err
-	}
 	switch {
 	case r.Withdraw:
 		a.notify("%s is no longer retracted.", text)
@@ -89,6 +85,11 @@ func (a *App) retract(ctx context.Context, c *userapi.Client, text string, r use
 		a.notify("Nothing was changed: %s", earlier)
 	default:
 		a.notify("%s is retracted.", text)
+	}
+
+	found, err := a.readImpact(ctx, c, r.Entity)
+	if err != nil {
+		return err
 	}
 	return a.printImpact(found)
 }
@@ -141,7 +142,10 @@ func (a *App) printImpact(i *userapi.ProvImpact) error {
 			"consort prov lineage JOB/RESULT --forth", listSameFiles(i))
 	}
 	defer a.notify("Only operators see the jobs of others that used it.")
-	if i.JobCount == 0 {
+	if i.Truncated {
+		defer a.notify("Warning: more jobs may be affected. The search was too large, or a stored list of files is damaged.")
+	}
+	if i.JobCount == 0 && !i.Truncated {
 		a.notify("No job that you can read used it.")
 		return nil
 	}

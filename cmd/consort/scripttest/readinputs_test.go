@@ -173,7 +173,16 @@ func (p twoSteps) checkSweeps() {
 	p.alice.ok("consort job share --user bob " + row.ID)
 	p.page(coordtest.Bob, "/rest/"+row.Definition+"/"+row.ID+"/parameters/part", "not shared with you")
 	p.bob.ok("consort prov lineage -o json "+row.ID, "!"+row.Inputs[0].SHA256)
-	p.alice.ok("rm -r parts counts all.txt")
+
+	p.alice.ok("consort prov retract --yes --reason blunt cut.sh")
+	p.alice.ok("consort prov show "+join, "depend on cut.sh")
+	p.alice.ok("consort prov retract --yes --reason sharp --withdraw cut.sh")
+
+	p.alice.want(1, "echo false >try.sh; consort run -q --name tried --each n=1 try.sh {n}")
+	p.alice.ok(`rm -rf tried; echo 'cat chain.txt' >try.sh; consort run -q --name fixed --each n=1 try.sh {n}
+		consort sweep retry tried --version 2 --wait`)
+	p.alice.ok("consort prov cite -o json sweep:tried", p.fit, "!missing")
+	p.alice.ok("rm -rf fixed parts counts all.txt")
 }
 
 func (p twoSteps) checkRetractions() {
@@ -208,8 +217,10 @@ func (p twoSteps) checkEndOfJobs() {
 	p.alice.ok("consort job rm --yes " + p.fit)
 	p.alice.ok("consort prov lineage "+p.plot, "deleted", "!raw.txt")
 	p.alice.ok("consort prov lineage --forth sha256:$(sha256sum <chain.txt | head -c 64) -o json", p.plot)
-	p.alice.ok("consort prov show "+p.alice.runStep("plot.sh"), "the history ends at chain.txt")
-	p.operator.ok("consort prov retract --yes --reason late ent:"+p.fit+".r.files_x2F_chain.txt", p.plot)
+	p.alice.ok("consort prov show "+p.alice.runStep("plot.sh"), "the history ends at chain.txt", "unconverged")
+	p.alice.ok("consort prov verify "+p.plot, "the history ends at chain.txt")
+	p.alice.ok("consort prov retract --yes --withdraw --reason fine ent:"+p.fit+".r.files", "no longer retracted")
+	p.alice.ok("consort prov retract --yes --reason late ent:"+p.fit+".r.files_x2F_chain.txt", p.plot)
 	p.alice.ok("consort prov retract --yes --withdraw --reason clear raw.txt", "no longer retracted")
 }
 
@@ -238,4 +249,21 @@ func TestRowsOfReleasedClientAreInputs(t *testing.T) {
 	released := testenv.Releases(t)[2].Programs(t).Consort
 	u.ok("mkdir d; echo 1 >d/a.dat; echo 2 >d/b.dat; " + released + " run -q --name old --each 'f=@d/*.dat' wc {f}")
 	u.ok("consort prov lineage --forth d/a.dat", "as d/a.dat: job", "!b.dat")
+}
+
+func TestDamagedListStopsNoSearch(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	u := newUser(t)
+	u.startDev("--data ~/server")
+	u.until("consort site ls | grep -q online")
+	u.ok("echo 1 >raw")
+	u.runStep("sort -R raw raw -o made")
+	sound := u.runStep("wc made")
+
+	// No request has read these sources yet, so the server has them only on its disk.
+	u.ok(`cp made other; job=$(consort run -q --detach cat other); consort job wait $job
+		sources=$(consort job get -o json $job | sed -n 's/.*"sources": "....\(.*\)".*/\1/p')
+		find ~/server -name "*$sources" -delete -print | grep .`)
+	u.ok("consort prov retract --yes --reason bad raw", "is retracted", sound, "more jobs may be affected")
 }

@@ -22,7 +22,7 @@ import (
 
 // The results of each script. The file of the second is not in the first.
 const (
-	FilesResult  = "files"
+	FilesResult  = script.FilesResult
 	ValuesResult = "values"
 	ValuesFile   = "values.json"
 )
