@@ -58,7 +58,7 @@ func observe(v *state.View, j *state.Job, folder *folder) (*observation, error) 
 func (seen *observation) add(folder *folder, encoded []byte, problem string) {
 	reads, ok := folder.index.Reads(encoded)
 	if !ok {
-		problem = cmp.Or(problem, "the site has not reported them")
+		problem = cmp.Or(problem, script.NotReported)
 		for _, i := range folder.named {
 			reads[i] = script.Read
 		}

@@ -34,7 +34,7 @@ type Service struct {
 	files       Files
 	definitions Definitions
 	parsed      *cache // folders and sources
-	outlines    *cache
+	sketches    *cache
 }
 
 // New returns a Service.
@@ -106,7 +106,7 @@ type Filter func(filelist.Entry, script.Access) bool
 // IsInput is the Filter for the files that a job has read, or may have read.
 func IsInput(_ filelist.Entry, access script.Access) bool { return access != script.NotRead }
 
-// Select is Of with other files.
+// Select returns the project with the files that wants accepts. It does not set File.IsReplaced.
 func (s *Service) Select(v *state.View, j *state.Job, wants Filter) (*Project, error) {
 	var files []File
 	project, err := s.Visit(v, j, wants, func(f *File) { files = append(files, *f) })

@@ -52,7 +52,7 @@ func (s *Service) versionsWithContent(v *state.View, scripts, sums []string) (fo
 	if len(scripts) == 0 {
 		return nil, nil
 	}
-	hasInRow, err := v.VersionsWithInputFile(sums) // outlines lack the rows of jobs without sources
+	hasInRow, err := v.VersionsWithInputFile(sums) // sketches lack the rows of jobs without sources
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (s *Service) versionsWithContent(v *state.View, scripts, sums []string) (fo
 			if err != nil {
 				return nil, err
 			}
-			mayHave, err := s.mayHave(v, d, func(o *outline) bool { return slices.ContainsFunc(sums, o.mayHaveContent) })
+			mayHave, err := s.mayHave(v, d, func(o *sketch) bool { return slices.ContainsFunc(sums, o.mayHaveContent) })
 			if err != nil && !content.IsUnreadable(err) { // usesIn reports that
 				return nil, err
 			}
@@ -125,7 +125,7 @@ func (s *Service) MayHaveWord(v *state.View, name, word string) bool {
 		if len(d.Folder) == 0 {
 			continue
 		}
-		mayHave, err := s.mayHave(v, d, func(o *outline) bool { return o.mayHaveWord(word) })
+		mayHave, err := s.mayHave(v, d, func(o *sketch) bool { return o.mayHaveWord(word) })
 		if mayHave || err != nil {
 			return true
 		}

@@ -124,7 +124,7 @@ func (s *Service) Check(
 	return sources, files, nil
 }
 
-// addRow adds the files of one input. They count only for a job whose signed request has the hash of this very list.
+// addRow adds the files of one input. They count only for a job whose signed request has the hash of this list.
 func (sources *Sources) addRow(name string, input userapi.SweepFile) error {
 	list, err := input.List(name)
 	if err != nil {

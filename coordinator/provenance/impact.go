@@ -13,8 +13,8 @@ import (
 type Impact struct {
 	Entity    string
 	Retracted *Retraction
-	// Same are up to 100 other files with the same content. SameMore means that there may be more. Their own impact is
-	// not included.
+	// Same are up to 100 other files with the same content. SameMore means that there may be more. Of their users,
+	// only scripts are included.
 	Same     []Node
 	SameMore bool
 	// Jobs are those that the caller may read, the nearest first. Only operators see their owners.
@@ -30,7 +30,7 @@ type AffectedJob struct {
 	JobInfo
 	Steps   int      // number of jobs from the file to this one: 1 if it used the file itself
 	Results []string // qualified names
-	// IsUncertain: each way from the file to this job has a file that a script only may have read.
+	// IsUncertain: each way from the file to this job has a file that a script only may have read, or a copy.
 	IsUncertain bool
 }
 

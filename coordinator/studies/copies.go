@@ -1,6 +1,7 @@
 package studies
 
 import (
+	"errors"
 	"maps"
 	"path"
 	"slices"
@@ -20,14 +21,14 @@ import (
 // maxSent is how many of the files that users have sent are looked for among the results.
 const maxSent = 20_000
 
-// tinySize is the size below which a file of a project is a copy only if it also has the name of the result.
-const tinySize = 16
+// commonSize is the size up to which equal content, such as "1\n", says nothing about the origin of a project's file.
+const commonSize = 3
 
 // sentFile is an upload, or a file without a link that a script has read.
 type sentFile struct {
 	name      string
 	stored    string // its path in a project; empty for an upload
-	isTiny    bool   // another job can have written the same bytes by chance
+	size      int64
 	isMaybe   bool   // it may not have been read
 	job       string // that has received it
 	createdUs int64  // of that job
@@ -45,7 +46,7 @@ func (w *Study) noteSent(r *record, content filelist.Entry, f sentFile) {
 	if !isKnown {
 		w.memoryOfFiles += fileMemory + len(f.name)
 	}
-	f.isTiny = content.Size < tinySize
+	f.size = content.Size
 	f.job = r.ID
 	f.createdUs = r.job.CreatedUs
 	w.sent[strings.Clone(content.SHA256)] = f
@@ -165,7 +166,7 @@ func (w *Study) findCopies(v *state.View) (map[string]copies, error) {
 	return byMaker, nil
 }
 
-// isMissingStep reports whether a file of a project also has the name of the result, so that its content is no accident.
+// isMissingStep reports whether a file of a project also has the name of the result, or is what the job has printed.
 // It first removes the files that their maker has only passed on.
 func (w *Study) isMissingStep(v *state.View, c copies) (isMissing bool, err error) {
 	if w.Jobs.ReadsSources(w.caller, c.maker) {
@@ -178,6 +179,16 @@ func (w *Study) isMissingStep(v *state.View, c copies) (isMissing bool, err erro
 	}
 	if err != nil {
 		return false, err
+	}
+
+	a, err := v.Attempt(c.maker.Id, c.maker.Epoch)
+	if err != nil && !errors.Is(err, state.ErrNotFound) { // a job that has reused results has no attempt
+		return false, err
+	}
+	for _, log := range a.GetFacts().GetLogs() { // as after "consort run fit.py >best.txt"
+		if f := c.files[log.Sha256]; f.stored != "" && !f.isMaybe && f.size > commonSize {
+			isMissing = true
+		}
 	}
 
 	err = eachWritten(v, c.maker.Id, func(written *command.File) {
@@ -208,7 +219,7 @@ func (w *Study) warnOfCopies(v *state.View) error {
 		}
 		isGap[source] = isGap[source] || isMissing
 		for _, f := range c.files {
-			if isMissing || !f.isTiny || f.stored == "" {
+			if isMissing || f.size > commonSize || f.stored == "" {
 				addName(bySource, source, f.name)
 			}
 		}

@@ -17,6 +17,9 @@ const (
 	Read      Access = 2
 )
 
+// NotReported is why reads were not observed if there is no report, as from an older agent.
+const NotReported = "the site has not reported them"
+
 // Reads has an Access for each path of an Index. Directories are NotRead.
 type Reads []Access
 

@@ -3,6 +3,7 @@ package study
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -79,7 +80,12 @@ func Methods(s *userapi.Study) string {
 
 func commitsText(steps []userapi.Step) string {
 	var commits []string
+	subject := " The scripts"
 	for _, step := range steps {
+		isScript := slices.ContainsFunc(slices.Collect(maps.Keys(step.Codes)), ids.IsScript)
+		if isScript && (step.Project == nil || step.Project.Commits == nil) {
+			subject = " Some of the scripts"
+		}
 		if step.Project == nil {
 			continue
 		}
@@ -93,7 +99,7 @@ func commitsText(steps []userapi.Step) string {
 	if commits == nil {
 		return ""
 	}
-	return " The scripts were run from " + inWords(commits) + "."
+	return subject + " were run from " + inWords(commits) + "."
 }
 
 // shortAddresses names only the servers of many addresses.

@@ -144,7 +144,7 @@ type ProvCheck struct {
 type ProvImpact struct {
 	Entity      string          `json:"entity"`
 	Retracted   *ProvRetraction `json:"retracted,omitempty"`
-	Same        []ProvNode      `json:"same,omitempty"`     // up to 100 files with the same content; Jobs omits theirs
+	Same        []ProvNode      `json:"same,omitempty"`     // up to 100 files with the same content; of their users, Jobs has only scripts
 	SameMore    bool            `json:"sameMore,omitempty"` // there are more than 100
 	Jobs        []ProvAffected  `json:"jobs"`
 	JobCount    int             `json:"jobCount"`

@@ -41,7 +41,7 @@ type Step struct {
 	StepFacts
 }
 
-// StepUse is an input that has results of another step, or all files of a project that this step has produced.
+// StepUse is what a step takes from an earlier step: one input, or all project files that the earlier step has produced.
 type StepUse struct {
 	Input string `json:"input"`
 	Step  string `json:"step"` // its id

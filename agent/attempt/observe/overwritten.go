@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"io"
 	"os"
 
@@ -56,14 +57,18 @@ func (o *observer) mayBeCutOff(ctx context.Context, f markedFile, size int64) bo
 		_, err := io.Copy(sum, io.NewSectionReader(old, 0, size))
 		return err
 	})
-	return err != nil || o.hasContent(ctx, f.Path, hex.EncodeToString(sum.Sum(nil))) || ctx.Err() != nil
+	return err != nil || !errors.Is(o.compare(ctx, f.Path, hex.EncodeToString(sum.Sum(nil))), staging.ErrMismatch)
 }
 
 func (o *observer) hasContent(ctx context.Context, p, sum string) bool {
+	return o.compare(ctx, p, sum) == nil
+}
+
+func (o *observer) compare(ctx context.Context, p, sum string) error {
 	file, _, err := jobfile.OpenIn(o.root, p)
 	if err != nil {
-		return false
+		return err
 	}
 	defer file.Close()
-	return staging.CopyVerified(ctx, io.Discard, file, sum) == nil
+	return staging.CopyVerified(ctx, io.Discard, file, sum)
 }

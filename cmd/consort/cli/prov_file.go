@@ -229,6 +229,9 @@ func newestOwnJobs(ctx context.Context, c *userapi.Client, results []userapi.Pro
 		return nil, err
 	}
 	for _, n := range slices.SortedFunc(slices.Values(results), newestFirst) {
+		if len(jobs) > 0 && jobs[0].ID == n.File.Job {
+			continue
+		}
 		job, err := c.Job(ctx, n.File.Job)
 		if userapi.IsNotFound(err) {
 			continue

@@ -23,10 +23,7 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 	}
 
 	if isLastingRefusal(err) {
-		r.asked.Warnf("Warning: the provenance will not say which jobs have produced the uploaded files: %v", err)
-		stored, err = r.c.StoreSources(ctx, r.job.Definition, userapi.ScriptSources{Git: sources.Git})
-	}
-	if isLastingRefusal(err) {
+		r.asked.Warnf("Warning: the provenance will not say from which commit and jobs the uploaded files come: %v", err)
 		return nil
 	}
 	if err != nil {

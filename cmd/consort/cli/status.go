@@ -57,15 +57,18 @@ func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []strin
 		return err
 	}
 
-	project := status.New(record, top, here)
-	facts, unasked := a.askAbout(ctx, project)
 	disk := history.OpenDisk(a.stateDir(), top)
 	defer disk.Close()
+	project := status.New(record.WithoutUndone(ctx, disk, top), top, here)
+	facts, unasked := a.askAbout(ctx, project)
 	report := project.Report(ctx, disk, facts, status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 
+	if len(report.Entries) == 0 { // as in a clone, where a check must not pass
+		report.UpToDate = false
+	}
 	if damage != nil {
 		report.UpToDate = false
 		report.Warnings = append(report.Warnings, damage.Error())

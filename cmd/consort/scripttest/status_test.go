@@ -32,6 +32,7 @@ func TestStatus(t *testing.T) {
 	for name, test := range map[string]func(*user){
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
 		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
+		"branches": statusOnBranches,
 	} {
 		t.Run(name, func(t *testing.T) { test(inProject(t, *u)) })
 	}
@@ -56,6 +57,20 @@ func statusWithUpdates(u *user) {
 
 	u.update(`echo 'rm -rf c.zarr; mkdir c.zarr; for f in .zarray $(cat n.cfg); do echo x >c.zarr/$f; done' >w.sh
 		echo 0 1 >n.cfg; consort run -q w.sh; echo 0 >n.cfg`, "!is missing")
+}
+
+func statusOnBranches(u *user) {
+	const commit = "git add .; git -c user.name=A -c user.email=a@example.org commit -qm step\n"
+	u.want(1, "consort status --check", "no record")
+	u.ok(`echo 'echo $1 >chain.txt' >fit.sh; echo 'rev chain.txt >fig.txt; echo done' >plot.sh
+		consort run -q fit.sh A; git init -q; ` + commit + "consort run -q plot.sh; " + commit)
+	u.ok("consort prov cite fig.txt", "Some of the scripts were run from git commit")
+
+	u.ok("git checkout -qb other; consort run -q fit.sh B; consort run -q plot.sh; " + commit)
+	u.ok("git checkout -q -; consort status --check", "fit.sh A", "!fit.sh B")
+	u.ok("git checkout -q other; touch run.log; consort run -q plot.sh | tee run.log; consort status --check", "fit.sh B")
+
+	u.ok("consort run -q date +%N >chain.txt; consort run -q plot.sh; consort prov cite fig.txt", "a step is missing")
 }
 
 func statusWithOptions(u *user) {

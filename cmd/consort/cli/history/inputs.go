@@ -89,7 +89,7 @@ func (in *Inputs) Observe(job *userapi.Job) {
 func (in *Inputs) addReport(encoded []byte, problem string) {
 	reads, ok := in.Index.Reads(encoded)
 	if !ok {
-		problem = cmp.Or(problem, "the site has not reported them")
+		problem = cmp.Or(problem, script.NotReported)
 	}
 	in.Unobserved = cmp.Or(in.Unobserved, problem)
 
@@ -131,7 +131,10 @@ func (in *Inputs) Narrow() {
 	}
 	in.Index = nil
 	in.reads = nil
-	maps.DeleteFunc(in.Files, func(_ string, f Input) bool { return f.Access == script.NotRead })
+	maps.DeleteFunc(in.Files, func(path string, f Input) bool {
+		isNewLog := f.Size == 0 && isLog(path) // as of "| tee run.log"; the reads of empty files are always unknown
+		return f.Access == script.NotRead || f.Access == script.MaybeRead && isNewLog
+	})
 
 	isRead := map[string]bool{}
 	for path, f := range in.Files {

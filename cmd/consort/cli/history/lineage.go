@@ -53,7 +53,7 @@ func (s *Step) noteUpdates() {
 		case out.SHA256 == "":
 		case f.Access == script.Read:
 			f.IsUpdated = true
-		case filepath.Ext(path) == ".log", filepath.Base(path) == "log": // old lines belong there
+		case isLog(path): // old lines belong there
 		case f.Size > 0 && out.Size > f.Size:
 			f.IsUpdated = beginsWith(path, f.Content)
 		}
@@ -87,3 +87,5 @@ func (r *Record) spareOrigins(unwanted map[*Step]bool) {
 		}
 	}
 }
+
+func isLog(path string) bool { return filepath.Ext(path) == ".log" || filepath.Base(path) == "log" }

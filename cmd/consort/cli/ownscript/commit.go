@@ -31,7 +31,7 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 	}
 	isModified, err := s.differsFromCommit(ctx, top, inside)
 	if err != nil {
-		s.Notef("Warning: the job's record will have no commit, because git cannot say which files have changed: %v", err)
+		s.warnf("Warning: the job's record will have no commit, because git cannot say which files have changed: %v", err)
 		return nil
 	}
 	return &userapi.Git{Commit: strings.TrimSpace(string(commit)), Modified: isModified}
@@ -63,7 +63,8 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 	submodules := map[string][]string{}
 	for _, p := range paths {
 		entry := trackedEntry(tracked, p)
-		if entry == "" && isAmongIgnored(ignored, p) {
+		isScript := filepath.Join(top, p) == s.local(s.main)
+		if entry == "" && !isScript && isAmongIgnored(ignored, p) {
 			continue
 		}
 		if entry == "" || changed[entry] {

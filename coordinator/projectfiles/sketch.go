@@ -11,9 +11,9 @@ import (
 	"consort/shared/filelist"
 )
 
-// outline is a summary of a list of files. It tells which versions cannot have a file, so that a search need not parse
+// sketch is a summary of a list of files. It tells which versions cannot have a file, so that a search need not parse
 // their lists again.
-type outline struct {
+type sketch struct {
 	hashes []uint32 // the first digits of each SHA-256, sorted
 	names  string   // of all files and directories, folded
 }
@@ -27,8 +27,8 @@ func hashStart(sha string) (uint32, bool) {
 	return uint32(start), err == nil
 }
 
-func newOutline(files []filelist.Entry) (o *outline, bytes int) {
-	o = new(outline)
+func newSketch(files []filelist.Entry) (o *sketch, bytes int) {
+	o = new(sketch)
 	names := map[string]bool{}
 	for _, e := range files {
 		if start, ok := hashStart(e.SHA256); ok {
@@ -44,25 +44,25 @@ func newOutline(files []filelist.Entry) (o *outline, bytes int) {
 }
 
 // mayHaveContent takes a SHA-256, or its start.
-func (o *outline) mayHaveContent(sha string) bool {
+func (o *sketch) mayHaveContent(sha string) bool {
 	start, ok := hashStart(sha)
 	_, found := slices.BinarySearch(o.hashes, start)
 	return ok && found
 }
 
-func (o *outline) mayHaveWord(word string) bool {
+func (o *sketch) mayHaveWord(word string) bool {
 	return strings.Contains(o.names, word) || o.mayHaveContent(word)
 }
 
 // mayHave reports whether the folder of a version, or the files of its rows, pass a test.
-func (s *Service) mayHave(v *state.View, d *state.Definition, test func(*outline) bool) (bool, error) {
-	o, err := load(s.outlines, d.Ref(), func() (*outline, int, error) {
+func (s *Service) mayHave(v *state.View, d *state.Definition, test func(*sketch) bool) (bool, error) {
+	o, err := load(s.sketches, d.Ref(), func() (*sketch, int, error) {
 		folder, err := s.folderOf(v, d.Name, d.Version)
 		var files []filelist.Entry
 		if folder != nil {
 			files = folder.entries
 		}
-		o, bytes := newOutline(files)
+		o, bytes := newSketch(files)
 		return o, bytes, err
 	})
 	if err != nil || test(o) {
@@ -74,7 +74,7 @@ func (s *Service) mayHave(v *state.View, d *state.Definition, test func(*outline
 		if !record.HasRows {
 			continue
 		}
-		o, err := s.outlineOfRows(record.Sha256)
+		o, err := s.sketchOfRows(record.Sha256)
 		if err != nil || test(o) {
 			return true, err
 		}
@@ -82,13 +82,13 @@ func (s *Service) mayHave(v *state.View, d *state.Definition, test func(*outline
 	return false, err
 }
 
-func (s *Service) outlineOfRows(sha string) (*outline, error) {
-	return load(s.outlines, sha, func() (*outline, int, error) {
+func (s *Service) sketchOfRows(sha string) (*sketch, error) {
+	return load(s.sketches, sha, func() (*sketch, int, error) {
 		sources, err := s.readSources(sha)
 		if err != nil {
 			return nil, 0, err
 		}
-		o, bytes := newOutline(slices.Collect(sources.rowFiles()))
+		o, bytes := newSketch(slices.Collect(sources.rowFiles()))
 		return o, bytes, nil
 	})
 }

@@ -1,0 +1,58 @@
+package history
+
+import (
+	"context"
+	"maps"
+	"slices"
+)
+
+// WithoutUndone returns the record without the runs whose outputs below a directory are again those of an earlier run, as
+// after "git checkout". The stored record stays as it is.
+func (r *Record) WithoutUndone(ctx context.Context, disk *Disk, dir string) *Record {
+	kept := New()
+	kept.dir = r.dir
+	onDisk := map[string]Product{}
+	for _, s := range r.Steps() {
+		if s.Kind != Run || !r.isUndone(ctx, disk, dir, s, onDisk) {
+			kept.Add(s)
+		}
+	}
+	return kept
+}
+
+// isUndone reports whether an earlier output has taken the place of one of a step's outputs, and all others are gone or
+// are no different from earlier ones. onDisk remembers the results of lastOnDisk.
+func (r *Record) isUndone(ctx context.Context, disk *Disk, dir string, s *Step, onDisk map[string]Product) (isUndone bool) {
+	for _, path := range slices.Sorted(maps.Keys(s.Outputs)) {
+		if !IsWithin(path, dir) {
+			return false
+		}
+		if _, isKnown := onDisk[path]; !isKnown {
+			onDisk[path] = r.lastOnDisk(ctx, disk, path)
+		}
+
+		own := Product{Output: s.Outputs[path], Step: s}
+		isEarlier := func(made Product) bool { return made.Path == path && compareDeliveries(made, own) < 0 }
+		switch here := onDisk[path]; {
+		case isEarlier(here):
+			isUndone = true
+		case here.Step == s && !slices.ContainsFunc(r.byContent[own.SHA256], isEarlier):
+			return false
+		}
+	}
+	return isUndone
+}
+
+// lastOnDisk returns the last delivery to a path with the content that the file has now, or the zero value.
+func (r *Record) lastOnDisk(ctx context.Context, disk *Disk, path string) (last Product) {
+	if disk.Compare(ctx, path, r.byPath[path].Content) == Same {
+		return r.byPath[path]
+	}
+	for _, made := range r.byContent[disk.Content(ctx, path).SHA256] {
+		isCandidate := made.Path == path && made.SHA256 != ""
+		if isCandidate && (last.Step == nil || compareDeliveries(made, last) > 0) {
+			last = made
+		}
+	}
+	return last
+}
