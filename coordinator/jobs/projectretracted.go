@@ -127,14 +127,17 @@ func (all *Retractions) ofEntity(f *projectfiles.File) *state.Retraction {
 }
 
 // OfContent returns the retraction of a file with the same bytes, or nil. Users copy and rename files, and jobs write the
-// same bytes again. A retracted collection also has harmless files, so these count only under their own name, and not
-// after another job has computed them again.
+// same bytes again. Tiny files count only under their own name. So do the files of a retracted collection, of which many
+// are harmless, and these do not count after another job has computed them again.
 func (all *Retractions) OfContent(f *projectfiles.File) *state.Retraction {
 	if f.Size == 0 {
 		return nil
 	}
 	for _, r := range all.byContent[f.SHA256] {
-		if r.job == "" || r.name == path.Base(f.Path) && (f.Job == "" || all.jobThatRan(f.Job) == all.jobThatRan(r.job)) {
+		if r.job == "" && (script.IsDistinctive(f.Size) || strings.HasSuffix(r.Entity, prov.Escape(path.Base(f.Path)))) {
+			return r.Retraction
+		}
+		if r.name == path.Base(f.Path) && (f.Job == "" || all.jobThatRan(f.Job) == all.jobThatRan(r.job)) {
 			return r.Retraction
 		}
 	}

@@ -24,6 +24,7 @@ type earlierSearch struct {
 	caller      auth.Principal
 	memory      *searchMemory
 	retractions *jobs.Retractions
+	shown       string // the job whose inputs have their own warnings, apart from the rows that it has gathered
 
 	queue     []string
 	isCertain map[string]bool // by job: whether its output was seen to be read at each step
@@ -36,6 +37,20 @@ func (s *Service) addEarlierWarnings(ctx context.Context, p auth.Principal, j *j
 	if j.Definition.Script == nil {
 		return nil
 	}
+	warnings, err := s.searchEarlier(ctx, p, []string{j.Id}, j.Id)
+	project.Warnings = append(project.Warnings, warnings...)
+	return err
+}
+
+// RetractedBehind warns of retracted files among the inputs of some jobs, and of the jobs behind them.
+func (s *Service) RetractedBehind(ctx context.Context, p auth.Principal, ids []string) ([]string, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	return s.searchEarlier(ctx, p, ids, "")
+}
+
+func (s *Service) searchEarlier(ctx context.Context, p auth.Principal, starts []string, shown string) ([]string, error) {
 	memory := newSearchMemory(ctx)
 	defer memory.release()
 
@@ -46,24 +61,22 @@ func (s *Service) addEarlierWarnings(ctx context.Context, p auth.Principal, j *j
 			return err
 		}
 		e = &earlierSearch{
-			service: s, view: v, caller: p, memory: memory, retractions: retractions,
+			service: s, view: v, caller: p, memory: memory, retractions: retractions, shown: shown,
 			isCertain: map[string]bool{}, isKnown: map[string]bool{},
 		}
-		e.enqueue(j.Id, true)
+		for _, job := range starts {
+			e.enqueue(job, true)
+		}
 		for i := 0; i < min(len(e.queue), maxEarlierJobs) && err == nil; i++ {
 			err = e.visit(e.queue[i])
 		}
 		return err
 	})
-	if err != nil && !content.IsUnreadable(err) {
-		return err
-	}
 
-	project.Warnings = append(project.Warnings, e.warnings...)
-	if err != nil || len(e.queue) > maxEarlierJobs {
-		project.Warnings = append(project.Warnings, "not all earlier jobs were checked for retracted inputs; consort prov cite checks all")
+	if content.IsUnreadable(err) || err == nil && len(e.queue) > maxEarlierJobs {
+		return append(e.warnings, "not all earlier jobs were checked for retracted inputs"), nil
 	}
-	return nil
+	return e.warnings, err
 }
 
 func (e *earlierSearch) enqueue(job string, isCertain bool) {
@@ -101,6 +114,9 @@ func (e *earlierSearch) visitProject(j *state.Job) error {
 		e.enqueue(f.Job, e.isCertain[j.Id] && f.Access == script.Read)
 	}
 	for _, r := range e.retractions.Among(project.Files) {
+		if j.Id == e.shown {
+			e.isKnown[newRetraction(r.Retraction).Entity] = true
+		}
 		e.warn(j.Id, r.File.Name(), newRetraction(r.Retraction), r.File.Access == script.Read)
 	}
 	return nil
@@ -120,18 +136,18 @@ func (e *earlierSearch) visitDeclared(j *state.Job) error {
 
 	for _, in := range inputs {
 		e.enqueue(in.info.Job, e.isCertain[j.Id])
-		if !in.hidden && in.info.Retracted != nil {
+		isShown := j.Id == e.shown && !in.isMember
+		if !in.hidden && !isShown && in.info.Retracted != nil {
 			e.warn(j.Id, "input "+in.role, *in.info.Retracted, true)
 		}
 	}
 	return nil
 }
 
-// warn leaves out the first job, whose own inputs have their own warnings.
 func (e *earlierSearch) warn(job, name string, r Retraction, wasRead bool) {
 	isNew := !e.isKnown[r.Entity]
 	e.isKnown[r.Entity] = true
-	if !isNew || job == e.queue[0] || len(e.warnings) == maxEarlierWarnings {
+	if !isNew || len(e.warnings) == maxEarlierWarnings {
 		return
 	}
 	verb := choose(wasRead && e.isCertain[job], "depend", "may depend")

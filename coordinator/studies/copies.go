@@ -21,9 +21,6 @@ import (
 // maxSent is how many of the files that users have sent are looked for among the results.
 const maxSent = 20_000
 
-// commonSize is the size up to which equal content, such as "1\n", says nothing about the origin of a project's file.
-const commonSize = 3
-
 // sentFile is an upload, or a file without a link that a script has read.
 type sentFile struct {
 	name      string
@@ -186,7 +183,7 @@ func (w *Study) isMissingStep(v *state.View, c copies) (isMissing bool, err erro
 		return false, err
 	}
 	for _, log := range a.GetFacts().GetLogs() { // as after "consort run fit.py >best.txt"
-		if f := c.files[log.Sha256]; f.stored != "" && !f.isMaybe && f.size > commonSize {
+		if f := c.files[log.Sha256]; f.stored != "" && !f.isMaybe && script.IsDistinctive(f.size) {
 			isMissing = true
 		}
 	}
@@ -219,7 +216,7 @@ func (w *Study) warnOfCopies(v *state.View) error {
 		}
 		isGap[source] = isGap[source] || isMissing
 		for _, f := range c.files {
-			if isMissing || f.size > commonSize || f.stored == "" {
+			if isMissing || script.IsDistinctive(f.size) || f.stored == "" {
 				addName(bySource, source, f.name)
 			}
 		}

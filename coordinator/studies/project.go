@@ -1,6 +1,7 @@
 package studies
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -44,6 +45,7 @@ type projectNotes struct {
 	makers     map[string]string // by job: why it is no step, or ""
 	untraced   map[string]names  // by that reason
 	replaced   names
+	leftOut    map[string]bool     // the jobs that have produced the untraced files
 	unobserved map[string]int      // jobs by the reason
 	withHidden int                 // jobs
 	files      []projectfiles.File // which may be retracted
@@ -172,6 +174,7 @@ func (w *Study) follow(v *state.View, r *record, f *projectfiles.File) (userapi.
 	}
 	if reason != "" {
 		addName(w.notes.untraced, reason, f.Name())
+		w.notes.leftOut[f.Job] = true
 		recorded.Untraced = true
 		return recorded, nil
 	}
@@ -257,6 +260,15 @@ func (s *step) summariseProjects() *userapi.StepProject {
 		}
 	}
 	return summary
+}
+
+// warnBehindGaps looks for retractions behind the jobs that have produced inputs, but are no steps.
+func (w *Study) warnBehindGaps(ctx context.Context) error {
+	warnings, err := w.Provenance.RetractedBehind(ctx, w.caller, slices.Sorted(maps.Keys(w.notes.leftOut)))
+	for _, text := range warnings {
+		w.warn("%s", text)
+	}
+	return err
 }
 
 func (w *Study) warnOfProjects(v *state.View) error {

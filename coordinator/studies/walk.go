@@ -81,7 +81,8 @@ func (s *Service) newStudy(p auth.Principal) *Study {
 		Service: s, caller: p, stepBy: map[string]*step{}, steps: map[string]*step{}, codes: map[string]userapi.StudyCode{},
 		addresses: map[string]bool{}, hidden: map[string]bool{}, counted: map[string]bool{}, sent: map[string]sentFile{},
 		linked: map[string]bool{},
-		notes:  projectNotes{makers: map[string]string{}, untraced: map[string]names{}, replaced: names{}, unobserved: map[string]int{}},
+		notes: projectNotes{leftOut: map[string]bool{},
+			makers: map[string]string{}, untraced: map[string]names{}, replaced: names{}, unobserved: map[string]int{}},
 	}
 }
 
@@ -119,6 +120,9 @@ func (w *Study) walk(ctx context.Context) error {
 		if err := w.visit(ctx, w.queue[next]); err != nil {
 			return err
 		}
+	}
+	if err := w.warnBehindGaps(ctx); err != nil {
+		return err
 	}
 	if err := w.order(ctx); err != nil {
 		return err

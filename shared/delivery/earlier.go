@@ -214,10 +214,16 @@ func (r *run) nameLeftovers(dir string) {
 		case isReceived, r.isOutput(path), r.others[path], isWithin(r.Dir, path):
 		case strings.HasPrefix(e.Name(), "."), e.Name() == "__pycache__", filelist.IsDesktopFile(e.Name()):
 		case isProject && !r.kinds[kindOf(path, e.IsDir())]: // most files there have nothing to do with the job
+		case isProject && r.isNewerThanJob(e): // from a command that runs in parallel
 		default:
 			r.tell(Leftover, path)
 		}
 	}
+}
+
+func (r *run) isNewerThanJob(e fs.DirEntry) bool {
+	info, err := e.Info()
+	return err == nil && r.isAfterStart(info)
 }
 
 // kindOf is the same for paths that a pattern such as *.png or run* would match together.

@@ -68,7 +68,11 @@ func (r *run) isEdited(old *existing) bool {
 }
 
 func (r *run) isNewer(old *existing) bool {
-	return !r.Started.IsZero() && old.info.ModTime().After(r.Started)
+	return r.isAfterStart(old.info)
+}
+
+func (r *run) isAfterStart(info fs.FileInfo) bool {
+	return !r.Started.IsZero() && info.ModTime().After(r.Started)
 }
 
 func (r *run) isIdentical(f *File, old *existing) bool {

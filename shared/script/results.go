@@ -71,3 +71,7 @@ func IsFrame(directory, stored string) bool {
 	_, rest := cutAbove(stored)
 	return stored == AboveDir || rest == "" || strings.HasPrefix(directory+"/", stored+"/")
 }
+
+// IsDistinctive reports whether files of some size are probably copies if they have the same content. Unrelated files
+// often hold the same small number.
+func IsDistinctive(size int64) bool { return size > int64(len("10\n")) }

@@ -49,6 +49,7 @@ func TestReadFilesAreInputs(t *testing.T) {
 	p.checkRetractions()
 	p.checkEndOfJobs()
 	p.checkCopies()
+	p.checkOtherMakers()
 }
 
 // page checks words of what Alice or Bob get at a path, as user.want does.
@@ -241,6 +242,17 @@ func (p twoSteps) checkCopies() {
 	u.ok("consort prov lineage --forth best.txt", "!"+reader, "--same")
 	u.ok("consort prov retract --yes --reason again best.txt", reader)
 	u.ok("HOME=$(mktemp -d -p ~) consort prov retract --yes --reason raw flux.txt -o json", `"entity": "ent:file.bob.`, first)
+}
+
+// checkOtherMakers retracts what is behind a failed job, and behind a gathered sweep.
+func (p twoSteps) checkOtherMakers() {
+	u := p.bob
+	u.want(1, "rm *; seq 50 >night; consort run -q sh -c 'tac nig* >half; false'")
+	u.ok("consort run -q sh -c 'wc hal* >fig'; consort prov retract --yes --reason moon night")
+	u.ok("consort prov cite fig", "which is retracted: moon")
+
+	u.ok("consort run -q --name m --each n=21 sh -c 'seq $0 >out' {n}; consort prov retract --yes --reason odd m/21/out")
+	u.ok("consort prov show "+u.runStep("ls sweep:m/files"), "which is retracted: odd")
 }
 
 func TestRowsOfReleasedClientAreInputs(t *testing.T) {

@@ -27,7 +27,7 @@ func TestRepeatedUpdate(t *testing.T) {
 	w.want("[cat] may be out of date", "")
 	w.want("more than once. A clean run has these steps: mk; add", "")
 
-	facts := Facts{Retracted: map[string]bool{w.step(0).Inputs.Files[w.dir+"/raw"].SHA256: true}}
+	facts := Facts{Retracted: map[string]bool{w.step(0).Inputs.Files[w.dir+"/raw"].SHA256 + ".raw": true}}
 	r := New(w.record, w.dir, w.dir).Report(t.Context(), history.OpenDisk("", ""), facts, Shell{Quote: shellword.Quote})
 	if r.UpToDate || len(r.Commands) > 0 {
 		t.Errorf("after the retraction of the raw data, have %+v; want outdated files and no command", r)

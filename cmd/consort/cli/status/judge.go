@@ -124,7 +124,7 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 	switch {
 	case in.IsOfOtherRow && change == history.Edited:
 		t.block(name + " has changed, and the last command did not have its row")
-	case in.IsOfOtherRow && p.facts.isRetracted(in.Job, in.Result, in.SHA256):
+	case in.IsOfOtherRow && p.facts.isRetracted(in.path, in.Job, in.Result, in.Content):
 		t.block(name + " is retracted, and the sweep still has its row")
 	case in.IsOfOtherRow, in.isLostRow(): // see judgeRows
 	case change == history.Edited:
@@ -139,8 +139,8 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 		t.obstacle = "an argument names the missing file " + name
 	case change == history.Missing:
 		t.outdate(state, name+" is missing")
-	case !p.facts.isRetracted(in.Job, in.Result, in.SHA256):
-		if p.facts.Retracted[in.SHA256] { // a new run has not changed the bytes
+	case !p.facts.isRetracted(in.path, in.Job, in.Result, in.Content):
+		if p.facts.hasRetractedContent(in.Content) { // a new run has not changed the bytes
 			t.obstacle = name + " has the content of a retracted file"
 			t.outdate(state, t.obstacle)
 		}
@@ -179,7 +179,7 @@ func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
 		t.outdate(Outdated, p.shown(path)+" was edited")
 		t.edited = append(t.edited, path)
 		t.mustForce = true
-	case p.facts.isRetracted(made.Job, made.Result, made.SHA256):
+	case p.facts.isRetracted(path, made.Job, made.Result, made.Content):
 		t.outdate(Outdated, p.shown(path)+" is retracted")
 		t.mustForce = true
 	case isOfLatest && latest.SHA256 != made.SHA256:
@@ -221,7 +221,7 @@ func (p *Project) judgeDownload(t *task) {
 	t.files = slices.DeleteFunc(t.files, func(path string) bool { return !exists(path) })
 	t.find(Downloaded, "")
 	for _, path := range t.files {
-		if out := t.done.Outputs[path]; p.facts.isRetracted(out.Job, out.Result, out.SHA256) {
+		if out := t.done.Outputs[path]; p.facts.isRetracted(path, out.Job, out.Result, out.Content) {
 			t.find(Outdated, p.shown(path)+" is retracted")
 		}
 	}

@@ -96,7 +96,7 @@ func (p *Project) judgeUsedUp(t *task) {
 		if t.hasRepeated(in) { // no command, because it would discard a checkpoint that was continued on purpose
 			t.find(MaybeOutdated, p.shown(in.path)+" was rewritten more than once")
 		}
-		if !p.facts.isRetracted(in.Job, in.Result, in.SHA256) {
+		if !p.facts.isRetracted(in.path, in.Job, in.Result, in.Content) {
 			continue
 		}
 		reason := "the original " + p.shown(in.path) + " is retracted"

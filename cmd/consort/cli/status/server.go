@@ -3,14 +3,15 @@ package status
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
-	"consort/shared/ids"
 	"consort/shared/prov"
+	"consort/shared/script"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -19,14 +20,25 @@ import (
 type Facts struct {
 	Progress  map[string]State  // of the jobs and sweeps that were not delivered
 	Problems  map[string]string // with the inputs of a job that are results of other jobs
-	Retracted map[string]bool   // the entities, and their SHA-256
+	Retracted map[string]bool   // the entities, also withoutOwner, and their SHA-256
 }
 
 const sourceChanged = "the source of an input has changed"
 
-func (f Facts) isRetracted(job, result, sha256 string) bool {
-	if job == "" || len(f.Retracted) == 0 {
-		return f.Retracted[sha256]
+func (f Facts) hasRetractedContent(c history.Content) bool {
+	return script.IsDistinctive(c.Size) && f.Retracted[c.SHA256]
+}
+
+// withoutOwner returns the end of the id of a project's file: its SHA-256 and its name.
+func withoutOwner(entity, sha256 string) string {
+	_, name, _ := strings.Cut(entity, sha256)
+	return sha256 + name
+}
+
+func (f Facts) isRetracted(path, job, result string, c history.Content) bool {
+	if job == "" {
+		entity := prov.ProjectFileID("", c.SHA256, filepath.Base(path)).Local
+		return f.hasRetractedContent(c) || f.Retracted[withoutOwner(entity, c.SHA256)]
 	}
 	collection, _, _ := strings.Cut(result, "/")
 	return f.Retracted[prov.ResultID(job, result).String()] || f.Retracted[prov.ResultID(job, collection).String()]
@@ -165,7 +177,8 @@ func askRetractions(ctx context.Context, c *userapi.Client, retracted map[string
 		}
 		for _, r := range page.Retractions {
 			retracted[r.Entity] = true
-			if r.SHA256 != "" && r.SHA256 != ids.EmptySHA256 {
+			if r.SHA256 != "" {
+				retracted[withoutOwner(r.Entity, r.SHA256)] = true
 				retracted[r.SHA256] = true
 			}
 		}
