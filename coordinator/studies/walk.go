@@ -372,15 +372,10 @@ func (w *Study) addWarnings(v *state.View) error {
 	if w.imported > 0 {
 		w.warn("imported jobs have no signature and no core hours: %d", w.imported)
 	}
-	for cursor := []byte(nil); ; {
-		found, next, err := v.Retractions(cursor, 1000)
-		for _, r := range found {
-			if job, result, _ := strings.Cut(r.Entity, ".r."); w.stepBy[job] != nil && r.WithdrawnUs == 0 {
-				w.warn("result %s of job %s is retracted: %s", result, job, r.Reason)
-			}
+	return v.EachRetraction(func(r *state.Retraction) error {
+		if job, result, _ := strings.Cut(r.Entity, ".r."); w.stepBy[job] != nil && r.WithdrawnUs == 0 {
+			w.warn("result %s of job %s is retracted: %s", result, job, r.Reason)
 		}
-		if cursor = next; err != nil || next == nil {
-			return err
-		}
-	}
+		return nil
+	})
 }

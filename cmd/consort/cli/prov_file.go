@@ -15,6 +15,7 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/ids"
 	"consort/shared/prov"
+	"consort/shared/script"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -143,7 +144,7 @@ func (a *App) takeRecorded(ctx context.Context, c *userapi.Client, f *namedFile,
 	case err != nil:
 		return err
 	case ofJob == nil: // the list by content need not have empty files, or all files
-		result := cmp.Or(made.Result, ownscript.FilesResult)
+		result := cmp.Or(made.Result, script.FilesResult)
 		file := &userapi.ProvFile{Job: made.Job, Result: result}
 		ofJob = []userapi.ProvNode{{ID: prov.ResultID(made.Job, result).String(), File: file}}
 	}

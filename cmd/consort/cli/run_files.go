@@ -11,6 +11,7 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/delivery"
+	"consort/shared/script"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -123,8 +124,8 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 	defer root.Close()
 
 	names := newLocalNames(root, f.system, func(message string) { f.notifyLine("%s", message) })
-	if findResult(job, ownscript.FilesResult) != nil {
-		for page, err := range f.c.MemberPages(ctx, job.ID, ownscript.FilesResult) {
+	if findResult(job, script.FilesResult) != nil {
+		for page, err := range f.c.MemberPages(ctx, job.ID, script.FilesResult) {
 			if err != nil {
 				return out, err
 			}
@@ -132,7 +133,7 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 				out.Folders = append(out.Folders, names.folder("", stored))
 			}
 			for _, m := range page.Members {
-				out.Results[len(out.Files)] = ownscript.FilesResult + "/" + m.Path
+				out.Results[len(out.Files)] = script.FilesResult + "/" + m.Path
 				m.Path = names.file("", m.Path)
 				out.Files = append(out.Files, m)
 			}
@@ -171,7 +172,7 @@ func (f *scriptFiles) download(ctx context.Context, out *ownscript.Outputs, memb
 		downloads[i] = shown.download(name, m.URL, m.SHA256, m.Size)
 	}
 
-	run := userapi.MemberDownloads{Job: out.Job.ID, Result: ownscript.FilesResult, Done: func(int, bool) {}}
+	run := userapi.MemberDownloads{Job: out.Job.ID, Result: script.FilesResult, Done: func(int, bool) {}}
 	for i := 0; i <= members; i++ {
 		if d, isWanted := downloads[i]; isWanted && i < members {
 			run.Files = append(run.Files, d)

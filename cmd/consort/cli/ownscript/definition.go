@@ -20,9 +20,8 @@ import (
 	"consort/shared/usertext"
 )
 
-// The results of each script. The file of the second is not in the first.
+// The second result of each script. Its file is not in script.FilesResult.
 const (
-	FilesResult  = script.FilesResult
 	ValuesResult = "values"
 	ValuesFile   = "values.json"
 )
@@ -116,7 +115,7 @@ func (s *Script) document() table {
 		},
 		"run": run,
 		"output": []table{
-			{"name": FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
+			{"name": script.FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
 			{"name": ValuesResult, "file": s.Origin.StoredValues(), "multiplicity": "0..1", "values": true},
 		},
 	}

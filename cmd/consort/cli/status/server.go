@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/prov"
 	"consort/shared/script"
 	"consort/shared/userapi"
@@ -92,8 +91,8 @@ func (p *Project) askReused(ctx context.Context, c *userapi.Client, retracted ma
 		if err != nil && !userapi.IsNotFound(err) {
 			return err
 		}
-		if err == nil && retracted[prov.ResultID(job.ReusedFrom, ownscript.FilesResult).String()] {
-			retracted[prov.ResultID(job.ID, ownscript.FilesResult).String()] = true
+		if err == nil && retracted[prov.ResultID(job.ReusedFrom, script.FilesResult).String()] {
+			retracted[prov.ResultID(job.ID, script.FilesResult).String()] = true
 		}
 	}
 	return nil
