@@ -32,7 +32,9 @@ const (
 type Study struct {
 	Format int `json:"format"`
 	userapi.Study
-	LeftOut []string `json:"leftOut,omitempty"`
+	Subjects []Subject `json:"subjects,omitempty"` // in the author's order
+	Citation Citation  `json:"citation,omitzero"`
+	LeftOut  []string  `json:"leftOut,omitempty"`
 
 	// PageSHA256 shows accidental edits of the page. It is here because release 822ee551 refuses further metadata.
 	PageSHA256 string `json:"pageSha256,omitempty"`
@@ -153,9 +155,6 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 		}
 	}
 }
-
-// IsLast reports whether a step is the last one, or an earlier part of the same sweep.
-func (s *Study) IsLast(step int) bool { return s.Steps[step].ID == s.Steps[len(s.Steps)-1].ID }
 
 // Source returns the definition of name@version, or nil if it is left out.
 func (s *Study) Source(ref string) *Source { return s.sources[ref] }

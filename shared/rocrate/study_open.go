@@ -151,6 +151,11 @@ func (a *Archive) readStudy() error {
 	case a.Format < 1 || len(a.Steps) == 0:
 		return errNoStudy
 	}
+	for _, subject := range a.Subjects {
+		if subject.Step < 0 || subject.Step >= len(a.Steps) {
+			return fmt.Errorf("%s: a subject belongs to no step", studyFile)
+		}
+	}
 	jobs := 0
 	for _, step := range a.Steps {
 		if jobs += min(step.Jobs, study.MaxJobs+1); step.Jobs < 1 || step.Sweep == "" && (step.Jobs > 1 || len(step.Codes) > 1) {

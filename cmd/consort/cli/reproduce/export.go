@@ -27,6 +27,8 @@ const LargeBytes = 100e6
 type Export struct {
 	Data, Packages, AllFiles, Restricted bool // what it gets in addition to codes and records
 
+	Citation rocrate.Citation
+
 	Client *userapi.Client
 	Files  *Files
 	Notef  func(string, ...any)
@@ -43,6 +45,7 @@ func (e *Export) Write(ctx context.Context, id string, save func(size int64, wri
 		if e.study = s; len(s.Steps) == 0 || s.Steps[len(s.Steps)-1].Jobs == 0 {
 			return errors.New("no job of it has completed")
 		}
+		s.Citation = e.Citation
 		s.Expires, s.Bytes = time.Time{}, 0 // they are about the server
 		if most := 100; len(s.Addresses) > most {
 			s.Addresses = s.Addresses[:most]

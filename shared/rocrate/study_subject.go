@@ -1,0 +1,35 @@
+package rocrate
+
+import (
+	"slices"
+
+	"consort/shared/userapi"
+)
+
+// Subject is what an author has exported a crate for: one result file, or all results of a step.
+type Subject struct {
+	Step int `json:"step"` // counts from 0
+
+	// These are empty for a whole step.
+	Job    string `json:"job,omitempty"`
+	Output string `json:"output,omitempty"`
+	Path   string `json:"path,omitempty"` // as in the job's results
+}
+
+// IsFile reports whether the author has named one file.
+func (s Subject) IsFile() bool { return s.Job != "" }
+
+// Names reports whether the subject is this very result of a job.
+func (s Subject) Names(job string, f userapi.RecordFile) bool {
+	return s.Job == job && s.Output == f.Output && s.Path == f.Path
+}
+
+// IsLast reports whether a step has a subject, or is another part of such a step's sweep. Older crates state no subjects,
+// and are about their last step.
+func (s *Study) IsLast(step int) bool {
+	subjects := s.Subjects
+	if len(subjects) == 0 {
+		subjects = []Subject{{Step: len(s.Steps) - 1}}
+	}
+	return slices.ContainsFunc(subjects, func(subject Subject) bool { return s.Steps[subject.Step].ID == s.Steps[step].ID })
+}
