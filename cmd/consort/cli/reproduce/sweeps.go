@@ -43,6 +43,8 @@ type row struct {
 	facts         siteapi.Facts // that its site has signed
 	hasNewInputs  bool
 	lacksReplaced bool // see userapi.GroupFile.Replaced
+
+	lacks []string // files that the original has read or may have read, and that the crate lacks
 }
 
 // values returns those of a job for its reproduction.
