@@ -96,7 +96,7 @@ var layers = [][]string{
 // which must not import each other.
 var apiLayers = []string{
 	"coordinator/api", "coordinator/api/opus", "routes", "coordinator/api/live", "coordinator/api/page",
-	"coordinator/api/provformat", "coordinator/api/provformat/picture",
+	"coordinator/api/provformat",
 	"coordinator/api/response", "coordinator/api/request", "coordinator/api/httperror",
 	"coordinator/api/route",
 }

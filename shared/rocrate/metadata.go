@@ -212,9 +212,9 @@ func (p *plan) addRoot(g *entityWriter) {
 }
 
 // addRoot adds the root with its licence and its profile.
-func (g *entityWriter) addRoot(e entity, licence string) {
-	if licence != "" {
-		g.addLicence(e, licence)
+func (g *entityWriter) addRoot(e entity, licences ...string) {
+	if cmp.Or(licences...) != "" {
+		g.addLicence(e, licences...)
 	} else {
 		none := newEntity(noLicenceID, "CreativeWork")
 		none["name"], none["description"] = prose("No licence"), prose(noLicence)
@@ -244,26 +244,32 @@ func (p *plan) resultIDs() []string {
 // spdxID matches one licence of the SPDX list, but no expression with several.
 var spdxID = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 
-// addLicence sets the licence of an entity. Its id is the address in the SPDX list, if it is there.
-func (g *entityWriter) addLicence(of entity, expression string) {
-	id := "#" + url.PathEscape(expression)
-	if spdxID.MatchString(expression) && !strings.HasPrefix(expression, "LicenseRef-") {
-		id = "https://spdx.org/licenses/" + expression
+// licenceURL returns the address of a licence's text, or "".
+func licenceURL(licence string) string {
+	if spdxID.MatchString(licence) && !strings.HasPrefix(licence, "LicenseRef-") {
+		return "https://spdx.org/licenses/" + licence
 	}
-	of.link("license", id)
-	e := newEntity(id, "CreativeWork")
-	e["name"], e["description"] = expression, prose("A licence, as an SPDX expression: "+expression)
-	g.add(e)
+	return webAddress(licence)
 }
 
-var orcid = regexp.MustCompile(`^(?:https?://orcid\.org/)?([0-9]{4}-[0-9]{4}-[0-9]{4}-[0-9]{3}[0-9X])$`)
+// addLicence sets the licences of an entity. Each is an SPDX expression or a URL.
+func (g *entityWriter) addLicence(of entity, licences ...string) {
+	var ids []string
+	for _, licence := range licences {
+		e := newEntity(cmp.Or(licenceURL(licence), "#"+url.PathEscape(licence)), "CreativeWork")
+		e["name"] = licence
+		e["description"] = prose("A licence, as an SPDX expression: " + licence)
+		if webAddress(licence) != "" {
+			e["description"] = prose("The licence at " + licence)
+		}
+		ids = append(ids, g.add(e))
+	}
+	of.link("license", ids...)
+}
 
 // addPerson adds a person and returns the id: the ORCID, or else the given one.
 func (g *entityWriter) addPerson(id, name, orcidText string) string {
-	if m := orcid.FindStringSubmatch(orcidText); m != nil {
-		id = "https://orcid.org/" + m[1]
-	}
-	e := newEntity(id, "Person")
+	e := newEntity(cmp.Or(study.ORCIDURL(orcidText), id), "Person")
 	e["name"] = name
 	return g.add(e)
 }

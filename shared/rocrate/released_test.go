@@ -42,6 +42,7 @@ func TestWordingCanChange(t *testing.T) {
 		"study_page.tmpl":     "<p>Another page</p>",
 		"study_page.go":       reworded("study_page.go", phrase),
 		"study_metadata.go":   reworded("study_metadata.go", phrase),
+		"study_citation.go":   reworded("study_citation.go", phrase),
 		"metadata.go":         reworded("metadata.go", phrase),
 		"../study/summary.go": reworded("../study/summary.go", word),
 		"../study/cite.go":    reworded("../study/cite.go", phrase),

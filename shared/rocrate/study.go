@@ -17,7 +17,7 @@ import (
 )
 
 // StudyFormat is the newest version of the crate of a study. A change of the paths, or of the facts in the metadata, needs
-// a new format. Format 1 cannot be written with a reworded page or prose, because release 822ee551 compares their bytes.
+// a new format. Format 1 is only read, because release 822ee551 compares its page and its prose byte by byte.
 const StudyFormat = projectsFormat
 
 // Limits of one line of JSON. Its values need more memory than their text.
@@ -36,7 +36,7 @@ type Study struct {
 	Citation Citation  `json:"citation,omitzero"`
 	LeftOut  []string  `json:"leftOut,omitempty"`
 
-	// PageSHA256 shows accidental edits of the page. It is here because release 822ee551 refuses further metadata.
+	// PageSHA256 shows accidental edits of the page.
 	PageSHA256 string `json:"pageSha256,omitempty"`
 
 	sources map[string]*Source // by name@version
@@ -56,7 +56,7 @@ func FromServer(f io.ReaderAt) (*Study, error) {
 	if err := decodeLine(lines, &s.Study); err != nil {
 		return nil, err
 	}
-	s.Format = formatFor(&s.Study)
+	s.Format = StudyFormat
 
 	at := int64(len(lines.Bytes()) + 1)
 	starts := []int64{at}

@@ -21,10 +21,7 @@ type studyGraph struct {
 	parts, actions []string
 	made           map[madeFile]string // ids
 	groups         [][]string          // ids for the groups of files of the current step
-}
-
-func (s *Study) title() string {
-	return "The " + study.Title(&s.Steps[len(s.Steps)-1]) + ", and all that it was made from"
+	subjectIDs     []string            // as in Subjects
 }
 
 func (s *Study) writeMetadata(to io.Writer, c *contents) error {
@@ -43,13 +40,14 @@ func (s *Study) addEntities(g *entityWriter, c *contents) error {
 		return err
 	}
 	m := &studyGraph{Study: s, contents: c, g: g, names: &plan{namespaces: map[string]string{}}, made: map[madeFile]string{}}
+	m.subjectIDs = make([]string, len(s.Subjects))
 	for _, ns := range namespaces {
 		m.names.namespaces[ns.Prefix] = ns.IRI
 	}
 	for i := range s.Codes {
 		m.addCode(i)
 	}
-	owner, licence := "", ""
+	owner := ""
 	for step := range s.Steps {
 		m.groups = nil
 		err := s.EachJob(step, func(j JobItems) error {
@@ -66,19 +64,15 @@ func (s *Study) addEntities(g *entityWriter, c *contents) error {
 	page := fileEntity(file{id: pageFile, mediaType: "text/html"})
 	page["name"] = prose("A page for people")
 	m.parts = append(m.parts, m.g.add(page))
-	for _, code := range s.Codes {
-		if s.Steps[len(s.Steps)-1].Codes[code.Ref] > 0 {
-			licence = code.ResultsLicence
-		}
-	}
 
 	root := newEntity("./", "Dataset")
 	root["name"], root["description"], root["datePublished"] = prose(s.title()), s.Methods, timeText(s.ended())
 	root.link("conformsTo", profileProcess)
-	root.link("author", owner)
+	root.link("author", m.addAuthors(owner)...)
+	root.link("mainEntity", m.mainEntities()...)
 	root.link("mentions", m.actions...)
 	root.link("hasPart", m.parts...)
-	m.g.addRoot(root, licence)
+	m.g.addRoot(root, s.licences()...)
 	return m.g.err
 }
 
@@ -153,6 +147,7 @@ func (m *studyGraph) addJob(j JobItems) string {
 		if id := m.addItem(item); item.Kind == OfResult {
 			results = append(results, id)
 			m.noteResult(j, item, id)
+			m.noteSubject(j.ID, item, id)
 		} else if item.Input.IsList {
 			members[item.Input] = append(members[item.Input], id)
 		}

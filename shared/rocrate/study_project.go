@@ -2,7 +2,6 @@ package rocrate
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
 	"consort/shared/prov"
@@ -12,14 +11,6 @@ import (
 // projectsFormat is the first StudyFormat whose metadata have the projects of scripts. The records of an earlier format
 // can have them too, because older clients copy the lines of a newer server.
 const projectsFormat = 2
-
-// formatFor returns the oldest format for a study, so that older clients can run all crates that they judge correctly.
-func formatFor(s *userapi.Study) int {
-	if s.Gaps != nil || slices.ContainsFunc(s.Steps, func(step userapi.Step) bool { return step.Project != nil }) {
-		return projectsFormat
-	}
-	return 1
-}
 
 // madeFile is a result as a userapi.GroupFile names it.
 type madeFile struct{ job, result string }

@@ -24,12 +24,15 @@ func (s Subject) Names(job string, f userapi.RecordFile) bool {
 	return s.Job == job && s.Output == f.Output && s.Path == f.Path
 }
 
-// IsLast reports whether a step has a subject, or is another part of such a step's sweep. Older crates state no subjects,
-// and are about their last step.
-func (s *Study) IsLast(step int) bool {
-	subjects := s.Subjects
-	if len(subjects) == 0 {
-		subjects = []Subject{{Step: len(s.Steps) - 1}}
+// subjects is never empty. Older crates state no subjects, and are about their last step.
+func (s *Study) subjects() []Subject {
+	if len(s.Subjects) == 0 {
+		return []Subject{{Step: len(s.Steps) - 1}}
 	}
-	return slices.ContainsFunc(subjects, func(subject Subject) bool { return s.Steps[subject.Step].ID == s.Steps[step].ID })
+	return s.Subjects
+}
+
+// IsLast reports whether a step has a subject, or is another part of such a step's sweep.
+func (s *Study) IsLast(step int) bool {
+	return slices.ContainsFunc(s.subjects(), func(subject Subject) bool { return s.Steps[subject.Step].ID == s.Steps[step].ID })
 }

@@ -39,8 +39,8 @@ func CreditOf(d *definition.Definition) userapi.Credit {
 	return c
 }
 
-// inWords joins texts as a sentence does.
-func inWords(texts []string) string {
+// InWords joins texts as a sentence does.
+func InWords(texts []string) string {
 	if last := len(texts) - 1; last > 0 {
 		return strings.Join(texts[:last], ", ") + " and " + texts[last]
 	}
@@ -68,12 +68,12 @@ func Methods(s *userapi.Study) string {
 		}
 		codes = append(codes, name+" ("+strings.Join(about, "; ")+")")
 	}
-	text := "The results were computed with " + inWords(codes) + "." + commitsText(s.Steps)
+	text := "The results were computed with " + InWords(codes) + "." + commitsText(s.Steps)
 	if len(s.Addresses) > 0 {
-		text += " Input data came from " + inWords(shortAddresses(s.Addresses)) + "."
+		text += " Input data came from " + InWords(shortAddresses(s.Addresses)) + "."
 	}
 	if sites = slices.Compact(slices.Sorted(slices.Values(sites))); len(sites) > 0 {
-		text += " The computations ran through Consort at " + inWords(sites) + "."
+		text += " The computations ran through Consort at " + InWords(sites) + "."
 	}
 	return text + useText(&s.Footprint.Total)
 }
@@ -99,7 +99,7 @@ func commitsText(steps []userapi.Step) string {
 	if commits == nil {
 		return ""
 	}
-	return subject + " were run from " + inWords(commits) + "."
+	return subject + " were run from " + InWords(commits) + "."
 }
 
 // shortAddresses names only the servers of many addresses.

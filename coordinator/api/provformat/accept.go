@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"consort/coordinator/api/httperror"
-	"consort/coordinator/api/provformat/picture"
+	"consort/shared/prov/picture"
 )
 
 // Negotiate returns the format that an Accept header prefers (RFC 9110, section 12.5.1). Among equal ones it is the

@@ -13,10 +13,10 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
-	"consort/coordinator/api/provformat/picture"
 	"consort/coordinator/api/response"
 	"consort/shared/meter"
 	"consort/shared/prov"
+	"consort/shared/prov/picture"
 )
 
 // Format is a format of provenance.

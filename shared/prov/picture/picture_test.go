@@ -12,7 +12,7 @@ import (
 	"consort/shared/prov"
 )
 
-const graphs = "../../../../shared/prov/testdata"
+const graphs = "../testdata"
 
 var (
 	update   = flag.Bool("update", false, "write the golden files anew")
