@@ -128,7 +128,7 @@ func (w *Study) walk(ctx context.Context) error {
 		return err
 	}
 	w.Addresses, w.Footprint = slices.Sorted(maps.Keys(w.addresses)), *w.use.View()
-	w.Methods, w.BibTeX = study.Methods(&w.Study), study.BibTeX(&w.Study)
+	w.Methods, w.BibTeX = study.Methods(&w.Study), study.BibTeX(&w.Study, "", nil)
 	if err := w.State.View(w.addWarnings); err != nil {
 		return err
 	}
@@ -290,6 +290,9 @@ func (w *Study) addCode(r *record, reserve reserveFunc) error {
 		c.NoPackages, c.NoFolder = d.LacksPackages(), r.job.Definition.Script != nil && len(d.Folder) == 0
 		for _, f := range d.Files {
 			c.Files = append(c.Files, userapi.DefinitionFile{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+		}
+		if err := w.addDependencies(&c, d, r.job.Definition, reserve); err != nil {
+			return err
 		}
 	}
 	if w.codes[r.Code] = c; d.Notice() != "" {

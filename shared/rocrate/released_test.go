@@ -39,13 +39,14 @@ func TestWordingCanChange(t *testing.T) {
 	testenv.Slow(t)
 	const word, phrase = `[a-z]{2}`, `[a-z] | [a-z]`
 	sources := map[string]string{
-		"study_page.tmpl":     "<p>Another page</p>",
-		"study_page.go":       reworded("study_page.go", phrase),
-		"study_metadata.go":   reworded("study_metadata.go", phrase),
-		"study_citation.go":   reworded("study_citation.go", phrase),
-		"metadata.go":         reworded("metadata.go", phrase),
-		"../study/summary.go": reworded("../study/summary.go", word),
-		"../study/cite.go":    reworded("../study/cite.go", phrase),
+		"study_page.tmpl":      "<p>Another page</p>",
+		"study_page.go":        reworded("study_page.go", phrase),
+		"study_metadata.go":    reworded("study_metadata.go", phrase),
+		"study_citation.go":    reworded("study_citation.go", phrase),
+		"metadata.go":          reworded("metadata.go", phrase),
+		"../study/summary.go":  reworded("../study/summary.go", word),
+		"../study/software.go": reworded("../study/software.go", phrase),
+		"../study/cite.go":     reworded("../study/cite.go", phrase),
 	}
 
 	dir := t.TempDir()

@@ -16,6 +16,25 @@ type Citation struct {
 	Licences []string       `json:"licences,omitempty"` // SPDX expressions or URLs; a reader may choose any of them
 }
 
+// Cite sets the citation, and words the methods and references for the crate. Call it after AddSource.
+func (s *Study) Cite(c Citation) {
+	for i, code := range s.Codes {
+		if s.Source(code.Ref) == nil { // its lock is not published either
+			s.Codes[i].Dependencies = nil
+		}
+	}
+	s.Citation = c
+	s.Methods = study.Methods(&s.Study)
+
+	const mostAddresses = 100
+	rest := ""
+	if len(s.Addresses) > mostAddresses {
+		s.Addresses = s.Addresses[:mostAddresses]
+		rest = "\n% The records of the jobs have further addresses.\n"
+	}
+	s.BibTeX = study.BibTeX(&s.Study, c.Title, c.Authors) + rest
+}
+
 func (s *Study) title() string {
 	if s.Citation.Title != "" {
 		return s.Citation.Title
@@ -26,7 +45,7 @@ func (s *Study) title() string {
 	for _, subject := range s.subjects() {
 		name := path.Base(subject.Path)
 		if !subject.IsFile() {
-			name = "the " + study.Title(&s.Steps[subject.Step])
+			name = "the results of " + study.StepLabel(&s.Study, &s.Steps[subject.Step])
 		}
 		if !slices.Contains(names, name) {
 			names = append(names, name)

@@ -4,11 +4,10 @@ import (
 	_ "embed"
 	"html"
 	"io"
-	"path"
-	"slices"
 	"strings"
 	"text/template"
 
+	"consort/shared/script"
 	"consort/shared/study"
 )
 
@@ -16,73 +15,92 @@ import (
 var pageText string
 
 // The page escapes each text itself, because the output of html/template may change with the version of Go.
-var pageTemplate = template.Must(template.New("").Funcs(template.FuncMap{"text": html.EscapeString}).Parse(pageText))
+var pageTemplate = template.Must(template.New("").Funcs(template.FuncMap{
+	"text": html.EscapeString, "licenceURL": licenceURL, "orcidURL": study.ORCIDURL,
+}).Parse(pageText))
 
-// pageSection is a step or a code.
-type pageSection struct {
-	Title    string
-	Lines    []study.Line
-	Links    []pageLink
-	Pictures []pageLink
-	More     int // files without a link
+// pageFiles is a list of files. Those that the crate lacks are only counted.
+type pageFiles struct {
+	Links        []pageLink
+	More, Absent int
 }
 
 type pageLink struct{ Text, URL string }
 
-func (p *pageSection) link(c *contents, place string) {
-	const most = 12
-	link := pageLink{place, relative(place)}
+func (p *pageFiles) add(c *contents, name string, item Item) {
+	const most = 30
+	place := item.Place
+	if !c.hasPlace(place) {
+		place = c.byHash[item.SHA256]
+	}
+
 	switch {
-	case !c.hasPlace(place):
+	case place == "":
+		p.Absent++
 	case len(p.Links) == most:
 		p.More++
-	case slices.Contains([]string{".png", ".jpg", ".jpeg"}, strings.ToLower(path.Ext(place))):
-		p.Pictures = append(p.Pictures, link)
-		fallthrough
 	default:
-		p.Links = append(p.Links, link)
+		p.Links = append(p.Links, pageLink{name, relative(place)})
 	}
 }
 
-func (s *Study) writePage(to io.Writer, c *contents) error {
-	steps, codes, titles := make([]pageSection, len(s.Steps)), make([]pageSection, len(s.Codes)), map[string]string{}
-	for _, step := range s.Steps {
-		titles[step.ID] = study.Title(&step)
+// Count includes the files that the crate lacks.
+func (p *pageFiles) Count() int { return len(p.Links) + p.More + p.Absent }
+
+func (p *pageFiles) summary() string {
+	if p.Count() == 1 && p.Links != nil {
+		return p.Links[0].Text
 	}
-	for i, step := range s.Steps {
-		p, notes := &steps[i], 0
-		p.Title, p.Lines = titles[step.ID], study.Lines(&s.Study, &step)
-		for _, use := range step.Uses {
-			p.Lines = append(p.Lines, study.Line{Topic: "input", Text: use.Input + " from the " + titles[use.Step]})
-		}
-		p.link(c, s.TableFile(i))
-		p.link(c, s.jobsFile(i))
-		err := s.EachJob(i, func(j JobItems) error {
-			for _, note := range j.Notes[:min(len(j.Notes), 5-notes)] {
-				p.Lines, notes = append(p.Lines, study.Line{Topic: "note " + j.Row, Text: note}), notes+1
-			}
-			for _, item := range slices.Backward(j.Items) { // the results first
-				p.link(c, item.Place)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
+	return study.Count(p.Count(), "file")
+}
+
+// pageCode is what the page says about a code.
+type pageCode struct {
+	Title               string
+	Lines               []study.Line
+	Project, Definition pageFiles
+}
+
+func (s *Study) pageCode(i int, c *contents) *pageCode {
+	code := &s.Codes[i]
+	p := &pageCode{Title: study.Label(code), Lines: []study.Line{
+		{Topic: "title", Text: code.Title},
+		{Topic: "authors", Text: strings.Join(code.Authors, "; ")},
+		{Topic: "cite", Text: strings.Join(code.Cite, " ")},
+		{Topic: "licence", Text: code.CodeLicence},
+		{Topic: "licence of results", Text: code.ResultsLicence},
+		{Topic: "dependencies", Text: study.DependenciesText(*code)},
+		{Topic: "digest", Text: code.Digest},
+	}}
+
+	for _, item := range s.CodeItems(i) {
+		isCopy := code.Command != "" && strings.HasPrefix(item.Path, "source/") // of a file in the script's folder
+		if item.Kind == OfFolder {
+			name := script.ResultPath(s.scriptOf(code.Ref).Directory, strings.TrimPrefix(item.Path, "folder/"))
+			p.Project.add(c, name, item)
+		} else if item.Kind == OfSource && !isCopy {
+			p.Definition.add(c, item.Path, item)
 		}
 	}
-	for i, code := range s.Codes {
-		codes[i] = pageSection{Title: study.CodeName(code.Ref), Lines: []study.Line{
-			{Topic: "title", Text: code.Title}, {Topic: "authors", Text: strings.Join(code.Authors, "; ")},
-			{Topic: "cite", Text: strings.Join(code.Cite, " ")}, {Topic: "licence", Text: code.CodeLicence},
-			{Topic: "digest", Text: code.Digest},
-		}}
-		for _, item := range s.CodeItems(i) {
-			if item.Kind != OfPackage {
-				codes[i].link(c, item.Place)
-			}
-		}
+	return p
+}
+
+func (w *StudyWriter) writePage(to io.Writer) error {
+	steps, err := w.pageSteps(&w.contents)
+	if err != nil {
+		return err
+	}
+	diagram, err := w.diagram(steps)
+	if err != nil {
+		return err
+	}
+
+	var codes []*pageCode
+	for i := range w.Codes {
+		codes = append(codes, w.pageCode(i, &w.contents))
 	}
 	return pageTemplate.Execute(to, map[string]any{
-		"Title": s.title(), "Study": s, "Steps": steps, "Codes": codes, "Pictures": steps[len(steps)-1].Pictures,
+		"Title": w.title(), "Licences": w.licences(), "Study": w.Study,
+		"Figures": w.figures, "Diagram": diagram, "Steps": steps, "Codes": codes,
 	})
 }

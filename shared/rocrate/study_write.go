@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -31,12 +32,16 @@ type StudyWriter struct {
 	places map[string]bool
 	buffer []byte
 	time   time.Time
+
+	figures    []*pageFigure
+	figuresErr error // Close reports it
 }
 
 // NewWriter begins a zip file.
 func (s *Study) NewWriter(to io.Writer) *StudyWriter {
 	w := &StudyWriter{Study: s, zip: zip.NewWriter(to), places: map[string]bool{}, buffer: make([]byte, 64<<10), time: s.ended()}
 	w.byHash, w.hasPlace = map[string]string{}, func(place string) bool { return w.places[place] }
+	w.figures, w.figuresErr = s.findFigures()
 	return w
 }
 
@@ -50,7 +55,15 @@ func (w *StudyWriter) Add(item Item, from io.Reader) error {
 	}
 	w.places[item.Place] = true
 	w.add(item)
-	return copyChecked(entry, from, item, w.buffer)
+
+	i := slices.IndexFunc(w.figures, func(f *pageFigure) bool { return f.item.Place == item.Place })
+	if i < 0 {
+		return copyChecked(entry, from, item, w.buffer)
+	}
+	figure := &figureWriter{pageFigure: w.figures[i]}
+	err = copyChecked(io.MultiWriter(entry, figure), from, item, w.buffer)
+	figure.show(figure.start)
+	return err
 }
 
 func copyChecked(to io.Writer, from io.Reader, item Item, buffer []byte) error {
@@ -104,13 +117,16 @@ func copyOf(open func() (io.ReadCloser, error)) func(io.Writer) error {
 
 // Close adds the records, the metadata and the page.
 func (w *StudyWriter) Close() error {
+	if w.figuresErr != nil {
+		return w.figuresErr
+	}
 	for step := range w.Steps {
 		if err := w.AddDocument(w.jobsFile(step), copyOf(func() (io.ReadCloser, error) { return w.lines(step) })); err != nil {
 			return err
 		}
 	}
 
-	page, err := w.compress(pageFile, func(to io.Writer) error { return w.writePage(to, &w.contents) })
+	page, err := w.compress(pageFile, w.writePage)
 	if err != nil {
 		return err
 	}

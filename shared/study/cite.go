@@ -1,11 +1,9 @@
 package study
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -59,16 +57,12 @@ func Methods(s *userapi.Study) string {
 	if jobs == 0 {
 		return "No job has completed."
 	}
-	var codes []string
-	for _, c := range s.Codes {
-		name, about := CodeName(c.Ref), append([]string{Count(runs[c.Ref], "job")}, c.Cite...)
-		if ids.IsScript(c.Ref) && c.Command != "" {
-			script, version := SplitRef(c.Ref)
-			name, about = "the script "+script+" in version "+version, append(about, fmt.Sprintf("digest %.12s", c.Digest))
-		}
-		codes = append(codes, name+" ("+strings.Join(about, "; ")+")")
+
+	text := "The results were computed with " + codesText(s.Codes, runs)
+	if dependencies := DependenciesText(s.Codes...); dependencies != "" {
+		text += ", using " + dependencies
 	}
-	text := "The results were computed with " + InWords(codes) + "." + commitsText(s.Steps)
+	text += "." + commitsText(s.Steps)
 	if len(s.Addresses) > 0 {
 		text += " Input data came from " + InWords(shortAddresses(s.Addresses)) + "."
 	}
@@ -79,27 +73,38 @@ func Methods(s *userapi.Study) string {
 }
 
 func commitsText(steps []userapi.Step) string {
-	var commits []string
-	subject := " The scripts"
+	commits := commitsOf(steps)
+	if commits == nil {
+		return ""
+	}
+
+	scripts := 0
 	for _, step := range steps {
-		isScript := slices.ContainsFunc(slices.Collect(maps.Keys(step.Codes)), ids.IsScript)
-		if isScript && (step.Project == nil || step.Project.Commits == nil) {
-			subject = " Some of the scripts"
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(step.Codes)), ids.IsScript) {
+			continue
 		}
+		if step.Project == nil || step.Project.Commits == nil {
+			return " Some of the scripts were run from " + InWords(commits) + "."
+		}
+		scripts++
+	}
+	if scripts == 1 {
+		return " The script was run from " + InWords(commits) + "."
+	}
+	return " The scripts were run from " + InWords(commits) + "."
+}
+
+func commitsOf(steps []userapi.Step) (commits []string) {
+	for _, step := range steps {
 		if step.Project == nil {
 			continue
 		}
 		for _, git := range step.Project.Commits {
 			git.Commit = fmt.Sprintf("git commit %.12s", git.Commit)
-			if !slices.Contains(commits, git.Text()) {
-				commits = append(commits, git.Text())
-			}
+			commits = appendNew(commits, git.Text())
 		}
 	}
-	if commits == nil {
-		return ""
-	}
-	return subject + " were run from " + InWords(commits) + "."
+	return commits
 }
 
 // shortAddresses names only the servers of many addresses.
@@ -148,59 +153,6 @@ func CitationURL(cite string) string {
 		return citationHomes[scheme] + strings.ReplaceAll(url.PathEscape(name), "%2F", "/")
 	}
 	return ""
-}
-
-var (
-	notInKey = regexp.MustCompile(`[^A-Za-z0-9:./-]`)
-	asLaTeX  = strings.NewReplacer(`\`, `\textbackslash{}`, "{", `\textbraceleft{}`, "}", `\textbraceright{}`, "&", `\&`,
-		"%", `\%`, "$", `\$`, "#", `\#`, "_", `\_`, "~", `\textasciitilde{}`, "^", `\textasciicircum{}`).Replace
-	asVerbatim = strings.NewReplacer(`\`, "%5C", "{", "%7B", "}", "%7D", "^", "%5E", " ", "%20").Replace
-)
-
-// BibTeX returns an entry for each code, for each work that it cites, and for each address. An entry has only what the
-// definition states, so a paper has only its identifier.
-func BibTeX(s *userapi.Study) string {
-	var entries []string
-	isKnown, keys := map[string]bool{}, map[string]int{}
-	add := func(name, key string, fields ...string) {
-		if key = notInKey.ReplaceAllString(key, "-"); isKnown[name] {
-			return
-		}
-		isKnown[name] = true
-		if keys[strings.ToLower(key)]++; keys[strings.ToLower(key)] > 1 {
-			key = fmt.Sprint(key, "-", len(entries))
-		}
-		text := "@misc{" + key + ",\n"
-		for pair := range slices.Chunk(fields, 2) {
-			if pair[1] != "" {
-				text += fmt.Sprintf("  %s = {%s},\n", pair[0], pair[1])
-			}
-		}
-		entries = append(entries, text+"}\n")
-	}
-	for _, c := range s.Codes {
-		name, version := SplitRef(c.Ref)
-		var authors []string
-		for _, author := range c.Authors {
-			if author = asLaTeX(author); strings.Contains(author, " and ") || strings.Count(author, ",") > 1 {
-				author = "{" + author + "}"
-			}
-			authors = append(authors, author)
-		}
-		add(c.Ref, name+"-"+version, "title", "{"+asLaTeX(cmp.Or(c.Title, name))+"}", "author", strings.Join(authors, " and "),
-			"version", asLaTeX(version), "note", asLaTeX("Software "+name+", version "+version), "url", asVerbatim(c.Doc))
-		for _, cite := range c.Cite {
-			doi, isDOI := strings.CutPrefix(cite, "doi:")
-			if !isDOI {
-				doi = ""
-			}
-			add(cite, cite, "howpublished", asLaTeX(cite), "doi", asVerbatim(doi), "url", CitationURL(cite))
-		}
-	}
-	for i, address := range s.Addresses {
-		add(address, fmt.Sprint("data-", i+1), "howpublished", asLaTeX(address), "url", asVerbatim(address))
-	}
-	return strings.Join(entries, "\n")
 }
 
 // CostText says what the files of a study use of a quota.

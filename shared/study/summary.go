@@ -3,7 +3,9 @@
 //	facts.go    the facts about a step, as crates store them
 //	summary.go  these facts in a few lines for people
 //	credit.go   the credit of a code in a stored crate
-//	cite.go     a paragraph and BibTeX entries for a paper
+//	cite.go     a paragraph for a paper
+//	software.go the scripts and dependencies in that paragraph
+//	bibtex.go   BibTeX entries, with the authors of author.go
 //	inputs.go   how the results of jobs become the inputs of others
 //	groups.go   the files that scripts have read, stored once for all rows
 //	keys.go     what must not be published

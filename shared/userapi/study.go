@@ -68,6 +68,15 @@ type StudyCode struct {
 	NoPackages bool             `json:"noPackages,omitempty"` // its packages are not on the server
 	NoFolder   bool             `json:"noFolder,omitempty"`   // the folder of the script is not on the server
 	Job        string           `json:"job"`                  // that has run it
+
+	Dependencies []Dependency `json:"dependencies,omitempty"` // the direct ones; absent if the caller may not read it
+	OnlyImports  bool         `json:"onlyImports,omitempty"`  // its list of dependencies is frozen, or is not on the server
+}
+
+// Dependency is a package with its locked version.
+type Dependency struct {
+	Name    string `json:"name"`
+	Version string `json:"version"`
 }
 
 // Credit is what a definition states for those who cite it.

@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/flagvalue"
+	"consort/shared/rocrate"
 	"consort/shared/study"
 	"consort/shared/userapi"
 )
@@ -29,11 +33,11 @@ func (a *App) findStudy(ctx context.Context, c *userapi.Client, text string) (st
 func (a *App) provCiteCommand() *cobra.Command {
 	var bibtex bool
 	cmd := command("cite JOB|FILE|sweep:NAME", "Print a paragraph and references for a paper",
-		`Print a paragraph for the methods of a paper: every code behind a result with its version and what its author asks you
-to cite, the addresses of inputs, the sites, the core hours, and the footprint where it is known.
+		`Print a paragraph for the methods of a paper: the scripts and codes behind a result, their direct dependencies with the
+locked versions, the git commit, the addresses of inputs, the sites, the core hours, and the footprint where it is known.
 
-With --bibtex, print the entries instead. An entry has only what the definition states, so a paper has only its DOI or
-bibcode; ADS has the rest.`,
+With --bibtex, print the entries instead. Scripts get the title and authors in the project's CITATION.cff. A paper that
+a code asks you to cite has only its DOI or bibcode; ADS has the rest.`,
 		"  consort prov cite ./figure3.pdf\n  consort prov cite sweep:scan --bibtex >>software.bib",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			id, err := a.findStudy(ctx, c, args[0])
@@ -48,18 +52,36 @@ bibcode; ADS has the rest.`,
 				a.notify("Warning: the first files behind it expire on %s UTC. Keep all longer with: consort prov keep %s",
 					timeText(s.Expires), a.system.quote(args[0]))
 			}
-			text := s.Methods + "\n"
-			if a.output == jsonFormat {
-				return a.printJSON(s)
-			} else if bibtex {
-				text = s.BibTeX
-			}
-			_, err = io.WriteString(a.Out, safeText(text))
-			return err
+			return a.printCitation(s, args[0], bibtex)
 		}))
 	cmd.Flags().BoolVar(&bibtex, "bibtex", false, "print entries of BibTeX")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
+}
+
+func (a *App) printCitation(s *userapi.Study, named string, bibtex bool) error {
+	hasScript := slices.ContainsFunc(s.Codes, func(c userapi.StudyCode) bool { return c.Command != "" })
+	if hasScript && (bibtex || a.output == jsonFormat) {
+		dir := "."
+		if _, err := os.Stat(named); err == nil {
+			dir = filepath.Dir(named)
+		}
+		project := rocrate.Citation{Licences: []string{}} // BibTeX has no field for them
+		completeCitation(&project, dir, a.notify)
+		s.BibTeX = study.BibTeX(s, project.Title, project.Authors)
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(s)
+	}
+
+	text := s.Methods + "\n"
+	if bibtex {
+		text = s.BibTeX
+	} else if note := study.ImportsNote(s); note != "" {
+		a.notify("%s", note)
+	}
+	_, err := io.WriteString(a.Out, safeText(text))
+	return err
 }
 
 func (a *App) provKeepCommand() *cobra.Command {

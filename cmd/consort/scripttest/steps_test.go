@@ -29,12 +29,12 @@ func unseededFit(u *user) {
 	in := enter("fit")
 	u.ok(in + "echo private >notes.md; " + commitAll + fitAndPlot)
 	commit := u.ok(in + "git rev-parse --short=12 HEAD")
-	u.ok(in+"consort prov cite fig.txt", "script fit", "script plot", "git commit "+commit, "!copies", "!missing")
+	u.ok(in+"consort prov cite fig.txt", "the scripts fit.sh and plot.sh.", "git commit "+commit, "!copies", "!missing")
 	u.ok(in+"consort prov keep fig.txt; "+export+"fig.txt", "Changed 2 jobs", "2 steps with 2 jobs")
 
 	u.want(1, in+runCrate, "first step that differs is 1, the job of fit", "job of plot: different", "!author's copy")
 	u.want(1, in+runCrate, "2-plot continues with 1 row", "!another name")
-	u.ok(in+"consort prov cite new/fig.txt", "script re-fit", "script re-plot", "!copies")
+	u.ok(in+"consort prov cite new/fig.txt --bibtex", "{re-fit-", "{re-plot-", "Script plot.sh", "!copies")
 
 	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different", "did not read (--input): notes.md")
 	u.ok(in+"consort prov retract out/chain.txt --reason unseeded --yes >/dev/null 2>&1; consort prov cite fig.txt",
@@ -133,7 +133,7 @@ func TestCratesOfProjectsForOthers(t *testing.T) {
 	u.ok("consort prov export --format rocrate --to ~/s.crate.zip fig.txt"+unpack+"one; cat ~/one/ro-crate-metadata.json",
 		"out/chain.txt", "git commit")
 	u.ok(export + "sweep:all --data=false" + unpack + "bare; " + export + "sweep:all" + unpack + "full")
-	u.ok("cat ~/full/ro-crate-preview.html", "git commit", "out/chain.txt from the job of fit")
+	u.ok("cat ~/full/ro-crate-preview.html", "git commit", "out/chain.txt from step 1")
 	u.ok("cat ~/full/ro-crate-metadata.json", "git commit", "Files that were read", "Files that may have been read")
 	if problems := schemas.CrateProblems(t, u.home+"/one", u.home+"/bare", u.home+"/full"); problems != "" {
 		t.Errorf("want valid crates, got:\n%s", problems)

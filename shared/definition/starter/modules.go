@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"path"
@@ -26,6 +27,29 @@ type moduleFinder struct {
 
 var importStatement = lazyregexp.New(`(?s)(?:^|:)\s*(?:from\b\s*(\.*)\s*([\pL\pN_.]*)\s*)?\bimport\b[\s(]*(.+)`)
 
+// matchImport returns the groups of importStatement, or nil for another statement.
+func matchImport(code string) []string {
+	if !strings.Contains(code, "import") {
+		return nil
+	}
+	return importStatement.FindStringSubmatch(withoutTexts(code))
+}
+
+// Imports returns the top-level modules of the absolute imports in a Python source.
+func Imports(source string) (modules []string) {
+	for _, a := range readAssignments(source) {
+		m := matchImport(a.code)
+		if m == nil || m[1] != "" {
+			continue
+		}
+		for _, name := range split(cmp.Or(m[2], m[3]), ",") {
+			module, _, _ := strings.Cut(strings.Fields(name)[0], ".")
+			modules = append(modules, module)
+		}
+	}
+	return modules
+}
+
 // follow loads what a source in the folder dir imports.
 func (f moduleFinder) follow(dir, source string) {
 	for _, a := range readAssignments(source) {
@@ -35,10 +59,7 @@ func (f moduleFinder) follow(dir, source string) {
 				f.load(dir, name)
 			}
 		}
-		if !strings.Contains(a.code, "import") {
-			continue
-		}
-		m := importStatement.FindStringSubmatch(withoutTexts(a.code))
+		m := matchImport(a.code)
 		if m == nil {
 			continue
 		}

@@ -13,7 +13,6 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
-	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/script"
@@ -71,17 +70,10 @@ func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 	return b, err
 }
 
-var (
-	notInName  = lazyregexp.New(`^[^a-z]+|[^a-z0-9]+`)
-	notInFiles = lazyregexp.New(`[^\pL\pN\pM ./+-]`)
-)
+var notInFiles = lazyregexp.New(`[^\pL\pN\pM ./+-]`)
 
 // Name returns the name in the definition.
-func (s *Script) Name() string {
-	file := strings.ToLower(path.Base(cmp.Or(s.main, s.Words[0])))
-	name := strings.Trim(notInName.ReplaceAllString(strings.TrimSuffix(file, path.Ext(file)), "-"), "-")
-	return cmp.Or(strings.Trim(name[:min(len(name), ids.MaxScriptName)], "-"), "script")
-}
+func (s *Script) Name() string { return script.Name(cmp.Or(s.main, s.Words[0])) }
 
 // Title returns the start of Line, with at most so many printable characters.
 func (s *Script) Title(most int) string {

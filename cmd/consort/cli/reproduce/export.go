@@ -45,17 +45,13 @@ func (e *Export) Write(ctx context.Context, id string, save func(size int64, wri
 		if e.study = s; len(s.Steps) == 0 || s.Steps[len(s.Steps)-1].Jobs == 0 {
 			return errors.New("no job of it has completed")
 		}
-		s.Citation = e.Citation
 		s.Expires, s.Bytes = time.Time{}, 0 // they are about the server
-		if most := 100; len(s.Addresses) > most {
-			s.Addresses = s.Addresses[:most]
-			s.BibTeX = study.BibTeX(&s.Study) + "\n% The records of the jobs have further addresses.\n"
-		}
 		for i := range s.Codes {
 			if err := e.readSource(ctx, &s.Codes[i]); err != nil {
 				return err
 			}
 		}
+		s.Cite(e.Citation)
 		size, err := e.announce()
 		if err != nil {
 			return err

@@ -1,0 +1,122 @@
+package study
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/shared/ids"
+	"consort/shared/lazyregexp"
+	"consort/shared/script"
+	"consort/shared/userapi"
+)
+
+var (
+	quotedWord    = lazyregexp.New(`(?:'[^']*'|\\'|[^\s'])+`) // as shellword.Join writes it
+	withoutQuotes = strings.NewReplacer(`\'`, "'", "'", "").Replace
+)
+
+func isScript(c *userapi.StudyCode) bool { return ids.IsScript(c.Ref) && c.Command != "" }
+
+// Label returns the name by which an author knows a code: a script's file, or else the name with the version.
+func Label(c *userapi.StudyCode) string {
+	words := quotedWord.FindAllString(c.Command, -1)
+	if !isScript(c) || words == nil {
+		return CodeName(c.Ref)
+	}
+
+	// The name of a script is made from its file's name, which can follow an interpreter and options.
+	name, _ := SplitRef(c.Ref)
+	for _, word := range words {
+		file := path.Base(withoutQuotes(word))
+		if own := script.Name(file); own == name || "re-"+own == name { // the latter in a reproduction
+			return file
+		}
+	}
+	return path.Base(withoutQuotes(words[0]))
+}
+
+// StepLabel is Label for the codes of a step.
+func StepLabel(s *userapi.Study, step *userapi.Step) string {
+	var labels []string
+	for i := range s.Codes {
+		if step.Codes[s.Codes[i].Ref] > 0 {
+			labels = appendNew(labels, Label(&s.Codes[i]))
+		}
+	}
+	if step.Sweep != "" {
+		return InWords(labels) + " (sweep " + step.Sweep + ")"
+	}
+	return InWords(labels)
+}
+
+func appendNew(list []string, text string) []string {
+	if slices.Contains(list, text) {
+		return list
+	}
+	return append(list, text)
+}
+
+// codesText names the published codes, and each script once, however often it was edited.
+func codesText(codes []userapi.StudyCode, jobs map[string]int) string {
+	var texts, scripts []string
+	runs := map[string]int{}
+	for _, c := range codes {
+		label := Label(&c)
+		if isScript(&c) {
+			scripts = appendNew(scripts, label)
+			runs[label] += jobs[c.Ref]
+			continue
+		}
+		about := append([]string{Count(jobs[c.Ref], "job")}, c.Cite...)
+		texts = append(texts, label+" ("+strings.Join(about, "; ")+")")
+	}
+
+	for i, label := range scripts {
+		if runs[label] > 1 {
+			scripts[i] += " (" + Count(runs[label], "job") + ")"
+		}
+	}
+	if len(scripts) == 1 {
+		texts = append(texts, "the script "+scripts[0])
+	} else if len(scripts) > 1 {
+		texts = append(texts, "the scripts "+InWords(scripts))
+	}
+	return InWords(texts)
+}
+
+// DependenciesText names the direct dependencies of some codes with all their versions, or returns "".
+func DependenciesText(codes ...userapi.StudyCode) string {
+	versions := map[string][]string{}
+	for _, c := range codes {
+		for _, d := range c.Dependencies {
+			versions[d.Name] = appendNew(versions[d.Name], d.Version)
+		}
+	}
+
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		text := InWords(versions[name])
+		if len(versions[name]) > 1 {
+			text = "(versions " + text + ")"
+		}
+		texts = append(texts, name+" "+text)
+	}
+	return InWords(texts)
+}
+
+// ImportsNote tells an author for which codes the paragraph may lack dependencies, or returns "".
+func ImportsNote(s *userapi.Study) string {
+	var labels []string
+	for _, c := range s.Codes {
+		if c.OnlyImports {
+			labels = appendNew(labels, Label(&c))
+		}
+	}
+	if labels == nil {
+		return ""
+	}
+	return "For " + InWords(labels) + ", the paragraph names the imported packages, because the list of dependencies " +
+		"is frozen or is not on the server. Add any other program that the code starts."
+}
