@@ -29,7 +29,7 @@ func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (scrip
 	if err != nil {
 		return nil, nil, err
 	}
-	folder, err := script.ParseFolder(text)
+	folder, err := script.ReadFolder(b.Definition.Script, text)
 	if err != nil {
 		return nil, nil, failf(definition.ClassDefinition, "%v", err)
 	}

@@ -68,7 +68,7 @@ func ListedFiles(files map[string]File) (paths []string, ok bool) {
 }
 
 // Digest returns the digest of a definition, the hash of all its files. Users can compute it themselves with
-// `sha256sum FILES | LC_ALL=C sort | sha256sum`.
+// `sha256sum FILES | LC_ALL=C sort | sha256sum`. A sealed script has its private files in its Seal instead.
 func Digest(files []File) string {
 	lines := make([]string, len(files))
 	for i, f := range files {
@@ -262,7 +262,12 @@ func (l *lint) newBundle(d *Definition, files map[string]File) (*Bundle, error) 
 		f.Path = name
 		b.Files = append(b.Files, f)
 	}
-	b.Digest = Digest(b.Files)
+
+	digest, err := l.digestOf(b)
+	if err != nil {
+		return nil, err
+	}
+	b.Digest = digest
 	return b, nil
 }
 

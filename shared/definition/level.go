@@ -24,7 +24,7 @@ func (d *Definition) Level() int {
 	switch {
 	case d.Script != nil && d.Script.Place != "":
 		return LevelFourthRelease
-	case d.hasNewScriptVariables():
+	case d.hasNewScriptVariables(), d.IsSealed():
 		return LevelFourthRelease
 	case d.Packages != nil, d.IsPrivate(), d.Run.Pack != nil,
 		slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Example != nil }),

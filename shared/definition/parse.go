@@ -97,6 +97,7 @@ func parse(file string, text []byte, files fileSource, isNew bool) (*Definition,
 		return nil, nil, config.Errors{{File: file, Problem: fmt.Sprintf("a list has more than %d entries", maxList)}}
 	}
 	l.expandFiles(d, files)
+	l.addPrivateFiles(d, files)
 	l.checkPackages(d, files)
 	l.checkDefinition(d)
 	l.addTests(d, doc.Test)

@@ -36,6 +36,7 @@ type Script struct {
 	// Secrets has the environment variable for each secret parameter; see script.Secret.
 	Secrets map[string]string `toml:"secrets,omitempty" json:"secrets,omitempty"`
 
+	Seal  *Seal        `toml:"seal,omitempty" json:"seal,omitempty"`
 	Site  *ScriptSite  `toml:"site,omitempty" json:"site,omitempty"`
 	Batch *ScriptBatch `toml:"batch,omitempty" json:"batch,omitempty"`
 }
@@ -76,7 +77,7 @@ func (l *lint) checkScript(d *Definition) {
 	if len(d.Name) > ids.MaxScriptName {
 		l.add("name", "of a script has at most %d characters", ids.MaxScriptName)
 	}
-	if !slices.Contains(d.Files, FolderFile) || len(d.Files) > MaxScriptFiles {
+	if s.Seal == nil && !slices.Contains(d.Files, FolderFile) || len(d.Files) > MaxScriptFiles {
 		l.add("files", "must list %s, and at most %d files", FolderFile, MaxScriptFiles)
 	}
 	isUnsigned := func(p Parameter) bool { return p.Secret && s.Secrets[p.Name] == "" || p.Default != nil }
@@ -97,8 +98,10 @@ func (d *Definition) PlacedFiles() []string {
 }
 
 // ParseUnpublished is FromUnpublished if only MainFile and the lock are known.
-func ParseUnpublished(files map[string]File) (*Definition, error) {
-	d, l, err := parse(MainFile, files[MainFile].Data, pathList(sortedKeys(files)), true)
+func ParseUnpublished(files map[string]File) (*Definition, error) { return parseAlone(files, true) }
+
+func parseAlone(files map[string]File, isNew bool) (*Definition, error) {
+	d, l, err := parse(MainFile, files[MainFile].Data, pathList(sortedKeys(files)), isNew)
 	if err != nil {
 		return nil, err
 	}

@@ -52,6 +52,13 @@ func ResultPath(directory, stored string) string {
 	return path.Join(ResultPath(directory, ""), strings.Repeat("../", levels), rest)
 }
 
+// ProjectPath returns a stored path as seen from the top of the project. Without a definition.Script.Place, the uploaded
+// directory is the top.
+func ProjectPath(place, stored string) string {
+	_, below, _ := strings.Cut(place, "/")
+	return path.Join(below, ResultPath("", stored))
+}
+
 // ResultPathWithin is ResultPath for the directory of a row, or for one that the user has chosen.
 func ResultPathWithin(directory, stored string) string {
 	p := ResultPath(directory, stored)

@@ -31,13 +31,17 @@ type Folder []File
 func (folder Folder) Text() []byte {
 	var text bytes.Buffer
 	for _, f := range folder {
-		mode := "644"
-		if f.Executable || filelist.IsFolder(f.Path) {
-			mode = "755"
-		}
-		fmt.Fprintln(&text, cmp.Or(f.SHA256, "-"), f.Size, mode, f.Path)
+		fmt.Fprintln(&text, f.line())
 	}
 	return text.Bytes()
+}
+
+func (f File) line() string {
+	mode := "644"
+	if f.Executable || filelist.IsFolder(f.Path) {
+		mode = "755"
+	}
+	return fmt.Sprintf("%s %d %s %s", cmp.Or(f.SHA256, "-"), f.Size, mode, f.Path)
 }
 
 // List returns the entries by their paths. It fails if they cannot exist together.
@@ -63,14 +67,18 @@ func (folder Folder) Contents() (all []filelist.Entry) {
 // FolderMemory returns about how many bytes are needed to read and parse a text of that size.
 func FolderMemory(textSize int64) int { return 2 * int(filelist.Memory(textSize)) }
 
-// ParseFolder reads what Text has written.
+// maxEntries limits the files and directories of a Folder.
+const maxEntries = 2 * filelist.MaxFiles
+
+// ParseFolder reads what Text or Seal has written.
 func ParseFolder(text []byte) (folder Folder, err error) {
+	_, text = cutSalt(text)
 	for line := range strings.Lines(string(text)) {
 		f, ok := parseLine(strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 4))
 		if !ok {
 			return nil, fmt.Errorf("line %d of %s is malformed", len(folder)+1, definition.FolderFile)
 		}
-		if folder = append(folder, f); len(folder) > 2*filelist.MaxFiles {
+		if folder = append(folder, f); len(folder) > maxEntries {
 			return nil, filelist.ErrTooMany
 		}
 	}
@@ -99,7 +107,7 @@ func FolderOf(b *definition.Bundle) (Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ParseFolder(text)
+	return ReadFolder(b.Definition.Script, text)
 }
 
 // Request returns the SHA-256 of all that a job of a script gets in addition to its definition. The files of a row are a

@@ -4,6 +4,8 @@ package userkey
 
 import (
 	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
@@ -22,6 +24,9 @@ const prefix = "ed25519:"
 
 // Rule completes a sentence about a text that is no public key.
 const Rule = `must be what "consort key" prints: "` + prefix + `" and 43 characters`
+
+// Placeholder is a valid public key for a definition that is only checked, and never signed.
+const Placeholder = prefix + "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 
 // Key is a private key.
 type Key struct{ private ed25519.PrivateKey }
@@ -102,6 +107,13 @@ func OfQuestion(federation, site, content string) Message {
 // Sign returns the signature of a message in base64.
 func (k *Key) Sign(m Message) string {
 	return base64.RawURLEncoding.EncodeToString(ed25519.Sign(k.private, m))
+}
+
+// Salt returns a text that only the holder of the key can compute for the digest of a script; see script.Seal.
+func (k *Key) Salt(digest string) string {
+	sum := hmac.New(sha256.New, k.private.Seed())
+	fmt.Fprintf(sum, "consort salt 1\n%x\n", digest)
+	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
 // SignatureLen is the length of what Sign returns.

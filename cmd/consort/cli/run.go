@@ -43,6 +43,9 @@ type scriptRun struct {
 	holder  string // under which the server keeps the uploaded files
 	hasSent bool
 
+	plain      *definition.Bundle // the project's bundle before it was sealed
+	staysPlain bool
+
 	options     []history.Option // as they were typed
 	record      *history.Record
 	earlierRows *history.Step // the last delivery of the sweep, or nil
@@ -292,12 +295,12 @@ func statOf(stream any) fs.FileInfo {
 }
 
 // canAsk reports whether a person reads and answers.
-func (r *scriptRun) canAsk() bool {
-	in, _ := r.In.(io.Writer)
+func (a *App) canAsk() bool {
+	in, _ := a.In.(io.Writer)
 	return isTerminal(in)
 }
 
-func (r *scriptServer) agrees(ctx context.Context, question string) bool {
-	answer, _ := r.ask(ctx, safeText(question)+" [y/N] ")
+func (a *App) agrees(ctx context.Context, question string) bool {
+	answer, _ := a.ask(ctx, safeText(question)+" [y/N] ")
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
 }

@@ -12,7 +12,6 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -81,7 +80,7 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	}
 
 	for _, s := range answers.Sites {
-		if strings.HasPrefix(s.Needs, siteapi.FeatureLevelPrefix) {
+		if needsNewerAgent(s) {
 			if again := r.fitOlder("the agent of " + s.Site); again != nil {
 				return again
 			}
@@ -99,6 +98,7 @@ func (r *scriptRun) fitOlder(what string) error {
 	if r.script.IsForOlderSite || r.project.Bundle.Definition.Level() < definition.LevelFourthRelease {
 		return nil
 	}
+	r.unsealFor(what)
 	leftOut, err := r.script.FitOlderSite()
 	warning := "Warning: " + what + " needs an upgrade, so these parts of the project are uploaded only with --with"
 	return r.beginAgain(warning, leftOut, err)

@@ -65,8 +65,8 @@ func (f *scriptFiles) finish(ctx context.Context) {
 }
 
 // insist prints a line even with --quiet, because it is about files that are missing, cut or out of date.
-func (r *scriptRun) insist(format string, args ...any) {
-	r.printMessage(safeLine(fmt.Sprintf(format, args...)))
+func (a *App) insist(format string, args ...any) {
+	a.printMessage(safeLine(fmt.Sprintf(format, args...)))
 }
 
 // topicOf returns the beginning of the line that lists the files with an outcome.

@@ -29,7 +29,10 @@ func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 		update = new(solve.Update)
 	}
 	r.project, err = r.script.Project(ctx, update)
-	return err
+	if err != nil {
+		return err
+	}
+	return r.seal(ctx)
 }
 
 // send stores and signs the script, and calls submit while the server holds the files of its rows.
@@ -169,6 +172,10 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 		if again := r.fitSites(answers, err); again != nil {
 			return again
 		}
+		if err == nil {
+			err = r.fitSeal(ctx, trial, answers)
+		}
+
 		switch {
 		case userapi.IsNotFound(err):
 			return errNoScripts

@@ -111,7 +111,7 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 		}
 		d.Versions = append(d.Versions, userapi.DefinitionVersion{
 			Version: v.Version, Status: v.StatusWord(), Reason: v.StatusReason, Published: state.Time(v.PublishedUs),
-			Expires: expires,
+			Expires: expires, Digest: v.Digest,
 		})
 	}
 	if d.Installations, err = h.SiteStatus.Installations(request.Principal(c), e); err != nil {

@@ -47,7 +47,7 @@ type table = map[string]any
 func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 	files := map[string][]byte{definition.FolderFile: s.Folder.Text()}
 	for p, text := range s.source {
-		files["source/"+notInFiles.ReplaceAllString(s.stored(p), "_")] = text
+		files[definition.SourceDir+notInFiles.ReplaceAllString(s.stored(p), "_")] = text
 	}
 	doc := s.document()
 	doc["files"] = slices.Sorted(maps.Keys(files))

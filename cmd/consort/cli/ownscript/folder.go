@@ -72,8 +72,8 @@ func (s *Script) checkWritable() error {
 	return nil
 }
 
-// matches reports whether a pattern matches a path or one of its folders. One without "/" matches names at any depth.
-func matches(pattern, p string) bool {
+// Matches reports whether a pattern matches a path or one of its folders. One without "/" matches names at any depth.
+func Matches(pattern, p string) bool {
 	pattern = strings.TrimSuffix(filepath.ToSlash(pattern), "/")
 	for p := range withFolders(p) {
 		if p == pattern || doublestar.MatchUnvalidated(path.Clean(pattern), p) || doublestar.MatchUnvalidated(pattern, path.Base(p)) {
@@ -85,7 +85,7 @@ func matches(pattern, p string) bool {
 
 func (s *Script) isExcluded(p string) (found bool) {
 	for _, pattern := range s.Without {
-		if matches(pattern, p) || filepath.IsAbs(pattern) && matches("./"+s.relative(pattern), p) {
+		if Matches(pattern, p) || filepath.IsAbs(pattern) && Matches("./"+s.relative(pattern), p) {
 			found, s.used[pattern] = true, true
 		}
 	}

@@ -18,7 +18,7 @@ import (
 func (s *Script) warnOfKeys(context.Context) error {
 	var exposed []string
 	for p, f := range s.files {
-		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || matches("{constraints*.txt,pip.conf,pip.ini,*condarc}", p)
+		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || Matches("{constraints*.txt,pip.conf,pip.ini,*condarc}", p)
 		if f.info.Size() > study.MaxSearchedFile || !namesIndexes {
 			continue
 		}

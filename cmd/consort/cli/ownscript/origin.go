@@ -85,7 +85,7 @@ var afterStem = regexp.MustCompile(`^[._\d-][^/]*$`)
 func (o *Origin) isAsked(p string) bool {
 	return slices.ContainsFunc(o.Fetch, func(pattern string) bool {
 		pattern = filepath.ToSlash(pattern)
-		return matches(pattern, p) && (isHidden(pattern) || !isHiddenOutput(p)) && levelsUp(pattern) == levelsUp(p)
+		return Matches(pattern, p) && (isHidden(pattern) || !isHiddenOutput(p)) && levelsUp(pattern) == levelsUp(p)
 	})
 }
 
