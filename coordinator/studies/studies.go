@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
 	"consort/shared/study"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -44,14 +45,28 @@ type Service struct {
 	WallClock   func() time.Time
 }
 
-// Open finds all that is behind a job or a sweep, as far as p may read it.
-func (s *Service) Open(ctx context.Context, p auth.Principal, id string) (*Study, error) {
+// Open finds all that is behind some jobs or sweeps, as far as p may read it.
+func (s *Service) Open(ctx context.Context, p auth.Principal, ids ...string) (*Study, error) {
+	if len(ids) > userapi.MaxStudyIDs {
+		return nil, fmt.Errorf("%w: name at most %d jobs or sweeps", command.ErrInvalid, userapi.MaxStudyIDs)
+	}
+
 	w := s.newStudy(p)
+	for _, id := range ids {
+		if err := w.addRoot(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	return w, w.walk(ctx)
+}
+
+// addRoot enqueues the jobs that an identifier names.
+func (w *Study) addRoot(ctx context.Context, id string) error {
 	if name, isSweep := strings.CutPrefix(id, definition.SweepScheme); isSweep {
 		name, _, _ = strings.Cut(name, "/")
-		rows, err := s.Sweeps.OpenRoster(ctx, p, name)
+		rows, err := w.Sweeps.OpenRoster(ctx, w.caller, name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		w.stepOf(rows.Record.Id).Sweep = rows.Record.Name
 		for i := range rows.Len() {
@@ -59,19 +74,19 @@ func (s *Service) Open(ctx context.Context, p auth.Principal, id string) (*Study
 				w.enqueue(job)
 			}
 		}
-		return w, w.walk(ctx)
+		return nil
 	}
 
-	found, err := s.Provenance.Resolve(ctx, p, id)
+	found, err := w.Provenance.Resolve(ctx, w.caller, id)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if found.Job == "" || !strings.HasPrefix(found.Node.Local, found.Job) {
-		return nil, fmt.Errorf("%w: no job that you may read has made that; name a job, a result or sweep:NAME",
+		return fmt.Errorf("%w: no job that you may read has made that; name a job, a result or sweep:NAME",
 			command.ErrInvalid)
 	}
 	w.enqueue(found.Job)
-	return w, w.walk(ctx)
+	return nil
 }
 
 // WriteJobs writes the lines that userapi.JobRecord describes.

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -21,8 +22,21 @@ func (c *Client) Study(ctx context.Context, id string) (*Study, error) {
 
 // StudyJobs replaces the content of a file by the lines that JobRecord describes.
 func (c *Client) StudyJobs(ctx context.Context, id string, to *os.File) error {
+	return c.StudyJobsOfAll(ctx, []string{id}, to)
+}
+
+// MaxStudyIDs is the number of jobs and sweeps for which one study can be made.
+const MaxStudyIDs = 200
+
+// StudyJobsOfAll is StudyJobs for one or more identifiers. An older server looks only at the first one.
+func (c *Client) StudyJobsOfAll(ctx context.Context, ids []string, to *os.File) error {
+	query := url.Values{"id": {ids[0]}}
+	if len(ids) > 1 {
+		query.Set("also", strings.Join(ids[1:], ","))
+	}
+
 	return c.do(ctx, &request{
-		method: http.MethodGet, path: APIPrefix + studyPath + "/jobs", query: url.Values{"id": {id}}, repeatable: true,
+		method: http.MethodGet, path: APIPrefix + studyPath + "/jobs", query: query, repeatable: true,
 		stallAfter: 10 * time.Minute,
 		consume: func(resp *http.Response) error {
 			size, err := io.Copy(io.NewOffsetWriter(to, 0), resp.Body)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -21,11 +22,12 @@ const linesType = "application/jsonl"
 
 func (h *Handlers) studyRoutes() []*route.Route {
 	id := route.Text("id", "identifier of a job or result, or sweep:NAME").Required()
+	also := route.Text("also", "further identifiers, separated by commas; shared steps are listed once")
 	return []*route.Route{
 		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps behind a result").
-			With(id).Gives(userapi.Study{}),
+			With(id, also).Gives(userapi.Study{}),
 		route.New("GET /provenance/study/jobs", "getStudyJobs", h.getStudyJobs, "Download the records of these jobs").
-			With(id).GivesFile(linesType),
+			With(id, also).GivesFile(linesType),
 		route.New("POST /provenance/study/files", "getStudyFiles", h.getStudyFiles, "Download files that records name").
 			With(route.Integer("offset", "bytes to leave out")).Takes(userapi.StudyFiles{}).GivesFile(fiber.MIMEOctetStream),
 		route.New("POST /provenance/study/keep", "keepStudy", h.keepStudy, "Keep all files behind a result longer").
@@ -38,9 +40,15 @@ func (h *Handlers) openStudy(c *fiber.Ctx) (*studies.Study, error) {
 	if err != nil {
 		return nil, err
 	}
+	also, err := queryValue(c, "also")
+	if err != nil {
+		return nil, err
+	}
+	all := append([]string{l.id}, strings.FieldsFunc(also, func(r rune) bool { return r == ',' })...)
+
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	return h.Studies.Open(ctx, request.Principal(c), l.id)
+	return h.Studies.Open(ctx, request.Principal(c), all...)
 }
 
 func (h *Handlers) getStudy(c *fiber.Ctx) error {
