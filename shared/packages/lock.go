@@ -23,6 +23,9 @@ const (
 	maxSize = 1 << 40 // so that no sum overflows
 )
 
+// LocalChannel is the Channel of a package that its author has built, or has named by its file.
+const LocalChannel = "local"
+
 // The kinds of packages.
 const (
 	Conda     = "conda"

@@ -10,8 +10,6 @@ import (
 	"io"
 	"iter"
 
-	"consort/shared/definition"
-	"consort/shared/script"
 	"consort/shared/study"
 	"consort/shared/userapi"
 )
@@ -32,9 +30,10 @@ const (
 type Study struct {
 	Format int `json:"format"`
 	userapi.Study
-	Subjects []Subject `json:"subjects,omitempty"` // in the author's order
-	Citation Citation  `json:"citation,omitzero"`
-	LeftOut  []string  `json:"leftOut,omitempty"`
+	Subjects []Subject      `json:"subjects,omitempty"` // in the author's order
+	Citation Citation       `json:"citation,omitzero"`
+	Withheld []WithheldFile `json:"withheld,omitempty"`
+	LeftOut  []string       `json:"leftOut,omitempty"`
 
 	// PageSHA256 shows accidental edits of the page.
 	PageSHA256 string `json:"pageSha256,omitempty"`
@@ -43,10 +42,10 @@ type Study struct {
 	lines   func(step int) (io.ReadCloser, error)
 }
 
-// Source is a definition that the crate has.
-type Source struct {
-	*definition.Bundle
-	Folder script.Folder
+// WithheldFile is a file that a script has read, and that the author has left out.
+type WithheldFile struct {
+	Code string `json:"code"` // name@version
+	Path string `json:"path"` // as in folder.list
 }
 
 // FromServer reads what userapi.Client.StudyJobs has written. The Study uses the file until its end.
@@ -69,10 +68,15 @@ func FromServer(f io.ReaderAt) (*Study, error) {
 		}
 		starts = append(starts, at)
 	}
+	s.useLines(f, starts)
+	return s, nil
+}
+
+// useLines takes the records from a file. starts has the offset of each step, and of the end.
+func (s *Study) useLines(f io.ReaderAt, starts []int64) {
 	s.lines = func(step int) (io.ReadCloser, error) {
 		return io.NopCloser(io.NewSectionReader(f, starts[step], starts[step+1]-starts[step])), nil
 	}
-	return s, nil
 }
 
 func newLines(r io.Reader) *bufio.Scanner {
@@ -154,24 +158,4 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 			yield(nil, fmt.Errorf("%s has more jobs than its step, or is damaged", s.jobsFile(step)))
 		}
 	}
-}
-
-// Source returns the definition of name@version, or nil if it is left out.
-func (s *Study) Source(ref string) *Source { return s.sources[ref] }
-
-// AddSource gives a code its files, by their paths.
-func (s *Study) AddSource(code *userapi.StudyCode, files map[string]definition.File) error {
-	b, err := definition.FromSources(files)
-	if err == nil && b.Digest != code.Digest {
-		err = errors.New("its files do not have its digest")
-	}
-	source := &Source{Bundle: b}
-	if err == nil {
-		source.Folder, err = script.FolderOf(b)
-	}
-	if err != nil {
-		return fmt.Errorf("the code %s: %w", code.Ref, err)
-	}
-	s.sources[code.Ref] = source
-	return nil
 }

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strings"
 
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -70,6 +72,9 @@ func (a *Archive) Check(ctx context.Context) (*Report, error) {
 			return nil, err
 		}
 	}
+	if err := c.checkSubjects(); err != nil {
+		return nil, err
+	}
 	if c.omitting > 0 {
 		c.Report.Warnings = append(c.Report.Warnings, fmt.Sprintf(
 			"the files in record/ leave out inputs that the sites have signed for %s", study.Count(c.omitting, "job")))
@@ -121,7 +126,13 @@ func (c *checker) checkCode(i int) error {
 	if c.digests[code.Ref] = code.Digest; code.Files == nil {
 		return nil
 	}
+	omitted := map[string]definition.File{}
 	for _, item := range c.CodeItems(i) {
+		if !c.hasPlace(item.Place) && strings.HasPrefix(item.Path, definition.SourceDir) && c.Format >= projectsFormat {
+			omitted[item.Path] = definition.File{Path: item.Path, SHA256: item.SHA256}
+			continue
+		}
+
 		var text bytes.Buffer
 		if c.loaded += item.Size; item.Size > definition.MaxFileSize || c.loaded > maxSources || !c.hasPlace(item.Place) {
 			return fmt.Errorf("%s is missing, or the codes are too large", item.Place)
@@ -131,10 +142,15 @@ func (c *checker) checkCode(i int) error {
 		}
 		files[item.Path] = text.Bytes()
 	}
-	if err := c.AddSource(code, definition.NewFiles(files)); err != nil {
+	all := definition.NewFiles(files)
+	maps.Copy(all, omitted)
+	if err := c.AddSource(code, all); err != nil {
 		return err
 	}
 	d := c.sources[code.Ref].Definition
+	if len(omitted) > 0 && d.Script == nil { // only a script runs without its record of the source
+		return fmt.Errorf("files of the code %s are missing", code.Ref)
+	}
 	name, version := study.SplitRef(code.Ref)
 	version, _ = ids.SplitDraft(version)
 	if !sameJSON(study.ExpectedCredit(d, code.Credit), code.Credit) || name != d.Name || version != d.Version && !d.IsPrivate() {

@@ -3,7 +3,6 @@ package rocrate
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"consort/shared/filelist"
@@ -14,12 +13,18 @@ import (
 
 // folderCheck has the folder of one script, while the jobs of one step are checked.
 type folderCheck struct {
-	index   script.Index
-	entries map[string]filelist.Entry
+	index     script.Index   // with "" for hidden entries
+	positions map[string]int // in index
+	entries   map[string]filelist.Entry
 }
 
 func newFolderCheck(source *Source) *folderCheck {
-	f := &folderCheck{source.Folder.Index(source.Definition.Script.Directory), map[string]filelist.Entry{}}
+	f := &folderCheck{source.indexed, map[string]int{}, map[string]filelist.Entry{}}
+	for i, path := range f.index {
+		if path != "" {
+			f.positions[path] = i
+		}
+	}
 	for _, file := range source.Folder {
 		f.entries[file.Path] = file.Entry
 	}
@@ -92,7 +97,7 @@ func (folder *folderCheck) listed(j *userapi.JobRecord) ([]*userapi.GroupFile, e
 				return nil, fmt.Errorf("it has not received the file %.200q that its record names", f.Path)
 			}
 
-			if i, isInFolder := slices.BinarySearch(folder.index, f.Path); isInFolder {
+			if i, isInFolder := folder.positions[f.Path]; isInFolder {
 				listed[i] = &g.Files[n]
 			}
 		}
@@ -125,6 +130,9 @@ func (c *checker) checkReads(j *userapi.JobRecord, listed []*userapi.GroupFile) 
 		return nil
 	}
 	signed, isReported := folder.index.Reads(p.Facts.Files.Reads)
+	if !isReported && p.Facts.Files.Reads != nil && c.sources[j.Code].Hidden() > 0 {
+		return errors.New("the reads that its site has signed do not fit the list of its files")
+	}
 	if !isReported {
 		return nil
 	}
@@ -135,12 +143,14 @@ func (c *checker) checkReads(j *userapi.JobRecord, listed []*userapi.GroupFile) 
 	omits := false
 	for i, path := range folder.index {
 		switch f := listed[i]; {
+		case path == "" && signed[i] == script.Read:
+			omits = true
 		case f == nil && (signed[i] == script.NotRead || folder.entries[path].SHA256 == ""):
 		case f == nil && mayOmit:
 			omits = true
 		case f == nil:
 			return fmt.Errorf("its site has signed the input %.200q, which its record lacks", path)
-		case isWhole && !f.OfRow && signed[i] != accessOf(f):
+		case isWhole && !f.OfRow && signed[i] != AccessOf(f):
 			return fmt.Errorf("its site has signed another use of %.200q than its record states", path)
 		}
 	}
@@ -150,7 +160,8 @@ func (c *checker) checkReads(j *userapi.JobRecord, listed []*userapi.GroupFile) 
 	return nil
 }
 
-func accessOf(f *userapi.GroupFile) script.Access {
+// AccessOf returns what a record states about the use of a file.
+func AccessOf(f *userapi.GroupFile) script.Access {
 	if f.Maybe {
 		return script.MaybeRead
 	}

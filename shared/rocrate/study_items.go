@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"consort/shared/filelist"
+	"consort/shared/packages"
 	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -17,6 +18,9 @@ const (
 	metadataFile = "ro-crate-metadata.json"
 	pageFile     = "ro-crate-preview.html"
 )
+
+// FolderDir begins the Path of an Item of the kind OfFolder. The stored path follows.
+const FolderDir = "folder/"
 
 // Kind is what an Item is.
 type Kind int
@@ -33,9 +37,12 @@ const (
 // Item is a file that the crate of a study can have. Its place follows from the records alone.
 type Item struct {
 	userapi.RecordFile
-	Kind  Kind
-	Place string               // in the crate
-	Input *userapi.RecordInput // with OfInput
+	Kind    Kind
+	Place   string               // in the crate
+	Name    string               // as its author knows it
+	Input   *userapi.RecordInput // with OfInput
+	Package *packages.Package    // with OfPackage
+	Stays   bool                 // a result that its site has not sent
 }
 
 // SafeName makes one part of a path of any text.
@@ -57,22 +64,35 @@ func (s *Study) jobsFile(step int) string { return "record/" + s.stepName(step) 
 // TableFile returns the place of the table of a sweep.
 func (s *Study) TableFile(step int) string { return "tables/" + s.stepName(step) + ".ecsv" }
 
+// Documents returns the places of the files that an export writes in addition to the items.
+func (s *Study) Documents() (places []string) {
+	for step := range s.Steps {
+		if s.Steps[step].Sweep != "" {
+			places = append(places, s.TableFile(step))
+		}
+		places = append(places, s.jobsFile(step))
+	}
+	return append(places, studyFile, metadataFile, pageFile)
+}
+
 // placer gives the files of one folder places that differ on every system.
 type placer struct {
 	dir   string
 	taken pathSet
 }
 
-func (p *placer) item(kind Kind, f userapi.RecordFile) Item {
+func (p *placer) item(kind Kind, f userapi.RecordFile) Item { return p.itemAt(f.Path, kind, f) }
+
+func (p *placer) itemAt(name string, kind Kind, f userapi.RecordFile) Item {
 	if p.taken == nil {
 		p.taken = pathSet{}
 	}
-	path := strings.Join(safeParts(usertext.Clip(f.Path, 1024)), "/")
+	path := strings.Join(safeParts(usertext.Clip(name, 1024)), "/")
 	if !p.taken.add(path, false) {
 		path = fmt.Sprintf("~%d/%s", len(p.taken), path)
 		p.taken.add(path, false)
 	}
-	return Item{RecordFile: f, Kind: kind, Place: p.dir + "/" + path}
+	return Item{RecordFile: f, Kind: kind, Place: p.dir + "/" + path, Name: name}
 }
 
 // CodeItems returns the items of the i-th code. Before AddSource, these are only its own files.
@@ -89,12 +109,16 @@ func (s *Study) CodeItems(i int) (all []Item) {
 	}
 	for _, f := range source.Folder {
 		if !filelist.IsFolder(f.Path) {
-			all = append(all, own.item(OfFolder, userapi.RecordFile{Path: "folder/" + f.Path, SHA256: f.SHA256, Size: f.Size}))
+			name := s.NameOf(code.Ref, f.Path)
+			item := own.itemAt(FolderDir+name, OfFolder, userapi.RecordFile{Path: FolderDir + f.Path, SHA256: f.SHA256, Size: f.Size})
+			item.Name = name
+			all = append(all, item)
 		}
 	}
 	for _, p := range source.Definition.Lock.All() {
 		place := fmt.Sprintf("packages/%.16s/%s", p.SHA256, p.File)
-		all = append(all, Item{RecordFile: userapi.RecordFile{Path: p.File, SHA256: p.SHA256, Size: p.Size}, Kind: OfPackage, Place: place})
+		file := userapi.RecordFile{Path: p.File, SHA256: p.SHA256, Size: p.Size}
+		all = append(all, Item{RecordFile: file, Kind: OfPackage, Place: place, Name: p.File, Package: &p})
 	}
 	return all
 }
@@ -117,11 +141,17 @@ func inputItems(in *userapi.RecordInput) (all []Item) {
 }
 
 // ResultItems returns the files of a job, in a folder.
-func ResultItems(dir string, j *userapi.JobRecord) (all []Item) {
+func ResultItems(dir string, j *userapi.JobRecord) []Item {
+	return resultItems(dir, j, func(stored string) string { return stored })
+}
+
+func resultItems(dir string, j *userapi.JobRecord, nameOf func(stored string) string) (all []Item) {
 	own := placer{dir: dir}
 	for _, f := range study.Manifest(j) {
 		if f.SHA256 != "" {
-			all = append(all, own.item(OfResult, f))
+			item := own.itemAt(nameOf(f.Path), OfResult, f)
+			_, item.Stays = j.Stays[f.Output]
+			all = append(all, item)
 		}
 	}
 	return all
@@ -148,7 +178,8 @@ func (s *Study) EachJob(step int, visit func(JobItems) error) error {
 		for i := range j.Inputs {
 			items = append(items, inputItems(&j.Inputs[i])...)
 		}
-		if err := visit(JobItems{j, step, append(items, ResultItems(own, j)...)}); err != nil {
+		results := resultItems(own, j, func(stored string) string { return s.NameOf(j.Code, stored) })
+		if err := visit(JobItems{j, step, append(items, results...)}); err != nil {
 			return err
 		}
 		n++

@@ -168,6 +168,12 @@ func (a *Archive) readStudy() error {
 	return nil
 }
 
+// HasPlace reports whether the crate has a file at a place.
+func (a *Archive) HasPlace(place string) bool { return a.hasPlace(place) }
+
+// OpenPlace opens that file.
+func (a *Archive) OpenPlace(place string) (io.ReadCloser, error) { return a.open(place) }
+
 // Has reports whether the crate has a content.
 func (a *Archive) Has(sha string) bool { return a.byHash[sha] != "" || sha == ids.EmptySHA256 }
 

@@ -1,8 +1,10 @@
 package rocrate
 
 import (
+	"fmt"
 	"slices"
 
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
@@ -35,4 +37,16 @@ func (s *Study) subjects() []Subject {
 // IsLast reports whether a step has a subject, or is another part of such a step's sweep.
 func (s *Study) IsLast(step int) bool {
 	return slices.ContainsFunc(s.subjects(), func(subject Subject) bool { return s.Steps[subject.Step].ID == s.Steps[step].ID })
+}
+
+// checkSubjects needs the results of all jobs.
+func (c *checker) checkSubjects() error {
+	for _, subject := range c.Subjects {
+		file := userapi.RecordFile{Output: subject.Output, Path: subject.Path}
+		_, isResult := slices.BinarySearchFunc(c.results[subject.Job], file, study.CompareFiles)
+		if subject.IsFile() && (!isResult || c.stepOf[subject.Job] != subject.Step) {
+			return fmt.Errorf("%s has the subject %.200q, which is no result of its step", studyFile, subject.Path)
+		}
+	}
+	return nil
 }

@@ -45,7 +45,16 @@ func (s *Study) NewWriter(to io.Writer) *StudyWriter {
 	return w
 }
 
-func (s *Study) ended() time.Time { return s.Steps[len(s.Steps)-1].Ended }
+// ended returns when the last subject was made.
+func (s *Study) ended() time.Time {
+	last := s.Steps[len(s.Steps)-1].Ended
+	for _, subject := range s.Subjects {
+		if t := s.Steps[subject.Step].Ended; t.After(last) {
+			last = t
+		}
+	}
+	return last
+}
 
 // Add reads the bytes of an item. They are not compressed, because most data are already.
 func (w *StudyWriter) Add(item Item, from io.Reader) error {

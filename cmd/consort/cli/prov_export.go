@@ -144,7 +144,7 @@ func (a *App) provExportCommand() *cobra.Command {
 	var (
 		s      exportScope
 		format string
-		crate  crateFlags
+		crate  = crateExport{App: a}
 	)
 	cmd := command("export JOB|JOB/RESULT|FILE|sweep:NAME", "Write the provenance of a job as a document",
 		`Write the provenance of a job, a result or a file on your disk as a document for other tools, to standard output or
@@ -160,14 +160,15 @@ Formats:
 
 With --depth all, or for a sweep, the RO-Crate has everything behind it, so that "consort reproduce" can run it again: the
 codes with their locks, all values, the tables of sweeps, and the signatures of the sites. The command says first how
-large it will be, and what is left out.`,
+large it will be, and what is left out. With --data, it has all files that scripts have received, also private ones. To
+publish a crate, use "consort crate".`,
 		`  consort prov export j01ke5nz --format ttl
   consort prov export j01ke5nz --format xml --depth all --to lineage.xml
   consort prov export j01ke5nz --format json --model ivoa --descriptions
   consort prov export j01ke5nz --format rocrate --data
   consort prov export ./figure3.pdf --format rocrate --depth all --data --packages --to figure3.crate.zip`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			if crate.Data && format != "rocrate" {
+			if crate.export.Data && format != "rocrate" {
 				return usageError(cmd, "--data can only be used with --format rocrate")
 			}
 			if format == "rocrate" {
@@ -175,16 +176,18 @@ large it will be, and what is left out.`,
 					return err
 				}
 			}
-			if isStudy, err := crate.isStudy(cmd, format, args[0], &s); err != nil {
+			if isStudy, err := asksForStudy(cmd, format, args[0], &s); err != nil {
 				return err
 			} else if isStudy {
-				return a.exportStudy(cmd.Context(), args[0], &s, &crate)
+				crate.file = s.file
+				crate.replace = s.replace
+				return crate.run(cmd.Context(), args)
 			}
 			if s.file == "" && format != "rocrate" && format != "png" {
 				s.file = "-"
 			}
 			extra := url.Values{}
-			if crate.Data {
+			if crate.export.Data {
 				extra.Set("DATA", "1")
 			}
 			return a.export(cmd, args[0], format, &s, extra)
@@ -192,7 +195,8 @@ large it will be, and what is left out.`,
 	s.flags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&format, "format", "json", strings.Join(formatNames(), ", "))
-	crate.add(cmd)
+	flags.BoolVar(&crate.export.Data, "data", false, "include the results in the RO-Crate, and with --depth all the inputs")
+	crate.addFlags(cmd)
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords(formatNames()...)))
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
@@ -228,7 +232,11 @@ func (a *App) export(cmd *cobra.Command, text, format string, s *exportScope, ex
 		parameters[name] = values
 	}
 
-	write := func(w io.Writer) error { return a.writeDocument(ctx, c, parameters, w) }
+	download := func(w io.Writer) error { return a.writeDocument(ctx, c, parameters, w) }
+	write := download
+	if format == "rocrate" {
+		write = func(w io.Writer) error { return a.searchWhileWriting(extension, w, download) }
+	}
 	return adviseNotFound(a.saveDocument(cmp.Or(s.file, fileNameFor(text, roots[0])+"."+extension), form, s.replace, write), text)
 }
 

@@ -26,6 +26,7 @@ import (
 // namedFile is a file on the user's disk, as the server knows it.
 type namedFile struct {
 	name    string
+	sha256  string
 	made    *userapi.ProvNode  // the result; nil if no job has written the file
 	isGuess bool               // this machine has no record, and several jobs have written this content
 	results []userapi.ProvNode // all with this content
@@ -58,7 +59,7 @@ func (a *App) findFile(ctx context.Context, c *userapi.Client, name string) (*na
 	if err != nil {
 		return nil, err
 	}
-	f := &namedFile{name: name}
+	f := &namedFile{name: name, sha256: sum}
 	if err := a.listContent(ctx, c, f, sum); err != nil {
 		return nil, err
 	}
@@ -350,18 +351,27 @@ func (a *App) findRoots(ctx context.Context, c *userapi.Client, text string) ([]
 	return roots, nil
 }
 
+// findResult is findFile for a file that a job must have written.
+func (a *App) findResult(ctx context.Context, c *userapi.Client, text string) (*namedFile, error) {
+	f, err := a.findFile(ctx, c, text)
+	if err != nil {
+		return nil, err
+	}
+	if f.made == nil {
+		return nil, &advice{
+			fmt.Errorf("jobs have used %s, but none that you may read has made it", text),
+			"List these jobs with: consort prov lineage --forth " + a.system.quote(text),
+		}
+	}
+	return f, nil
+}
+
 // findMaker returns the job that the user has named. For a file, it returns the job that has written it, and the result.
 func (a *App) findMaker(ctx context.Context, c *userapi.Client, text string) (_ *userapi.Job, result string, _ error) {
 	if namesFile(text) {
-		f, err := a.findFile(ctx, c, text)
+		f, err := a.findResult(ctx, c, text)
 		if err != nil {
 			return nil, "", err
-		}
-		if f.made == nil {
-			return nil, "", &advice{
-				fmt.Errorf("jobs have used %s, but none that you may read has made it", text),
-				"List these jobs with: consort prov lineage --forth " + a.system.quote(text),
-			}
 		}
 		text = f.made.File.Job
 		result = f.made.File.Result

@@ -20,7 +20,7 @@ import (
 // The channels of packages that are not from conda.
 const (
 	fromIndex = "index"
-	fromLocal = "local" // the author has built it, or has named its file
+	fromLocal = packages.LocalChannel
 )
 
 // addWheels adds the packages of pip. None replaces a conda package that the list names.

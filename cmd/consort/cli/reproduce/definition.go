@@ -44,7 +44,8 @@ func ownBundle(b *rocrate.Source, r definition.Reproduction, folder script.Folde
 	if s := d.Script; s != nil {
 		own := *s
 		own.Key, own.Site = r.Key, nil
-		if !slices.Equal(folder, b.Folder) {
+		own.Seal = nil // the files of a crate are public
+		if d.IsSealed() || !slices.Equal(folder, b.Folder) {
 			own.Named = namedIn(folder, s.Named)
 			doc["files"] = replaceFolder(b, files, folder)
 		}
@@ -104,6 +105,9 @@ func replaceFolder(b *rocrate.Source, files map[string][]byte, folder script.Fol
 		} else {
 			listed = append(listed, path)
 		}
+	}
+	if b.File(definition.FolderFile) == nil {
+		listed = append(listed, definition.FolderFile)
 	}
 	files[definition.FolderFile] = folder.Text()
 	return listed

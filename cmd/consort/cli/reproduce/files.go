@@ -1,6 +1,6 @@
 // Package reproduce writes the crate of a study, and runs such a crate again.
 //
-//	export.go      what goes into a crate, and from where
+//	export*.go     what goes into a crate, and from where; Export.Prepare has the order
 //	table.go       its tables
 //	plan.go        which jobs of a crate can run, and at which sites
 //	definition.go  a code of the crate as a script of the user
@@ -49,9 +49,8 @@ func NewFiles(ctx context.Context, named []string) (_ *Files, err error) {
 			if info, statErr := os.Stat(path); err != nil || statErr != nil || !info.Mode().IsRegular() {
 				return err
 			}
-			sum := sha256.New()
-			err = copyFrom(sum, func() (io.ReadCloser, error) { return os.Open(path) })
-			f.paths[fmt.Sprintf("%x", sum.Sum(nil))] = path
+			sha, err := hashOfFile(path)
+			f.paths[sha] = path
 			return cmp.Or(err, ctx.Err())
 		})
 		if err != nil {
@@ -60,6 +59,12 @@ func NewFiles(ctx context.Context, named []string) (_ *Files, err error) {
 	}
 	f.dir, err = os.MkdirTemp("", "consort-")
 	return f, err
+}
+
+func hashOfFile(path string) (string, error) {
+	sum := sha256.New()
+	err := copyFrom(sum, func() (io.ReadCloser, error) { return os.Open(path) })
+	return fmt.Sprintf("%x", sum.Sum(nil)), err
 }
 
 // Close removes the temporary files.
@@ -141,13 +146,13 @@ func (f *Files) download(ctx context.Context, in *userapi.RecordInput) (*tempora
 }
 
 // readStudy calls use with the records of a study at the server.
-func (f *Files) readStudy(ctx context.Context, c *userapi.Client, id string, use func(*rocrate.Study) error) error {
+func (f *Files) readStudy(ctx context.Context, c *userapi.Client, ids []string, use func(*rocrate.Study) error) error {
 	lines, err := f.write(func(io.Writer) error { return nil })
 	if err != nil {
 		return err
 	}
 	defer lines.Close()
-	if err := c.StudyJobs(ctx, id, lines.File); err != nil {
+	if err := c.StudyJobsOfAll(ctx, ids, lines.File); err != nil {
 		return err
 	}
 	s, err := rocrate.FromServer(lines)

@@ -13,7 +13,6 @@ import (
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
 	"consort/shared/rocrate"
-	"consort/shared/script"
 	"consort/shared/setting"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -36,7 +35,7 @@ type Run struct {
 	Crate     *rocrate.Archive
 	Files     *Files
 	Client    *userapi.Client
-	Server    Server
+	Server    Server // nil for a Plan that asks no site
 	Notef     func(string, ...any)
 	As        definition.Reproduction
 	Name      string            // with which the names of its sweeps begin
@@ -47,6 +46,7 @@ type Run struct {
 
 	Steps []*Step
 
+	promised set // contents that a Plan takes as present
 	codes    map[string]*code
 	willRun  map[string]bool // by job
 	willMake map[string]bool // by SHA-256
@@ -64,7 +64,7 @@ type Run struct {
 type code struct {
 	project  *solve.Project
 	obstacle string
-	lacking  string                // a file of its folder that the crate lacks
+	absent   absentFiles
 	sites    map[string]siteChoice // by the request for resources
 }
 
@@ -105,7 +105,9 @@ func (r *Run) Plan(ctx context.Context) error {
 	return err
 }
 
-func (r *Run) has(sha string) bool { return r.Crate.Has(sha) || r.Files.paths[sha] != "" }
+func (r *Run) has(sha string) bool {
+	return r.Crate.Has(sha) || r.Files.paths[sha] != "" || r.promised[sha]
+}
 
 func (r *Run) newCode(ref string) *code {
 	source, name := r.Crate.Source(ref), study.CodeName(ref)
@@ -125,11 +127,7 @@ func (r *Run) newCode(ref string) *code {
 		return &code{obstacle: fmt.Sprintf("%s cannot become a script: %.300s", name, err)}
 	}
 	project := &solve.Project{Dir: r.Files.dir, Bundle: b, Note: func(text string) { r.Notef("%s", text) }}
-	c := &code{project: project, sites: map[string]siteChoice{}}
-	if i := slices.IndexFunc(source.Folder, func(f script.File) bool { return f.Size > 0 && !r.has(f.SHA256) }); i >= 0 {
-		c.lacking = source.Folder[i].Path
-	}
-	return c
+	return &code{project: project, absent: r.findAbsent(ref), sites: map[string]siteChoice{}}
 }
 
 // Software says from where a code gets its programs.
@@ -223,7 +221,7 @@ func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error
 			continue
 		}
 		choice := siteChoice{whyNone: cmp.Or(r.codes[j.Code].obstacle, r.obstacle(j))}
-		if choice.whyNone == "" {
+		if choice.whyNone == "" && r.Server != nil {
 			if choice, err = r.chooseSites(ctx, j); err != nil {
 				return err
 			}

@@ -67,21 +67,6 @@ func isSameSource(a, b userapi.GroupFile) bool {
 // knowsReads reports whether a record names all files of its project that the job can have read.
 func knowsReads(j *userapi.JobRecord) bool { return j.Project != nil && !j.Project.Partial }
 
-// lackingFile returns the path of a file that a script needs, and that neither the crate nor an earlier step provides.
-func (r *Run) lackingFile(j *userapi.JobRecord) string {
-	if lacking := r.codes[j.Code].lacking; lacking != "" && !knowsReads(j) {
-		return r.nameOf(j.Code, lacking)
-	}
-	for _, g := range j.FileGroups() {
-		for _, f := range g.Files {
-			if !r.has(f.SHA256) && !r.willRun[f.Job] && !f.Replaced {
-				return r.nameOf(j.Code, f.Path)
-			}
-		}
-	}
-	return ""
-}
-
 // addMakers adds the jobs whose outputs are in some groups.
 func addMakers(jobs map[string]bool, groups []*userapi.FileGroup) {
 	for _, g := range groups {
@@ -152,6 +137,10 @@ func (r *Run) canSend(sha string) bool { return r.has(sha) || r.makers[sha] != "
 
 // checkReads fails if a row cannot get a file that it has read. It notes where the row gets the author's copy.
 func (r *Run) checkReads(s *submission, j *row) error {
+	for _, stored := range r.codes[j.Code].absent.unlisted(j.JobRecord) {
+		r.runWithout(s.step, j, stored)
+	}
+
 	for _, g := range j.FileGroups() {
 		for i := range g.Files {
 			f := &g.Files[i]
@@ -162,6 +151,10 @@ func (r *Run) checkReads(s *submission, j *row) error {
 			}
 
 			now, _, whyNot := r.newVersion(f)
+			if !r.canSend(now.SHA256) && r.codes[j.Code].absent.mayLack(f) {
+				r.runWithout(s.step, j, f.Path)
+				continue
+			}
 			if !r.canSend(now.SHA256) {
 				return fmt.Errorf("the crate lacks its input %s, and %s", r.nameOf(j.Code, f.Path), whyNot)
 			}
@@ -209,7 +202,9 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 		case s.links.files[f.Path].Replaced: // the author's copy would hide that a step is missing
 			leftOut = append(leftOut, f.Path)
 		case f.Size > 0 && !r.canSend(f.SHA256):
-			s.step.note("runs without files that the crate lacks, and that the original did not read (--input)", r.nameOf(code, f.Path))
+			if name := r.nameOf(code, f.Path); !s.step.isNoted[[2]string{withoutInputs, name}] {
+				s.step.note("runs without files that the crate lacks, and that the original did not read (--input)", name)
+			}
 			leftOut = append(leftOut, f.Path)
 		default:
 			folder = append(folder, f)

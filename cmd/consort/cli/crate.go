@@ -1,0 +1,233 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/ids"
+)
+
+const crateHelp = `Write one zip file from which anybody can reproduce a figure, or all figures of a paper. The crate has every step behind
+these files, each once: its code, the files that it has read, its results, and the lock file of its dependencies. A job or
+sweep:NAME stands for all its results.
+
+Other files of your project stay out, with their names and checksums. If the record cannot tell whether a file was read,
+or an older job has signed the names of all files, the command lists them and asks. It also names everything that looks
+like a secret or a home directory, and writes a suspected secret only if you agree.
+
+Files that have expired on the server are taken from the project and from git. Title, authors and licence come from
+CITATION.cff, unless you give them.
+
+A script can depend on a file that it never reads. So run "consort reproduce" once before you publish the crate.`
+
+// crateExport is one "consort crate", or one "consort prov export" of a whole study.
+type crateExport struct {
+	*App
+	export   reproduce.Export
+	citation citationFlags
+	inputs   []string
+	file     string
+
+	replace, dryRun, yes, allowSecrets bool
+}
+
+func (a *App) crateCommand() *cobra.Command {
+	c := &crateExport{App: a, export: reproduce.Export{Data: true, OnlyRead: true}}
+	cmd := command("crate FILE...", "Export figures with all that is needed to reproduce them", crateHelp,
+		`  consort crate figure3.pdf
+  consort crate figures/*.pdf --to paper.crate.zip --license CC-BY-4.0
+  consort crate figure3.pdf --with README.md --without '*.log' --dry-run`,
+		argumentCount(1, math.MaxInt), func(cmd *cobra.Command, args []string) error {
+			if c.file == "-" {
+				return usageError(cmd, "--to needs a file, because the crate is checked before it gets its name")
+			}
+			return c.run(cmd.Context(), args)
+		})
+
+	c.addFlags(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&c.file, "to", "", "write to this `file` (default FIGURE.crate.zip, or PROJECT.crate.zip for several)")
+	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
+	flags.BoolVarP(&c.yes, "yes", "y", false, "include files of unknown use, and the file lists of older jobs, without asking")
+	flags.BoolVar(&c.allowSecrets, "allow-secrets", false, "write the crate even if it seems to contain a secret")
+	return cmd
+}
+
+// addFlags adds the flags that both commands have.
+func (c *crateExport) addFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&c.export.With, "with", nil, "also include this `path`, which a job received but did not read; repeatable")
+	flags.StringArrayVar(&c.export.Without, "without", nil, "leave out the files that match this `pattern`; repeatable")
+	flags.BoolVar(&c.export.Packages, "packages", false, "include the packages of the codes")
+	flags.BoolVar(&c.export.AllFiles, "all-files", false, "include large intermediate files, too")
+	flags.BoolVar(&c.export.Restricted, "restricted", false, "include the source of restricted codes and drafts")
+	flags.StringArrayVar(&c.inputs, "input", nil, "take files that would be left out from this file or `folder`; repeatable")
+	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would have")
+	c.citation.add(cmd)
+}
+
+func (a *App) notifyLine(format string, args ...any) {
+	a.notify("%s", safeLine(fmt.Sprintf(format, args...)))
+}
+
+func (c *crateExport) run(ctx context.Context, args []string) (err error) {
+	e := &c.export
+	e.Notef = c.notifyLine
+	e.Warnf = c.insist
+	e.Data = e.Data || e.AllFiles
+	e.Scanner = c.newScanner()
+	e.Dir = realPath(".")
+	inProject := directoryInProject(e.Dir, args[0])
+	e.Project = ownscript.ProjectOf(inProject)
+
+	e.Citation, err = c.citation.read(inProject, c.notifyLine)
+	if err != nil {
+		return err
+	}
+
+	e.Client, err = c.client()
+	if err != nil {
+		return err
+	}
+	defer e.Client.Close()
+
+	targets := make([]reproduce.Target, len(args))
+	for i, text := range args {
+		targets[i], err = c.findTarget(ctx, text)
+		if err != nil {
+			return err
+		}
+	}
+	c.file = cmp.Or(c.file, c.usualName(targets)+".crate.zip")
+
+	e.Files, err = reproduce.NewFiles(ctx, c.inputs)
+	if err != nil {
+		return err
+	}
+	defer e.Files.Close()
+
+	return e.Prepare(ctx, targets, func() error {
+		c.sayDoubts()
+		if c.dryRun {
+			return c.list(ctx)
+		}
+		return c.save(ctx)
+	})
+}
+
+// directoryInProject returns the working directory, unless only the file that an argument names is in a repository.
+func directoryInProject(dir, argument string) string {
+	isInRepository := func(dir string) bool {
+		_, err := os.Stat(filepath.Join(ownscript.ProjectOf(dir), ".git"))
+		return err == nil
+	}
+
+	ofFile := filepath.Dir(realPath(argument))
+	if namesFile(argument) && isInRepository(ofFile) && !isInRepository(dir) {
+		return ofFile
+	}
+	return dir
+}
+
+func (c *crateExport) findTarget(ctx context.Context, text string) (t reproduce.Target, err error) {
+	t.Name = text
+	if namesFile(text) {
+		f, err := c.findResult(ctx, c.export.Client, text)
+		if err != nil {
+			return t, err
+		}
+		return reproduce.Target{Name: text, ID: f.made.ID, Job: f.made.File.Job, Result: f.made.File.Result, SHA256: f.sha256}, nil
+	}
+
+	t.ID, err = c.findStudy(ctx, c.export.Client, text)
+	_, local, _ := strings.Cut(t.ID, ":")
+	if job, result, _ := strings.Cut(local, "/"); ids.ValidJob(job) {
+		t.Job = job
+		t.Result = result
+	}
+	return t, err
+}
+
+func (c *crateExport) usualName(targets []reproduce.Target) string {
+	first := targets[0]
+	switch {
+	case len(targets) > 1:
+		return filepath.Base(c.export.Project)
+	case c.export.OnlyRead && first.SHA256 != "":
+		return strings.TrimSuffix(filepath.Base(first.Name), filepath.Ext(first.Name))
+	}
+	return fileNameFor(first.Name, first.ID)
+}
+
+func (c *crateExport) list(ctx context.Context) error {
+	files, err := c.export.List()
+	if err != nil {
+		return err
+	}
+	review, err := c.export.Preview(ctx)
+	if err := c.sayReview(ctx, review, err); err != nil {
+		return err
+	}
+
+	if c.output == jsonFormat {
+		return c.printJSON(struct {
+			Files []reproduce.ListedFile `json:"files"`
+			reproduce.ProjectReport
+			*reproduce.Review
+		}{files, c.export.Report, review})
+	}
+	for _, f := range files {
+		size := ""
+		if f.Size > 0 {
+			size = bytesText(f.Size)
+		}
+		if _, err := fmt.Fprintf(c.Out, "%10s  %s\n", size, safeLine(f.Path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *crateExport) save(ctx context.Context) error {
+	if c.file == "-" {
+		review, err := c.export.Preview(ctx)
+		if err := c.sayReview(ctx, review, err); err != nil {
+			return err
+		}
+	}
+
+	err := c.saveDocument(c.file, "RO-CRATE", c.replace, func(to io.Writer) error {
+		if err := c.write(ctx, to); err != nil || c.file == "-" {
+			return err
+		}
+
+		review, err := c.export.Review(ctx, to.(*os.File).Name()) // still private, and under a temporary name
+		if err := c.sayReview(ctx, review, err); err != nil {
+			return err
+		}
+		return c.confirm(ctx, review)
+	})
+
+	if err == nil && c.export.OnlyRead {
+		c.notify("A script can depend on a file that it never reads. Before you publish the crate, run once: "+
+			"consort reproduce %s", c.system.quote(c.file))
+	}
+	return err
+}
+
+func (c *crateExport) write(ctx context.Context, to io.Writer) error {
+	m := c.newMeter()
+	m.total = c.export.Size
+	defer m.clear()
+	return c.export.Write(ctx, io.MultiWriter(to, meterWriter{m}))
+}

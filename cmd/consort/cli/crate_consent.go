@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/leaks"
+	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/study"
+)
+
+// This file tells an author what a crate would reveal, and asks. "prov export" only tells, because scripts rely on it.
+
+// mostListed is the number of lines about one topic, unless the user asks for all with --dry-run.
+const mostListed = 40
+
+// newScanner also knows the secrets of this machine, which a script may have copied into its output.
+func (a *App) newScanner() *leaks.Scanner {
+	s := &leaks.Scanner{Home: cmp.Or(a.Getenv("HOME"), a.Getenv("USERPROFILE")), Known: map[string]string{}}
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		if leaks.IsSecretVariable(name, value) {
+			s.Known["the value of your variable "+name] = value
+		}
+	}
+
+	server, _ := a.serverURL() // the command reports these errors when it connects
+	if token, _ := a.accessToken(server); token != "" {
+		s.Known["your Consort token"] = token
+	}
+	return s
+}
+
+// sayList prints a heading and at most some lines, if there are any.
+func (a *App) sayList(heading string, lines []string, most int) {
+	if len(lines) == 0 {
+		return
+	}
+
+	a.insist("%s:", heading)
+	for _, line := range lines[:min(len(lines), most)] {
+		a.insist("  %s", line)
+	}
+	if len(lines) > most {
+		a.insist("  and %d more; --dry-run lists all", len(lines)-most)
+	}
+}
+
+func (c *crateExport) mostLines() int {
+	if c.dryRun {
+		return 1 << 30
+	}
+	return mostListed
+}
+
+func (c *crateExport) sayDoubts() {
+	report := &c.export.Report
+	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
+	c.sayList("Older jobs have signed a plain list of their files, so the crate shows the names and checksums of these too",
+		report.Named, c.mostLines())
+}
+
+// sayReview takes the results of a review. Only "consort crate" stops if its own check fails.
+func (c *crateExport) sayReview(ctx context.Context, review *reproduce.Review, problem error) error {
+	if review != nil {
+		c.sayLeaks(review.Leaks, c.mostLines())
+		c.sayList("Warning: the crate cannot run as it is", review.Obstacles, c.mostLines())
+	}
+
+	if problem != nil && !c.export.OnlyRead && ctx.Err() == nil {
+		c.insist("Warning: the check of the crate has failed: %v", problem)
+		return nil
+	}
+	return problem
+}
+
+func (a *App) sayLeaks(all []reproduce.Leak, most int) {
+	var secrets, others []string
+	homes := map[string][]string{}
+	for _, leak := range all {
+		switch {
+		case leak.IsSecret:
+			secrets = append(secrets, leak.Where+": "+leak.Text)
+		case leak.IsHome():
+			homes[leak.Value] = append(homes[leak.Value], leak.Where)
+		default:
+			others = append(others, leak.Where+": "+leak.Text)
+		}
+	}
+
+	var lines []string
+	for _, home := range slices.Sorted(maps.Keys(homes)) {
+		lines = append(lines, home+" in "+ownscript.Some(slices.Compact(homes[home])))
+	}
+	a.sayList("Warning: the crate shows home directories", lines, most)
+	a.sayList("Warning: parts of the crate could not be searched for secrets", others, most)
+	a.sayList("Warning: the crate seems to contain secrets", secrets, most)
+}
+
+// confirm fails unless the author agrees to all that is in doubt.
+func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) error {
+	if !c.export.OnlyRead {
+		return nil
+	}
+
+	hasSecrets := slices.ContainsFunc(review.Leaks, func(leak reproduce.Leak) bool { return leak.IsSecret })
+	if hasSecrets && !c.allowSecrets && !c.agrees(ctx, "Write the crate with these suspected secrets?") {
+		return &advice{errors.New("the crate seems to contain secrets, so it was not written"),
+			"Leave a file out with --without PATH. If a script needs the secret, run it again with consort run --secret NAME.\n" +
+				"If these are no secrets, add --allow-secrets."}
+	}
+
+	doubts := len(c.export.Report.Unknown) + len(c.export.Report.Named)
+	if doubts > 0 && !c.yes && !c.agrees(ctx, "Publish what is listed above for "+study.Count(doubts, "file")+"?") {
+		return &advice{errors.New("not confirmed, so the crate was not written"),
+			"Leave files out with --without PATTERN, or agree with --yes. To hide the names in an older job's list, run that step again."}
+	}
+	return nil
+}
+
+// searchWhileWriting names the leaks in the crate of a single job, which the server writes.
+func (a *App) searchWhileWriting(name string, to io.Writer, write func(io.Writer) error) error {
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(write(w)) }()
+	defer r.Close()
+
+	findings, err := a.newScanner().Scan(name, io.TeeReader(r, to))
+	var all []reproduce.Leak
+	for _, f := range findings {
+		all = append(all, reproduce.NewLeak(name, f))
+	}
+	a.sayLeaks(all, len(all))
+	return err
+}

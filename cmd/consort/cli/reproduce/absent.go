@@ -1,0 +1,95 @@
+package reproduce
+
+import (
+	"bytes"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/shared/definition"
+	"consort/shared/rocrate"
+	"consort/shared/userapi"
+)
+
+// A script runs without a file that the crate lacks, and the verdict decides, unless the script clearly needs the file.
+
+// absentFiles has the stored paths of the files that a script has received, and that the crate lacks.
+type absentFiles struct {
+	listed     []string // in its folder
+	concealed  []string // the script has read these, and the crate has only their names
+	isNamed    set      // by the command or the source
+	isWithheld set      // the author has chosen to leave it out
+}
+
+const withoutInputs = "runs without files that the crate lacks, and that the original has read or may have read"
+
+func (r *Run) findAbsent(ref string) absentFiles {
+	source := r.Crate.Source(ref)
+	a := absentFiles{isNamed: set{}, isWithheld: set{}}
+
+	isListed := set{}
+	for _, f := range source.Folder {
+		isListed[f.Path] = true
+		if f.Size > 0 && !r.has(f.SHA256) {
+			a.listed = append(a.listed, f.Path)
+			a.isNamed[f.Path] = isNamedBy(source, f.Path)
+		}
+	}
+
+	for _, f := range r.Crate.Withheld {
+		if f.Code != ref {
+			continue
+		}
+		a.isWithheld[f.Path] = true
+		if !isListed[f.Path] {
+			a.concealed = append(a.concealed, f.Path)
+		}
+	}
+	return a
+}
+
+func isNamedBy(source *rocrate.Source, stored string) bool {
+	name := []byte(path.Base(stored))
+	return isInCommand(source.Definition, stored) || slices.ContainsFunc(source.Files, func(f definition.File) bool {
+		return strings.HasPrefix(f.Path, definition.SourceDir) && bytes.Contains(f.Data, name)
+	})
+}
+
+// mayLack reports whether a job is tried without a file of its record.
+func (a *absentFiles) mayLack(f *userapi.GroupFile) bool {
+	return (f.Maybe || a.isWithheld[f.Path]) && !a.isNamed[f.Path] && !f.OfRow
+}
+
+// unlisted returns the files that a job may have read, although its record does not have them.
+func (a *absentFiles) unlisted(j *userapi.JobRecord) []string {
+	if knowsReads(j) {
+		return a.concealed
+	}
+	return slices.Concat(a.concealed, a.listed)
+}
+
+// lackingFile returns the path of a file that a script needs, and that neither the crate nor an earlier step provides.
+func (r *Run) lackingFile(j *userapi.JobRecord) string {
+	absent := &r.codes[j.Code].absent
+	for _, stored := range absent.unlisted(j) {
+		if absent.isNamed[stored] {
+			return r.nameOf(j.Code, stored)
+		}
+	}
+
+	for _, g := range j.FileGroups() {
+		for _, f := range g.Files {
+			isProvided := r.has(f.SHA256) || r.willRun[f.Job]
+			if !isProvided && !f.Replaced && !absent.mayLack(&f) {
+				return r.nameOf(j.Code, f.Path)
+			}
+		}
+	}
+	return ""
+}
+
+func (r *Run) runWithout(step *Step, j *row, stored string) {
+	name := r.nameOf(j.Code, stored)
+	step.note(withoutInputs, name)
+	j.lacks = append(j.lacks, name)
+}

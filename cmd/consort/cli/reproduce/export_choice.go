@@ -1,0 +1,313 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/shared/definition"
+	"consort/shared/packages"
+	"consort/shared/rocrate"
+	"consort/shared/script"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+// LargeBytes is how much one intermediate result may have in all rows of its step.
+const LargeBytes = 100e6
+
+// repeatedBytes is the size below which each script has its own copy of a file, for people who browse the crate.
+const repeatedBytes = 64 << 10
+
+// Reasons why files are left out.
+const (
+	noData   = "inputs and results (--data)"
+	expired  = "files that have expired, and are neither in the project nor in git (--input)"
+	withKeys = "tables that have keys in URLs"
+
+	// The crate only counts these files.
+	unread        = "of the project that no job has read (--with)"
+	withheld      = "that the author has excluded (--without)"
+	namedWithKeys = "whose names have keys of URLs"
+
+	isAmongResults = "it is stored with the step that has produced it"
+)
+
+// choice is what one pass over all items has found. The items themselves are too many to keep.
+type choice struct {
+	leftOut        tally
+	isKnown        set                     // contents that the crate has, or that are too large
+	expired        map[string]rocrate.Item // by SHA-256
+	isNamed        set                     // names of the project's files that the crate has as inputs or results
+	withheldOfJobs set                     // names of the inputs and results that --without matches
+	ownPackages    set                     // that are left out, and that no channel has
+}
+
+// takeFunc gets an item of the crate, with the job through which the server has it.
+type takeFunc func(item rocrate.Item, job string) error
+
+// findAbsent makes a first pass, to learn which contents are excluded or have expired.
+func (e *Export) findAbsent() error {
+	e.withheldContents = map[string]string{}
+	for _, p := range e.projects {
+		for _, f := range p.files {
+			if f.whyNot == withheld {
+				e.withheldContents[f.SHA256] = f.name
+			}
+		}
+	}
+	return e.choose(func(rocrate.Item, string) error { return nil })
+}
+
+// choose calls take for each item of the crate.
+func (e *Export) choose(take takeFunc) error {
+	e.choice = choice{isKnown: set{}, expired: map[string]rocrate.Item{}, isNamed: set{}, withheldOfJobs: set{}, ownPackages: set{}}
+
+	for i := range e.study.Codes {
+		if err := e.chooseOfCode(i, take); err != nil {
+			return err
+		}
+	}
+	for step := range e.study.Steps {
+		if err := e.study.EachJob(step, func(j rocrate.JobItems) error { return e.chooseOfJob(j, take) }); err != nil {
+			return err
+		}
+	}
+
+	maps.DeleteFunc(e.expired, func(sha string, _ rocrate.Item) bool { return e.isKnown[sha] })
+	return nil
+}
+
+// isTaken decides about an item. A copy from --input makes up for what the server or the flags do not give.
+func (e *Export) isTaken(item rocrate.Item, whyNot string) bool {
+	isSmallFile := item.Kind == rocrate.OfFolder && item.Size < repeatedBytes
+	isRepeated := item.Kind == rocrate.OfResult || item.Kind == rocrate.OfSource || isSmallFile
+	if whyNot == expired && (item.Size == 0 || e.localPath(item.SHA256) != "") {
+		whyNot = ""
+	}
+
+	switch {
+	case slices.Contains([]string{unread, withheld, namedWithKeys, isAmongResults}, whyNot):
+	case e.isKnown[item.SHA256] && !isRepeated:
+	case whyNot == expired: // a later job may still have it
+		e.expired[item.SHA256] = item
+	case whyNot != "" && (e.Files.paths[item.SHA256] == "" || whyNot == withKeys):
+		e.isKnown[item.SHA256] = true
+		e.leftOut.add(whyNot, item.Name)
+	default:
+		e.isKnown[item.SHA256] = true
+		return true
+	}
+	return false
+}
+
+func (e *Export) chooseOfCode(i int, take takeFunc) error {
+	code := &e.study.Codes[i]
+	p := e.projects[code.Ref]
+
+	for _, item := range e.study.CodeItems(i) {
+		whyNot := ""
+		switch {
+		case item.Kind == rocrate.OfPackage:
+			whyNot = e.whyNotOfPackage(code, item)
+		case item.Kind == rocrate.OfFolder:
+			whyNot = e.whyNotOfFolder(code, p.files[strings.TrimPrefix(item.Path, rocrate.FolderDir)])
+		case p != nil && strings.HasPrefix(item.Path, definition.SourceDir):
+			item.Name, whyNot = p.originalOf(item)
+		case p == nil && e.patterns.excludes(item.Path):
+			return fmt.Errorf("--without cannot leave out %s, because it is part of the published code %s",
+				item.Path, study.CodeName(code.Ref))
+		}
+
+		if !e.isTaken(item, whyNot) {
+			continue
+		}
+		if err := take(item, code.Job); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// originalOf finds the file of which an item in definition.SourceDir is the record.
+func (p *project) originalOf(item rocrate.Item) (name, whyNot string) {
+	name = item.Name
+	for _, f := range p.code[item.SHA256] {
+		name = f.name
+		whyNot = f.whyNot
+		if whyNot == "" {
+			break
+		}
+	}
+	return name, whyNot
+}
+
+func (e *Export) whyNotOfPackage(code *userapi.StudyCode, item rocrate.Item) (whyNot string) {
+	isOwn := item.Package.Channel == packages.LocalChannel
+	isWanted := e.patterns.addsPackage(item.Name) || e.Packages
+	switch {
+	case !isWanted && isOwn:
+		whyNot = "packages that were built on your machine (--with or --packages)"
+	case !isWanted:
+		whyNot = "packages, which readers get from their channels (--packages)"
+	case e.patterns.excludes(item.Name):
+		e.withheldOfJobs[item.Name] = true
+		whyNot = withheld
+	case code.NoPackages:
+		whyNot = expired
+	}
+
+	if isOwn && whyNot != "" && e.localPath(item.SHA256) == "" {
+		e.ownPackages[item.Name] = true
+	}
+	return whyNot
+}
+
+func (e *Export) whyNotOfFolder(code *userapi.StudyCode, f *projectFile) string {
+	if f.whyNot != "" {
+		return f.whyNot
+	}
+	e.isNamed[f.name] = true
+
+	isIntermediate := f.isProduced && e.isServed[f.SHA256] && !f.isAdded
+	switch {
+	case f.isCode:
+	case !e.Data && !f.isAdded:
+		return noData
+	case e.OnlyRead && isIntermediate:
+		return isAmongResults
+	case code.NoFolder:
+		return expired
+	}
+	return ""
+}
+
+func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
+	if err := e.noteJob(j); err != nil {
+		return err
+	}
+
+	isLarge := e.findLarge(j)
+	for _, item := range j.Items {
+		names := e.namesOf(j, item)
+		item.Name = names[0]
+		e.isNamed[item.Name] = true
+
+		isAdded := slices.ContainsFunc(names, e.patterns.adds)
+		whyNot := e.whyNotOfJob(j.JobRecord, item, isAdded, isLarge(item))
+		if e.patterns.excludes(names...) {
+			if slices.ContainsFunc(e.study.Subjects, func(s rocrate.Subject) bool { return s.Names(j.ID, item.RecordFile) }) {
+				return fmt.Errorf("--without matches %s, for which the crate is made; keep that file with --with", item.Name)
+			}
+			e.withheldOfJobs[item.Name] = true
+			e.withheldContents[item.SHA256] = item.Name
+			whyNot = withheld
+		}
+
+		if !e.isTaken(item, whyNot) {
+			continue
+		}
+		if err := take(item, j.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// namesOf returns the paths under which an author may know an input or a result, the most likely one first.
+func (e *Export) namesOf(j rocrate.JobItems, item rocrate.Item) []string {
+	directory := ""
+	p := e.projects[j.Code]
+	if p != nil {
+		directory = p.script.Directory
+	}
+
+	if in := item.Input; in != nil {
+		if p == nil || !in.IsList || in.From != nil {
+			return []string{item.Name}
+		}
+		_, stored, _ := strings.Cut(item.Path, "/") // the file of a row
+		return []string{e.study.NameOf(j.Code, stored), script.ResultPath(directory, stored)}
+	}
+
+	names := []string{item.Name, script.ResultPath(directory, item.Path)}
+	if sweep := e.study.Steps[j.Step].Sweep; sweep != "" {
+		delivered := path.Join(directory, sweep, j.Row, script.ResultPathWithin(directory, item.Path))
+		return slices.Insert(names, 0, e.study.NameOf(j.Code, delivered))
+	}
+	return names
+}
+
+func (e *Export) whyNotOfJob(j *userapi.JobRecord, item rocrate.Item, isAdded, isLarge bool) string {
+	in := cmp.Or(item.Input, new(userapi.RecordInput))
+	switch {
+	case in.IsTable() && in.Private:
+		return withKeys
+	case !e.Data && !isAdded:
+		return noData
+	case in.Private:
+		return "inputs that were fetched with a credential or a key (--input)"
+	case in.URL != "":
+	case isLarge && !isAdded:
+		return "large intermediate files, which are named by SHA-256 (--all-files)"
+	case in.Stayed, hasExpired(j, item.Output):
+		return expired
+	}
+	return ""
+}
+
+// hasExpired reports whether neither the server nor the site has a result.
+func hasExpired(j *userapi.JobRecord, output string) bool {
+	isAtSite, stays := j.Stays[output]
+	return j.Expired || stays && !isAtSite
+}
+
+// findLarge takes each row as typical of its step.
+func (e *Export) findLarge(j rocrate.JobItems) func(rocrate.Item) bool {
+	bytes, files := map[string]int64{}, map[string]int64{}
+	for _, item := range j.Items {
+		bytes[item.Output], files[item.Output] = bytes[item.Output]+item.Size, files[item.Output]+1
+	}
+	share := max(4<<10, LargeBytes/int64(e.study.Steps[j.Step].Jobs))
+	return func(item rocrate.Item) bool {
+		isIntermediate := item.Kind == rocrate.OfResult && !e.study.IsLast(j.Step)
+		return !e.AllFiles && isIntermediate && bytes[item.Output] > share && item.Size*files[item.Output] > share
+	}
+}
+
+// noteJob notes what the record of a job lacks.
+func (e *Export) noteJob(j rocrate.JobItems) error {
+	if j.Unfinished {
+		return fmt.Errorf("job %s has not completed; without --depth, you get the crate of this one job", j.ID)
+	}
+	step := &e.study.Steps[j.Step]
+	where := " of the " + study.Title(step)
+	for _, p := range j.Values {
+		if p.Secret {
+			e.leftOut.add("the values of secrets", p.Name+where)
+		}
+	}
+	for _, in := range j.Inputs {
+		if in.SHA256 == "" || in.IsList && in.Files == nil {
+			e.leftOut.add("inputs that are hidden, have expired, or have keys in their names", in.Name+where)
+		}
+	}
+	if j.Redacted {
+		e.leftOut.add("keys in URLs, unless a code has written them into its results", "values"+where)
+	}
+	for _, item := range j.Items {
+		if j.Redacted && item.Kind == rocrate.OfResult && study.HasKeys(strings.ReplaceAll(item.Path, "=", "=x")) {
+			e.leftOut.add("keys in the names of results, which readers of the job on the server still see", item.Path)
+		}
+	}
+	if j.Signed == "" {
+		e.leftOut.add("signatures that do not exist, or that would show what is left out", "job "+j.ID)
+	}
+	if source := e.study.Source(j.Code); source != nil && whatOfSite(source.Definition) != "" {
+		e.leftOut.add("what scripts have used at a personal site", whatOfSite(source.Definition))
+	}
+	return nil
+}

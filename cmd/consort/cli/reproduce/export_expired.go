@@ -1,0 +1,161 @@
+package reproduce
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"consort/shared/rocrate"
+	"consort/shared/study"
+)
+
+// search looks on this machine for files that the server no longer has. It takes a file only by its SHA-256, and reads
+// only files of a wanted size.
+type search struct {
+	files  *Files
+	wanted map[int64]set     // SHA-256 by size
+	found  map[string]string // paths by SHA-256
+}
+
+// recoverExpired takes the files in e.expired from the project and from git.
+func (e *Export) recoverExpired(ctx context.Context) error {
+	s := &search{files: e.Files, wanted: map[int64]set{}, found: map[string]string{}}
+	for sha, item := range e.expired {
+		if s.wanted[item.Size] == nil {
+			s.wanted[item.Size] = set{}
+		}
+		s.wanted[item.Size][sha] = true
+	}
+
+	repositories := s.inProject(ctx, e.Project, e.expired)
+	inProject := len(s.found)
+	for _, dir := range repositories {
+		if err := s.inGit(ctx, dir); err != nil && ctx.Err() == nil {
+			e.Warnf("Warning: cannot search the git repository %s for expired files: %v", dir, err)
+		}
+	}
+
+	e.recovered = s.found
+	if len(s.found) > 0 {
+		e.Notef("Found %d of %s by their checksums: %d in the project, and %d in git.",
+			len(s.found), study.Count(len(e.expired), "expired file"), inProject, len(s.found)-inProject)
+	}
+	return ctx.Err()
+}
+
+// take reports whether a file was wanted.
+func (s *search) take(path, sha string, size int64) bool {
+	if !s.wanted[size][sha] {
+		return false
+	}
+
+	s.found[sha] = path
+	delete(s.wanted[size], sha)
+	if len(s.wanted[size]) == 0 {
+		delete(s.wanted, size)
+	}
+	return true
+}
+
+func (s *search) tryFile(path string) {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || s.wanted[info.Size()] == nil {
+		return
+	}
+	if sha, err := hashOfFile(path); err == nil {
+		s.take(path, sha, info.Size())
+	}
+}
+
+// inProject tries the original paths first, which can lead through links. Its walk also finds renamed files, backups,
+// and the stores of Git LFS. It returns the repositories that it has seen.
+func (s *search) inProject(ctx context.Context, top string, expired map[string]rocrate.Item) (repositories []string) {
+	for _, item := range expired {
+		s.tryFile(filepath.Join(top, item.Name))
+	}
+
+	_ = filepath.WalkDir(top, func(path string, _ fs.DirEntry, _ error) error { // what stays missing is reported
+		switch {
+		case len(s.wanted) == 0 || ctx.Err() != nil:
+			return fs.SkipAll
+		case filepath.Base(path) == ".git":
+			repositories = append(repositories, filepath.Dir(path))
+		default:
+			s.tryFile(path)
+		}
+		return nil
+	})
+	return repositories
+}
+
+// inGit searches all commits, not only the recorded one, because people often commit after the run.
+func (s *search) inGit(ctx context.Context, dir string) error {
+	if len(s.wanted) == 0 {
+		return nil
+	}
+	objects, err := exec.CommandContext(ctx, "git", "-C", dir, "cat-file", "--batch-all-objects", "--batch-check").Output()
+	if err != nil {
+		return err
+	}
+
+	var candidates []string
+	for line := range strings.Lines(string(objects)) {
+		if id, size, err := parseBlobHeader(line); err == nil && s.wanted[size] != nil {
+			candidates = append(candidates, id+"\n")
+		}
+	}
+
+	git := exec.CommandContext(ctx, "git", "-C", dir, "cat-file", "--batch")
+	git.Stdin = strings.NewReader(strings.Join(candidates, ""))
+	out, err := git.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := git.Start(); err != nil {
+		return err
+	}
+
+	blobs := bufio.NewReader(out)
+	for i := 0; i < len(candidates) && err == nil; i++ {
+		err = s.tryBlob(blobs)
+	}
+	out.Close()
+	return errors.Join(err, git.Wait())
+}
+
+func parseBlobHeader(line string) (id string, size int64, err error) {
+	_, err = fmt.Sscanf(line, "%s blob %d", &id, &size)
+	return id, size, err
+}
+
+// tryBlob reads one answer of "git cat-file --batch".
+func (s *search) tryBlob(blobs *bufio.Reader) error {
+	header, _ := blobs.ReadString('\n')
+	_, size, err := parseBlobHeader(header)
+	if err != nil {
+		return err
+	}
+
+	blob, err := s.files.write(func(to io.Writer) error {
+		if _, err := io.CopyN(to, blobs, size); err != nil {
+			return err
+		}
+		_, err := blobs.Discard(len("\n"))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	if s.take(blob.Name(), blob.SHA256, size) {
+		return blob.File.Close()
+	}
+	return blob.Close()
+}

@@ -1,0 +1,101 @@
+package reproduce
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/config"
+)
+
+// pattern is a value of --with or --without.
+type pattern struct {
+	typed   string
+	fromTop string // what it means in the working directory, as a path in the project
+	isUsed  bool
+}
+
+// patterns chooses among the files of a study by their paths in the project.
+type patterns struct{ with, without []*pattern }
+
+func (e *Export) readPatterns() (err error) {
+	e.patterns.with, err = e.parsePatterns("with", e.With)
+	if err != nil {
+		return err
+	}
+	e.patterns.without, err = e.parsePatterns("without", e.Without)
+	return err
+}
+
+func (e *Export) parsePatterns(flag string, texts []string) (all []*pattern, _ error) {
+	for _, text := range texts {
+		typed := filepath.ToSlash(text)
+		if typed == "" || !doublestar.ValidatePattern(typed) {
+			return nil, fmt.Errorf("--%s %q is no valid path or pattern", flag, text)
+		}
+
+		local := config.ExpandHome(text)
+		if !filepath.IsAbs(local) {
+			local = filepath.Join(e.Dir, local)
+		}
+		fromTop, _ := filepath.Rel(e.Project, local) // a path on another drive matches nothing
+		all = append(all, &pattern{typed: typed, fromTop: filepath.ToSlash(fromTop)})
+	}
+	return all, nil
+}
+
+// covers reports whether the pattern, as a path, has a file or one of its directories.
+func (p *pattern) covers(name string) bool {
+	return p.fromTop == "." || p.fromTop == name || ownscript.Matches("./"+p.fromTop, name)
+}
+
+// adds reports whether --with asks for a file. To be safe, a bare name means only the file in the working directory.
+func (all patterns) adds(name string) (isAdded bool) {
+	for _, p := range all.with {
+		if p.covers(path.Clean(name)) {
+			p.isUsed = true
+			isAdded = true
+		}
+	}
+	return isAdded
+}
+
+// addsPackage reports whether --with has the file name of a package.
+func (all patterns) addsPackage(file string) bool {
+	i := slices.IndexFunc(all.with, func(p *pattern) bool { return p.typed == file })
+	if i >= 0 {
+		all.with[i].isUsed = true
+	}
+	return i >= 0
+}
+
+// excludes reports whether --without matches a file under any of its names. It wins over --with, unless only --with has
+// the file's own path.
+func (all patterns) excludes(names ...string) (isExcluded bool) {
+	for _, p := range all.without {
+		for _, name := range names {
+			name = path.Clean(name)
+			if p.covers(name) || ownscript.Matches(p.typed, name) {
+				p.isUsed = true
+				isExcluded = true
+			}
+		}
+	}
+
+	isExact := func(p *pattern) bool { return slices.Contains(names, p.fromTop) }
+	isException := slices.ContainsFunc(all.with, isExact) && !slices.ContainsFunc(all.without, isExact)
+	return isExcluded && !isException
+}
+
+func unused(all []*pattern) (typed []string) {
+	for _, p := range all {
+		if !p.isUsed {
+			typed = append(typed, p.typed)
+		}
+	}
+	return typed
+}

@@ -1,0 +1,244 @@
+package reproduce
+
+import (
+	"io"
+	"maps"
+	"path"
+	"slices"
+
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/rocrate"
+	"consort/shared/script"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+// This file decides what a crate shows of the files that scripts have received: the content, only the name and the
+// checksum, or nothing.
+
+// guessableBytes is the size up to which a checksum could confirm a guess, such as the password in a configuration file.
+const guessableBytes = 4 << 10
+
+// projectFile is an entry in the folder of one script.
+type projectFile struct {
+	filelist.Entry
+	name string // in the project
+
+	use        script.Access
+	isCode     bool // the server keeps it with the definition
+	isProduced bool // by an earlier step
+	isReplaced bool // see userapi.GroupFile.Replaced
+	isAdded    bool // by --with
+	whyNot     string
+}
+
+// project has the files of one version of a script.
+type project struct {
+	script      *definition.Script
+	files       map[string]*projectFile   // by their stored paths
+	code        map[string][]*projectFile // those with isCode, by SHA-256
+	directories set                       // that the jobs need
+	isObserved  bool                      // all records say which files were read
+}
+
+// set has names of files.
+type set map[string]bool
+
+func (s set) sorted() []string { return slices.Sorted(maps.Keys(s)) }
+
+func (s set) addParents(stored string) {
+	for dir := path.Dir(stored); dir != path.Dir(dir) && !s[dir]; dir = path.Dir(dir) {
+		s[dir] = true
+	}
+}
+
+func newProject(source *rocrate.Source) *project {
+	p := &project{script: source.Definition.Script, files: map[string]*projectFile{}, directories: set{}, isObserved: true}
+	p.code = map[string][]*projectFile{}
+
+	isCode := set{}
+	for _, f := range source.Files {
+		isCode[f.SHA256] = f.Size > 0
+	}
+	for _, f := range source.Folder {
+		file := &projectFile{Entry: f.Entry, name: script.ProjectPath(p.script.Place, f.Path), isCode: isCode[f.SHA256]}
+		p.files[f.Path] = file
+		if file.isCode {
+			p.code[f.SHA256] = append(p.code[f.SHA256], file)
+		}
+	}
+	return p
+}
+
+// surveyProjects finds what the jobs have done with each file.
+func (e *Export) surveyProjects() error {
+	e.projects = map[string]*project{}
+	e.isServed = set{}
+	for _, code := range e.study.Codes {
+		if source := e.study.Source(code.Ref); source != nil && source.Definition.Script != nil {
+			e.projects[code.Ref] = newProject(source)
+		}
+	}
+
+	for step := range e.study.Steps {
+		for j, err := range e.study.Jobs(step) {
+			if err != nil {
+				return err
+			}
+			e.hasExpiredJobs = e.hasExpiredJobs || j.Expired
+			if p := e.projects[j.Code]; p != nil {
+				p.addJob(j)
+			}
+			for _, f := range study.Manifest(j) {
+				if f.Size >= repeatedBytes && !hasExpired(j, f.Output) {
+					e.isServed[f.SHA256] = true
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (p *project) addJob(j *userapi.JobRecord) {
+	p.isObserved = p.isObserved && knowsReads(j)
+	for _, f := range study.Manifest(j) {
+		p.directories.addParents(f.Path)
+	}
+
+	for _, g := range j.FileGroups() {
+		for _, read := range g.Files {
+			if f := p.files[read.Path]; f != nil {
+				f.use = max(f.use, rocrate.AccessOf(&read))
+				f.isProduced = read.Job != ""
+				f.isReplaced = read.Replaced
+			}
+		}
+	}
+}
+
+// chooseProject sets whyNot for all files of a script.
+func (e *Export) chooseProject(p *project) {
+	for _, f := range p.files {
+		if !p.isObserved && f.SHA256 != "" {
+			f.use = max(f.use, script.MaybeRead)
+		}
+		f.isAdded = e.patterns.adds(f.name)
+		f.whyNot = e.whyNotOfProject(p, f)
+		if f.whyNot == "" && !f.marksPackage() {
+			p.directories.addParents(f.Path)
+		}
+	}
+
+	for _, f := range p.files {
+		dir := path.Dir(f.Path)
+		isOfUnusedPackage := f.marksPackage() && dir != "." && !p.directories[dir]
+		if isOfUnusedPackage && f.whyNot == "" && e.OnlyRead {
+			f.whyNot = unread
+		}
+	}
+}
+
+// marksPackage reports whether a file matters only along with the other files of its directory. Sites cannot tell
+// whether an empty file was read.
+func (f *projectFile) marksPackage() bool {
+	isInDoubt := f.use == script.MaybeRead && !f.isAdded
+	return isInDoubt && f.Size == 0 && path.Base(f.Path) == "__init__.py"
+}
+
+func (e *Export) whyNotOfProject(p *project, f *projectFile) string {
+	isAskedFor := e.Data || f.isCode || e.Files.paths[f.SHA256] != ""
+
+	switch {
+	case e.patterns.excludes(f.name, script.ResultPath(p.script.Directory, f.Path)):
+		return withheld
+	case f.isAdded:
+		return ""
+	case p.script.Seal != nil && study.HasKeys(f.Path):
+		return namedWithKeys
+	case isAskedFor && !e.OnlyRead:
+		return ""
+	case f.use == script.NotRead, f.isReplaced && f.use != script.Read:
+		return unread
+	}
+	return ""
+}
+
+// isInCommand reports whether the command line names a file.
+func isInCommand(d *definition.Definition, stored string) bool {
+	name := script.ResultPath(d.Script.Directory, stored)
+	isArgument := slices.ContainsFunc(d.Run.Texts(), func(word string) bool { return path.Clean(word) == name })
+	return isArgument || d.Script.Named[stored] != ""
+}
+
+// mustBeListed reports whether the crate has the name and the checksum of a file.
+func (p *project) mustBeListed(f *projectFile) bool {
+	switch {
+	case f.whyNot == "", p.script.Seal == nil:
+		return true
+	case f.whyNot == namedWithKeys:
+		return false
+	case f.isProduced, f.isReplaced, p.script.Named[f.Path] != "": // other signed records name these
+		return true
+	}
+	return f.use == script.Read && f.Size > guessableBytes // a reader who has the data can supply them
+}
+
+// discloseProjects decides about all files, and hides what it can of those that are left out.
+func (e *Export) discloseProjects() error {
+	isListed := map[filelist.Entry]bool{} // for all versions together, because the rows of a sweep share their records
+	for _, p := range e.projects {
+		e.chooseProject(p)
+		for _, f := range p.files {
+			isListed[f.Entry] = isListed[f.Entry] || p.mustBeListed(f)
+		}
+	}
+
+	e.concealed = map[filelist.Entry]bool{}
+	for i, code := range e.study.Codes {
+		p := e.projects[code.Ref]
+		if p == nil {
+			continue
+		}
+
+		e.noteWithheld(code.Ref, p)
+		if p.script.Seal == nil {
+			continue
+		}
+		if err := e.disclose(&e.study.Codes[i], p, isListed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *Export) noteWithheld(ref string, p *project) {
+	for _, stored := range slices.Sorted(maps.Keys(p.files)) {
+		if f := p.files[stored]; f.whyNot == withheld && f.use == script.Read {
+			e.study.Withheld = append(e.study.Withheld, rocrate.WithheldFile{Code: ref, Path: stored})
+		}
+	}
+}
+
+func (e *Export) disclose(code *userapi.StudyCode, p *project, isListed map[filelist.Entry]bool) error {
+	for _, f := range p.files {
+		if f.use != script.NotRead && !isListed[f.Entry] {
+			e.conceal(p, f)
+		}
+	}
+
+	text, err := e.study.Disclose(code, func(entry script.File) bool {
+		f := p.files[entry.Path]
+		isInRecord := f.use != script.NotRead && isListed[f.Entry]
+		return f.whyNot == "" || isInRecord || filelist.IsFolder(f.Path) && p.directories[path.Clean(f.Path)]
+	})
+	if err != nil {
+		return err
+	}
+
+	_, err = e.Files.keep(func(to io.Writer) error {
+		_, err := to.Write(text)
+		return err
+	})
+	return err
+}

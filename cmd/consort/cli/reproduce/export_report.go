@@ -1,0 +1,167 @@
+package reproduce
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/config"
+	"consort/shared/rocrate"
+	"consort/shared/script"
+	"consort/shared/study"
+)
+
+// ProjectReport tells an author what becomes of the project's files. Only its counts may go into the crate.
+type ProjectReport struct {
+	Unread   []string `json:"unread,omitempty"`     // left out, because no job has read them
+	Withheld []string `json:"withheld,omitempty"`   // left out by --without
+	Unknown  []string `json:"unknownUse,omitempty"` // in the crate, because a job may have read them
+	Named    []string `json:"onlyNamed,omitempty"`  // left out, but in the list of a script without a seal
+}
+
+// announce says what the crate will have, and sets Size and Report.
+func (e *Export) announce() error {
+	const perFile, perJob, perCrate = 350, 700, 6000 // compressed bytes of the records
+
+	files := 0
+	copies := set{}
+	err := e.choose(func(item rocrate.Item, _ string) error {
+		files++
+		e.Size += item.Size + perFile
+		if name := e.withheldContents[item.SHA256]; name != "" && script.IsDistinctive(item.Size) {
+			copies[name+" as "+item.Place] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if files > rocrate.MaxEntries-2*study.MaxSteps {
+		return fmt.Errorf("it has %d files, which is too many for a crate; leave some out with --without", files)
+	}
+	if missing := unused(e.patterns.with); missing != nil {
+		return fmt.Errorf("--with %s matches no file that the jobs have received or written", missing[0])
+	}
+
+	jobs := 0
+	for _, step := range e.study.Steps {
+		jobs += step.Jobs
+	}
+	e.Size += int64(perCrate + perJob*jobs)
+	e.Notef("The crate will have about %s: %s with %s, and %s.", config.Size(e.Size).Decimal(),
+		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(files, "file"))
+
+	for _, warning := range e.study.Warnings {
+		e.Notef("Warning: %s", warning)
+	}
+	for _, typed := range unused(e.patterns.without) {
+		e.Warnf("Warning: --without %s matches no file. --dry-run lists the files.", typed)
+	}
+	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
+
+	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {
+		e.leftOut.add(expired, e.expired[sha].Name)
+	}
+	e.report(&e.leftOutCodes)
+	e.report(&e.leftOut)
+	e.reportProjects()
+	return nil
+}
+
+func (e *Export) report(leftOut *tally) {
+	for _, line := range leftOut.lines() {
+		e.study.LeftOut = append(e.study.LeftOut, line)
+		e.Notef("Left out: %s", line)
+	}
+}
+
+func sayNames(say func(string, ...any), topic string, names set) {
+	if len(names) > 0 {
+		say("%s: %s", topic, ownscript.Some(names.sorted()))
+	}
+}
+
+// namesWhere returns the names of the projects' files that pass a test.
+func (e *Export) namesWhere(test func(ref string, f *projectFile) bool) set {
+	names := set{}
+	for ref, p := range e.projects {
+		for _, f := range p.files {
+			if f.SHA256 != "" && test(ref, f) {
+				names[f.name] = true
+			}
+		}
+	}
+	return names
+}
+
+func (e *Export) reportProjects() {
+	isRead := set{} // by name and content
+	for ref, p := range e.projects {
+		for _, f := range p.files {
+			if f.use == script.Read || f.use == script.MaybeRead && isInCommand(e.study.Source(ref).Definition, f.Path) {
+				isRead[f.name+f.SHA256] = true
+			}
+		}
+	}
+	isExtra := func(f *projectFile) bool { return f.whyNot == "" && !isRead[f.name+f.SHA256] }
+
+	notRead := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == unread && !e.isNamed[f.name] })
+	excluded := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld })
+	maps.Copy(excluded, e.withheldOfJobs)
+	keyed := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == namedWithKeys })
+	e.reportCount(notRead, unread)
+	e.reportCount(excluded, withheld)
+	e.reportCount(keyed, namedWithKeys)
+
+	signed := e.namesWhere(func(ref string, f *projectFile) bool { return f.whyNot == withheld && e.projects[ref].mustBeListed(f) })
+	maps.Copy(signed, e.withheldOfJobs)
+	sayNames(e.Warnf, "Warning: the records still have the names and checksums of these excluded files", signed)
+
+	needed := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld && f.use == script.Read })
+	sayNames(e.Warnf, "Warning: a job has read these excluded files, so the crate names them, and may not run", needed)
+
+	added := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && f.isAdded })
+	sayNames(e.Notef, "Added by --with", added)
+
+	extra := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && !f.isAdded && !f.marksPackage() })
+	e.Report = ProjectReport{Unread: notRead.sorted(), Withheld: excluded.sorted()}
+	if e.OnlyRead {
+		e.Report.Unknown = extra.sorted()
+	} else if e.Data {
+		sayNames(e.Warnf, `With --data, the crate has the whole folder of each script, so look at it before you publish it, `+
+			`or use "consort crate". No job is known to have read`, extra)
+	}
+
+	e.Report.Named = e.namesWhere(func(ref string, f *projectFile) bool {
+		return f.whyNot != "" && e.projects[ref].script.Seal == nil && !e.isNamed[f.name]
+	}).sorted()
+}
+
+// reportCount is report for files whose names are only for the author.
+func (e *Export) reportCount(names set, reason string) {
+	if len(names) == 0 {
+		return
+	}
+	line := study.Count(len(names), "file") + " " + reason
+	e.study.LeftOut = append(e.study.LeftOut, line)
+	e.Notef("Left out: %s: %s", line, study.WithoutKeys(ownscript.Some(names.sorted())))
+}
+
+// ListedFile is a file of a crate that is not written yet.
+type ListedFile struct {
+	Path string `json:"path"`
+	Size int64  `json:"size,omitempty"` // not known for records and the page
+}
+
+// List returns all files that Write would put into the crate.
+func (e *Export) List() (all []ListedFile, _ error) {
+	err := e.choose(func(item rocrate.Item, _ string) error {
+		all = append(all, ListedFile{item.Place, item.Size})
+		return nil
+	})
+	for _, place := range e.study.Documents() {
+		all = append(all, ListedFile{Path: place})
+	}
+	return all, err
+}
