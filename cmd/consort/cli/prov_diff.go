@@ -158,7 +158,7 @@ func (a *App) compareResults(
 func compareFiles(ctx context.Context, c *userapi.Client, x, y string) (result samedata.Result, err error) {
 	err = c.ReadURL(ctx, x, func(p io.Reader) error {
 		return c.ReadURL(ctx, y, func(q io.Reader) (err error) {
-			result, err = samedata.Compare(p, q)
+			result, err = samedata.Options{}.Compare(ctx, p, q)
 			return err
 		})
 	})

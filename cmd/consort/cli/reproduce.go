@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -41,8 +42,11 @@ A crate is a stranger's program. So it runs only in a sandbox that has no networ
 
 --check needs no server. It shows that the crate is consistent, not who has made it.
 
-Exit status: 0 nothing differs; 1 a step differs, or the crate is not consistent; 3 nothing differs, but some jobs could
-not run, the crate lacks a step, or with --check a job has no signature.`
+The verdict begins with the files for which the crate was made. Another processor can change the last digits of numbers:
+repeat the command with --tolerance 1e-9 to accept that. The jobs do not run again.
+
+Exit status: 0 nothing differs; 1 a file differs, a job fails, or the crate is not consistent; 3 nothing differs, but some
+jobs could not run, a step or a named file was not compared, the crate lacks a step, or with --check a job has no signature.`
 
 // reproduction is one "consort reproduce".
 type reproduction struct {
@@ -72,6 +76,7 @@ func (a *App) reproduceCommand() *cobra.Command {
 	flags.StringArrayVar(&r.secrets, "secret", nil, "give your variable `NAME` to the scripts that had this secret; repeatable")
 	flags.StringVarP(&r.dir, "dir", "d", "", "`folder` for the results of the last step (default CRATE-reproduced)")
 	flags.StringVar(&r.run.Name, "name", "", "`name` with which those of the sweeps begin; another one begins anew")
+	flags.String("tolerance", "0", "accept relative differences of numbers up to this `fraction`, such as 1e-9")
 	flags.String("cores", "", "`number` of cores for each task, in place of the recorded one")
 	flags.String("memory", "", "likewise the `size` of the memory")
 	flags.String("scratch", "", "likewise the `size` of the free disk space")
@@ -92,6 +97,10 @@ func (r *reproduction) readFlags() error {
 	case run.Name != "" && (!ids.ValidSweepName(run.Name) || len(run.Name) > maxName):
 		return usageError(r.cmd, `--name must have at most %d letters, digits or "._+-"`, maxName)
 	}
+	if err := r.readTolerance(); err != nil {
+		return err
+	}
+
 	run.Resources = map[string]string{}
 	for _, key := range []string{"cores", "memory", "scratch"} {
 		run.Resources[definition.ResourcePrefix+key] = r.cmd.Flag(key).Value.String()
@@ -102,6 +111,17 @@ func (r *reproduction) readFlags() error {
 		run.Settings.RunLimit = new(max(1, int64(limit.Seconds())))
 	}
 	return err
+}
+
+func (r *reproduction) readTolerance() error {
+	text := r.cmd.Flag("tolerance").Value.String()
+	tolerance, err := strconv.ParseFloat(text, 64)
+	isFraction := tolerance >= 0 && tolerance < 1 // NaN is none
+	if err != nil || !isFraction {
+		return usageError(r.cmd, "--tolerance must be a number from 0 to below 1, such as 1e-9 or 0.001, not %q", text)
+	}
+	r.run.Tolerance = tolerance
+	return nil
 }
 
 func (r *reproduction) start(ctx context.Context, name string) (err error) {
@@ -249,65 +269,9 @@ func (r *reproduction) agree(ctx context.Context) error {
 func (r *reproduction) runSteps(ctx context.Context) error {
 	for i := range r.run.Steps {
 		if err := r.run.RunStep(ctx, i); err != nil {
-			r.sayVerdicts(r.run.Steps[:i])
+			r.saySteps(r.run.Steps[:i])
 			return &advice{fmt.Errorf("step %d: %w", i+1, err), "The same command continues. The names of its sweeps begin with " + r.run.Name + "."}
 		}
 	}
-	status := r.sayVerdicts(r.run.Steps)
-	saved, err := r.run.Save(ctx, r.dir)
-	if err == nil && saved > 0 {
-		r.say("The last step has made %s: see %s", study.Count(saved, "file"), r.dir)
-	}
-	if r.output == jsonFormat {
-		report := map[string]any{"same": status == nil, "steps": r.run.Steps}
-		if gaps := r.run.Crate.Gaps; gaps != nil {
-			report["gaps"] = gaps
-		}
-		err = errors.Join(err, r.printJSON(report))
-	}
-	return cmp.Or(err, status)
-}
-
-func (r *reproduction) sayVerdicts(steps []*reproduce.Step) error {
-	var differs, incomplete error
-	r.say("")
-	for i, s := range steps {
-		counts := fmt.Sprintf("%d of %s ran", s.Identical+s.SameData+s.Different, study.Count(s.Jobs, "job"))
-		if s.Jobs > 1 && s.SameData+s.Different > 0 {
-			counts += fmt.Sprintf(": %d identical, %d the same data, %d different", s.Identical, s.SameData, s.Different)
-		}
-		if r.say("Step %d, %s: %s (%s)", i+1, s.Title, s.Word, counts); s.Example != "" {
-			r.say("  %s", s.Example)
-		}
-		if s.Largest != "" {
-			r.say("  largest difference of numbers: %s", s.Largest)
-		}
-		for _, text := range s.Notes {
-			r.say("  %s", text)
-		}
-		for _, text := range s.Obstacles {
-			incomplete = &statusError{status: exitIncomplete, message: "nothing differs, but not all jobs could run"}
-			r.say("  not run: %s", text)
-		}
-		if s.Different > 0 && differs == nil {
-			differs = fmt.Errorf("the first step that differs is %d, the %s", i+1, ofStranger(s.Title))
-			for _, text := range s.Circumstances {
-				r.say("  %s", text)
-			}
-		}
-	}
-
-	if differs != nil {
-		if last := steps[len(steps)-1]; last.Identical+last.SameData == last.Jobs {
-			r.say("The last step has the same results, although an earlier step differs.")
-		}
-	}
-
-	const most = 100
-	gaps := r.run.Crate.Gaps
-	for _, text := range gaps[:min(len(gaps), most)] {
-		incomplete = &statusError{status: exitIncomplete, message: "nothing differs in the steps that ran, but the crate lacks a step"}
-		r.say("Not reproduced: %s", text)
-	}
-	return cmp.Or(differs, incomplete)
+	return r.report(ctx)
 }

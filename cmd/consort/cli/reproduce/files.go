@@ -6,7 +6,7 @@
 //	definition.go  a code of the crate as a script of the user
 //	sweeps.go      the jobs of a step as sweeps, with the new results of earlier steps
 //	project.go     these results among the files of a script
-//	verdict.go     compares their results with the recorded ones
+//	verdict*.go    compares their results with the recorded ones
 //	save.go        fetches the results of the last step
 //	files.go       files by their SHA-256
 package reproduce

@@ -43,6 +43,7 @@ type Run struct {
 	Resources map[string]string // in place of the recorded ones, by their fields
 	Settings  setting.Values
 	Secrets   map[string]string // the reader's own, by the names of their variables
+	Tolerance float64           // see samedata.Options
 
 	Steps []*Step
 
@@ -58,6 +59,7 @@ type Run struct {
 	isRead     map[string]bool       // recorded jobs whose outputs a script has read
 	remade     map[string]*remadeJob // by these jobs
 	isOutdated map[string]bool       // contents of recorded results that the new jobs have not made again
+	copies     map[string]string     // the result of authorsCopy, by the recorded jobs
 }
 
 // code is a definition of the crate as a script of the user.
@@ -92,6 +94,7 @@ type Step struct {
 func (r *Run) Plan(ctx context.Context) error {
 	r.codes, r.willRun, r.willMake = map[string]*code{}, map[string]bool{}, map[string]bool{}
 	r.results, r.returned, r.makers = study.Results{}, map[string][]study.Cell{}, map[string]string{}
+	r.copies = map[string]string{}
 	r.isRead = map[string]bool{}
 	r.remade = map[string]*remadeJob{}
 	r.isOutdated = map[string]bool{}
@@ -158,13 +161,16 @@ func (r *Run) Software(ref string) string {
 	return strings.Join(texts, "; ")
 }
 
-// sample chooses Rows jobs of each step: first those that the chosen rows of later sweeps use, then one of each version,
-// and then others at equal distances. It returns nil for all.
+// sample chooses Rows jobs of each step: first those of subjects and those that the chosen rows of later sweeps use,
+// then one of each version, and then others at equal distances. It returns nil for all.
 func (r *Run) sample() (map[string]bool, error) {
 	if r.Rows == 0 {
 		return nil, nil
 	}
 	chosen, used := map[string]bool{}, map[string]bool{}
+	for _, subject := range r.Crate.Subjects {
+		used[subject.Job] = true
+	}
 	for step, about := range slices.Backward(r.Crate.Steps) {
 		var all, first, ofVersions []string
 		sources, versions := map[string][]string{}, map[string]bool{}
@@ -208,7 +214,7 @@ func (r *Run) sample() (map[string]bool, error) {
 
 func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error {
 	about := &r.Crate.Steps[i]
-	step, sites := &Step{Title: study.Title(about), Jobs: about.Jobs, Verdict: Verdict{Word: notRun}}, map[string]bool{}
+	step, sites := &Step{Title: study.Title(about), Jobs: about.Jobs, Verdict: Verdict{Word: NotRun}}, map[string]bool{}
 	step.isNoted = map[[2]string]bool{}
 	var obstacles tally
 	var made []string

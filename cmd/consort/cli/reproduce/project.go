@@ -251,19 +251,21 @@ func (r *Run) storeSources(ctx context.Context, s *submission) error {
 }
 
 // noteOtherReads is for a new job that has read a result without a link: the author has copied the file by hand, or the
-// original job did not read it.
-func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) {
+// original job did not read it. It returns the name of one such file.
+func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) (name string) {
 	first := g.rows[0]
 	if first.Project == nil || len(r.isOutdated) == 0 {
-		return
+		return ""
 	}
 	for _, read := range j.FileGroups() {
 		for _, f := range read.Files {
 			if g.links.files[f.Path].Job == "" && r.isOutdated[f.SHA256] && !f.Maybe {
-				step.note("has read the author's copy of a result that has changed", r.nameOf(first.Code, f.Path))
+				name = r.nameOf(first.Code, f.Path)
+				step.note("has read the author's copy of a result that has changed", name)
 			}
 		}
 	}
+	return name
 }
 
 // note adds to Notes, once for each reason and file.

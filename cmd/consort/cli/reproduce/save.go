@@ -14,16 +14,18 @@ import (
 
 	"consort/shared/delivery"
 	"consort/shared/script"
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
-// lastFile is a result of the last step.
+// lastFile is a result of a step for which the crate was made.
 type lastFile struct {
 	userapi.StudyFile
 	place string
+	step  int
 }
 
-// Save writes the new results of the last step into a folder, and returns their number. A stranger has chosen their
+// Save writes the new results of the last steps into a folder, and returns their number. A stranger has chosen their
 // names, so they replace no file, and none is hidden or executable.
 func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 	if len(r.last) == 0 {
@@ -37,6 +39,8 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 		return 0, err
 	}
 	defer root.Close()
+
+	r.separateSteps()
 	var asked []userapi.StudyFile
 	var names []string
 	var renamed tally
@@ -63,6 +67,35 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 	return len(r.last), readFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
 		return saveFile(root, names[i], asked[i].SHA256, from)
 	})
+}
+
+// separateSteps gives each step a folder of its own if two steps use one name.
+func (r *Run) separateSteps() {
+	if !haveCollision(r.last) {
+		return
+	}
+	for i, f := range r.last {
+		name := notInName.ReplaceAllString(study.StepName(&r.Crate.Steps[f.step]), "_")
+		r.last[i].place = fmt.Sprintf("%d-%.40s/%s", f.step+1, name, f.place)
+	}
+	r.Notef("Two steps have results with the same name, so each step gets a folder of its own.")
+}
+
+// haveCollision reports whether one step's file is another step's file or directory, also on a disk that ignores case.
+func haveCollision(files []lastFile) bool {
+	key := func(f lastFile) string { return strings.ToLower(visibleName(path.Clean(f.place))) }
+	steps := map[string]int{}
+	for _, f := range files {
+		steps[key(f)] = f.step
+	}
+	for _, f := range files {
+		for p := key(f); p != path.Dir(p); p = path.Dir(p) {
+			if step, isFile := steps[p]; isFile && step != f.step {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // visibleName changes the hidden names in a path, except those without which a dataset cannot be read.

@@ -14,3 +14,11 @@ func TestVisibleName(t *testing.T) {
 		}
 	}
 }
+
+func TestHaveCollision(t *testing.T) {
+	for other, want := range map[string]bool{"./out/a": true, "out/A": true, "./out": true, "out/a/b": true, "./out/b": false} {
+		if got := haveCollision([]lastFile{{place: "./out/a"}, {place: other, step: 1}}); got != want {
+			t.Errorf("out/a and %s of another step: got %v, want %v", other, got, want)
+		}
+	}
+}

@@ -137,7 +137,7 @@ type submission struct {
 func (r *Run) addInput(s *submission, d *definition.Definition, key string, in *userapi.RecordInput) error {
 	files, err := r.results.Input(in)
 	if err != nil {
-		s.step.note("uses the author's copy, because the earlier step has not made the input again", in.Name)
+		s.step.note(inputNotMade, in.Name)
 		files, err = study.Results(nil).Input(in)
 	}
 	if err == nil && in.IsTable() {

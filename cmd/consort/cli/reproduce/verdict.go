@@ -4,59 +4,146 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"maps"
-	"path"
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/rocrate"
-	"consort/shared/sbatch"
-	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
-const notRun = "not run"
+// Word is a verdict on a file, a job or a step.
+type Word string
+
+// The words of docs/reference/verdicts.md.
+const (
+	Different       Word = "different"
+	Failed          Word = "failed" // of a file; its job is Different
+	WithinTolerance Word = "within tolerance"
+	SameData        Word = "the same data"
+	Identical       Word = "identical"
+	NotCompared     Word = "not compared"
+	Empty           Word = "empty" // of a file
+	NotRun          Word = "not run"
+)
+
+// Words is ordered: a job or a step gets the first word that one of its parts has.
+var Words = []Word{Different, Failed, WithinTolerance, SameData, Identical, NotCompared, Empty, NotRun}
+
+func (w Word) outranks(other Word) bool { return slices.Index(Words, w) < slices.Index(Words, other) }
+
+// IsSame reports whether something was compared, and accepted.
+func (w Word) IsSame() bool { return w == Identical || w == SameData || w == WithinTolerance }
 
 // Verdict compares the jobs of a step with their records.
 type Verdict struct {
-	Word      string `json:"verdict"` // identical, the same data, different, or not run
-	Identical int    `json:"identical"`
-	SameData  int    `json:"sameData"`
-	Different int    `json:"different"`
+	Word Word `json:"verdict"`
+
+	// These count jobs.
+	Identical       int `json:"identical"`
+	SameData        int `json:"sameData"`
+	WithinTolerance int `json:"withinTolerance"`
+	Different       int `json:"different"`
+	NotCompared     int `json:"notCompared"`
 
 	Example       string   `json:"example,omitempty"`           // of the worst kind
 	Largest       string   `json:"largestDifference,omitempty"` // of numbers
 	Circumstances []string `json:"circumstances,omitempty"`     // what else was different for the Example
 
+	Failures   []string      `json:"failures,omitempty"`
+	FileCounts map[Word]int  `json:"fileCounts,omitempty"`
+	Files      []FileVerdict `json:"files,omitempty"`
+
 	gap samedata.Gap
 }
 
-func (v *Verdict) add(r samedata.Result, circumstances func() []string) {
-	switch {
-	case r.Verdict == samedata.Different:
-		if v.Different++; v.Different == 1 {
-			v.Word, v.Example, v.Circumstances = "different", r.Reason, circumstances()
-		}
-	case r.Verdict == samedata.SameData:
-		if v.SameData++; v.SameData == 1 && v.Different == 0 {
-			v.Word, v.Example = "the same data", r.Reason
-		}
+// Ran returns the number of jobs that have a verdict.
+func (v *Verdict) Ran() int {
+	return v.Identical + v.SameData + v.WithinTolerance + v.Different + v.NotCompared
+}
+
+func (v *Verdict) addJob(word Word, example string) {
+	switch word {
+	case Different:
+		v.Different++
+	case WithinTolerance:
+		v.WithinTolerance++
+	case SameData:
+		v.SameData++
+	case Identical:
+		v.Identical++
+		example = ""
 	default:
-		if v.Identical++; v.Word == notRun {
-			v.Word = "identical"
+		v.NotCompared++
+	}
+	if word.outranks(v.Word) {
+		v.Word = word
+		v.Example = example
+	}
+}
+
+func (v *Verdict) addFile(f FileVerdict) {
+	if v.FileCounts == nil {
+		v.FileCounts = map[Word]int{}
+	}
+	v.FileCounts[f.Word]++
+	v.Files = append(v.Files, f)
+	if f.gap.Exceeds(v.gap) {
+		v.gap = f.gap
+		v.Largest = f.Largest + " in " + f.Title()
+	}
+}
+
+func (v *Verdict) addCompleted(old *row, j *userapi.JobRecord, files []FileVerdict) {
+	word := NotCompared
+	example := "no result file has any content, and printed output is not compared"
+	for _, f := range files {
+		v.addFile(f)
+		if f.Word.outranks(word) {
+			word = f.Word
+			example = f.Title() + ": " + f.Reason
+		}
+	}
+	if word == Different && v.Different == 0 {
+		v.Circumstances = circumstances(old, j)
+	}
+	v.addJob(word, example)
+}
+
+// addFailed is for a job that fails now. If the crate lacks files of the original, that says nothing about its results.
+func (r *Run) addFailed(step int, old *row, why string, obstacles *tally) {
+	v := &r.Steps[step].Verdict
+	word := Failed
+	reason := cmp.Or(rowText(&r.Crate.Steps[step], old.JobRecord), "the job") + " has failed: " + why
+	if len(old.lacks) > 0 {
+		obstacles.add(old.lacksText(), reason)
+		word = NotRun
+		reason = old.lacksText() + ": " + reason
+	} else {
+		v.addJob(Different, reason)
+		v.Failures = append(v.Failures, reason)
+	}
+
+	for _, f := range study.Manifest(old.JobRecord) {
+		if !filelist.IsFolder(f.Path) {
+			v.addFile(r.newFileVerdict(step, old.JobRecord, f).with(word, reason))
 		}
 	}
 }
 
+func (j *row) lacksText() string {
+	return "the crate lacks files that the original may have read (" + ownscript.Some(j.lacks) + ")"
+}
+
 // judge compares the rows of a sweep that has ended, and notes their results for later steps.
 func (r *Run) judge(ctx context.Context, step int, g *group) error {
-	about, v, left := &r.Crate.Steps[step], &r.Steps[step].Verdict, map[string]*row{}
+	left := map[string]*row{}
 	for _, old := range g.rows {
 		left[old.name] = old
 	}
@@ -70,28 +157,30 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 				continue
 			}
 			r.noteResults(step, old, j)
-			r.noteOtherReads(r.Steps[step], g, j)
-			result, err := r.compareJobs(ctx, v, rowText(about, old.JobRecord), old.JobRecord, j)
+			r.copies[old.ID] = cmp.Or(r.noteOtherReads(r.Steps[step], g, j), r.authorsCopy(r.Steps[step], old))
+
+			files, err := r.compareJobs(ctx, step, old.JobRecord, j)
 			if err != nil {
 				return err
 			}
-			v.add(result, func() []string { return circumstances(old, j) })
+			r.Steps[step].addCompleted(old, j, files)
 		}
 		return nil
 	})
 	if err != nil || len(left) == 0 {
 		return err
 	}
+
+	var obstacles tally
 	for failed, err := range r.Client.SweepRows(ctx, g.name, []string{"phase!=" + string(uws.Completed)}) {
 		if old := left[failed.Name]; err != nil {
 			return err
 		} else if old != nil && failed.Phase == string(uws.Error) {
 			delete(left, failed.Name)
-			reason := fmt.Sprintf("%s has failed: %s; see: consort sweep logs %s %s",
-				cmp.Or(rowText(about, old.JobRecord), "it"), failed.Reason, g.name, failed.Name)
-			v.add(samedata.Result{Reason: reason}, func() []string { return nil })
+			r.addFailed(step, old, fmt.Sprintf("%s; see: consort sweep logs %s %s", failed.Reason, g.name, failed.Name), &obstacles)
 		}
 	}
+	r.Steps[step].Obstacles = append(r.Steps[step].Obstacles, obstacles.lines()...)
 	if len(left) > 0 {
 		return fmt.Errorf("rows of the sweep %s were aborted, held or deleted", g.name)
 	}
@@ -120,109 +209,9 @@ func (r *Run) noteResults(step int, old *row, j *userapi.JobRecord) {
 			dir = fmt.Sprint(part, ".", dir)
 		}
 		for _, item := range rocrate.ResultItems(dir, j) {
-			r.last = append(r.last, lastFile{userapi.StudyFile{Job: j.ID, SHA256: item.SHA256, Size: item.Size}, item.Place})
+			r.last = append(r.last, lastFile{userapi.StudyFile{Job: j.ID, SHA256: item.SHA256, Size: item.Size}, item.Place, step})
 		}
 	}
-}
-
-// byName returns the files of a job. The only file of an output is found whatever its name, which can have a date. So are
-// the logs of a job script, which have the number of the batch job.
-func byName(j *userapi.JobRecord, d *definition.Definition) map[string]userapi.RecordFile {
-	all, files, counts := study.Manifest(j), map[string]userapi.RecordFile{}, map[string]int{}
-	for _, f := range all {
-		counts[f.Output]++
-	}
-	for _, f := range all {
-		if o := d.Output(f.Output); counts[f.Output] == 1 && o != nil && !o.IsCollection() {
-			files[f.Output] = f
-		} else if log := logPattern(d, f.Path); log != "" && files[log].Path == "" {
-			files[log] = f
-		} else {
-			files[f.Output+"/"+f.Path] = f
-		}
-	}
-	return files
-}
-
-func logPattern(d *definition.Definition, file string) string {
-	if b := d.JobScript(); b != nil {
-		for _, pattern := range []string{b.Output, b.Error} {
-			if strings.Contains(pattern, "%") && sbatch.IsFileOf(path.Join(d.Script.Directory, pattern), file) {
-				return pattern
-			}
-		}
-	}
-	return ""
-}
-
-// uncollected returns a function that reports whether the original job's agent may have left out a result that agents
-// collect now: an unchanged file of a changed dataset, or a file above the working directory or among the inputs.
-func uncollected(folder script.Folder, original map[string]userapi.RecordFile) func(userapi.RecordFile) bool {
-	isApart := func(f userapi.RecordFile) bool {
-		return script.IsAbove(f.Path) || strings.Contains("/"+f.Path, "/"+script.InputsDir+"/")
-	}
-	hasApart := slices.ContainsFunc(slices.Collect(maps.Values(original)), isApart)
-	return func(f userapi.RecordFile) bool {
-		isGiven := func(given script.File) bool { return given.Path == f.Path && given.SHA256 == f.SHA256 }
-		return isApart(f) && !hasApart || slices.ContainsFunc(folder, isGiven)
-	}
-}
-
-// compareJobs returns the worst verdict on the files of two jobs.
-func (r *Run) compareJobs(
-	ctx context.Context, v *Verdict, row string, old, j *userapi.JobRecord,
-) (worst samedata.Result, err error) {
-	d := r.Crate.Source(old.Code).Definition
-	before, now := byName(old, d), byName(j, d)
-	wasUncollected := uncollected(r.Crate.Source(old.Code).Folder, before)
-	worst.Verdict = samedata.SameBytes
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))))) {
-		a, b := before[name], now[name]
-		var result samedata.Result
-		where := strings.TrimPrefix(row+", "+r.nameOf(old.Code, cmp.Or(a.Path, b.Path)), ", ")
-		switch {
-		case a.Path == "" && wasUncollected(b):
-			continue
-		case a.Path == "":
-			result.Reason = "only the new job has made it"
-		case b.Path == "":
-			result.Reason = "the new job has not made it"
-		case a.SHA256 == b.SHA256:
-			continue
-		case !r.has(a.SHA256) || j.Expired || b.SHA256 == "":
-			result.Reason = "the bytes differ; the data are not compared, because the crate has only its SHA-256"
-		default:
-			if result, err = r.compareFiles(ctx, v, where, a, userapi.StudyFile{Job: j.ID, SHA256: b.SHA256, Size: b.Size}); err != nil {
-				return worst, err
-			}
-		}
-		if result.Verdict < worst.Verdict {
-			worst.Verdict, worst.Reason = result.Verdict, where+": "+cmp.Or(result.Reason, "only the time or the form of writing differs")
-		}
-	}
-	return worst, nil
-}
-
-func (r *Run) compareFiles(
-	ctx context.Context, v *Verdict, where string, a userapi.RecordFile, b userapi.StudyFile,
-) (samedata.Result, error) {
-	old, err := r.open(a.SHA256)
-	if err != nil {
-		return samedata.Result{}, err
-	}
-	defer old.Close()
-	now, err := r.fetch(ctx, b)
-	if err != nil {
-		return samedata.Result{}, err
-	}
-	defer now.Close()
-	result, err := samedata.Compare(io.NewSectionReader(old, 0, a.Size), now.reader())
-	if result.Verdict == samedata.Different {
-		if gap := samedata.LargestGap(io.NewSectionReader(old, 0, a.Size), now.reader()); gap.Exceeds(v.gap) {
-			v.gap, v.Largest = gap, gap.String()+" in "+where
-		}
-	}
-	return result, err
 }
 
 // circumstances returns what was different for a job, apart from its results.
@@ -240,6 +229,9 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	}
 	if old.hasNewInputs {
 		all = append(all, "inputs: earlier steps have made other bytes")
+	}
+	if len(old.lacks) > 0 {
+		all = append(all, "inputs: "+old.lacksText())
 	}
 	if old.lacksReplaced {
 		all = append(all, "inputs: the original had the output of an earlier run, and the crate lacks that run")

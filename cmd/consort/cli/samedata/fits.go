@@ -1,7 +1,6 @@
 package samedata
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -23,38 +22,66 @@ var (
 
 // compareFITS compares headers and data of each HDU. After a card that differs it reads on, so that the reason can
 // state whether the data differ too.
-func compareFITS(x, y *source) (Result, error) {
+func (c *comparer) compareFITS(x, y *source) (Result, error) {
 	var found remarks
-	card := "" // the first that differs
+	cards := sameData
+	data := sameData
 	for hdu := 0; ; hdu++ {
 		a, errA := readHeader(x, hdu)
 		b, errB := readHeader(y, hdu)
-		switch {
-		case errA != nil || errB != nil:
+		if errA != nil || errB != nil {
 			return Result{}, cmp.Or(errA, errB)
-		case a == nil && b == nil && card != "":
-			return different("%sthe bytes of the data are identical", card), nil
-		case a == nil && b == nil:
-			return found.result(), nil
-		case a == nil || b == nil:
-			return different("%sone file ends before HDU %d", card, hdu), nil
+		}
+		if a == nil || b == nil {
+			if a != b {
+				data.worsen(different("one file ends before HDU %d", hdu))
+			}
+			break
 		}
 
 		// STILTS describes its tables in a VOTable, which is the data of the first HDU and has the time of writing.
 		isVOTable := hdu == 0 && a.Text("VOTMETA") == "T" && b.Text("VOTMETA") == "T"
-		if key, differs := compareCards(dataCards(a, isVOTable), dataCards(b, isVOTable)); differs && card == "" {
-			card = fmt.Sprintf("HDU %d: card %s; ", hdu, keyName(key))
+		got, inStep, err := c.compareData(x, y, a, b, isVOTable)
+		if err != nil {
+			return Result{}, err
 		}
-		for _, key := range remarkCards {
-			if _, differs := compareCards(cardsWith(a, key), cardsWith(b, key)); differs {
-				found.add(fmt.Sprintf("card %s of HDU %d", keyName(key), hdu))
-			}
-		}
+		got.Reason = fmt.Sprintf("HDU %d: %s", hdu, got.Reason)
+		data.worsen(got)
 
-		if where, err := compareData(x, y, a, b, isVOTable); err != nil || where != "" {
-			return different("%sHDU %d: %s", card, hdu, where), err
+		p := dataCards(a, isVOTable, got.Verdict)
+		q := dataCards(b, isVOTable, got.Verdict)
+		if key, differs := compareCards(p, q); differs {
+			cards.worsen(changed(c.compareCardValues(p, q), "HDU %d: card %s; ", hdu, keyName(key)))
+		}
+		cards.worsen(c.compareRemarks(a, b, hdu, &found))
+		if !inStep {
+			break
 		}
 	}
+
+	verdict := min(cards.Verdict, data.Verdict)
+	if verdict == SameData {
+		return found.result(), nil
+	}
+	return Result{Verdict: verdict, Reason: cards.Reason + cmp.Or(data.Reason, "the bytes of the data are identical")}, nil
+}
+
+// compareRemarks accepts other words in the cards for people, but no other numbers.
+func (c *comparer) compareRemarks(a, b *fits.Header, hdu int, found *remarks) Result {
+	result := sameData
+	for _, key := range remarkCards {
+		if _, differs := compareCards(cardsWith(a, key), cardsWith(b, key)); !differs {
+			continue
+		}
+		found.add(fmt.Sprintf("card %s of HDU %d", keyName(key), hdu))
+
+		p := remarkNumbers(cardsWith(a, key))
+		q := remarkNumbers(cardsWith(b, key))
+		if p != q && p != "" && q != "" {
+			result.worsen(changed(c.compareWords(p, q), "HDU %d: a number in card %s; ", hdu, keyName(key)))
+		}
+	}
+	return result
 }
 
 // readHeader returns nil after the last HDU. The current standard permits nothing there (FITS 4.0, section 3.5), so
@@ -75,9 +102,12 @@ func readHeader(s *source, hdu int) (*fits.Header, error) {
 }
 
 // dataCards returns the cards that describe the data.
-func dataCards(h *fits.Header, isVOTable bool) []fits.Card {
+func dataCards(h *fits.Header, isVOTable bool, data Verdict) []fits.Card {
 	var cards []fits.Card
 	for _, c := range h.Cards {
+		if c.Key == "DATASUM" && data == WithinTolerance { // it changes with the numbers
+			continue
+		}
 		if c.Key == "DATASUM" || c.Key == "ZDATASUM" {
 			c.Lines = c.Key + c.Value // the comment usually has the time
 		}
@@ -118,50 +148,30 @@ func keyName(key string) string {
 	return strconv.Quote(key)
 }
 
-// compareData compares the data after two headers, and returns where they differ, or "".
-func compareData(x, y *source, a, b *fits.Header, isVOTable bool) (string, error) {
+// compareData compares the data after two headers. inStep reports whether both files are then at their next HDU.
+func (c *comparer) compareData(x, y *source, a, b *fits.Header, isVOTable bool) (result Result, inStep bool, err error) {
 	sizeA, errA := a.DataSize()
 	sizeB, errB := b.DataSize()
 	switch {
 	case errA != nil || errB != nil:
-		return "", cmp.Or(errA, errB)
+		return Result{}, false, cmp.Or(errA, errB)
 	case isVOTable:
-		result, err := compareVOTable(io.LimitReader(x, sizeA), io.LimitReader(y, sizeB), maxTokenBytes)
-		if err != nil || result.Verdict == Different {
-			return result.Reason, err
-		}
+		result, err = c.compareVOTable(io.LimitReader(x, sizeA), io.LimitReader(y, sizeB), maxTokenBytes)
 	case sizeA != sizeB:
-		return "the data have different sizes", nil
+		return different("the data have different sizes"), false, nil
 	default:
-		if at, err := compareBytes(x, y, sizeA); err != nil || at >= 0 {
-			return fmt.Sprintf("data at byte %d", at), err
+		l := fitsLayout(a, sizeA)
+		if !slices.Equal(l.fields, fitsLayout(b, sizeB).fields) {
+			l.fields = nil
 		}
+		result, err = c.compareArrays(x, y, sizeA, l)
 	}
-	if err := fits.SkipPadding(x, sizeA); err != nil {
-		return "", err
+	if err != nil || isVOTable && result.Verdict == Different {
+		return result, false, err
 	}
-	return "", fits.SkipPadding(y, sizeB)
-}
 
-// compareBytes compares the next size bytes. It returns the position of the first difference, or -1.
-func compareBytes(x, y *source, size int64) (int64, error) {
-	a, b := make([]byte, 64<<10), make([]byte, 64<<10)
-	for at := int64(0); at < size; {
-		n := min(size-at, int64(len(a)))
-		if _, err := io.ReadFull(x, a[:n]); err != nil {
-			return -1, fits.Short(err)
-		}
-		if _, err := io.ReadFull(y, b[:n]); err != nil {
-			return -1, fits.Short(err)
-		}
-		if !bytes.Equal(a[:n], b[:n]) {
-			for i := range n {
-				if a[i] != b[i] {
-					return at + i, nil
-				}
-			}
-		}
-		at += n
+	if err := fits.SkipPadding(x, sizeA); err != nil {
+		return result, false, err
 	}
-	return -1, nil
+	return result, true, fits.SkipPadding(y, sizeB)
 }

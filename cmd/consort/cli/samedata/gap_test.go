@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"image"
 	"image/png"
-	"io"
 	"strings"
 	"testing"
 )
@@ -25,7 +24,7 @@ func TestLargestGap(t *testing.T) {
 		return array(fmt.Sprintf("%-2880s", head+"END"), binary.BigEndian, values) + strings.Repeat("\x00", 2876)
 	}
 	npy := func(values ...float64) string {
-		return array("\x93NUMPY\x01\x00\n\x00{'descr': '<f8'}\n", binary.LittleEndian, values)
+		return array("\x93NUMPY\x01\x00\n\x00{'descr': '<f8', 'fortran_order': False, 'shape': (2,)}\n", binary.LittleEndian, values)
 	}
 	vot := func(cell string) string {
 		return `<VOTABLE><RESOURCE><TABLE><FIELD name="a" datatype="double"/><DATA><TABLEDATA><TR><TD>` + cell +
@@ -41,10 +40,7 @@ func TestLargestGap(t *testing.T) {
 		{npy(1, 2), npy(1, 2.125), "0.125 (2, now 2.125)"},
 		{vot("1e-3"), vot("3e-3"), "0.002 (0.001, now 0.003)"},
 	} {
-		open := func(text string) *io.SectionReader {
-			return io.NewSectionReader(strings.NewReader(text), 0, int64(len(text)))
-		}
-		if got := LargestGap(open(c[0]), open(c[1])).String(); got != c[2] {
+		if got := compareTexts(t, Options{}, c[0], c[1]).Largest.String(); got != c[2] {
 			t.Errorf("%.40q: %s, want %s", c[0], got, c[2])
 		}
 	}
@@ -72,7 +68,7 @@ func TestPicturesAndNotebooks(t *testing.T) {
 		{svg(1, 2, 1, 0), svg(7, 8, 8, 0), "different"},
 		{svg(1, 2, 1, 0), svg(7, 8, 7, 1), "different"},
 	} {
-		if got, err := Compare(strings.NewReader(c[0]), strings.NewReader(c[1])); !strings.HasPrefix(got.String(), c[2]) || err != nil {
+		if got, err := new(Options).Compare(t.Context(), strings.NewReader(c[0]), strings.NewReader(c[1])); !strings.HasPrefix(got.String(), c[2]) || err != nil {
 			t.Errorf("%q: %v, %v; want %s", c[1], got, err, c[2])
 		}
 	}

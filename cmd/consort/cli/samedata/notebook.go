@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"reflect"
+	"maps"
 	"regexp"
+	"slices"
+
+	"consort/shared/lazyregexp"
 )
 
 var notebookStart = regexp.MustCompile(`^\{\s*"cells":\s*\[\s*\{\s*"(attachments|cell_type)"`)
@@ -56,17 +59,54 @@ func joinStreams(cell map[string]any) {
 	}
 }
 
-func compareNotebooks(x, y *source) Result {
+func (c *comparer) compareNotebooks(x, y *source) Result {
 	a, b := readNotebook(x), readNotebook(y)
 	if a == nil || len(a) != len(b) {
 		return bytesDiffer
 	}
+
+	result := remarks{"the ids and times of cells, or memory addresses"}.result()
 	for i := range a {
-		if !reflect.DeepEqual(a[i], b[i]) && i == len(a)-1 {
-			return different("the metadata of the notebooks differ")
-		} else if !reflect.DeepEqual(a[i], b[i]) {
-			return different("cell %d differs", i+1)
+		hasChanged := false
+		onlyNumbers := equalJSON(a[i], b[i], func(p, q string) bool {
+			p = ofProcess.ReplaceAllLiteralString(p, "\x00")
+			q = ofProcess.ReplaceAllLiteralString(q, "\x00")
+			hasChanged = hasChanged || p != q
+			return c.compareWords(p, q)
+		})
+		switch {
+		case onlyNumbers && !hasChanged:
+		case i == len(a)-1:
+			result.worsen(different("the metadata of the notebooks differ"))
+		default:
+			result.worsen(changed(onlyNumbers, "cell %d differs", i+1))
 		}
 	}
-	return remarks{"the ids and times of cells"}.result()
+	return result
+}
+
+// ofProcess matches what changes with each kernel: "<Line2D at 0x7f3a5c1b2e50>", and the paths of cells in warnings.
+var ofProcess = lazyregexp.New(` at 0x[0-9a-fA-F]{6,16}>|(/[\w.-]+)*/ipykernel_\d+/`)
+
+// equalJSON compares two parts of notebooks. It calls accept for the texts and numbers that differ.
+func equalJSON(a, b any, accept func(p, q string) bool) bool {
+	equal := func(p, q any) bool { return equalJSON(p, q, accept) }
+	switch p := a.(type) {
+	case map[string]any:
+		q, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(p, q, equal)
+	case []any:
+		q, ok := b.([]any)
+		return ok && slices.EqualFunc(p, q, equal)
+	case map[string][]byte: // of joinStreams
+		q, ok := b.(map[string][]byte)
+		return ok && maps.EqualFunc(p, q, func(x, y []byte) bool { return equal(string(x), string(y)) })
+	case json.Number:
+		q, ok := b.(json.Number)
+		return ok && equal(string(p), string(q))
+	case string:
+		q, ok := b.(string)
+		return ok && (p == q || accept(p, q))
+	}
+	return a == b
 }

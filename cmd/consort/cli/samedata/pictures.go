@@ -30,6 +30,9 @@ func readPNG(s *source) (size image.Point, pixels iter.Seq[[]uint32], _ error) {
 	if len(head) < 24 || uint64(binary.BigEndian.Uint32(head[16:]))*uint64(binary.BigEndian.Uint32(head[20:])) > maxPixels {
 		return size, nil, malformed("the picture is too large to be compared")
 	}
+	if strings.Contains(string(head), "\x00\x00\x00\x08acTL") {
+		return size, nil, malformed("only the first frame of an animation can be read")
+	}
 	picture, err := png.Decode(s)
 	if err != nil {
 		return size, nil, malformed("%v", err)
@@ -50,13 +53,13 @@ func readPNG(s *source) (size image.Point, pixels iter.Seq[[]uint32], _ error) {
 	}, nil
 }
 
-func comparePNG(x, y *source) (Result, error) {
+func comparePNG(x, y *source) Result {
 	sizeA, a, errA := readPNG(x)
 	sizeB, b, errB := readPNG(y)
 	if errA != nil || errB != nil {
-		return bytesDiffer, nil
+		return bytesDiffer
 	} else if sizeA != sizeB {
-		return different("the pictures have different sizes"), nil
+		return different("the pictures have different sizes")
 	}
 	next, stop := iter.Pull(b)
 	defer stop()
@@ -70,9 +73,9 @@ func comparePNG(x, y *source) (Result, error) {
 		}
 	}
 	if pixels > 0 {
-		return different("%d of %d pixels differ", pixels, sizeA.X*sizeA.Y), nil
+		return different("%d of %d pixels differ", pixels, sizeA.X*sizeA.Y)
 	}
-	return remarks{"metadata or compression"}.result(), nil
+	return remarks{"metadata or compression"}.result()
 }
 
 func (s *source) isSVG() bool {
@@ -80,7 +83,7 @@ func (s *source) isSVG() bool {
 	return strings.EqualFold(table.RootElement(string(head)), "svg")
 }
 
-var svgNames = lazyregexp.New(`( id="|href="#|url\(#)([\w.-]*[0-9a-f]{10})\b|<dc:date>[^<]*`)
+var svgNames = lazyregexp.New(`( id="|href="#|url\(#)((?:[mph]|\w*image|C\w+_)[0-9a-f]{10})\b|<dc:date>[^<]*`)
 
 // svgIDs numbers the ids that Matplotlib chooses at random, in the order in which they appear.
 type svgIDs map[string]int
@@ -99,18 +102,18 @@ func (ids svgIDs) numbered(line string) string {
 	})
 }
 
-func compareSVG(x, y *source) (Result, error) {
+func compareSVG(x, y *source) Result {
 	a, b, idsA, idsB := bufio.NewScanner(x), bufio.NewScanner(y), svgIDs{}, svgIDs{}
 	a.Buffer(nil, maxTokenBytes) // a line can have a whole image
 	b.Buffer(nil, maxTokenBytes)
 	for n := 1; ; n++ {
 		switch hasA, hasB := a.Scan(), b.Scan(); {
 		case a.Err() != nil || b.Err() != nil:
-			return bytesDiffer, nil
+			return bytesDiffer
 		case hasA != hasB || idsA.numbered(a.Text()) != idsB.numbered(b.Text()):
-			return different("the bytes differ in line %d", n), nil
+			return different("the bytes differ in line %d", n)
 		case !hasA:
-			return remarks{"random ids, the date or line ends"}.result(), nil
+			return remarks{"random ids, the date or line ends"}.result()
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Package samedata compares the data of two files whose bytes may differ: FITS files written at different times,
-// VOTables with different formatting, and texts with other line ends, also inside of gzip. It shows whether a repeated
+// VOTables with different formatting, and texts with other line ends, also inside of archives. It shows whether a repeated
 // job had the same results.
 //
 // Files of other formats, and damaged ones, are the same only if their bytes are.
@@ -9,6 +9,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/shared/table"
 )
@@ -23,11 +25,12 @@ import (
 // Verdict is the result of a comparison.
 type Verdict uint8
 
-// Verdicts.
+// Verdicts, from the worst to the best.
 const (
-	Different Verdict = iota
-	SameData          // the bytes differ, the data are the same
-	SameBytes         // the bytes are the same
+	Different       Verdict = iota
+	WithinTolerance         // only numbers differ, by no more than Options.Tolerance
+	SameData                // the bytes differ, the data are the same
+	SameBytes               // the bytes are the same
 )
 
 // String returns the verdict as text for people.
@@ -37,6 +40,8 @@ func (v Verdict) String() string {
 		return "identical bytes"
 	case SameData:
 		return "identical data"
+	case WithinTolerance:
+		return "within tolerance"
 	}
 	return "different"
 }
@@ -47,6 +52,17 @@ type Result struct {
 	// Reason is where the files first differ, or why only their bytes were compared. For SameData it is what differs
 	// besides the time of writing, the formatting and the compression. It may be empty.
 	Reason string
+
+	Largest Gap // of numbers
+	// Relative is the largest relative difference. It is 0 unless such a tolerance would accept all differences.
+	Relative float64
+}
+
+// worsen keeps the first of the worst results.
+func (r *Result) worsen(other Result) {
+	if other.Verdict < r.Verdict {
+		*r = other
+	}
 }
 
 // String returns the verdict with its reason.
@@ -55,6 +71,17 @@ func (r Result) String() string { return strings.TrimSuffix(r.Verdict.String()+"
 func different(format string, args ...any) Result {
 	return Result{Reason: fmt.Sprintf(format, args...)}
 }
+
+// changed is for a difference that may be in numbers alone. Options.Compare applies the tolerance to them at the end.
+func changed(onlyNumbers bool, format string, args ...any) Result {
+	result := different(format, args...)
+	if onlyNumbers {
+		result.Verdict = WithinTolerance
+	}
+	return result
+}
+
+func onlyBytes(why string) Result { return different("only the bytes were compared, because %s", why) }
 
 // remarks are the differences that do not change the data.
 type remarks []string
@@ -86,17 +113,69 @@ func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)
 }
 
+// Options says what is known about two files, and how exact they must be.
+type Options struct {
+	Tolerance float64 // the largest relative difference of numbers that is accepted
+
+	// These help to tell a log from a table. They may be empty.
+	Name string
+	Ran  [2]Period // the jobs that wrote the files
+}
+
+// comparer is one comparison, with all members of archives.
+type comparer struct {
+	Options
+	ctx     context.Context
+	started time.Time
+	gaps    gaps
+
+	// See limits.go.
+	depth, members, nameBytes int
+	allowance, temporary      int64
+}
+
 // Compare reads two files to their ends, in pieces, and compares them. It returns an error only if a file cannot be
 // read.
-func Compare(a, b io.Reader) (Result, error) {
+func (o Options) Compare(ctx context.Context, a, b io.Reader) (Result, error) {
+	c := &comparer{Options: o, ctx: ctx, started: time.Now(), allowance: freeBytes}
+	result, err := c.compare(o.Name, meteredReader{a, c, maxRatio}, meteredReader{b, c, maxRatio})
+	result.Largest = c.gaps.largest
+	if result.Verdict != WithinTolerance {
+		return result, err
+	}
+
+	if c.gaps.exact != "" {
+		result.Verdict = Different
+		return c.withoutTolerance(result, c.gaps.exact), err
+	}
+	result.Relative = c.gaps.relative
+	if o.Tolerance == 0 || result.Relative > o.Tolerance {
+		result.Verdict = Different
+	}
+	return result, err
+}
+
+// withoutTolerance tells a user who has given a tolerance why it has no effect.
+func (c *comparer) withoutTolerance(r Result, things string) Result {
+	if c.Tolerance > 0 && r.Verdict == Different {
+		r.Reason += "; " + things + " have no tolerance"
+	}
+	return r
+}
+
+func (c *comparer) compare(name string, a, b io.Reader) (Result, error) {
 	x, y := newSource(a), newSource(b)
-	result, err := compareUnpacked(x, y)
+	result, err := c.compareUnpacked(name, x, y)
 	if err := errors.Join(x.readRest(), y.readRest()); err != nil {
 		return Result{}, err
 	}
+
+	var unreadable unreadableError
 	switch {
 	case x.hasBytesOf(y):
 		return Result{Verdict: SameBytes}, nil
+	case errors.As(err, &unreadable):
+		return onlyBytes(string(unreadable)), nil
 	case errors.Is(err, errMalformed):
 		return different("%v", err), nil
 	case err != nil:
@@ -106,13 +185,13 @@ func Compare(a, b io.Reader) (Result, error) {
 }
 
 // compareUnpacked compares what gzip has packed, and other files as they are.
-func compareUnpacked(a, b *source) (Result, error) {
-	x, errX := a.unpacked()
-	y, errY := b.unpacked()
+func (c *comparer) compareUnpacked(name string, a, b *source) (Result, error) {
+	x, errX := c.unpacked(a)
+	y, errY := c.unpacked(b)
 	if err := cmp.Or(errX, errY); err != nil {
 		return Result{}, err
 	}
-	result, err := compareContents(x, y)
+	result, err := c.compareContents(name, x, y)
 	if err := x.readRest(); err != nil {
 		return Result{}, err
 	}
@@ -125,28 +204,47 @@ func compareUnpacked(a, b *source) (Result, error) {
 	return result, err
 }
 
-func compareContents(x, y *source) (Result, error) {
+func (c *comparer) compareContents(name string, x, y *source) (Result, error) {
 	format := x.format()
+	both := func(start string) bool { return x.beginsWith(start) && y.beginsWith(start) }
+	picture := func(r Result) (Result, error) { return c.withoutTolerance(r, "pictures"), nil }
 	switch {
+	case x.isTar() && y.isTar():
+		return c.compareArchives(x, y, c.listTar)
+	case both(zipStart):
+		return c.compareArchives(x, y, c.listZip)
+	case both(numPyStart):
+		return c.compareNumPy(x, y)
+	case both(hdf5Start):
+		return c.compareHDF5(x, y)
+	case both(matStart):
+		return c.withoutTolerance(compareMAT(x, y), "MAT files"), nil
+	case both("%PDF"):
+		return picture(compareDrawings(x, y, pdfDates))
+	case both("%!PS"):
+		return picture(compareDrawings(x, y, postScriptDates))
 	case format != y.format():
 		return different("the files are of different kinds"), nil
 	case x.beginsWith(pngStart):
-		return comparePNG(x, y)
+		return picture(comparePNG(x, y))
 	case x.isNotebook():
-		return compareNotebooks(x, y), nil
+		return c.compareNotebooks(x, y), nil
 	case x.isSVG():
-		return compareSVG(x, y)
+		return picture(compareSVG(x, y))
 	case format == table.FITS:
-		return compareFITS(x, y)
+		return c.compareFITS(x, y)
 	case format == table.VOTable:
-		return compareVOTable(x, y, maxTokenBytes)
+		return c.compareVOTable(x, y, maxTokenBytes)
 	case format == table.Unknown:
-		return bytesDiffer, nil
+		return c.withoutTolerance(bytesDiffer, "files of this format"), nil
 	}
-	return compareText(x, y)
+	return c.compareText(name, x, y)
 }
 
-var bytesDiffer = different("the bytes differ")
+var (
+	bytesDiffer = different("the bytes differ")
+	sameData    = Result{Verdict: SameData}
+)
 
 // source is a file being read.
 type source struct {
@@ -176,12 +274,12 @@ func (c *hashingReader) Read(p []byte) (int, error) {
 }
 
 // unpacked returns s itself unless gzip has compressed it.
-func (s *source) unpacked() (*source, error) {
+func (c *comparer) unpacked(s *source) (*source, error) {
 	content, err := table.Unpack(s.Reader)
 	if err != nil || content == s.Reader {
 		return s, err
 	}
-	return newSource(content), nil
+	return newSource(c.limited(content)), nil
 }
 
 func (s *source) format() table.Format {

@@ -90,6 +90,7 @@ func TestCompare(t *testing.T) {
 		"fits huge": {hdu("", "SIMPLE  =  T", "BITPIX  = 64", "NAXIS   = 2", "NAXIS1  = 9000000000000000000",
 			"NAXIS2  = 9000000000000000000"), image(""), samedata.Different, ""},
 
+		"fits number in history": {image("a", "HISTORY chi2=1.5"), image("a", "HISTORY chi2=1.6"), samedata.Different, "a number"},
 		"fits history and data": {image("abc", "HISTORY one"), image("abd", "HISTORY two"), samedata.Different,
 			"HDU 0: data at byte 2"},
 		"fits scale": {image("abc", "BSCALE  = 1"), image("abc", "BSCALE  = 2"), samedata.Different,
@@ -173,7 +174,7 @@ func TestCompare(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, pair := range [][2]string{{c.a, c.b}, {c.b, c.a}} {
-				got, err := samedata.Compare(strings.NewReader(pair[0]), iotest.HalfReader(strings.NewReader(pair[1])))
+				got, err := new(samedata.Options).Compare(t.Context(), strings.NewReader(pair[0]), iotest.HalfReader(strings.NewReader(pair[1])))
 				if err != nil || got.Verdict != c.want || !strings.Contains(got.Reason, c.reason) {
 					t.Errorf("%v %q %v, want %v %q", got.Verdict, got.Reason, err, c.want, c.reason)
 				}
@@ -192,7 +193,7 @@ func TestRepeats(t *testing.T) {
 	} {
 		a, errA := os.ReadFile(fmt.Sprintf("testdata/"+pattern, 1))
 		b, errB := os.ReadFile(fmt.Sprintf("testdata/"+pattern, 2))
-		got, err := samedata.Compare(bytes.NewReader(a), bytes.NewReader(b))
+		got, err := new(samedata.Options).Compare(t.Context(), bytes.NewReader(a), bytes.NewReader(b))
 		if err := errors.Join(errA, errB, err); err != nil || got.String() != want {
 			t.Errorf("%s: got %q, %v; want %q", pattern, got, err, want)
 		}
@@ -222,7 +223,7 @@ func TestReadErrors(t *testing.T) {
 			{strings.NewReader(text), io.MultiReader(strings.NewReader(text), iotest.ErrReader(broken))},
 			{io.MultiReader(strings.NewReader(text), iotest.ErrReader(broken)), strings.NewReader(text)},
 		} {
-			if _, err := samedata.Compare(pair[0], pair[1]); !errors.Is(err, broken) {
+			if _, err := new(samedata.Options).Compare(t.Context(), pair[0], pair[1]); !errors.Is(err, broken) {
 				t.Errorf("%.20q: %v", text, err)
 			}
 		}
@@ -238,7 +239,7 @@ func FuzzCompare(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		compare := func(x, y []byte) samedata.Verdict {
-			got, err := samedata.Compare(bytes.NewReader(x), bytes.NewReader(y))
+			got, err := new(samedata.Options).Compare(t.Context(), bytes.NewReader(x), bytes.NewReader(y))
 			if err != nil {
 				t.Fatal(err)
 			}

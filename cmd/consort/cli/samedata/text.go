@@ -10,13 +10,18 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/table"
 	"consort/shared/usertext"
 )
 
 // compareText compares two texts line by line. Only rows with separators are compared cell by cell: in a table of fixed
 // width, blanks are data.
-func compareText(x, y *source) (Result, error) {
+func (c *comparer) compareText(name string, x, y *source) (Result, error) {
+	result := sameData
+	before := c.gaps
+	logs := [2]logForm{logFormOf(x, name, c.Ran[0]), logFormOf(y, name, c.Ran[1])}
+
 	var found remarks
 	if markOf(x) != markOf(y) {
 		found.add("the byte-order mark")
@@ -36,23 +41,43 @@ func compareText(x, y *source) (Result, error) {
 			if len(found) == 0 {
 				found.add("the encoding")
 			}
-			return found.result(), nil
+			if result.Verdict == SameData {
+				result = found.result()
+			}
+			return result, nil
 		case errors.Is(errA, table.ErrLongLine) || errors.Is(errB, table.ErrLongLine) || !isPlain(p) || !isPlain(q):
 			return bytesDiffer, nil
 		case errA != nil && errA != io.EOF || errB != nil && errB != io.EOF:
 			return Result{}, errors.Join(errA, errB)
 		case cmp.Or(errA, errB) != nil:
-			return different("the bytes differ: one file ends before line %d", n), nil
+			c.gaps = before // the lines may be shifted
+			result.worsen(different("the bytes differ: one file ends before line %d", n))
+			return result, nil
 		case p == q:
-		case rows.haveSameCells(p, q):
+		case result.Verdict != Different && rows.haveSameCells(p, q):
 			found.add("the quotes or separators of cells")
-		case (inHead || strings.HasPrefix(p, "# ")) && isWritingTime(p) && withoutTimes(p) == withoutTimes(q):
+		case isWritingTime(p, inHead) && withoutTimes(p) == withoutTimes(q):
 			found.add(fmt.Sprintf("the date in the comment of line %d", n))
 		default:
-			return different("the bytes differ in line %d", n), nil
+			result.worsen(c.compareLines(p, q, n, logs))
+			found.add("the times of log lines") // any other change is worse
 		}
 		rows.hasOpenQuote = rows.hasOpenQuote || strings.Count(p, `"`)%2 != 0
 	}
+}
+
+// compareLines compares two lines whose bytes differ.
+func (c *comparer) compareLines(p, q string, n int, logs [2]logForm) Result {
+	messageP, okP := logs[0].withoutStamp(p)
+	messageQ, okQ := logs[1].withoutStamp(q)
+	if okP && okQ {
+		p = messageP
+		q = messageQ
+	}
+	if p == q {
+		return sameData
+	}
+	return changed(c.compareWords(p, q), "the bytes differ in line %d", n)
 }
 
 // rowComparer compares lines as rows of two tables.
@@ -82,7 +107,7 @@ func isPlain(line string) bool {
 }
 
 const (
-	clockPattern = `\d\d:\d\d(:\d\d([.,]\d+)?)?(Z|[-+]\d\d:?\d\d)?`
+	clockPattern = `\d\d:\d\d(:\d\d(\.\d+|,\d{3,9})?)?(Z|[-+]\d\d:?\d\d)?`
 	monthPattern = `(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]*`
 )
 
@@ -96,12 +121,28 @@ var (
 	writingLabel = regexp.MustCompile(`(?i)^\W*(((this )?(file|table|output|catalog(ue)?) (was )?)?(automatically )?` +
 		`(created|generated|written|produced|exported|processed|saved|made)( (by|with) .*| on| at)?|` +
 		`(creation|run|processing)[ _-]?(date|time)|run (on|at)|date|timestamp|)\W*(UTC?|GMT)?\W*$`)
+
+	// vagueLabel can also be that of a night of observations, and dataLabel that of a parameter.
+	vagueLabel = lazyregexp.New(`(?i)^\W*(date|timestamp|)\W*(UTC?|GMT)?\W*$`)
+	dataLabel  = lazyregexp.New(`(?i) (by|with) .*(=|\b(epoch|t0|for|from|of|since|until|start|observed( on| at)?))\W*$`)
 )
 
 // isWritingTime reports whether the date in a comment is about the writing of the file. Those of observations, and
 // those that a code has computed, are data.
-func isWritingTime(comment string) bool {
-	return len(times.FindAllString(comment, 2)) == 1 && writingLabel.MatchString(times.ReplaceAllString(comment, ""))
+func isWritingTime(line string, inHead bool) bool {
+	if !inHead && !strings.HasPrefix(line, "# ") {
+		return false
+	}
+	found := times.FindAllString(line, 2)
+	if len(found) != 1 {
+		return false
+	}
+
+	label := times.ReplaceAllString(line, "")
+	if vagueLabel.MatchString(label) {
+		return inHead && strings.Contains(found[0], ":")
+	}
+	return writingLabel.MatchString(label) && !dataLabel.MatchString(label)
 }
 
 func withoutTimes(comment string) string { return times.ReplaceAllString(comment, "\x00") }

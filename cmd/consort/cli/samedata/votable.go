@@ -24,15 +24,16 @@ type event struct {
 	attrs         []xml.Attr
 	text          string
 	directive     string
-	isEndTag      bool
+	endTag        string
 	isDocumentEnd bool
 }
 
 // compareVOTable compares two documents tag by tag, and returns where the first difference is. It ignores comments,
 // processing instructions, prefixes of namespaces, the order of attributes, white space around text, and when and
 // where the file was made. A piece of text may have up to maxBytes.
-func compareVOTable(x, y io.Reader, maxBytes int) (Result, error) {
+func (c *comparer) compareVOTable(x, y io.Reader, maxBytes int) (Result, error) {
 	a, b := newEventReader(x, maxBytes), newEventReader(y, maxBytes)
+	result := sameData
 	for {
 		p, err := a.next()
 		if err != nil {
@@ -43,19 +44,22 @@ func compareVOTable(x, y io.Reader, maxBytes int) (Result, error) {
 			return Result{}, err
 		}
 		if !p.equal(&q) {
-			return different("%s: %s", a.position(), p.difference(&q)), nil
+			result.worsen(changed(c.compareEvents(a, p, q), "%s: %s", a.position(), p.difference(&q)))
+		}
+		if p.startTag != q.startTag || p.endTag != q.endTag || p.directive != q.directive {
+			return result, nil
 		}
 		if p.hasUnknownCharacter() {
 			return bytesDiffer, nil
 		}
 		if p.isDocumentEnd {
-			return Result{Verdict: SameData}, nil
+			return result, nil
 		}
 	}
 }
 
 func (e *event) equal(o *event) bool {
-	return e.startTag == o.startTag && e.text == o.text && e.isEndTag == o.isEndTag &&
+	return e.startTag == o.startTag && e.text == o.text && e.endTag == o.endTag &&
 		e.isDocumentEnd == o.isDocumentEnd && e.directive == o.directive &&
 		slices.Equal(e.attrs, o.attrs)
 }
@@ -70,7 +74,7 @@ func (e *event) difference(o *event) string {
 	switch {
 	case e.directive != o.directive:
 		return "the document type declarations differ"
-	case e.startTag != o.startTag || e.isEndTag != o.isEndTag || e.isDocumentEnd != o.isDocumentEnd:
+	case e.startTag != o.startTag || e.endTag != o.endTag || e.isDocumentEnd != o.isDocumentEnd:
 		return "the elements differ"
 	case e.text != o.text:
 		return "the text differs"
@@ -83,7 +87,8 @@ type eventReader struct {
 	decoder *xml.Decoder
 	limiter *tokenLimiter
 	open    []string
-	row     int // in the current table, from 1
+	row     int             // in the current table, from 1
+	fields  strings.Builder // its FIELD elements
 }
 
 func newEventReader(s io.Reader, maxBytes int) *eventReader {
@@ -146,6 +151,7 @@ func (t *eventReader) next() (event, error) {
 				startTag: token.Name.Local, attrs: meaningfulAttributes(token.Attr), text: t.trimText(text.String()),
 			}
 			t.open = append(t.open, e.startTag)
+			t.noteField(&e)
 			if e.startTag == "TR" {
 				t.row++
 			}
@@ -155,7 +161,7 @@ func (t *eventReader) next() (event, error) {
 				skipped--
 				continue
 			}
-			e := event{isEndTag: true, text: t.trimText(text.String())}
+			e := event{endTag: token.Name.Local, text: t.trimText(text.String())}
 			t.open = t.open[:len(t.open)-1]
 			if token.Name.Local == "TABLE" {
 				t.row = 0

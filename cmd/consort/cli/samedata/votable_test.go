@@ -13,7 +13,7 @@ func TestLargeText(t *testing.T) {
 	pieces := "<VOTABLE>" + strings.Repeat("<TD>0123456789</TD>", most/8) + "</VOTABLE>"
 	large := "<VOTABLE><TD>" + strings.Repeat("x", 2*most) + "</TD></VOTABLE>"
 	differ := func(a, b string) (Result, error) {
-		return compareVOTable(newSource(strings.NewReader(a)), newSource(strings.NewReader(b)), most)
+		return new(comparer).compareVOTable(newSource(strings.NewReader(a)), newSource(strings.NewReader(b)), most)
 	}
 	if got, err := differ(pieces, pieces); got.Verdict != SameData || err != nil {
 		t.Errorf("many small texts: got %v, %v; want identical data", got, err)
@@ -22,7 +22,7 @@ func TestLargeText(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	endless := io.MultiReader(strings.NewReader("<VOTABLE><!--"), zeros{})
-	if _, err := compareVOTable(newSource(endless), newSource(strings.NewReader(pieces)), most); !errors.Is(err, errTokenTooLarge) {
+	if _, err := new(comparer).compareVOTable(newSource(endless), newSource(strings.NewReader(pieces)), most); !errors.Is(err, errTokenTooLarge) {
 		t.Errorf("%v", err)
 	}
 }

@@ -1,0 +1,188 @@
+package reproduce
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/samedata"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/sbatch"
+	"consort/shared/script"
+	"consort/shared/study"
+	"consort/shared/userapi"
+)
+
+// FileVerdict compares one result with its record.
+type FileVerdict struct {
+	Name        string  `json:"name"` // as the script sees it
+	Row         string  `json:"row,omitempty"`
+	Word        Word    `json:"verdict"`
+	Reason      string  `json:"reason,omitempty"`
+	Largest     string  `json:"largestDifference,omitempty"`
+	Relative    float64 `json:"relativeDifference,omitempty"` // see samedata.Result
+	AuthorsCopy string  `json:"authorsCopy,omitempty"`        // an input, also of an earlier step, that was not made again
+
+	job      string
+	recorded userapi.RecordFile
+	gap      samedata.Gap
+}
+
+// Title returns the name with the row.
+func (f *FileVerdict) Title() string {
+	if f.Row == "" {
+		return f.Name
+	}
+	return "row " + f.Row + ", " + f.Name
+}
+
+func (f FileVerdict) with(word Word, reason string) FileVerdict {
+	f.Word = word
+	f.Reason = reason
+	return f
+}
+
+func (r *Run) newFileVerdict(step int, j *userapi.JobRecord, f userapi.RecordFile) FileVerdict {
+	v := FileVerdict{Name: f.Path, job: j.ID, recorded: f}
+	if r.Crate.Source(j.Code) != nil {
+		v.Name = r.nameOf(j.Code, f.Path)
+	}
+	if r.Crate.Steps[step].Sweep != "" {
+		v.Row = j.Row
+	}
+	return v
+}
+
+// byName returns the files of a job. The only file of an output is found whatever its name, which can have a date. So are
+// the logs of a job script, which have the number of the batch job.
+func byName(j *userapi.JobRecord, d *definition.Definition) map[string]userapi.RecordFile {
+	all, files, counts := study.Manifest(j), map[string]userapi.RecordFile{}, map[string]int{}
+	for _, f := range all {
+		counts[f.Output]++
+	}
+	for _, f := range all {
+		if o := d.Output(f.Output); counts[f.Output] == 1 && o != nil && !o.IsCollection() {
+			files[f.Output] = f
+		} else if log := logPattern(d, f.Path); log != "" && files[log].Path == "" {
+			files[log] = f
+		} else {
+			files[f.Output+"/"+f.Path] = f
+		}
+	}
+	return files
+}
+
+func logPattern(d *definition.Definition, file string) string {
+	if b := d.JobScript(); b != nil {
+		for _, pattern := range []string{b.Output, b.Error} {
+			if strings.Contains(pattern, "%") && sbatch.IsFileOf(path.Join(d.Script.Directory, pattern), file) {
+				return pattern
+			}
+		}
+	}
+	return ""
+}
+
+// uncollected returns a function that reports whether the original job's agent may have left out a result that agents
+// collect now: an unchanged file of a changed dataset, or a file above the working directory or among the inputs.
+func uncollected(folder script.Folder, original map[string]userapi.RecordFile) func(userapi.RecordFile) bool {
+	isApart := func(f userapi.RecordFile) bool {
+		return script.IsAbove(f.Path) || strings.Contains("/"+f.Path, "/"+script.InputsDir+"/")
+	}
+	hasApart := slices.ContainsFunc(slices.Collect(maps.Values(original)), isApart)
+	return func(f userapi.RecordFile) bool {
+		isGiven := func(given script.File) bool { return given.Path == f.Path && given.SHA256 == f.SHA256 }
+		return isApart(f) && !hasApart || slices.ContainsFunc(folder, isGiven)
+	}
+}
+
+// compareJobs returns the verdicts on the files of two jobs.
+func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobRecord) (all []FileVerdict, err error) {
+	source := r.Crate.Source(old.Code)
+	before := byName(old, source.Definition)
+	now := byName(j, source.Definition)
+	wasUncollected := uncollected(source.Folder, before)
+	given := r.givenContents(old, j)
+
+	names := maps.Clone(now)
+	maps.Copy(names, before)
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		a := before[name]
+		b := now[name]
+		f := r.newFileVerdict(step, old, names[name])
+		switch {
+		case filelist.IsFolder(a.Path) && filelist.IsFolder(b.Path):
+			continue
+		case a.Path == "" && wasUncollected(b):
+			f = f.with(NotCompared, "the crate has no record of it, and the original's site may not have collected it")
+		case a.Path == "":
+			f = f.with(Different, "only the new job has made it")
+		case b.Path == "":
+			f = f.with(Different, "the new job has not made it")
+		case a.SHA256 == b.SHA256 && a.Size == 0:
+			f = f.with(Empty, "both files have no bytes to compare")
+		case a.SHA256 == "" && b.SHA256 == "":
+			f = f.with(NotCompared, "its checksum is not recorded")
+		case a.SHA256 == b.SHA256:
+			f.Word = Identical
+		case j.Expired || b.SHA256 == "":
+			f = f.with(Different, "the bytes differ; the data are not compared, because the server lacks the new file (--name runs anew)")
+		case !r.has(a.SHA256):
+			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only its SHA-256 (--input adds the original)")
+		default:
+			if err := r.compareFiles(ctx, &f, old, j, b); err != nil {
+				return nil, err
+			}
+		}
+
+		if f.Word == Identical && a.Path != b.Path {
+			f.Reason = fmt.Sprintf("its name is now %s", r.nameOf(old.Code, b.Path))
+		}
+		f.AuthorsCopy = cmp.Or(r.copies[old.ID], given[b.SHA256])
+		all = append(all, f)
+	}
+	return all, nil
+}
+
+var wordOf = map[samedata.Verdict]Word{
+	samedata.SameBytes: Identical, samedata.SameData: SameData, samedata.WithinTolerance: WithinTolerance, samedata.Different: Different,
+}
+
+// compareFiles completes the verdict on a recorded file, for which the job j has made another.
+func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.JobRecord, made userapi.RecordFile) error {
+	a, err := r.open(f.recorded.SHA256)
+	if err != nil {
+		return err
+	}
+	defer a.Close()
+
+	b, err := r.fetch(ctx, userapi.StudyFile{Job: j.ID, SHA256: made.SHA256, Size: made.Size})
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	options := samedata.Options{
+		Tolerance: r.Tolerance, Name: f.Name,
+		Ran: [2]samedata.Period{{Start: old.Started, End: old.Ended}, {Start: j.Started, End: j.Ended}},
+	}
+	result, err := options.Compare(ctx, io.NewSectionReader(a, 0, f.recorded.Size), b.reader())
+	if err != nil {
+		return err
+	}
+
+	f.Word = wordOf[result.Verdict]
+	f.Reason = cmp.Or(result.Reason, "only the time or the form of writing differs")
+	f.Relative = result.Relative
+	f.gap = result.Largest
+	if f.gap.Exceeds(samedata.Gap{}) {
+		f.Largest = f.gap.String()
+	}
+	return nil
+}

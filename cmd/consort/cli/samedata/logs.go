@@ -1,0 +1,138 @@
+package samedata
+
+import (
+	"strings"
+	"time"
+
+	"consort/shared/lazyregexp"
+	"consort/shared/table"
+	"consort/shared/usertext"
+)
+
+// A log and a table of observations can both begin each line with a time. The time is ignored only with evidence of a log.
+
+const (
+	levelPattern   = `(?:TRACE|DEBUG\d?|INFO\d?|NOTICE|SUCCESS|WARN|WARNING|ERROR|SEVERE|CRITICAL|FATAL)`
+	secondsPattern = `\d\d:\d\d:\d\d`
+)
+
+var (
+	// logLine has the groups: before the time, the time, its fraction, and the message.
+	logLine = lazyregexp.New(`^((?:\[?` + levelPattern + `[\] :|-]+)?[\[']?)(` +
+		`(?:\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d/\d\d/\d{2,4} )?` + secondsPattern + `|` +
+		`[A-Z][a-z]{2} [A-Z][a-z]{2} +\d\d? ` + secondsPattern + `(?: [A-Z]+)? \d{4}|[A-Z][a-z]{2} +\d\d? ` + secondsPattern +
+		`)(\.\d+|,\d{3})?(?:Z|[-+]\d\d:?\d\d)?([\s\]':|].*)$`)
+
+	// loggerMessage matches what follows the time in most loggers, in Astropy's, and in syslog.
+	loggerMessage = lazyregexp.New(`^[\s\[\]:|-]+(?:[\w.]+[\s\[\]:|-]+){0,2}` + levelPattern + `(?:[\s\]:|]|$)|` +
+		`^', '[^']*', '` + levelPattern + `', |^ [\w.-]+ [a-z][\w./-]*\[\d+\]: `)
+	syslogStart  = lazyregexp.New(`^[A-Z][a-z]{2} +\d\d? ` + secondsPattern + ` [\w.-]+ [a-z][\w./-]*: `)
+	routineLevel = lazyregexp.New(`\b(INFO|DEBUG).*\pL|\]: `)
+	proseMessage = lazyregexp.New(`^[ :-]+\pL{2,}([ :.][^\t|;]*)?$`)
+
+	timeColumn = lazyregexp.New(`(?i)^\W*(obs\w*|date\S*|time\w*|utc?|epoch|isot?)([\s,;|]+[^\s\d:][^\s:]*)+\s*$`)
+	tableName  = lazyregexp.New(`(?i)\.(e?csv|tsv|dat|tab|tbl|cat)(\.gz)?$`)
+)
+
+// Period is when a job ran.
+type Period struct{ Start, End time.Time }
+
+// has reports whether a clock in some time zone has shown a time during the period.
+func (p Period) has(shown time.Time) bool {
+	const slack = time.Minute
+	for zone := -14 * time.Hour; zone <= 12*time.Hour; zone += 30 * time.Minute {
+		t := shown.Add(zone)
+		if t.After(p.Start.Add(-slack)) && t.Before(p.End.Add(slack)) {
+			return true
+		}
+	}
+	return false
+}
+
+// stampedLine is a line that begins with a time.
+type stampedLine struct{ before, stamp, fraction, message string }
+
+func parseStamped(line string) (_ stampedLine, ok bool) {
+	m := logLine.FindStringSubmatch(line)
+	if m == nil {
+		return stampedLine{}, false
+	}
+	return stampedLine{m[1], m[2], m[3], m[4]}, true
+}
+
+func (l stampedLine) isSyslog() bool { return syslogStart.MatchString(l.stamp + l.message) }
+
+func (l stampedLine) isOfLogger() bool {
+	return len(l.before) > 1 || loggerMessage.MatchString(l.message) || l.isSyslog()
+}
+
+// isMarked reports whether the time is in brackets, or has the comma of Python's logging.
+func (l stampedLine) isMarked() bool {
+	return l.before == "[" && l.message[0] == ']' || strings.HasPrefix(l.fraction, ",")
+}
+
+func (l stampedLine) time() (_ time.Time, ok bool) {
+	for _, layout := range []string{time.DateTime, "2006-01-02T15:04:05", "2006/01/02 15:04:05", time.UnixDate, time.ANSIC} {
+		if t, err := time.Parse(layout, l.stamp); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// logForm is what the beginning of a text says about its lines with times.
+type logForm struct {
+	ran        Period
+	isTable    bool // by its name or header
+	hasColumns bool // the lines could be rows
+	isOfLogger bool
+}
+
+func logFormOf(s *source, name string, ran Period) logForm {
+	head, _ := s.Peek(table.SniffBytes)
+	lines := strings.FieldsFunc(usertext.Decode(head), func(r rune) bool { return r == '\n' || r == '\r' })
+	if len(head) == table.SniffBytes && len(lines) > 0 {
+		lines = lines[:len(lines)-1]
+	}
+
+	form := logForm{ran: ran, isTable: tableName.MatchString(name) || s.format() == table.ECSV}
+	widths := map[int]bool{}
+	allOfLogger := true
+	allHaveNumbers := true
+	hasRoutine := false
+	for _, line := range lines {
+		l, ok := parseStamped(line)
+		if !ok {
+			form.isTable = form.isTable || len(widths) == 0 && timeColumn.MatchString(line)
+			continue
+		}
+		widths[len(strings.Fields(l.message))] = true
+		allOfLogger = allOfLogger && l.isOfLogger()
+		allHaveNumbers = allHaveNumbers && numbersIn(l.message) != ""
+		hasRoutine = hasRoutine || routineLevel.MatchString(l.before+l.message) || l.isSyslog()
+	}
+
+	form.hasColumns = allHaveNumbers || len(widths) == 1 && !widths[1] && len(lines) > 2
+	form.isOfLogger = allOfLogger && hasRoutine // ERROR alone can be the status of an observation
+	return form
+}
+
+// withoutStamp returns a line of a log without its time.
+func (f logForm) withoutStamp(line string) (_ string, ok bool) {
+	l, ok := parseStamped(line)
+	if !ok || f.isTable {
+		return "", false
+	}
+
+	t, hasDate := l.time()
+	switch {
+	case f.isOfLogger && l.isOfLogger():
+	case !hasDate || f.ran.Start.IsZero():
+		ok = l.isMarked() && (l.isOfLogger() || !f.hasColumns && proseMessage.MatchString(strings.TrimPrefix(l.message, "]")))
+	case l.isMarked() || l.isOfLogger():
+		ok = f.ran.has(t)
+	default:
+		ok = f.ran.has(t) && !f.hasColumns && proseMessage.MatchString(l.message)
+	}
+	return l.before + l.message, ok
+}
