@@ -217,7 +217,9 @@ func subjectsSummary(subjects []reproduce.SubjectVerdict) string {
 		if s.IsStep {
 			name = "the output of the " + name
 		}
-		names[state] = append(names[state], name)
+		if !s.IsStep || !slices.Contains(names[state], name) { // a sweep can have several parts
+			names[state] = append(names[state], name)
+		}
 	}
 
 	var texts []string
