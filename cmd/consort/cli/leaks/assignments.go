@@ -3,6 +3,7 @@ package leaks
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"consort/shared/lazyregexp"
 )
@@ -17,10 +18,10 @@ var (
 	publicNames   = lazyregexp.New(`(?i)pub(?:lic)?_?key|gpg_key|cache_key|(?:^|-)no-|(?:ask|page|next)[_-]?(?:token|password)`)
 	variableNames = lazyregexp.New(`^[A-Z][A-Z\d]*(?:_[A-Z\d]+)+$`)
 
-	placeholders = lazyregexp.New(`(?i)^(?:[$%<{\[(@*-]|/[a-z]+\d*(?:/|$)|[~.]+/|\w+://|ed25519:|sha256:)|\$[{(]|\{\w*\}|` +
+	placeholders = lazyregexp.New(`(?i)^(?:[$%<{\[(@*-]|/[a-z]+\d*(?:/|$)|[~.]+/|\w+://|ed25519:|crossref\.|sha256:)|\$[{(]|\{\w*\}|` +
 		`x{4}|\*{3}|\.{3}|…|^(?:your|insert|enter|replace|paste)|[ _-]here$|example|placeholder|redacted|change_?me|` +
 		`^(?:(?:my|the|a|api|access)[ _-]?)?(?:pass(?:w(?:or)?d)?|pwd?|token|secret)\W*$|` +
-		`^(?:none|null|nil|true|false|yes|no|str|string|bytes|bool|int|optional|required|hidden|todo|tbd|dummy|x+|write|read|\W*)$`)
+		`^(?:none|null|nil|true|false|yes|no|str|string|bytes|bool|int|optional|required|hidden|todo|tbd|dummy|x+|0x[\da-f]{1,8}|write|read|\W*)$`)
 	references = lazyregexp.New(`^[A-Za-z_]+(?:\.[A-Za-z_]+)+$|^(?:[a-z]+_)+(?:pw|pwd|pass|password|passwd|token|secret|key)$`)
 	longWords  = lazyregexp.New(`[A-Za-z0-9+]{16,}|[0-9a-f]{4}-[0-9a-f]{12}`)
 )
@@ -165,7 +166,7 @@ func classify(name, value string) string {
 			return ""
 		}
 		return password
-	case strings.Contains(value, " "):
+	case strings.ContainsAny(value, " {") || !utf8.ValidString(value):
 		return ""
 	case looksRandom(value):
 		return token

@@ -88,12 +88,14 @@ func TestHarmless(t *testing.T) {
 		"key = 'ed25519:" + random + "'", "secret = true", "[script.secrets]\nsecret_ADS_TOKEN = 'ADS_TOKEN'",
 		`{"signature":"` + random + `","siteKey":"` + random + `"}`, "asttokens==2.4.1 --hash=sha256:" + random,
 		"consort run --secret ADS_TOKEN a.py", `SORT_KEY = "mag_r2"`, "PWD=/data2/run1",
+		"BAD_TOKEN=0x10100,", ".fa-user-secret:before{content:'a'}", "http://h.org/a?key=crossref." + random,
 	} {
 		for _, content := range encodings(text) {
 			check(t, "file", content, "")
 		}
 	}
 
+	check(t, "a.png", "\xb4pAss:\x87abcde9\n", "")
 	check(t, "a.py", "password = answer\n", "")
 	check(t, "a.fits", string(noise(1<<20)), "")
 	check(t, "a.ipynb", base64.StdEncoding.EncodeToString(noise(1<<20)), "")
