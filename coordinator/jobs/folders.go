@@ -13,6 +13,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/meter"
+	"consort/shared/study"
 )
 
 // folderLists has the lists of the folders that a request brings or names, by their SHA-256.
@@ -167,6 +168,12 @@ func (s *Service) openFolder(ctx context.Context, j *Job, in *command.Input) (*F
 	if err != nil {
 		return nil, err
 	}
+	if j.Hidden.Keys {
+		for i := range list {
+			list[i].Path = study.WithoutKeys(list[i].Path)
+		}
+	}
+
 	archive, err := filelist.NewTar(list, list.Root(), func(e filelist.Entry) (filelist.File, error) {
 		return s.cfg.Files.Open(e.SHA256)
 	})

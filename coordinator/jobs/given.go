@@ -63,7 +63,7 @@ func (s *Service) mainFiles(p auth.Principal, j *state.Job, inputs []*command.In
 		for _, in := range inputs {
 			isKnown := knowsAll || in.Source != command.Input_JOB
 			name := cmp.Or(in.FileName, in.FromResult, prov.PublicURL(in.Url))
-			if namesKeyedRow(in) {
+			if namesKey(in) {
 				name = study.WithoutKeys(name)
 			}
 			if declared.Usage == "Main" && in.Name == declared.Name && isKnown && name != "" {

@@ -90,6 +90,7 @@ func (s *Service) List(ctx context.Context, p auth.Principal, q Query, yield fun
 	return s.view(ctx, func(v *state.View) error {
 		query.Filter = s.filter(v, p, &q)
 		query.ShownLabel = s.shownLabels(v, p)
+		query.ShownInputs = s.shownInputs(v, p)
 		query.Scripts = s.newProjectSearch(v, p, &query)
 		for j, err := range v.List(query) {
 			if err != nil {
@@ -117,6 +118,7 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 	err = s.view(ctx, func(v *state.View) (err error) {
 		query.Filter = s.filter(v, p, &q)
 		query.ShownLabel = s.shownLabels(v, p)
+		query.ShownInputs = s.shownInputs(v, p)
 		query.Scripts = s.newProjectSearch(v, p, &query)
 		if page, err = v.Page(query); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 
 // A script has no inputs for its URLs. Their keys are in its command and in the values of its rows, and so in labels, in
 // the names of rows, and in messages that name rows. This file hides these keys from callers without auth.UseKeys.
+// It also hides keys in the names of input files, which the jobs of published codes can have too.
 
 func (s *Service) readsKeys(p auth.Principal, o auth.Object) bool {
 	return s.cfg.Guard.Allow(p, auth.UseKeys, o) == nil
@@ -31,7 +32,7 @@ func mayQuoteScript(v *state.View, j *state.Job) bool {
 	}
 
 	sweep, err := v.Sweep(j.Sweep)
-	return err != nil || sweepMayQuoteScript(sweep)
+	return err != nil || sweepMayQuoteScript(sweep) || isNamedAfterKeyedFile(j.Row)
 }
 
 // sweepMayQuoteScript is mayQuoteScript for a sweep. In a chain, rows are named after the rows of other sweeps.
@@ -90,10 +91,29 @@ func (s *Service) shownLabels(v *state.View, p auth.Principal) func(*state.Job) 
 	return func(j *state.Job) string { return s.recordFor(v, p, j).Label }
 }
 
+// shownInputs returns the function for state.ListQuery.ShownInputs.
+func (s *Service) shownInputs(v *state.View, p auth.Principal) func(*state.Job) []*command.Input {
+	return func(j *state.Job) []*command.Input {
+		if len(j.InputWords) == 0 || s.readsKeys(p, auth.Job(j)) {
+			return nil
+		}
+		spec, err := v.Spec(j.Id)
+		if err != nil || !slices.ContainsFunc(spec.Inputs, namesKey) {
+			return nil
+		}
+
+		inputs := proto.CloneOf(spec).Inputs
+		for _, in := range inputs {
+			in.FileName = study.WithoutKeys(in.FileName)
+		}
+		return inputs
+	}
+}
+
 // WithoutKeys returns the job without the keys of a script, for other readers and for documents that are passed on. It
 // does not change j.
 func (j *Job) WithoutKeys() *Job {
-	if !j.quotesScript && !slices.ContainsFunc(j.Spec.Inputs, namesKeyedRow) {
+	if !j.quotesScript && !slices.ContainsFunc(j.Spec.Inputs, namesKey) {
 		return j
 	}
 
@@ -104,11 +124,13 @@ func (j *Job) WithoutKeys() *Job {
 	shown.Spec = proto.CloneOf(j.Spec)
 
 	for _, in := range slices.Concat(shown.Spec.Inputs, shown.Spec.Asked) {
-		if !namesKeyedRow(in) {
+		if !namesKey(in) {
 			continue
 		}
 		in.FileName = study.WithoutKeys(in.FileName)
-		in.Gathering.Missing = study.WithoutKeys(in.Gathering.Missing)
+		if in.Gathering != nil {
+			in.Gathering.Missing = study.WithoutKeys(in.Gathering.Missing)
+		}
 		shown.Hidden.Keys = true
 	}
 
@@ -119,8 +141,14 @@ func (j *Job) WithoutKeys() *Job {
 	return &shown
 }
 
-func namesKeyedRow(in *command.Input) bool {
-	return in.Gathering != nil && (study.HasKeys(in.FileName) || study.HasKeys(in.Gathering.Missing))
+// namesKey reports whether an input is named after a row with a key, or after a URL, as wget names its files.
+func namesKey(in *command.Input) bool {
+	return study.HasKeys(in.FileName) || study.HasKeys(in.Gathering.GetMissing())
+}
+
+// isNamedAfterKeyedFile reports whether the name of a row has a key, and not the "://" of a parameter's URL.
+func isNamedAfterKeyedFile(row string) bool {
+	return strings.Contains(row, "~") && !strings.Contains(row, "___") && study.HasKeys(row)
 }
 
 // removeKeys removes the keys from the values of parameters, and reports whether there were any.

@@ -24,9 +24,10 @@ type Veil struct {
 	owner   string
 	view    func(func(*state.View) error) error
 
-	showsSources bool
-	hidesKeys    bool
-	script       *definition.Definition // with its keys; nil unless they are hidden
+	showsSources  bool
+	hidesFileKeys bool                   // in the names of files, and of their rows
+	hidesKeys     bool                   // in all texts
+	script        *definition.Definition // with its keys; nil unless they are hidden
 
 	hidden sync.Map // bool by the id of a job, or by the id or name of a sweep
 }
@@ -35,11 +36,12 @@ type Veil struct {
 func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
 	w := &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
 	w.showsSources = s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil
-	w.hidesKeys = sweepMayQuoteScript(r) && !s.readsKeys(p, auth.Sweep(r))
+	w.hidesFileKeys = !s.readsKeys(p, auth.Sweep(r))
+	w.hidesKeys = w.hidesFileKeys && sweepMayQuoteScript(r)
 	if w.hidesKeys {
 		w.script = s.script(r.Definition, r.DefinitionVersion)
 	}
-	if w.showsSources && !w.hidesKeys {
+	if w.showsSources && !w.hidesFileKeys {
 		return nil
 	}
 	return w
@@ -72,10 +74,14 @@ func (w *Veil) Row(name string, index int, row func(string) string) string {
 	if w != nil && len(study.KeyColumnsOfRow(w.script, row)) > 0 {
 		return study.HiddenRow(index)
 	}
-	if w != nil && w.hidesKeys {
+	if w != nil && w.hidesKeyOfRow(name) {
 		name = study.RowWithoutKeys(name, index)
 	}
 	return w.Text(name)
+}
+
+func (w *Veil) hidesKeyOfRow(name string) bool {
+	return w.hidesKeys || w.hidesFileKeys && isNamedAfterKeyedFile(name)
 }
 
 // hides reports whether the reader may not read a job or sweep. What cannot be found is hidden.
@@ -125,7 +131,10 @@ func (w *Veil) Reference(text string) string {
 	if ref, isSweep := definition.ParseReference(text).Sweep(); isSweep && w.hides(ref.Sweep) {
 		return definition.SweepScheme + "hidden"
 	}
-	return w.Text(w.Value(text))
+	if w.hidesFileKeys {
+		text = study.WithoutKeys(text)
+	}
+	return w.Text(text)
 }
 
 // Reason is Text for the reason of a job that waits for some jobs or sweeps, or has failed because of them.

@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/prov"
+	"consort/shared/study"
 )
 
 // jobInput is a file that a job used.
@@ -124,8 +125,8 @@ func inputEntity(in *command.Input, sha string) string {
 
 func inputInfo(in *command.Input, sha string, size int64) FileInfo {
 	info := FileInfo{
-		SHA256: sha, Size: size, MediaType: in.ContentType, Name: in.FileName, Job: in.FromJob, Result: in.FromResult,
-		Upload: in.Upload, Collection: in.Folder != nil,
+		SHA256: sha, Size: size, MediaType: in.ContentType, Name: study.WithoutKeys(in.FileName),
+		Job: in.FromJob, Result: in.FromResult, Upload: in.Upload, Collection: in.Folder != nil,
 	}
 	if in.FromJob != "" { // not that of the input which has gathered it
 		info.Upload = ""

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/command"
 	"consort/coordinator/state/scan"
 	"consort/shared/ids"
 	"consort/shared/uws"
@@ -44,6 +45,8 @@ type ListQuery struct {
 	Filter func(*Job) (bool, error)
 	// ShownLabel returns the label in which Search looks, so that nobody can search for hidden text. It may be nil.
 	ShownLabel func(*Job) string
+	// ShownInputs is ShownLabel for the names of inputs. It returns nil if nothing is hidden.
+	ShownInputs func(*Job) []*command.Input
 	// Scripts lets Search look at the files that scripts have read. It may be nil.
 	Scripts ScriptSearch
 	// LabelStart is how the labels begin that Filter accepts. With it, fewer jobs are read.
@@ -296,6 +299,12 @@ func (l *mergedList) matches(j *Job) bool {
 		if label := q.ShownLabel(j); label != j.Label {
 			j = proto.CloneOf(j)
 			j.LabelWords = labelWords(label)
+		}
+	}
+	if q.ShownInputs != nil {
+		if inputs := q.ShownInputs(j); inputs != nil {
+			j = proto.CloneOf(j)
+			j.InputWords = inputWords(inputs)
 		}
 	}
 	words := wordsOf(j)

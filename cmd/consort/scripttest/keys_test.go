@@ -159,3 +159,41 @@ func wantNoKeyIn(t *testing.T, what string, data []byte) {
 		}
 	}
 }
+
+// TestKeysInFileNames: wget saves a file under the end of its URL, with the query.
+func TestKeysInFileNames(t *testing.T) {
+	f := newFederation(t)
+	f.operator.ok("cp -r " + testdata("chain/square") + " .; sed -i '/>parts.[gd]/d' square/square.sh") // these lines list the inputs
+	f.operator.ok("consort definition publish square")
+	f.allow("square")
+	f.allow("--scripts --key " + f.alice.ok("consort key"))
+	f.alice.until("consort run --dry-run true")
+	f.alice.ok(`echo 1 >'m31.fits?token=PLANTED1'; echo 2 >'m31.fits?token=PLANTED2'; echo 'cp "$1" out' >get.sh
+		consort run --name own --each 'f=@m31*' get.sh {f}
+		consort sweep submit square --name code -p x=1 --each 'data=@m31*' --wait`)
+
+	for name, input := range map[string]string{"own": "f", "code": "data"} {
+		var sweep userapi.Sweep
+		var table struct{ Rows []userapi.SweepRow }
+		f.alice.ok("consort sweep share --user bob " + name)
+		f.JSON(coordtest.Alice, "/sweeps/"+name, &sweep)
+		f.JSON(coordtest.Alice, "/sweeps/"+name+"/rows", &table)
+		job := table.Rows[0].Job
+
+		paths := f.pathsAbout(sweep, []string{job, table.Rows[1].Job})
+		paths[f.View(job).URL+"/parameters/"+input] = false
+		for path, mayFail := range paths {
+			f.wantNoKey(coordtest.Bob, path)
+			if status := f.wantNoKey(coordtest.Operator, path); status != http.StatusOK && !mayFail {
+				t.Errorf("%s: an operator got the status %d, want an answer to search", path, status)
+			}
+		}
+
+		f.wantNoKey(coordtest.Alice, f.View(job).URL+"/rocrate")
+		f.alice.ok("consort job get -o json "+job, "?token="+plantedKey)
+		f.bob.ok("consort job get -o json "+job, "m31.fits?token=")
+		f.operator.ok("consort job ls -o json --owner alice --search m31", job)
+		f.operator.ok("consort job ls -o json --owner alice --search PLANT", "!"+job)
+		f.operator.ok("consort prov verify " + job)
+	}
+}
