@@ -207,6 +207,10 @@ func (p *policyFile) pin(r policy.Request) error {
 
 // allowLease decides by the policy whether the job of a lease may run, and with which limits.
 func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) (attempt.Permission, error) {
+	if why := d.Reproduction.Distrust(p.site); why != "" {
+		return attempt.Permission{}, errors.New(why)
+	}
+
 	var urls []string
 	for _, in := range lease.Inputs {
 		if in.URL != "" {

@@ -15,7 +15,7 @@ import (
 )
 
 // defaultVariables returns the table of variables in docs/reference/definition-toml.md, except those that the wrapper and the
-// batch system set. A variable with an empty value is not set.
+// batch system set, and PYTHONHASHSEED. A variable with an empty value is not set.
 func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSecrets bool) map[string]string {
 	cores := strconv.Itoa(a.lease.Resources.NodeCores()) // without a launcher, the code has all cores of its node
 	if d.Run.Launcher != "" || d.Script != nil {         // a script starts its tasks itself
@@ -89,6 +89,9 @@ func (a *Attempt) environment(
 			site.Placement.AsWritten && (strings.HasSuffix(name, "_THREADS") || name == "CONSORT_CORES" || name == "CONSORT_MEMORY_MB")
 	})
 	maps.Copy(env, site.Variables)
+	if job := a.jobForCode(d); job.HadDefaultSeed {
+		env[definition.HashSeedVariable] = job.HashSeed()
+	}
 	for _, v := range own {
 		name, value, _ := strings.Cut(v, "=")
 		if d.OwnSite().Name != "" { // the value of a row can be a path there

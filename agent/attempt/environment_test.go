@@ -46,7 +46,7 @@ func TestVariablesAreDocumented(t *testing.T) {
 	}
 
 	want := append(slices.Collect(maps.Keys(newest)), batch.JobVariable, batch.EpochVariable, "CONSORT_MARK",
-		"CONSORT_TASK_MARK", "CONSORT_PART_END")
+		"CONSORT_TASK_MARK", "CONSORT_PART_END", definition.HashSeedVariable)
 	if diff := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(documented))); diff != "" {
 		t.Errorf("variables of the code (-) and of the manual (+):\n%s", diff)
 	}

@@ -124,6 +124,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
 	a.noteNetwork()
 	a.noteProcessor()
+	a.noteHashSeed()
 	if end.Cause != batch.OutOfMemory && batch.ReadSamples(a.dir.meta()).NodeRanOut {
 		a.noteAs(siteapi.NoteDoubt, "the node ran out of memory, and a process of this job or of another one was killed")
 	}

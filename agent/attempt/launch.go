@@ -22,8 +22,8 @@ const launchFile = "launching"
 // that comes from modules and containers.
 const launchedFile = "launched"
 
-var markLaunched = []string{"-c", `(wc -c <../meta/` + stderrFile + ` >>../meta/` + launchedFile +
-	`) 2>/dev/null; : >../meta/` + launchFile + ` && exec "$@"`, "consort"}
+const markLaunched = `(wc -c <../meta/` + stderrFile + ` >>../meta/` + launchedFile +
+	`) 2>/dev/null; : >../meta/` + launchFile + ` && exec "$@"`
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
 func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
@@ -47,7 +47,9 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
 			return preparationFailure(err)
 		}
-		p.Args = slices.Concat([]string{site.Setup.Shell()}, markLaunched, p.Args)
+		p.Args = slices.Concat([]string{site.Setup.Shell(), "-c", a.hashSeedCommands(d) + markLaunched, "consort"}, p.Args)
+	} else if err := a.setHashSeed(p, d); err != nil {
+		return preparationFailure(err)
 	}
 	p.Args = launch.Command(p.Args)
 	for i, report := range p.Reports {

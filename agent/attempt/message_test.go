@@ -26,7 +26,7 @@ func TestLinesBeforeLaunch(t *testing.T) {
 	a := newAttempt(t)
 	write(t, a.dir.metaFile(stderrFile), "WARNING: underlay needs many mounts\n")
 	for _, c := range [][2]string{{"true", noWords}, {"echo own >>../meta/stderr", "own"}} {
-		cmd := exec.Command("/bin/sh", append(markLaunched, "sh", "-c", c[0])...)
+		cmd := exec.Command("/bin/sh", "-c", markLaunched, "consort", "sh", "-c", c[0])
 		cmd.Dir = a.dir.work()
 		if err := cmd.Run(); err != nil {
 			t.Fatal(err)

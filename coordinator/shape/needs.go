@@ -53,6 +53,8 @@ type resources struct {
 	software     string // names of all software of the code, if there are several; see joinLines
 	lock         *packages.Lock
 	choosesNodes bool // only the batch system of its personal site knows whether it fits
+
+	reproduction *definition.Reproduction
 }
 
 // Of returns what a job needs.
@@ -101,6 +103,7 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 
 	r := n.resources.Value()
 	r.lock, r.choosesNodes = d.Lock, d.OwnSite().ChoosesNodes()
+	r.reproduction = d.Reproduction
 	if len(d.Software) > 1 {
 		var names []string
 		for _, s := range d.Software {

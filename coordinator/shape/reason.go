@@ -28,6 +28,7 @@ const (
 	RuleGrant     Rule = "grant"      // the site may not read the draft or restricted code
 	RuleNotWanted Rule = "not-wanted" // the user wants other sites
 	RuleAvoided   Rule = "avoided"    // the user avoids the site
+	RuleTrust     Rule = "trust"      // the owner of a reproduction has not signed it for the site
 	RulePolicy    Rule = "policy"     // no rule of the policy is for the code and the owner
 	RuleCores     Rule = Rule(siteapi.Cores)
 	RuleMemory    Rule = Rule(siteapi.Memory)
@@ -98,7 +99,7 @@ func seconds(n int64) string { return config.Duration(time.Duration(n) * time.Se
 func (r *Reason) Text() string {
 	need, limit := r.Values()
 	switch r.Rule {
-	case RuleProblem, RuleBudget, RulePackages:
+	case RuleProblem, RuleBudget, RulePackages, RuleTrust:
 		return usertext.Clip(r.what, maxProblem)
 	case RuleDrain:
 		return "it takes no new jobs at the moment"

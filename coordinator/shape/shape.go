@@ -152,6 +152,9 @@ func (s *Shape) check(site *Site) Reason {
 	}
 
 	needs := s.resources.Value()
+	if why := site.distrust(needs.reproduction); why != "" {
+		return Reason{Rule: RuleTrust, what: why}
+	}
 	if r := s.checkPolicy(&needs, p, false); r.Rule != "" {
 		return r
 	}

@@ -3,6 +3,7 @@ package shape
 import (
 	"slices"
 
+	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/packages"
 	"consort/shared/siteapi"
@@ -32,6 +33,14 @@ func (s *Site) isOpenTo(owner string) bool {
 	return s.MayUse == nil || owner == siteapi.TestOwner || s.MayUse(owner)
 }
 
+// distrust returns why the site's agent would refuse a reproduction, or "". Older agents accept trust without sites.
+func (s *Site) distrust(r *definition.Reproduction) string {
+	if r == nil || r.Sites == nil && s.Poll.Level() < definition.LevelFourthRelease {
+		return ""
+	}
+	return r.Distrust(s.Name)
+}
+
 // FailsTest reports whether the test of a code fails at the site.
 func (s *Site) FailsTest(code Code) bool {
 	return len(s.FailedTests) > 0 && slices.Contains(s.FailedTests, code.Definition+"@"+code.Version)
@@ -52,10 +61,10 @@ func (s *Site) Allows(code Code, owner string) bool {
 }
 
 // Excludes reports whether the policy has rules for a definition, and all of them are only for other owners.
-func (s *Site) Excludes(definition, owner string) (excluded bool) {
+func (s *Site) Excludes(name, owner string) (excluded bool) {
 	jobs := Shape{owner: owner}
 	for i := range s.Poll.Accepts {
-		if rule := &s.Poll.Accepts[i]; siteapi.IsRuleFor(rule.Definition, definition) {
+		if rule := &s.Poll.Accepts[i]; siteapi.IsRuleFor(rule.Definition, name) {
 			if jobs.matchesOwner(rule) {
 				return false
 			}

@@ -26,6 +26,11 @@ const (
 	signatureBytes  = 200
 )
 
+// maxSharedFiles is the number of files up to which a version shares their cost with its owner's other versions and
+// jobs. That takes a key for each file, for which the reproduction of a larger code has no room in a command. The
+// stored usage depends on this number.
+const maxSharedFiles = 151
+
 // ScriptExpired is why a version without its folder gets no job.
 const ScriptExpired = "the files of this script were deleted with those of its last job; use consort run again"
 
@@ -95,6 +100,14 @@ func (t *tx) newScript(c *command.PublishDefinition) *Definition {
 
 // countScript counts the files of a version like the inputs of a job, and returns by how much its owner's use changes.
 func (t *tx) countScript(d *Definition, change int64) int64 {
+	if len(d.Files) > maxSharedFiles {
+		bytes := int64(scriptBytes)
+		for _, f := range d.Files {
+			bytes += scriptFileBytes + f.Size
+		}
+		return change * bytes
+	}
+
 	var files []*command.Input
 	for _, f := range d.Files {
 		files = append(files, &command.Input{Sha256: f.Sha256, Size: f.Size})

@@ -24,6 +24,8 @@ func (d *Definition) Level() int {
 	switch {
 	case d.Script != nil && d.Script.Place != "":
 		return LevelFourthRelease
+	case d.Reproduction != nil && (d.Reproduction.Sites != nil || len(d.Files) > MaxScriptFiles):
+		return LevelFourthRelease
 	case d.hasNewScriptVariables(), d.IsSealed():
 		return LevelFourthRelease
 	case d.Packages != nil, d.IsPrivate(), d.Run.Pack != nil,

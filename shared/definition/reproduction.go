@@ -2,6 +2,7 @@ package definition
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,24 @@ type Reproduction struct {
 	Key        string `toml:"key" json:"key"`                         // that signs its jobs
 	Trusted    bool   `toml:"trusted" json:"trusted,omitempty"`       // it may also run at a site that cannot isolate it
 	Unconfined bool   `toml:"unconfined" json:"unconfined,omitempty"` // no site isolates it, or cuts its network
+
+	// Sites are the only ones at which a trusted reproduction runs. Agents of the third release refuse this key, and
+	// clients of that release do not write it.
+	Sites []string `toml:"sites,omitempty" json:"sites,omitempty"`
+}
+
+// Distrust returns why the owner's trust does not cover a site, or "". r may be nil.
+func (r *Reproduction) Distrust(site string) string {
+	switch {
+	case r == nil || !r.Trusted || slices.Contains(r.Sites, site):
+		return ""
+	case len(r.Sites) > 0:
+		return "the job's owner trusts its crate only at " + strings.Join(r.Sites, ", ")
+	case ids.IsPersonal(site):
+		return "the trust in the job's crate is not signed for this personal site; " +
+			"upgrade the client and the server, and use consort reproduce --site " + site
+	}
+	return ""
 }
 
 // OriginalParameter has an Original in each job of a reproduction. The code does not see it.
@@ -26,17 +45,27 @@ type Original struct {
 	Job     string
 	Created time.Time
 	Label   string
+
+	// HadDefaultSeed means that the job is known to have run with HashSeed, which then replaces the seed of a site.
+	HadDefaultSeed bool
 }
 
-// String returns the value of OriginalParameter.
-func (o Original) String() string { return fmt.Sprintf("%s/%d/%s", o.Job, o.Created.Unix(), o.Label) }
+// String returns the value of OriginalParameter. A plus sign before the time stands for HadDefaultSeed, because
+// older agents accept that sign, and would take a further field for the label.
+func (o Original) String() string {
+	sign := ""
+	if o.HadDefaultSeed {
+		sign = "+"
+	}
+	return fmt.Sprintf("%s/%s%d/%s", o.Job, sign, o.Created.Unix(), o.Label)
+}
 
 // ParseOriginal reads what String has written.
 func ParseOriginal(text string) (o Original, ok bool) {
 	job, rest, _ := strings.Cut(text, "/")
 	created, label, _ := strings.Cut(rest, "/")
 	seconds, err := strconv.ParseInt(created, 10, 64)
-	return Original{job, time.Unix(seconds, 0), label}, err == nil
+	return Original{job, time.Unix(seconds, 0), label, strings.HasPrefix(created, "+")}, err == nil
 }
 
 // IsPrivate reports whether the definition is stored as a script: only its owner has it, and signs each of its jobs.
@@ -58,8 +87,11 @@ func (l *lint) checkReproduction(d *Definition) {
 	if d.Key = r.Key; !userkey.Valid(r.Key) {
 		l.add("reproduction.key", "%s", userkey.Rule)
 	}
-	if len(d.Name) > ids.MaxScriptName || len(d.Files) > MaxScriptFiles {
-		l.add("reproduction", "can have at most %d files, and a name of %d characters", MaxScriptFiles, ids.MaxScriptName)
+	if len(d.Name) > ids.MaxScriptName {
+		l.add("reproduction", "can have a name of at most %d characters", ids.MaxScriptName)
+	}
+	if slices.ContainsFunc(r.Sites, func(name string) bool { return !r.Trusted || !ids.ValidSite(name) }) {
+		l.add("reproduction.sites", "must have names of sites, and needs trusted")
 	}
 	if len(d.Aliases) > 0 || d.OwnSite().Name != "" || r.Unconfined && !r.Trusted {
 		l.add("reproduction", "cannot be used with aliases or script.site, and unconfined needs trusted")

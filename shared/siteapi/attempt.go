@@ -68,6 +68,8 @@ type Facts struct {
 	Files *AttemptFiles `json:"files,omitempty"`
 	// Processor is the model on which the code ran. It is kept only in the Fragment.
 	Processor string `json:"processor,omitempty"`
+	// HashSeed is the PYTHONHASHSEED with which the code started: a number or "random". It is kept only in the Fragment.
+	HashSeed string `json:"hashSeed,omitempty"`
 }
 
 // Config is a configuration file that the agent wrote for an attempt. Its hash reveals no secrets: definitions must not

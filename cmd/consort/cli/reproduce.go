@@ -155,10 +155,10 @@ func (r *reproduction) start(ctx context.Context, name string) (err error) {
 	}
 	defer run.Files.Close()
 	run.Client, run.Server, run.Notef, run.As.Key = r.c, &r.scriptServer, r.notifyLine, r.key.Public()
-	run.Name = cmp.Or(run.Name, "re-"+filelist.Hash(fmt.Append(nil, report.SHA256, run.As, run.Settings.Sites, run.Resources["resource_cores"]))[:10])
+	run.Name = cmp.Or(run.Name, "re-"+filelist.Hash(fmt.Append(nil, report.SHA256, r.trustText(), run.Settings.Sites, run.Resources["resource_cores"]))[:10])
 	whole, _ := filepath.Abs(name) // it was opened
 	r.dir = cmp.Or(r.dir, strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")+"-reproduced")
-	if err := run.Plan(ctx); err != nil {
+	if err := r.plan(ctx); err != nil {
 		return err
 	}
 	if err := r.agree(ctx); err != nil {

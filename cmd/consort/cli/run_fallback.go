@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
 
 	"consort/cmd/consort/cli/ownscript"
@@ -69,11 +67,8 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	if r.script.Earlier != nil {
 		return nil
 	}
-	if problem, isRefused := errors.AsType[*userapi.Problem](err); isRefused {
-		isUnknownKey := problem.Status == http.StatusBadRequest && strings.Contains(problem.Error(), definition.MainFile)
-		if isUnknownKey || problem.Status == http.StatusConflict {
-			return r.fitOlder("the server")
-		}
+	if isTooNewForServer(err) {
+		return r.fitOlder("the server")
 	}
 	if err != nil || slices.ContainsFunc(answers.Sites, mayRun) {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"time"
 
@@ -32,6 +33,8 @@ type scriptServer struct {
 
 	firstAsked                              time.Time
 	lacksKey, lacksIsolation, lacksSoftware bool // why sites have refused
+
+	tooOld string // the server or an agent, if a job cannot run for that reason
 }
 
 func (r *scriptServer) Store(ctx context.Context, own *solve.Project) (string, error) {
@@ -97,6 +100,9 @@ func (r *scriptServer) Sites(
 	answers, err := r.c.CheckScript(ctx, b, job)
 	if userapi.IsNotFound(err) {
 		return nil, "", errNoScripts
+	} else if isTooNewForServer(err) && b.Definition.Level() >= definition.LevelFourthRelease {
+		r.tooOld = "the server"
+		return nil, "the server needs an upgrade (" + err.Error() + ")", nil
 	} else if err != nil {
 		return nil, "", err
 	}
@@ -113,6 +119,9 @@ func (r *scriptServer) Sites(
 	var texts []string
 	for _, s := range answers.Sites {
 		texts = append(texts, s.Site+": "+s.Text)
+		if strings.HasPrefix(s.Needs, siteapi.FeatureLevelPrefix) {
+			r.tooOld = "the agent of " + s.Site
+		}
 		r.lacksSoftware = r.lacksSoftware || strings.HasPrefix(s.Needs, siteapi.FeatureSoftware(""))
 		r.lacksKey, r.lacksIsolation = r.lacksKey || s.Rule == "policy", r.lacksIsolation || s.Needs == siteapi.FeatureIsolation
 	}
@@ -126,4 +135,15 @@ func (r *scriptServer) allowCommand(ctx context.Context) string {
 		allow += " --owners " + shellword.Quote(account.Name)
 	}
 	return allow
+}
+
+// isTooNewForServer reports whether the server has refused a valid definition, for its keys or its feature level.
+func isTooNewForServer(err error) bool {
+	problem, isRefused := errors.AsType[*userapi.Problem](err)
+	if !isRefused {
+		return false
+	}
+
+	isUnknownKey := problem.Status == http.StatusBadRequest && strings.Contains(problem.Error(), definition.MainFile)
+	return isUnknownKey || problem.Status == http.StatusConflict
 }

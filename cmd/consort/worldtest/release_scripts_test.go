@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"consort/shared/testenv"
@@ -37,6 +38,7 @@ func upgradeScripts(t *testing.T, release testenv.Release) {
 	w.must(os.CopyFS(w.dir, os.DirFS("testdata/release-scripts")))
 	w.addOwnSite()
 	w.usePackages()
+	w.reproduceAtOldSite()
 	w.beginNights()
 
 	backup := filepath.Join(w.dir, "consort.backup")
@@ -102,6 +104,15 @@ func (w *scriptWork) usePackagesAgain() {
 	if got := w.wantRow("square", "2", uws.Completed); got != w.squared {
 		w.Errorf("the completed row with packages has the job %s, want %s", got, w.squared)
 	}
+}
+
+// reproduceAtOldSite: today's client cannot limit its trust there, and says so.
+func (w *scriptWork) reproduceAtOldSite() {
+	got := w.sh(w.today.Consort + " reproduce --yes --site desk -d ~/again ~/square.crate.zip")
+	if !strings.Contains(got, "CANNOT BE LIMITED to desk.ada") {
+		w.Errorf("reproduce at the release: got %q, want a warning about trust", got)
+	}
+	w.installations = w.sh(listInstallations)
 }
 
 const allNights = "--each night=clear,calm,cloudy,long observe.sh {night}"

@@ -50,7 +50,7 @@ func checkFacts(t *testing.T, w *world, booleans bool) {
 
 	// Only a reproduction needs these. It reads them from what the site has signed.
 	signed := w.Get("/api/v1/provenance/study/jobs?id=" + a.Job).Text()
-	for _, field := range []string{".Processor", ".Transfers.FileName"} {
+	for _, field := range []string{".Processor", ".HashSeed", ".Transfers.FileName"} {
 		if strings.Contains(signed, values[field]) {
 			delete(values, field)
 		}

@@ -34,6 +34,9 @@ func ownBundle(b *rocrate.Source, r definition.Reproduction, folder script.Folde
 	for _, unknown := range d.Ignored {
 		delete(doc, strings.ToLower(unknown.Key))
 	}
+	if len(d.FilePatterns) > 0 { // the server checks the definition before it has the files
+		doc["files"] = d.Files
+	}
 	inputs, parameters := tables(doc["input"]), tables(doc["parameter"])
 	if len(inputs) != len(d.Inputs) || len(parameters) != len(d.Parameters) {
 		return nil, errors.New("its inputs or parameters are not one list of tables")

@@ -34,6 +34,7 @@ type group struct {
 	bytes   int
 	rows    []*row
 	links   links
+	seed    string // see seedOfSite
 }
 
 // row is a job that will run.
@@ -72,10 +73,12 @@ func (r *Run) groups(step int) (all []*group, _ error) {
 			return nil, err
 		}
 		key, fields, bytes := fieldsOf(j)
+		seed := r.seedOfSite(j)
+		key += " " + seed
 		g := open[key]
 		hasRoom := g != nil && g.size < maxRows && g.bytes <= maxBytes
 		if !hasRoom || !g.links.add(j) {
-			g = &group{fields: fields, columns: map[string]bool{definition.OriginalParameter: true}}
+			g = &group{fields: fields, seed: seed, columns: map[string]bool{definition.OriginalParameter: true}}
 			g.links.add(j)
 			g.name = fmt.Sprintf("%s.%d-%.20s", r.Name, step+1, notInName.ReplaceAllString(study.StepName(about), "_"))
 			if open[key], all = g, append(all, g); len(all) > 1 {
@@ -196,6 +199,7 @@ func (r *Run) addRow(s *submission, d *definition.Definition, j *row) error {
 	}
 
 	fields := values(j.JobRecord)
+	fields[definition.OriginalParameter] = []string{originalOf(j.JobRecord, j.facts.HashSeed).String()}
 	var parameters []siteapi.Parameter
 	var inputs []siteapi.Input
 	for name, texts := range fields {
@@ -263,6 +267,9 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 
 	var err error
 	project.Bundle, err = ownBundle(r.Crate.Source(first.Code), r.As, folder)
+	if err == nil && g.seed != "" {
+		project.Bundle, err = withHashSeed(project.Bundle, g.seed)
+	}
 	if err == nil {
 		err = r.send(ctx, g.name, s.contents)
 	}
@@ -289,6 +296,9 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 	change, err := r.Client.SubmitSweep(ctx, s.SubmitSweep)
 	if step.Sweeps = append(step.Sweeps, g.name); err == nil && change.Kept > 0 {
 		r.Notef("%s continues with %s of an earlier command. To begin anew, give another --name.", g.name, study.Count(change.Kept, "row"))
+	}
+	if err == nil && change.Replaced > 0 {
+		r.Notef("%s repeats %s of an earlier command, which had other inputs or trusted sites.", g.name, study.Count(change.Replaced, "row"))
 	}
 	return err
 }

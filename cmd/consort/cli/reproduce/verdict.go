@@ -244,5 +244,5 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	if len(all) == 0 || strings.HasPrefix(all[0], "site") {
 		all = append(all, "inputs, processor and recorded software are the same; it may use the clock, random numbers, or its path")
 	}
-	return all
+	return append(all, seedCircumstances(old.facts.HashSeed, facts.HashSeed)...)
 }

@@ -1,0 +1,55 @@
+package attempt
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"consort/agent/batch"
+	"consort/shared/definition"
+)
+
+// The default for PYTHONHASHSEED is set last, and only if the variable is unset. Unlike other defaults, it must not
+// replace the value of a module, a conda environment or an image, on which the results of a published code can depend.
+
+// hashSeedFile in meta/ has one line with the seed that the code has started with.
+const hashSeedFile = "hashseed"
+
+// hashSeedCommands returns the shell commands that set and record the seed, after modules and inside the container.
+func (a *Attempt) hashSeedCommands(d *definition.Definition) string {
+	return `export PYTHONHASHSEED="${PYTHONHASHSEED-` + a.jobForCode(d).HashSeed() + `}"; ` +
+		`echo "$PYTHONHASHSEED" 2>/dev/null >../meta/` + hashSeedFile + `; `
+}
+
+// setHashSeed does what hashSeedCommands do, for a program that starts without a shell.
+func (a *Attempt) setHashSeed(p *batch.Program, d *definition.Definition) error {
+	const prefix = definition.HashSeedVariable + "="
+
+	seed := a.jobForCode(d).HashSeed()
+	if i := slices.IndexFunc(p.Env, func(v string) bool { return strings.HasPrefix(v, prefix) }); i >= 0 {
+		seed = strings.TrimPrefix(p.Env[i], prefix)
+	} else {
+		p.Env = append(p.Env, prefix+seed)
+	}
+	return a.dir.write(a.dir.metaFile(hashSeedFile), []byte(seed+"\n"))
+}
+
+// hashSeed returns the recorded seed, or "".
+func (dir folder) hashSeed() string {
+	const maxLine = 32
+
+	line, isWhole := strings.CutSuffix(string(dir.readStart(hashSeedFile, maxLine)), "\n")
+	seed := cmp.Or(line, definition.RandomHashSeed)
+	if !isWhole || !definition.ValidHashSeed(seed) {
+		return ""
+	}
+	return seed
+}
+
+// noteHashSeed adds the recorded seed to the facts. The next save writes that to the journal.
+func (a *Attempt) noteHashSeed() {
+	seed := a.dir.hashSeed()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Facts.HashSeed = seed
+}

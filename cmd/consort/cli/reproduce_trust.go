@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/ids"
+)
+
+// trustText is part of the default name of a reproduction, by which the same command finds its stored sweeps.
+func (r *reproduction) trustText() any {
+	return struct {
+		key                 string
+		trusted, unconfined bool
+	}{r.run.As.Key, r.run.As.Trusted, r.run.As.Unconfined}
+}
+
+// plan plans the reproduction, with trust only for the sites of --site. If jobs can run only without that limit,
+// because the server or the agents are too old for it, plan warns and leaves the limit out.
+func (r *reproduction) plan(ctx context.Context) error {
+	if !r.run.As.Trusted {
+		return r.run.Plan(ctx)
+	}
+
+	sites, err := r.resolveSites(ctx)
+	if err != nil {
+		return err
+	}
+	names := strings.Join(sites, ", ")
+
+	limited, err := r.planFor(ctx, sites)
+	if err != nil {
+		return err
+	}
+
+	if tooOld := r.tooOld; tooOld != "" {
+		unlimited, err := r.planFor(ctx, nil)
+		if err != nil {
+			return err
+		}
+		if unlimited > limited {
+			r.say("Warning: %s needs an upgrade, so your trust in the crate CANNOT BE LIMITED to %s. "+
+				"Anybody with your token could run its jobs at other sites that allow your scripts, "+
+				"including personal sites with an old agent.", tooOld, names)
+			return nil
+		}
+		if _, err := r.planFor(ctx, sites); err != nil {
+			return err
+		}
+	}
+
+	r.say("Your trust in the crate would be signed only for %s.", names)
+	return nil
+}
+
+// planFor returns how many jobs would run.
+func (r *reproduction) planFor(ctx context.Context, sites []string) (jobs int, _ error) {
+	r.run.As.Sites = sites
+	r.run.Steps = nil
+	err := r.run.Plan(ctx)
+
+	for _, step := range r.run.Steps {
+		jobs += step.Planned
+	}
+	return jobs, err
+}
+
+// resolveSites returns the full names of the sites of --site.
+func (r *reproduction) resolveSites(ctx context.Context) ([]string, error) {
+	wanted := &r.run.Settings.Sites
+	for _, word := range *wanted {
+		if !ids.ValidSite(word) {
+			return nil, fmt.Errorf("--site: %q cannot be the name of a site or tag", word)
+		}
+	}
+
+	scope, err := r.scopeOf(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	list, err := r.c.Sites(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	sites := reproduce.TrustedSites(*wanted, scope.Owner, list.Sites)
+	for _, name := range sites {
+		if ids.IsPersonal(name) && !slices.Contains(*wanted, name) { // the scheduler knows no short names
+			*wanted = append(*wanted, name)
+		}
+	}
+	return sites, nil
+}
