@@ -32,7 +32,7 @@ def write_tables(x: float, star: int) -> None:
     image.header["MEAN"] = x
     fits.HDUList([image, fits.ImageHDU(np.array([star]))]).writeto("t.image.fits", checksum=True)
     with h5py.File("t.h5", "w") as f:
-        f.create_dataset("flux", data=[np.nan, x], track_times=True, compression="gzip", compression_opts=len(os.getcwd()) % 9)
+        f.create_dataset("flux", data=[np.nan, x], track_times=True, compression=len(os.getcwd()) % 9)
         f.attrs["id"] = star
     with tarfile.open("t.tar.gz", "w:gz") as archive:
         archive.add("t.csv.zip")
@@ -76,7 +76,13 @@ def write_traps(x: float) -> None:
 
 def main() -> None:
     gaia = 5853498713190525696
-    cases = [("first", 0.25, 0), ("repeated", 0.25, 0), ("rounded", 0.25 + 1e-13, 0), ("changed", 0.75, 0), ("star", 0.25, 4096)]
+    cases = [
+        ("first", 0.25, 0),
+        ("repeated", 0.25, 0),
+        ("rounded", 0.25 + 1e-13, 0),
+        ("changed", 0.75, 0),
+        ("star", 0.25, 4096),
+    ]
     for day, (name, x, offset) in enumerate(cases):
         os.mkdir(name)
         os.chdir(name)
