@@ -124,6 +124,15 @@ func TestStrangerSeesNothing(t *testing.T) {
 	u.want(1, "consort reproduce -y --duration 1s ~/s.crate.zip", "has failed", "run limit")
 }
 
+// atEmptyDev runs commands as a new user with a new "consort dev", on a machine without a network.
+func atEmptyDev(t *testing.T, lines string, words ...string) {
+	stranger := newUser(t)
+	stranger.as = []string{"unshare", "--net", "--map-root-user"}
+	stranger.ok(`ip link set lo up; PATH=${PATH%%:*}:/usr/bin:/bin; mkfifo ~/ready
+		consort dev >~/ready 2>~/log & trap "kill $!; wait" EXIT; exec 3<~/ready; read -r <&3
+		`+lines, words...)
+}
+
 // TestFigureRunsAgain takes a study from two sites to a machine without a network and without its software.
 func TestFigureRunsAgain(t *testing.T) {
 	testenv.Need(t, "bwrap", "unshare", "ip")
@@ -155,11 +164,7 @@ func TestFigureRunsAgain(t *testing.T) {
 	})
 	u.ok("cat ~/s/ro-crate-preview.html", "figure3.png", "noise = 0.25", "-1 (ERROR)")
 
-	stranger := newUser(t)
-	stranger.as = []string{"unshare", "--net", "--map-root-user"}
-	stranger.ok(`ip link set lo up; PATH=${PATH%%:*}:/usr/bin:/bin; mkfifo ~/ready
-		consort dev >~/ready 2>~/log & trap "kill $!; wait" EXIT; exec 3<~/ready; read -r <&3
-		consort reproduce --yes `+u.home+`/s.crate.zip
+	atEmptyDev(t, `consort reproduce --yes `+u.home+`/s.crate.zip
 		for f in figure3.p{df,ng}; do cmp s-reproduced/$f `+u.home+`/study/work/$f; done`,
 		"site oslo SHA256:", "site rome SHA256:", "in a sandbox", "sweep scan: identical (3 of 3", "sweep periods: identical (3 of 3",
 		"job of draw: the same data", "figure3.svg: the files differ only in random ids")

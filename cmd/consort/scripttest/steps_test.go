@@ -36,7 +36,7 @@ func unseededFit(u *user) {
 	u.want(1, in+runCrate, "2-plot continues with 1 row", "!another name")
 	u.ok(in+"consort prov cite new/fig.txt --bibtex", "{re-fit-", "{re-plot-", "Script plot.sh", "!copies")
 
-	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different", "did not read (--input): notes.md")
+	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different", "1 file of the project that no job has read")
 	u.ok(in+"consort prov retract out/chain.txt --reason unseeded --yes >/dev/null 2>&1; consort prov cite fig.txt",
 		"out/chain.txt is retracted: unseeded")
 }

@@ -1,0 +1,211 @@
+package scripttest
+
+import (
+	"archive/zip"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"consort/agent/batch/slurm/slurmtest"
+	"consort/coordinator/coordtest"
+	"consort/shared/filelist"
+	"consort/shared/testenv"
+)
+
+const crateOf = "consort crate --replace --to ~/s.crate.zip "
+
+// planted has the private files of a project, none of which its scripts read.
+var planted = map[string]string{
+	"reply-to-referee.txt":        "The referee is mistaken.",
+	"scripts/id_ed25519":          "-----BEGIN OPENSSH PRIVATE" + " KEY-----\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ",
+	"scripts/archive.yaml":        "password: Betelgeuse42",
+	"scripts/m31.fits?token=Mira": "proprietary pixels",
+	"embargoed/candidates.csv":    "J1234+5678",
+	"data/unpublished-flux.txt":   "99 98 97",
+}
+
+const plantedVariable = "Aldebaran77Rigel"
+
+// makePaper runs three steps in a project with private files, and exports two figures.
+func makePaper(u *user) {
+	in := enter("paper")
+	u.ok(in + "mkdir scripts embargoed data figures")
+	for name, content := range planted {
+		if err := os.WriteFile(u.home+"/paper/"+name, []byte(content), 0o600); err != nil {
+			u.Fatal(err)
+		}
+	}
+
+	u.ok(in + `seq 5 >data/flux.txt; echo old >figures/one.txt; cd scripts
+		echo 'sort -r ../data/flux.txt >clean.txt' >clean.sh
+		echo 'cat -n clean.txt >../figures/one.txt' >one.sh
+		echo 'wc -l <clean.txt >../figures/two.txt # not fetch.sh' >two.sh
+		echo 'curl -u ada:Canopus9 archive' >fetch.sh
+		cd ..; ` + commitAll + `cd scripts; export ADS_TOKEN=` + plantedVariable + `
+		consort run --secret ADS_TOKEN clean.sh; consort run one.sh; consort run two.sh`)
+	u.ok(in+crateOf+"figures/*.txt", "3 steps with 3 jobs", "7 files of the project that no job has read",
+		"run once: consort reproduce", "needs the secret ADS_TOKEN", "!seems to contain")
+}
+
+// crateBytes returns the user's crate as it is, followed by all its files.
+func crateBytes(u *user) (all string, names []string) {
+	raw, err := os.ReadFile(u.home + "/s.crate.zip")
+	if err != nil {
+		u.Fatal(err)
+	}
+	all = string(raw)
+
+	z, err := zip.NewReader(strings.NewReader(all), int64(len(all)))
+	if err != nil {
+		u.Fatal(err)
+	}
+	for _, f := range z.File {
+		r, err := f.Open()
+		if err != nil {
+			u.Fatal(err)
+		}
+		content, err := io.ReadAll(r)
+		if err != nil {
+			u.Fatal(err)
+		}
+		all += string(content)
+		names = append(names, f.Name)
+	}
+	return all, names
+}
+
+func wantNotInCrate(u *user, texts ...string) {
+	u.Helper()
+	all, _ := crateBytes(u)
+	for _, text := range texts {
+		if i := strings.Index(all, text); i >= 0 {
+			u.Errorf("the crate must not have %q, but has %q", text, all[max(0, i-100):i+len(text)])
+		}
+	}
+}
+
+func checksum(content string) string { return filelist.Hash([]byte(content)) }
+
+func TestCrateHasNothingPrivate(t *testing.T) {
+	u := atDev(t)
+	makePaper(u)
+
+	wantNotInCrate(u, plantedVariable, u.home, "embargoed", "Mira", "Canopus9", checksum("curl -u ada:Canopus9 archive\n"))
+	for name, content := range planted {
+		wantNotInCrate(u, name[strings.LastIndex(name, "/")+1:], content, checksum(content))
+	}
+
+	_, names := crateBytes(u)
+	listed := u.ok(enter("paper")+"consort crate figures/*.txt --dry-run 2>/dev/null; ! ls *.zip 2>/dev/null", names...)
+	if got := strings.Count(listed, "\n") + 1; got != len(names) {
+		t.Errorf("--dry-run lists %d files, want %d", got, len(names))
+	}
+
+	again := "ADS_TOKEN=readers consort reproduce -y --secret ADS_TOKEN " + u.home + "/s.crate.zip"
+	verdicts := []string{"one.txt: identical", "two.txt: identical", "job of clean: identical", "!Warning"}
+
+	t.Run("without a network", func(t *testing.T) {
+		testenv.Need(t, "bwrap", "unshare", "ip")
+		atEmptyDev(t, again, verdicts...)
+	})
+
+	t.Run("at Slurm", func(t *testing.T) {
+		testenv.Slow(t)
+		slurm := slurmtest.Start(t, slurmtest.Options{Nodes: 1, NoAccounting: true})
+		reader := newUser(t, "CONSORT_SERVER="+coordtest.New(t).URL, "CONSORT_TOKEN="+coordtest.Operator,
+			"SLURM_CONF="+slurm.ConfFile, "CONSORT_SPEED=10")
+		reader.ok(`consort -q site add -o json rome | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
+			consort-agent enroll --server $CONSORT_SERVER --token-file - --batch slurm --dir ~/site
+			consort-agent --config ~/site/agent.toml allow --yes --scripts --key $(consort key)`)
+		reader.serve("consort-agent run --config ~/site/agent.toml")
+		reader.until("consort site ls | grep -q online")
+		reader.ok(again+" --site rome --memory 200MiB", verdicts...)
+	})
+}
+
+func TestWhatGoesIntoACrate(t *testing.T) {
+	u := atDev(t)
+	for _, try := range []func(*user){secretsNeedConsent, filesThatAreNeverRead, expiredFiles} {
+		try(u)
+	}
+}
+
+func secretsNeedConsent(u *user) {
+	in := enter("secrets")
+	u.ok(in + `echo 'password: Betelgeuse42' >login.yaml; echo private >notes.md
+		echo 'cat login.yaml >run.log; echo drawn >fig' >plot.sh; consort run plot.sh; rm -f ~/s.crate.zip`)
+
+	u.want(1, in+crateOf+"fig --yes --quiet", "login.yaml: a password", "run.log: a password", "was not written", "!Betelgeuse42")
+	u.ok("! ls -A ~ | grep -e crate.zip -e .consort-")
+	u.ok(in+export+"fig", "login.yaml: a password", "No job is known to have read: notes.md")
+	u.ok(in + "echo y | " + crateOf + "fig; " + crateOf + "fig --allow-secrets")
+
+	u.want(1, in+crateOf+"fig --without login.yaml", "under another name: login.yaml as results/")
+	u.ok(in+crateOf+"fig --without login.yaml --without '*.log' --without typo", "--without typo matches no file", "may not run")
+	wantNotInCrate(u, "Betelgeuse42")
+	u.want(1, in+runCrate, "fig: identical", "has read or may have read: login.yaml")
+
+	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in; "+crateOf+"one",
+		"ADS_TOKEN", "/home/ada in", "was not written")
+	u.ok(in+"consort prov export one --format rocrate", "ADS_TOKEN", "/home/ada in")
+	u.want(1, in+crateOf+"fig --without 'f*'", "for which the crate is made")
+}
+
+func filesThatAreNeverRead(u *user) {
+	in := enter("unread")
+	u.ok(in + `mkdir a; echo 1 >flag; echo private >a/flag; : >ask-bob-about-job; echo 'pin 1234' >optional
+		echo 'cat opt* >/dev/null; ls flag >fig; true' >plot.sh; consort run plot.sh`)
+
+	u.want(1, in+crateOf+"fig", "cannot tell whether", "ask-bob-about-job", "not confirmed")
+	u.want(1, in+crateOf+"fig --yes; "+runCrate, "fig: different", "that the crate leaves out")
+	u.ok(in+crateOf+"fig --with flag --without 'ask*' --without optional; "+runCrate, "Added by --with: flag\n", "fig: identical")
+	wantNotInCrate(u, "ask-bob", "a/flag", checksum("pin 1234\n"))
+	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
+}
+
+func expiredFiles(u *user) {
+	in := enter("months")
+	u.ok(in + `mkdir -p raw/b/deep; seq 3 >raw/a; seq 4 >raw/b/deep/c; seq 555 >in.txt; echo v1 >notes.md; ` + commitAll + `seq 9 >loose
+		consort run --name s --each 'f=@raw/*' sh -c 'find $0 -type f | xargs cat >part' {f}
+		consort run sh -c 'cat in.txt loose s/*/part >fig'
+		echo v2 >notes.md; echo edited >in.txt; mv loose renamed
+		consort prov lineage fig -o json | grep -o 'j0[0-9a-z]\{20,\}' | sort -u >~/jobs
+		for job in $(cat ~/jobs); do consort job set $job --destruction $(date -u -d '+2 sec' +%FT%TZ); done`)
+	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep -q '1 in git.*files of 3 jobs have expired'")
+
+	u.ok(in+crateOf+"fig --to ~/whole.zip", "!cannot run")
+	u.ok(in+"rm renamed; "+crateOf+"fig", "neither in the project nor in git (--input): loose", "cannot run", "such as loose")
+	u.ok(in+"mv ~/whole.zip ~/s.crate.zip; "+runCrate, "fig: identical", "sweep s: identical")
+}
+
+// TestCrateAndTheLastRelease has jobs that the released client has submitted, and a site with the released agent.
+func TestCrateAndTheLastRelease(t *testing.T) {
+	testenv.Slow(t)
+	released := testenv.Releases(t)[2].Programs(t)
+	u := atDev(t)
+	const plot = " -d ~/out plot.sh"
+
+	u.ok(`echo 'cat in >fig # see old.sh' >plot.sh; seq 9 >in; echo Capella >old.sh; echo Vega >notes.md; ` + released.Consort + " run" + plot)
+	u.ok("consort run --reuse"+plot, "reused")
+	u.want(1, crateOf+"~/out/fig", "names and checksums", "notes.md", "not confirmed")
+	u.ok(crateOf+"~/out/fig --yes; "+runCrate, "fig: identical")
+	wantNotInCrate(u, "Capella", "Vega")
+
+	old := newUser(t)
+	old.startDevOf(released.Consort, "")
+	old.until("consort site ls | grep -q online")
+	old.ok("cp "+u.home+"/study/work/{plot.sh,in,notes.md} .; consort run plot.sh", "will show the names of all uploaded files")
+	old.want(1, crateOf+"fig", "cannot tell whether", "  in\n  notes.md\n", "not confirmed")
+	old.ok(crateOf + "fig --without notes.md --yes")
+	wantNotInCrate(old, "Vega")
+	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "fig: identical", "may have read: notes.md")
+
+	old.ok(released.Consort + strings.TrimPrefix(export, "consort") + "fig")
+	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "is consistent", "fig: identical", "!Warning")
+}
+
+func TestPageAboutCrates(t *testing.T) {
+	testenv.Need(t, "python3", "bwrap")
+	atDev(t).followPage("docs/users/reproduce.md")
+}
