@@ -179,6 +179,13 @@ func (w *Study) follow(v *state.View, r *record, f *projectfiles.File) (userapi.
 		return recorded, nil
 	}
 
+	if recorded.Maybe && len(w.without) > 0 {
+		maker, err := v.Job(f.Job)
+		if err != nil || slices.Contains(w.without, maker.Id) || slices.Contains(w.without, maker.Sweep) {
+			return recorded, err
+		}
+	}
+
 	w.enqueue(f.Job)
 	recorded.Job = f.Job
 	recorded.Result = f.Result

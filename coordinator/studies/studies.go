@@ -45,14 +45,20 @@ type Service struct {
 	WallClock   func() time.Time
 }
 
-// Open finds all that is behind some jobs or sweeps, as far as p may read it.
-func (s *Service) Open(ctx context.Context, p auth.Principal, ids ...string) (*Study, error) {
-	if len(ids) > userapi.MaxStudyIDs {
+// Open finds all that is behind a job or a sweep, as far as p may read it.
+func (s *Service) Open(ctx context.Context, p auth.Principal, id string) (*Study, error) {
+	return s.OpenAll(ctx, p, userapi.StudyOf(id))
+}
+
+// OpenAll is Open for a query.
+func (s *Service) OpenAll(ctx context.Context, p auth.Principal, q userapi.StudyQuery) (*Study, error) {
+	if len(q.IDs) > userapi.MaxStudyIDs {
 		return nil, fmt.Errorf("%w: name at most %d jobs or sweeps", command.ErrInvalid, userapi.MaxStudyIDs)
 	}
 
 	w := s.newStudy(p)
-	for _, id := range ids {
+	w.without = q.Without
+	for _, id := range q.IDs {
 		if err := w.addRoot(ctx, id); err != nil {
 			return nil, err
 		}

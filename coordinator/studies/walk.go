@@ -35,17 +35,18 @@ type Study struct {
 	MostFiles int64
 
 	*Service
-	caller auth.Principal
-	queue  []string
-	stepBy map[string]*step // by job; nil until it is read
-	steps  map[string]*step
-	found  []*step
-	placed []*step // as in Steps
-	notes  projectNotes
-	linked map[string]bool // contents of the files that have a link
-	codes  map[string]userapi.StudyCode
-	sent   map[string]sentFile // by SHA-256
-	use    usage.Footprint
+	caller  auth.Principal
+	without []string // as in userapi.StudyQuery
+	queue   []string
+	stepBy  map[string]*step // by job; nil until it is read
+	steps   map[string]*step
+	found   []*step
+	placed  []*step // as in Steps
+	notes   projectNotes
+	linked  map[string]bool // contents of the files that have a link
+	codes   map[string]userapi.StudyCode
+	sent    map[string]sentFile // by SHA-256
+	use     usage.Footprint
 
 	addresses, hidden, counted map[string]bool // counted has jobs whose use is summed, and hashes of inputs
 	expired, imported, staying int

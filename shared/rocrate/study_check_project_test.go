@@ -24,6 +24,7 @@ func TestRecordedReads(t *testing.T) {
 		Bundle: &definition.Bundle{Definition: &definition.Definition{Script: new(definition.Script)}},
 		Folder: script.Folder{{Entry: filelist.Entry{Path: "chain", SHA256: sha}}, {Entry: filelist.Entry{Path: "notes", SHA256: other}}},
 	}
+	source.indexed = source.Folder.Index("")
 	facts := siteapi.Facts{Files: &siteapi.AttemptFiles{Reads: script.Reads{script.Read, script.NotRead}.Encode()}}
 
 	for _, c := range []struct {

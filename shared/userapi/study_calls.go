@@ -22,17 +22,29 @@ func (c *Client) Study(ctx context.Context, id string) (*Study, error) {
 
 // StudyJobs replaces the content of a file by the lines that JobRecord describes.
 func (c *Client) StudyJobs(ctx context.Context, id string, to *os.File) error {
-	return c.StudyJobsOfAll(ctx, []string{id}, to)
+	return c.QueryStudyJobs(ctx, StudyOf(id), to)
 }
 
-// MaxStudyIDs is the number of jobs and sweeps for which one study can be made.
+// StudyQuery chooses the jobs of a study. An older server looks only at the first identifier.
+type StudyQuery struct {
+	IDs     []string // of 1 to MaxStudyIDs jobs, results or sweeps
+	Without []string // ids of steps that are left out unless a job is known to have read their outputs
+}
+
+// MaxStudyIDs limits StudyQuery.IDs.
 const MaxStudyIDs = 200
 
-// StudyJobsOfAll is StudyJobs for one or more identifiers. An older server looks only at the first one.
-func (c *Client) StudyJobsOfAll(ctx context.Context, ids []string, to *os.File) error {
-	query := url.Values{"id": {ids[0]}}
-	if len(ids) > 1 {
-		query.Set("also", strings.Join(ids[1:], ","))
+// StudyOf returns the query for one identifier.
+func StudyOf(id string) StudyQuery { return StudyQuery{IDs: []string{id}} }
+
+// QueryStudyJobs is StudyJobs for a query.
+func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) error {
+	query := url.Values{"id": {q.IDs[0]}}
+	if len(q.IDs) > 1 {
+		query.Set("also", strings.Join(q.IDs[1:], ","))
+	}
+	if len(q.Without) > 0 {
+		query.Set("without", strings.Join(q.Without, ","))
 	}
 
 	return c.do(ctx, &request{

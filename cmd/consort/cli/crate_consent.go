@@ -63,6 +63,8 @@ func (c *crateExport) mostLines() int {
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
 	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
+	c.sayList("The crate has these steps only because a job may have read their outputs; exclude the outputs to drop a step",
+		report.UnknownSteps, c.mostLines())
 	c.sayList("Older jobs have signed a plain list of their files, so the crate shows the names and checksums of these too",
 		report.Named, c.mostLines())
 }
@@ -119,8 +121,11 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 
 	doubts := len(c.export.Report.Unknown) + len(c.export.Report.Named)
 	if doubts > 0 && !c.yes && !c.agrees(ctx, "Publish what is listed above for "+study.Count(doubts, "file")+"?") {
-		return &advice{errors.New("not confirmed, so the crate was not written"),
-			"Leave files out with --without PATTERN, or agree with --yes. To hide the names in an older job's list, run that step again."}
+		text := "Leave files out with --without PATTERN, or agree with --yes."
+		if len(c.export.Report.Named) > 0 {
+			text += " To hide the names in an older job's list, run that step again."
+		}
+		return &advice{errors.New("not confirmed, so the crate was not written"), text}
 	}
 	return nil
 }

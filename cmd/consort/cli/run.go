@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -302,5 +303,8 @@ func (a *App) canAsk() bool {
 
 func (a *App) agrees(ctx context.Context, question string) bool {
 	answer, _ := a.ask(ctx, safeText(question)+" [y/N] ")
+	if !a.canAsk() { // no terminal has echoed the end of the line
+		fmt.Fprintln(a.Err)
+	}
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
 }

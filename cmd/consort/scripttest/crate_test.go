@@ -3,9 +3,12 @@ package scripttest
 import (
 	"archive/zip"
 	"io"
+	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/coordinator/coordtest"
@@ -126,7 +129,7 @@ func TestCrateHasNothingPrivate(t *testing.T) {
 
 func TestWhatGoesIntoACrate(t *testing.T) {
 	u := atDev(t)
-	for _, try := range []func(*user){secretsNeedConsent, filesThatAreNeverRead, expiredFiles} {
+	for _, try := range []func(*user){secretsNeedConsent, filesThatAreNeverRead, stepOfUnknownUse, expiredFiles} {
 		try(u)
 	}
 }
@@ -164,14 +167,32 @@ func filesThatAreNeverRead(u *user) {
 	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
 }
 
+func stepOfUnknownUse(u *user) {
+	in := enter("trial")
+	u.ok(in + `echo 'touch scooped # Spica' >trial.sh; consort run trial.sh; consort run sh -c 'echo 1 >fig'`)
+
+	u.want(1, in+crateOf+"fig", "2 steps", "job of trial: scooped", "not confirmed")
+	u.ok(in+crateOf+"fig --without scooped", "1 step with 1 job")
+	wantNotInCrate(u, "Spica", "trial", "scooped")
+}
+
 func expiredFiles(u *user) {
 	in := enter("months")
 	u.ok(in + `mkdir -p raw/b/deep; seq 3 >raw/a; seq 4 >raw/b/deep/c; seq 555 >in.txt; echo v1 >notes.md; ` + commitAll + `seq 9 >loose
 		consort run --name s --each 'f=@raw/*' sh -c 'find $0 -type f | xargs cat >part' {f}
 		consort run sh -c 'cat in.txt loose s/*/part >fig'
 		echo v2 >notes.md; echo edited >in.txt; mv loose renamed
-		consort prov lineage fig -o json | grep -o 'j0[0-9a-z]\{20,\}' | sort -u >~/jobs
-		for job in $(cat ~/jobs); do consort job set $job --destruction $(date -u -d '+2 sec' +%FT%TZ); done`)
+		for job in $(consort prov lineage fig -o json | grep -o 'j0[0-9a-z]\{20,\}' | sort -u); do
+			consort job get $job -o json | grep -om1 'http.*/rest/[^"]*'$job
+		done >~/urls`)
+	for _, job := range strings.Fields(u.ok("cat ~/urls")) {
+		soon := time.Now().UTC().Add(3 * time.Second).Format(time.RFC3339)
+		answer, err := http.PostForm(job+"/destruction", url.Values{"DESTRUCTION": {soon}})
+		if err != nil || answer.StatusCode != http.StatusOK {
+			u.Fatalf("want %s to expire, got %v, %v", job, answer, err)
+		}
+		answer.Body.Close()
+	}
 	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep -q '1 in git.*files of 3 jobs have expired'")
 
 	u.ok(in+crateOf+"fig --to ~/whole.zip", "!cannot run")

@@ -23,11 +23,12 @@ const linesType = "application/jsonl"
 func (h *Handlers) studyRoutes() []*route.Route {
 	id := route.Text("id", "identifier of a job or result, or sweep:NAME").Required()
 	also := route.Text("also", "further identifiers, separated by commas; shared steps are listed once")
+	without := route.Text("without", "ids of steps to leave out unless a job is known to have read their outputs")
 	return []*route.Route{
 		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps behind a result").
-			With(id, also).Gives(userapi.Study{}),
+			With(id, also, without).Gives(userapi.Study{}),
 		route.New("GET /provenance/study/jobs", "getStudyJobs", h.getStudyJobs, "Download the records of these jobs").
-			With(id, also).GivesFile(linesType),
+			With(id, also, without).GivesFile(linesType),
 		route.New("POST /provenance/study/files", "getStudyFiles", h.getStudyFiles, "Download files that records name").
 			With(route.Integer("offset", "bytes to leave out")).Takes(userapi.StudyFiles{}).GivesFile(fiber.MIMEOctetStream),
 		route.New("POST /provenance/study/keep", "keepStudy", h.keepStudy, "Keep all files behind a result longer").
@@ -40,15 +41,20 @@ func (h *Handlers) openStudy(c *fiber.Ctx) (*studies.Study, error) {
 	if err != nil {
 		return nil, err
 	}
-	also, err := queryValue(c, "also")
+	lists, err := readParameters(c, "also", "without")
 	if err != nil {
 		return nil, err
 	}
-	all := append([]string{l.id}, strings.FieldsFunc(also, func(r rune) bool { return r == ',' })...)
+
+	isComma := func(r rune) bool { return r == ',' }
+	q := userapi.StudyQuery{
+		IDs:     append([]string{l.id}, strings.FieldsFunc(lists["also"], isComma)...),
+		Without: strings.FieldsFunc(lists["without"], isComma),
+	}
 
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	return h.Studies.Open(ctx, request.Principal(c), all...)
+	return h.Studies.OpenAll(ctx, request.Principal(c), q)
 }
 
 func (h *Handlers) getStudy(c *fiber.Ctx) error {

@@ -77,6 +77,9 @@ func matchAssignment(h hit) (what, value string) {
 	if what == "" {
 		return "", ""
 	}
+	if variableNames.MatchString(name) {
+		what += " (" + name + ")"
+	}
 	return what, value
 }
 

@@ -59,30 +59,53 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 		return err
 	}
 
+	return e.prepareFrom(ctx, userapi.StudyQuery{IDs: ids}, targets, use)
+}
+
+func (e *Export) prepareFrom(ctx context.Context, q userapi.StudyQuery, targets []Target, use func() error) error {
+	return e.Files.readStudy(ctx, e.Client, q, func(s *rocrate.Study) error {
+		e.study = s
+		if err := e.completeStudy(ctx); err != nil {
+			return err
+		}
+		if err := e.findSubjects(targets); err != nil {
+			return err
+		}
+
+		excluded, err := e.findExcludedSteps()
+		if err != nil {
+			return err
+		}
+		if excluded == nil || q.Without != nil || e.Without == nil {
+			return e.prepareFiles(ctx, use)
+		}
+
+		e.Notef("Left out: %s whose outputs you have excluded, and no job is known to have read.", study.Count(len(excluded), "step"))
+		q.Without = excluded
+		return e.prepareFrom(ctx, q, targets, use)
+	})
+}
+
+func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 	edited, err := e.Files.write(func(io.Writer) error { return nil })
 	if err != nil {
 		return err
 	}
 	defer edited.Close()
 
-	return e.Files.readStudy(ctx, e.Client, ids, func(s *rocrate.Study) error {
-		e.study = s
-		for _, step := range []func() error{
-			func() error { return e.completeStudy(ctx) },
-			func() error { return e.findSubjects(targets) },
-			e.surveyProjects,
-			e.discloseProjects,
-			func() error { return e.editRecords(edited.File) },
-			e.findAbsent,
-			func() error { return e.recoverExpired(ctx) },
-			e.announce,
-		} {
-			if err := step(); err != nil {
-				return err
-			}
+	for _, step := range []func() error{
+		e.surveyProjects,
+		e.discloseProjects,
+		func() error { return e.editRecords(edited.File) },
+		e.findAbsent,
+		func() error { return e.recoverExpired(ctx) },
+		e.announce,
+	} {
+		if err := step(); err != nil {
+			return err
 		}
-		return use()
-	})
+	}
+	return use()
 }
 
 // completeStudy adds what the author states, and the sources of the codes.
@@ -93,6 +116,7 @@ func (e *Export) completeStudy(ctx context.Context) error {
 	}
 
 	s.Expires, s.Bytes = time.Time{}, 0 // they are about the server
+	e.leftOutCodes = tally{}
 	for i := range s.Codes {
 		if err := e.readSource(ctx, &s.Codes[i]); err != nil {
 			return err

@@ -147,6 +147,7 @@ func (f *projectFile) marksPackage() bool {
 }
 
 func (e *Export) whyNotOfProject(p *project, f *projectFile) string {
+	isUnread := f.use == script.NotRead || f.isReplaced && f.use != script.Read
 	isAskedFor := e.Data || f.isCode || e.Files.paths[f.SHA256] != ""
 
 	switch {
@@ -154,12 +155,10 @@ func (e *Export) whyNotOfProject(p *project, f *projectFile) string {
 		return withheld
 	case f.isAdded:
 		return ""
+	case isUnread && (e.OnlyRead || !isAskedFor):
+		return unread
 	case p.script.Seal != nil && study.HasKeys(f.Path):
 		return namedWithKeys
-	case isAskedFor && !e.OnlyRead:
-		return ""
-	case f.use == script.NotRead, f.isReplaced && f.use != script.Read:
-		return unread
 	}
 	return ""
 }

@@ -18,6 +18,8 @@ type ProjectReport struct {
 	Withheld []string `json:"withheld,omitempty"`   // left out by --without
 	Unknown  []string `json:"unknownUse,omitempty"` // in the crate, because a job may have read them
 	Named    []string `json:"onlyNamed,omitempty"`  // left out, but in the list of a script without a seal
+
+	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 }
 
 // announce says what the crate will have, and sets Size and Report.
@@ -50,7 +52,7 @@ func (e *Export) announce() error {
 	}
 	e.Size += int64(perCrate + perJob*jobs)
 	e.Notef("The crate will have about %s: %s with %s, and %s.", config.Size(e.Size).Decimal(),
-		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(files, "file"))
+		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(files+len(e.study.Documents()), "file"))
 
 	for _, warning := range e.study.Warnings {
 		e.Notef("Warning: %s", warning)
@@ -125,7 +127,8 @@ func (e *Export) reportProjects() {
 	sayNames(e.Notef, "Added by --with", added)
 
 	extra := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && !f.isAdded && !f.marksPackage() })
-	e.Report = ProjectReport{Unread: notRead.sorted(), Withheld: excluded.sorted()}
+	e.Report.Unread = notRead.sorted()
+	e.Report.Withheld = excluded.sorted()
 	if e.OnlyRead {
 		e.Report.Unknown = extra.sorted()
 	} else if e.Data {

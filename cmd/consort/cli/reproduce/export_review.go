@@ -135,6 +135,15 @@ func (e *Export) searchLeaks(ctx context.Context, crate *rocrate.Archive) (all [
 		return ctx.Err()
 	}
 
+	for _, code := range crate.Codes {
+		findings, _ := e.Scanner.Scan("", strings.NewReader(code.Command)) // reading a string cannot fail
+		for _, finding := range findings {
+			finding.Line = 0
+			values[finding.Value] = true
+			all = append(all, NewLeak("the command line of "+study.CodeName(code.Ref), finding))
+		}
+	}
+
 	err := e.choose(func(item rocrate.Item, _ string) error {
 		key := path.Base(item.Name) + item.SHA256
 		if !crate.HasPlace(item.Place) || !e.isSearched(item) || isDone[key] {
@@ -143,7 +152,7 @@ func (e *Export) searchLeaks(ctx context.Context, crate *rocrate.Archive) (all [
 
 		isDone[key] = true
 		if item.Kind == rocrate.OfSource && !strings.HasPrefix(item.Path, definition.SourceDir) {
-			return search(item.Place, item.Place, false)
+			return search(item.Place, item.Place, item.Path == definition.MainFile)
 		}
 		return search(item.Place, item.Name, false)
 	})

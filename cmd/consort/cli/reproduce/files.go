@@ -146,13 +146,13 @@ func (f *Files) download(ctx context.Context, in *userapi.RecordInput) (*tempora
 }
 
 // readStudy calls use with the records of a study at the server.
-func (f *Files) readStudy(ctx context.Context, c *userapi.Client, ids []string, use func(*rocrate.Study) error) error {
+func (f *Files) readStudy(ctx context.Context, c *userapi.Client, q userapi.StudyQuery, use func(*rocrate.Study) error) error {
 	lines, err := f.write(func(io.Writer) error { return nil })
 	if err != nil {
 		return err
 	}
 	defer lines.Close()
-	if err := c.StudyJobsOfAll(ctx, ids, lines.File); err != nil {
+	if err := c.QueryStudyJobs(ctx, q, lines.File); err != nil {
 		return err
 	}
 	s, err := rocrate.FromServer(lines)

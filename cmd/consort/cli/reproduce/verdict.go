@@ -147,7 +147,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 	for _, old := range g.rows {
 		left[old.name] = old
 	}
-	err := r.Files.readStudy(ctx, r.Client, []string{definition.SweepScheme + g.name}, func(s *rocrate.Study) error {
+	err := r.Files.readStudy(ctx, r.Client, userapi.StudyOf(definition.SweepScheme+g.name), func(s *rocrate.Study) error {
 		for j, err := range s.Jobs(len(s.Steps) - 1) {
 			if err != nil {
 				return err
