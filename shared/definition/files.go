@@ -16,6 +16,8 @@ type fileSource interface {
 	isFile(path string) bool
 	// offer offers the files to a selection, sorted by path. It may stop when the selection is full.
 	offer(*selection) error
+	// paths returns those of all files that can be listed.
+	paths() []string
 }
 
 // expandFiles replaces the folders and patterns in d.Files by the files that they choose. An entry that is the name of
@@ -170,6 +172,8 @@ func (list pathList) isFile(path string) bool {
 	return found
 }
 
+func (list pathList) paths() []string { return list }
+
 func (list pathList) offer(s *selection) error {
 	for _, path := range list {
 		if s.addFile(path); s.isFull() {
@@ -185,6 +189,11 @@ type fileFolder struct{ fs.FS }
 func (f fileFolder) isFile(path string) bool {
 	info, err := fs.Lstat(f.FS, path)
 	return err == nil && !info.IsDir()
+}
+
+func (f fileFolder) paths() []string {
+	all, _ := doublestar.Glob(f.FS, "**", doublestar.WithFilesOnly(), doublestar.WithNoFollow()) // the pattern is valid
+	return all
 }
 
 func (f fileFolder) offer(s *selection) error {

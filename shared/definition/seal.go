@@ -47,8 +47,7 @@ func (l *lint) addPrivateFiles(d *Definition, source fileSource) {
 		return
 	}
 
-	paths, _ := source.(pathList) // a script is never loaded from a directory
-	for _, path := range paths {
+	for _, path := range source.paths() {
 		if IsPrivateFile(path) {
 			d.Files = append(d.Files, path)
 			l.fileEntries = append(l.fileEntries, 0)

@@ -130,7 +130,7 @@ func (c *checker) checkReads(j *userapi.JobRecord, listed []*userapi.GroupFile) 
 		return nil
 	}
 	signed, isReported := folder.index.Reads(p.Facts.Files.Reads)
-	if !isReported && p.Facts.Files.Reads != nil && c.sources[j.Code].Hidden() > 0 {
+	if !isReported && p.Facts.Files.Reads != nil && c.sources[j.Code].HasHidden() {
 		return errors.New("the reads that its site has signed do not fit the list of its files")
 	}
 	if !isReported {

@@ -25,7 +25,7 @@ const (
 )
 
 var errNoStudy = errors.New("it is no crate of a whole study; such a crate is written by: " +
-	"consort prov export JOB --format rocrate --depth all --data")
+	"consort crate FILE, or consort prov export JOB --format rocrate --depth all --data")
 
 // Archive is the crate of a study, which may come from anybody. None of its paths is ever used to write a file.
 type Archive struct {

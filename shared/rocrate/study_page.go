@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/template"
 
-	"consort/shared/script"
+	"consort/shared/definition"
 	"consort/shared/study"
 )
 
@@ -74,10 +74,9 @@ func (s *Study) pageCode(i int, c *contents) *pageCode {
 	}}
 
 	for _, item := range s.CodeItems(i) {
-		isCopy := code.Command != "" && strings.HasPrefix(item.Path, "source/") // of a file in the script's folder
+		isCopy := code.Command != "" && strings.HasPrefix(item.Path, definition.SourceDir) // of a file in the script's folder
 		if item.Kind == OfFolder {
-			name := script.ResultPath(s.scriptOf(code.Ref).Directory, strings.TrimPrefix(item.Path, "folder/"))
-			p.Project.add(c, name, item)
+			p.Project.add(c, item.Name, item)
 		} else if item.Kind == OfSource && !isCopy {
 			p.Definition.add(c, item.Path, item)
 		}

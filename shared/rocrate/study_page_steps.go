@@ -41,7 +41,7 @@ func (s *Study) nameOf(j JobItems, item Item) string {
 	if item.Kind != OfResult {
 		return script.ResultPath("", item.Path)
 	}
-	name := script.ResultPath(s.scriptOf(j.Code).Directory, item.Path)
+	name := item.Name
 	if j.Row != "" {
 		name += " (row " + j.Row + ")"
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -18,15 +19,8 @@ type Source struct {
 	indexed []string // the script.Index of all that the jobs have received, with "" for hidden entries
 }
 
-// Hidden returns the number of files and directories that the jobs have received, and that the crate does not name.
-func (s *Source) Hidden() (n int) {
-	for _, path := range s.indexed {
-		if path == "" {
-			n++
-		}
-	}
-	return n
-}
+// HasHidden reports whether the jobs have received files or directories that the crate does not name.
+func (s *Source) HasHidden() bool { return slices.Contains(s.indexed, "") }
 
 // Source returns the definition of name@version, or nil if it is left out.
 func (s *Study) Source(ref string) *Source { return s.sources[ref] }

@@ -35,7 +35,7 @@ func sealWith(t *testing.T, keyFile string) *definition.Bundle {
 			title = "plot"
 			version = "1"
 			files = ["folder.list", "source/pin.sh"]
-			output = [{ name = "out", file = "out" }]
+			output = [{ name = "out", file = "out", main = true }]
 			run.command = ["true"]
 			script = { key = "` + userkey.Placeholder + `", directory = "work" }`),
 	})

@@ -31,7 +31,7 @@ import (
 const exitIncomplete = 3
 
 const reproduceHelp = `Run the steps of a crate again, and compare their results with the recorded ones. The crate is a zip file or its folder,
-as "consort prov export JOB --format rocrate --depth all --data" has written it.
+as "consort crate" has written it.
 
 The command checks the crate, shows what would run where, and asks. The steps run as sweeps of your own scripts, each with
 the new results of those before it. After an interruption, the same command continues. The new results of the last step

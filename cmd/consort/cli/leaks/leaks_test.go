@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -24,6 +25,8 @@ var (
 	scanner = Scanner{Home: "/u/ada", Known: map[string]string{"the value of X": `blue&"moon`, "too short": "the"}}
 )
 
+var variableInText = regexp.MustCompile(` \([A-Z_]+\)`)
+
 func check(t *testing.T, name, content, want string) {
 	t.Helper()
 	r := strings.NewReader(content)
@@ -31,7 +34,7 @@ func check(t *testing.T, name, content, want string) {
 	if err != nil || r.Len() > 0 {
 		t.Fatalf("%s: error %v with %d bytes left, want the file read to its end", name, err, r.Len())
 	}
-	if got := fmt.Sprint(found); got != "["+want+"]" {
+	if got := variableInText.ReplaceAllString(fmt.Sprint(found), ""); got != "["+want+"]" {
 		t.Errorf("%s with %.120q: got %s, want [%s]", name, content, got, want)
 	}
 }

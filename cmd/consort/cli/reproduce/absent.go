@@ -73,7 +73,7 @@ func (r *Run) lackingFile(j *userapi.JobRecord) string {
 	absent := &r.codes[j.Code].absent
 	for _, stored := range absent.unlisted(j) {
 		if absent.isNamed[stored] {
-			return r.nameOf(j.Code, stored)
+			return r.Crate.NameOf(j.Code, stored)
 		}
 	}
 
@@ -81,7 +81,7 @@ func (r *Run) lackingFile(j *userapi.JobRecord) string {
 		for _, f := range g.Files {
 			isProvided := r.has(f.SHA256) || r.willRun[f.Job]
 			if !isProvided && !f.Replaced && !absent.mayLack(&f) {
-				return r.nameOf(j.Code, f.Path)
+				return r.Crate.NameOf(j.Code, f.Path)
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func (r *Run) lackingFile(j *userapi.JobRecord) string {
 }
 
 func (r *Run) runWithout(step *Step, j *row, stored string) {
-	name := r.nameOf(j.Code, stored)
+	name := r.Crate.NameOf(j.Code, stored)
 	step.note(withoutInputs, name)
 	j.lacks = append(j.lacks, name)
 }

@@ -137,6 +137,7 @@ func (r *Run) canSend(sha string) bool { return r.has(sha) || r.makers[sha] != "
 
 // checkReads fails if a row cannot get a file that it has read. It notes where the row gets the author's copy.
 func (r *Run) checkReads(s *submission, j *row) error {
+	j.hadHiddenFiles = r.Crate.Source(j.Code).HasHidden()
 	for _, stored := range r.codes[j.Code].absent.unlisted(j.JobRecord) {
 		r.runWithout(s.step, j, stored)
 	}
@@ -145,7 +146,7 @@ func (r *Run) checkReads(s *submission, j *row) error {
 		for i := range g.Files {
 			f := &g.Files[i]
 			if f.Replaced {
-				s.step.note("runs without an earlier run's output, which the original replaced and may have read", r.nameOf(j.Code, f.Path))
+				s.step.note("runs without an earlier run's output, which the original replaced and may have read", r.Crate.NameOf(j.Code, f.Path))
 				j.lacksReplaced = true
 				continue
 			}
@@ -156,27 +157,18 @@ func (r *Run) checkReads(s *submission, j *row) error {
 				continue
 			}
 			if !r.canSend(now.SHA256) {
-				return fmt.Errorf("the crate lacks its input %s, and %s", r.nameOf(j.Code, f.Path), whyNot)
+				return fmt.Errorf("the crate lacks its input %s, and %s", r.Crate.NameOf(j.Code, f.Path), whyNot)
 			}
 			if whyNot != "" {
-				s.step.note("uses the author's copy, because "+whyNot, r.nameOf(j.Code, f.Path))
+				s.step.note("uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
 			}
 			if f.Untraced && r.Crate.Gaps == nil { // an older client has written the crate
-				r.Crate.Gaps = []string{"the step that wrote " + r.nameOf(j.Code, f.Path)}
+				r.Crate.Gaps = []string{"the step that wrote " + r.Crate.NameOf(j.Code, f.Path)}
 			}
 			j.hasNewInputs = j.hasNewInputs || now.SHA256 != f.SHA256
 		}
 	}
 	return nil
-}
-
-// nameOf returns a stored path as a script sees it.
-func (r *Run) nameOf(code, stored string) string {
-	s := r.Crate.Source(code).Definition.Script
-	if s == nil {
-		return stored
-	}
-	return script.ResultPath(s.Directory, stored)
 }
 
 // renewRow changes the list of the files that one row adds to the folder. Their paths begin with the name of the list.
@@ -202,7 +194,7 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 		case s.links.files[f.Path].Replaced: // the author's copy would hide that a step is missing
 			leftOut = append(leftOut, f.Path)
 		case f.Size > 0 && !r.canSend(f.SHA256):
-			if name := r.nameOf(code, f.Path); !s.step.isNoted[[2]string{withoutInputs, name}] {
+			if name := r.Crate.NameOf(code, f.Path); !s.step.isNoted[[2]string{withoutInputs, name}] {
 				s.step.note("runs without files that the crate lacks, and that the original did not read (--input)", name)
 			}
 			leftOut = append(leftOut, f.Path)
@@ -260,7 +252,7 @@ func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) (name s
 	for _, read := range j.FileGroups() {
 		for _, f := range read.Files {
 			if g.links.files[f.Path].Job == "" && r.isOutdated[f.SHA256] && !f.Maybe {
-				name = r.nameOf(first.Code, f.Path)
+				name = r.Crate.NameOf(first.Code, f.Path)
 				step.note("has read the author's copy of a result that has changed", name)
 			}
 		}

@@ -40,10 +40,11 @@ type group struct {
 // row is a job that will run.
 type row struct {
 	*userapi.JobRecord
-	name          string
-	facts         siteapi.Facts // that its site has signed
-	hasNewInputs  bool
-	lacksReplaced bool // see userapi.GroupFile.Replaced
+	name           string
+	facts          siteapi.Facts // that its site has signed
+	hadHiddenFiles bool          // see rocrate.Source.HasHidden
+	hasNewInputs   bool
+	lacksReplaced  bool // see userapi.GroupFile.Replaced
 
 	lacks []string // files that the original has read or may have read, and that the crate lacks
 }

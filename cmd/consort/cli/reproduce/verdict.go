@@ -128,6 +128,9 @@ func (r *Run) addFailed(step int, old *row, why string, obstacles *tally) {
 	} else {
 		v.addJob(Different, reason)
 		v.Failures = append(v.Failures, reason)
+		if v.Different == 1 {
+			v.Circumstances = old.hiddenText()
+		}
 	}
 
 	for _, f := range study.Manifest(old.JobRecord) {
@@ -139,6 +142,14 @@ func (r *Run) addFailed(step int, old *row, why string, obstacles *tally) {
 
 func (j *row) lacksText() string {
 	return "the crate lacks files that the original may have read (" + ownscript.Some(j.lacks) + ")"
+}
+
+func (j *row) hiddenText() []string {
+	if !j.hadHiddenFiles {
+		return nil
+	}
+	return []string{"the original had further files or directories that the crate leaves out; " +
+		"if the script needs one of them to exist, its author can add it with --with"}
 }
 
 // judge compares the rows of a sweep that has ended, and notes their results for later steps.
@@ -208,7 +219,7 @@ func (r *Run) noteResults(step int, old *row, j *userapi.JobRecord) {
 		if part := r.Crate.Steps[step].Part; part > 0 {
 			dir = fmt.Sprint(part, ".", dir)
 		}
-		for _, item := range rocrate.ResultItems(dir, j) {
+		for _, item := range r.Crate.ResultItems(dir, old.Code, j) {
 			r.last = append(r.last, lastFile{userapi.StudyFile{Job: j.ID, SHA256: item.SHA256, Size: item.Size}, item.Place, step})
 		}
 	}
@@ -244,5 +255,5 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	if len(all) == 0 || strings.HasPrefix(all[0], "site") {
 		all = append(all, "inputs, processor and recorded software are the same; it may use the clock, random numbers, or its path")
 	}
-	return append(all, seedCircumstances(old.facts.HashSeed, facts.HashSeed)...)
+	return slices.Concat(all, seedCircumstances(old.facts.HashSeed, facts.HashSeed), old.hiddenText())
 }

@@ -21,7 +21,7 @@ import (
 
 // FileVerdict compares one result with its record.
 type FileVerdict struct {
-	Name        string  `json:"name"` // as the script sees it
+	Name        string  `json:"name"` // in the project
 	Row         string  `json:"row,omitempty"`
 	Word        Word    `json:"verdict"`
 	Reason      string  `json:"reason,omitempty"`
@@ -49,10 +49,7 @@ func (f FileVerdict) with(word Word, reason string) FileVerdict {
 }
 
 func (r *Run) newFileVerdict(step int, j *userapi.JobRecord, f userapi.RecordFile) FileVerdict {
-	v := FileVerdict{Name: f.Path, job: j.ID, recorded: f}
-	if r.Crate.Source(j.Code) != nil {
-		v.Name = r.nameOf(j.Code, f.Path)
-	}
+	v := FileVerdict{Name: r.Crate.NameOf(j.Code, f.Path), job: j.ID, recorded: f}
 	if r.Crate.Steps[step].Sweep != "" {
 		v.Row = j.Row
 	}
@@ -119,6 +116,8 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		switch {
 		case filelist.IsFolder(a.Path) && filelist.IsFolder(b.Path):
 			continue
+		case a.Path == "" && filelist.IsFolder(b.Path) && source.HasHidden(): // the original may have received it
+			continue
 		case a.Path == "" && wasUncollected(b):
 			f = f.with(NotCompared, "the crate has no record of it, and the original's site may not have collected it")
 		case a.Path == "":
@@ -142,7 +141,7 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		}
 
 		if f.Word == Identical && a.Path != b.Path {
-			f.Reason = fmt.Sprintf("its name is now %s", r.nameOf(old.Code, b.Path))
+			f.Reason = fmt.Sprintf("its name is now %s", r.Crate.NameOf(old.Code, b.Path))
 		}
 		f.AuthorsCopy = cmp.Or(r.copies[old.ID], given[b.SHA256])
 		all = append(all, f)

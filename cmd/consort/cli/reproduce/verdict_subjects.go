@@ -103,7 +103,7 @@ func (r *Run) authorsCopy(step *Step, j *row) (name string) {
 	for _, g := range j.FileGroups() {
 		for _, f := range g.Files {
 			if _, _, whyNot := r.newVersion(&f); whyNot != "" && !f.Replaced {
-				return r.nameOf(j.Code, f.Path)
+				return r.Crate.NameOf(j.Code, f.Path)
 			}
 			name = cmp.Or(name, r.copies[f.Job])
 		}
@@ -126,7 +126,7 @@ func (r *Run) givenContents(old, j *userapi.JobRecord) map[string]string {
 	for _, g := range j.FileGroups() {
 		for _, f := range g.Files {
 			if f.Job == "" && !f.Maybe && f.Size > 0 {
-				names[f.SHA256] = r.nameOf(old.Code, f.Path)
+				names[f.SHA256] = r.Crate.NameOf(old.Code, f.Path)
 			}
 		}
 	}
