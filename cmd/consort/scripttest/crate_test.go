@@ -129,7 +129,7 @@ func TestCrateHasNothingPrivate(t *testing.T) {
 
 func TestWhatGoesIntoACrate(t *testing.T) {
 	u := atDev(t)
-	for _, try := range []func(*user){secretsNeedConsent, filesThatAreNeverRead, stepOfUnknownUse, expiredFiles} {
+	for _, try := range []func(*user){secretsNeedConsent, filesThatAreNeverRead, expiredFiles} {
 		try(u)
 	}
 }
@@ -167,15 +167,6 @@ func filesThatAreNeverRead(u *user) {
 	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
 }
 
-func stepOfUnknownUse(u *user) {
-	in := enter("trial")
-	u.ok(in + `echo 'touch scooped # Spica' >trial.sh; consort run trial.sh; consort run sh -c 'echo 1 >fig'`)
-
-	u.want(1, in+crateOf+"fig", "2 steps", "job of trial: scooped", "not confirmed")
-	u.ok(in+crateOf+"fig --without scooped", "1 step with 1 job")
-	wantNotInCrate(u, "Spica", "trial", "scooped")
-}
-
 func expiredFiles(u *user) {
 	in := enter("months")
 	u.ok(in + `mkdir -p raw/b/deep; seq 3 >raw/a; seq 4 >raw/b/deep/c; seq 555 >in.txt; echo v1 >notes.md; ` + commitAll + `seq 9 >loose
@@ -200,7 +191,41 @@ func expiredFiles(u *user) {
 	u.ok(in+"mv ~/whole.zip ~/s.crate.zip; "+runCrate, "fig: identical", "sweep s: identical")
 }
 
-// TestCrateAndTheLastRelease has jobs that the released client has submitted, and a site with the released agent.
+// addOslo adds a second site that runs the scripts of alice, with a line at the top of its agent.toml.
+func (f *federation) addOslo(agent, line string) {
+	key := f.alice.ok("consort key")
+	f.allow("--scripts --key " + key)
+	f.operator.ok(`consort -q site add -o json oslo | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
+		` + agent + ` enroll --server $CONSORT_SERVER --token-file - --batch local --dir ~/oslo
+		sed -i '1i ` + line + `' ~/oslo/agent.toml; ` + agent + ` --config ~/oslo/agent.toml allow --yes --scripts --key ` + key)
+	f.operator.serve(agent + " run --config ~/oslo/agent.toml")
+	f.alice.until("consort run --dry-run --site oslo true && consort run --dry-run --site rome true")
+}
+
+func TestCrateOfUnobservedJobs(t *testing.T) {
+	f := newFederation(t)
+	f.addOslo("consort-agent", "ignore_reads = true")
+	u := f.alice
+	u.ok(`echo 'date +%N >scooped # Spica' >trial.sh; echo 'seq 7 >chain' >fit.sh; echo 'cat -n chain >fig' >plot.sh
+		for step in trial fit plot; do consort run --site oslo $step.sh; done`)
+
+	u.want(1, crateOf+"fig", "3 steps", "job of trial: scooped", "job of fit: chain", "not confirmed")
+	u.ok(crateOf+"fig --without scooped --without trial.sh --yes", "2 steps with 2 jobs")
+	wantNotInCrate(u, "Spica", "trial", "scooped")
+	u.ok("consort reproduce --site rome -y ~/s.crate.zip", "fig: identical\n")
+}
+
+func TestSealCostsNoSite(t *testing.T) {
+	testenv.Slow(t)
+	f := newFederation(t)
+	f.addOslo(testenv.Releases(t)[2].Programs(t).Agent, "#")
+
+	f.alice.ok("consort run true", "the agent of oslo needs an upgrade")
+	f.alice.ok("consort run --site oslo true", "runs at oslo")
+	f.alice.ok("consort run --site rome true", "!upgrade")
+}
+
+// TestCrateAndTheLastRelease has jobs that the released client has submitted, and the released server.
 func TestCrateAndTheLastRelease(t *testing.T) {
 	testenv.Slow(t)
 	released := testenv.Releases(t)[2].Programs(t)
