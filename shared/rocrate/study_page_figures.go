@@ -188,6 +188,11 @@ func (f *pageFigure) showText(start []byte) {
 	}
 
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(usertext.Decode(start))
+	if study.HasKeys(text) { // search engines read the page
+		f.Note = "Open the file to read its text."
+		return
+	}
+
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	if isCut || len(lines) > mostLines {
 		f.Note = "These are the first lines of the file."

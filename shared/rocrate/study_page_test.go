@@ -89,6 +89,7 @@ func TestFigures(t *testing.T) {
 		{"a.ipynb", fmt.Sprintf(notebook, `AA"`), `<img src="data:image/png;base64,AA&#34;"`},
 		{"a.csv", "\ufeffx,y\r\n<1,2\r\n", ">x,y\n&lt;1,2\n</pre>"},
 		{"a.txt", strings.Repeat("σ\n", startBytes), ">" + strings.Repeat("σ\n", mostLines) + "</pre>"},
+		{"a.txt", "https://example.org/a?token=hush", "<figure>\n<figcaption>"},
 		{"a.npy", "\x93NUMPY\x01\x00", "cannot show"},
 		{"a.eps", "%!PS-Adobe", "cannot show"},
 		{"a.png", "", "is empty"},

@@ -87,7 +87,7 @@ func (b *bibliography) addCode(c *userapi.StudyCode) {
 	}
 }
 
-// addScript dates a script by its last job.
+// addScript dates a script by its last job. Versions that would look the same share an entry.
 func (b *bibliography) addScript(c *userapi.StudyCode, steps []userapi.Step, title string, authors []Author) {
 	year := ""
 	for _, step := range steps {
@@ -97,9 +97,9 @@ func (b *bibliography) addScript(c *userapi.StudyCode, steps []userapi.Step, tit
 	}
 
 	name, version := SplitRef(c.Ref)
-	note := append([]string{"Script " + Label(c)}, commitsOf(steps)...)
-	b.add(c.Ref, name+"-"+version, "title", "{"+asLaTeX(cmp.Or(title, Label(c)))+"}", "author", bibAuthors(authors),
-		"year", year, "note", asLaTeX(strings.Join(note, ", ")))
+	note := strings.Join(append([]string{"Script " + Label(c)}, commitsOf(steps)...), ", ")
+	b.add(note+year, name+"-"+version, "title", "{"+asLaTeX(cmp.Or(title, Label(c)))+"}", "author", bibAuthors(authors),
+		"year", year, "note", asLaTeX(note))
 }
 
 func bibAuthors(authors []Author) string {

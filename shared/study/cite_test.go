@@ -41,7 +41,7 @@ func TestCitationOfScripts(t *testing.T) {
 	got := BibTeX(s, "Gas & dust", []Author{
 		{Given: "Henk", Family: "van de Hulst", Suffix: "Jr."}, {Name: "The Survey Team", IsOrganisation: true}, {Name: "Vera Rubin"},
 	})
-	if !strings.Contains(got, want) {
-		t.Errorf("got:\n%s\nwant this entry:\n%s", got, want)
+	if !strings.Contains(got, want) || strings.Count(got, "@misc") != 2 {
+		t.Errorf("got:\n%s\nwant one entry for each script, such as:\n%s", got, want)
 	}
 }

@@ -53,6 +53,8 @@ func TestCitationFlags(t *testing.T) {
 		{file: "title: 1.10\nlicense-url: https://example.org/l", want: `{"title":"1.10","licences":["https://example.org/l"]}`},
 		{file: "preferred-citation: {title: P, authors: [alias: vr]}", want: `{"title":"P","authors":[{"name":"vr"}]}`},
 		{file: "type: software\ntitle: M31: a map", want: "Warning: not taken from ../CITATION.cff: line 2: "},
+		{file: "@misc{a}", want: "line 1: "},
+		{file: "title:\u00a0T", want: `{"title":"T"}`},
 		{file: "Please cite us.", want: "Warning: not taken from ../CITATION.cff: line 1: "},
 		{file: "title: T\nauthors: Vera", want: "line 2: each author needs"},
 		{file: "title: T\nlicense: MIT License", want: "line 2: a licence must be"},

@@ -36,7 +36,7 @@ func TestDependenciesOfProject(t *testing.T) {
 	files := u.ok("ls -A ..; cat ../uv.lock")
 	u.ok("consort run uv run bands.py", table, "Dependencies: ../uv.lock", "Not used: ../requirements-docs.txt")
 	u.ok(`printf 'title: Bands\nauthors: [{family-names: Rubin, given-names: Vera}]' >../CITATION.cff
-		echo 'open("out.txt", "w").write("no imports")' >plain.py; consort run -q uv run plain.py
+		echo 'open("out.txt", "w").write("no imports")' >plain.py; git add ../pyproject.toml; consort run -q uv run plain.py
 		consort prov cite out.txt; consort prov cite out.txt --bibtex; rm ../CITATION.cff`,
 		"the script plain.py, using Python 3.", " and tabulate 0.", "!imported packages", "{Rubin, Vera}", "from ../CITATION.cff")
 	u.ok("cd ..; consort run --dry-run work/bands.py", "Dependencies: uv.lock", "!Choosing")

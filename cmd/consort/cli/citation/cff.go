@@ -13,9 +13,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"consort/shared/config"
+	"consort/shared/packages/wanted"
 	"consort/shared/rocrate"
 	"consort/shared/study"
-	"consort/shared/usertext"
 )
 
 // Find returns the nearest CITATION.cff in dir or above it, up to top, or "". The case of the name does not matter.
@@ -106,7 +106,12 @@ func readWork(file string) (*work, error) {
 	}
 
 	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(usertext.Decode(data)), &document); err != nil {
+	text := wanted.Text(data)
+	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+		first, _, _ := strings.Cut(text, "\n")
+		if !strings.Contains(err.Error(), "line ") && yaml.Unmarshal([]byte(first), &document) != nil {
+			return nil, fmt.Errorf("line 1: %w", err) // the parser numbers only the later lines
+		}
 		return nil, err
 	}
 	if len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
