@@ -118,12 +118,12 @@ func assignedValue(name string, h hit) string {
 
 func valueAfterOperator(name, operator string, h hit) string {
 	text := h.rest[len(operator):]
-	if value := group(quotedValues, text); value != "" {
+	if value := strings.TrimSpace(group(quotedValues, text)); value != "" {
 		// In input("Password: ") the quote ends a string, and does not begin one.
-		if strings.ContainsAny(value[:1], " ),;+]}") {
+		if strings.ContainsAny(value[:1], "),;+]}") {
 			return ""
 		}
-		return strings.TrimSpace(value)
+		return value
 	}
 
 	value := group(bareValues, text)

@@ -54,7 +54,7 @@ func TestFinds(t *testing.T) {
 			"curl -s -u a:b https://h.org", `Gaia.login(user="ada", password="two words")`, "PASSWORD= 'hunter2 ' / comment",
 			"PGPASSWORD=swordfish psql", "machine h.org login ada password swordfish", `get(url, auth=("ada", "hunter2"))`,
 			`passwd <- "hunter2"`, "<password>hunter2</password>", "sshpass -p hunter2 ssh h", `pwd = "hunter2"`,
-			`{"name":"password","value":"hunter2"}`, "host=h password=swordfish user=ada",
+			`{"name":"password","value":"hunter2"}`, "host=h password=swordfish user=ada", `"password": " hunter2 "`,
 		},
 		token: {
 			`TOKEN = "` + random + `"`, "env ADS_TOKEN=KEY python3 plot.py", "ads.config.token = '" + random + "'",
