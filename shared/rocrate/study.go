@@ -42,10 +42,10 @@ type Study struct {
 	lines   func(step int) (io.ReadCloser, error)
 }
 
-// WithheldFile is a file that a script has read, and that the author has left out.
+// WithheldFile is a file that a script has read or may have read, and that the author has left out.
 type WithheldFile struct {
 	Code string `json:"code"` // name@version
-	Path string `json:"path"` // as in folder.list
+	Path string `json:"path"` // as in folder.list; empty for those whose names are hidden too
 }
 
 // FromServer reads what userapi.Client.StudyJobs has written. The Study uses the file until its end.

@@ -42,7 +42,7 @@ func (s *Study) title() string {
 
 	const mostNames = 4
 	var names []string
-	for _, subject := range s.subjects() {
+	for _, subject := range s.AllSubjects() {
 		name := path.Base(subject.Path)
 		if !subject.IsFile() {
 			name = "the results of " + study.StepLabel(&s.Study, &s.Steps[subject.Step])

@@ -140,12 +140,16 @@ func inputItems(in *userapi.RecordInput) (all []Item) {
 	return all
 }
 
-// ResultItems returns the files of a job of the code name@version, or of its reproduction, in a folder.
-func (s *Study) ResultItems(dir, ref string, j *userapi.JobRecord) (all []Item) {
+// ResultItems returns the files of a job, in a folder and under their stored paths.
+func ResultItems(dir string, j *userapi.JobRecord) []Item {
+	return resultItems(dir, j, func(stored string) string { return stored })
+}
+
+func resultItems(dir string, j *userapi.JobRecord, nameOf func(stored string) string) (all []Item) {
 	own := placer{dir: dir}
 	for _, f := range study.Manifest(j) {
 		if f.SHA256 != "" {
-			item := own.itemAt(s.NameOf(ref, f.Path), OfResult, f)
+			item := own.itemAt(nameOf(f.Path), OfResult, f)
 			_, item.Stays = j.Stays[f.Output]
 			all = append(all, item)
 		}
@@ -174,7 +178,8 @@ func (s *Study) EachJob(step int, visit func(JobItems) error) error {
 		for i := range j.Inputs {
 			items = append(items, inputItems(&j.Inputs[i])...)
 		}
-		if err := visit(JobItems{j, step, append(items, s.ResultItems(own, j.Code, j)...)}); err != nil {
+		results := resultItems(own, j, func(stored string) string { return s.NameOf(j.Code, stored) })
+		if err := visit(JobItems{j, step, append(items, results...)}); err != nil {
 			return err
 		}
 		n++

@@ -151,6 +151,9 @@ func (a *Archive) readStudy() error {
 	case a.Format < 1 || len(a.Steps) == 0:
 		return errNoStudy
 	}
+	if len(a.Subjects) > MaxSubjects {
+		return fmt.Errorf("it has more than %d subjects", MaxSubjects)
+	}
 	for _, subject := range a.Subjects {
 		if subject.Step < 0 || subject.Step >= len(a.Steps) {
 			return fmt.Errorf("%s: a subject belongs to no step", studyFile)

@@ -33,7 +33,7 @@ func (s *Study) diagram(steps []pageStep) (string, error) {
 				return "", err
 			}
 		}
-		if s.IsLast(i) {
+		if s.HasSubject(i) {
 			options.Focus = append(options.Focus, prov.JobID(step.Anchor))
 		}
 	}

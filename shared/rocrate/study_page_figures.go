@@ -43,15 +43,22 @@ type pageFigure struct {
 
 func (f *pageFigure) ending() string { return strings.ToLower(path.Ext(f.item.Place)) }
 
-func (f *pageFigure) isImage() bool {
-	return slices.Contains([]string{".png", ".jpg", ".jpeg", ".gif", ".svg", ".webp"}, f.ending())
+// imageEndings are those that a browser shows as an image.
+var imageEndings = []string{".png", ".jpg", ".jpeg", ".gif", ".svg", ".webp"}
+
+func (f *pageFigure) isImage() bool { return slices.Contains(imageEndings, f.ending()) }
+
+// IsFigure reports whether readers want to see a file before the other results.
+func IsFigure(name string) bool {
+	ending := strings.ToLower(path.Ext(name))
+	return slices.Contains(imageEndings, ending) || slices.Contains([]string{".pdf", ".eps", ".ps", ".ipynb"}, ending)
 }
 
 func (f *pageFigure) isNotebook() bool { return f.ending() == ".ipynb" }
 
 // findFigures returns the subjects in their order. A whole step stands for its first pictures.
 func (s *Study) findFigures() (all []*pageFigure, _ error) {
-	for _, subject := range s.subjects() {
+	for _, subject := range s.AllSubjects() {
 		figures, err := s.figuresOf(subject)
 		if err != nil {
 			return nil, err
@@ -75,9 +82,8 @@ func (s *Study) figuresOf(subject Subject) ([]*pageFigure, error) {
 			}
 
 			results++
-			f := &pageFigure{item: item, Name: s.nameOf(j, item), Size: config.Size(item.Size).Decimal(), Step: j.Step + 1}
-			isPicture := f.isImage() || f.isNotebook() || f.ending() == ".pdf"
-			if isPicture && len(pictures) < mostPictures {
+			f := &pageFigure{item: item, Name: s.pageName(j, item), Size: config.Size(item.Size).Decimal(), Step: j.Step + 1}
+			if IsFigure(item.Place) && len(pictures) < mostPictures {
 				pictures = append(pictures, f)
 			} else if len(others) < mostOthers {
 				others = append(others, f)

@@ -36,8 +36,8 @@ func (s *Study) scriptOf(ref string) *definition.Script {
 	return new(definition.Script)
 }
 
-// nameOf returns the path under which a job has read or written a file.
-func (s *Study) nameOf(j JobItems, item Item) string {
+// pageName returns the path under which a job has read or written a file.
+func (s *Study) pageName(j JobItems, item Item) string {
 	if item.Kind != OfResult {
 		return script.ResultPath("", item.Path)
 	}
@@ -117,9 +117,9 @@ func (s *Study) listStepFiles(p *pageStep, i int, c *contents) error {
 		}
 		for _, item := range j.Items {
 			if item.Kind == OfResult {
-				p.Results.add(c, s.nameOf(j, item), item)
+				p.Results.add(c, s.pageName(j, item), item)
 			} else {
-				p.Inputs.add(c, s.nameOf(j, item), item)
+				p.Inputs.add(c, s.pageName(j, item), item)
 			}
 		}
 		return nil

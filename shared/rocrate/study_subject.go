@@ -18,6 +18,9 @@ type Subject struct {
 	Path   string `json:"path,omitempty"` // as in the job's results
 }
 
+// MaxSubjects limits Study.Subjects.
+const MaxSubjects = 1000
+
 // IsFile reports whether the author has named one file.
 func (s Subject) IsFile() bool { return s.Job != "" }
 
@@ -26,17 +29,17 @@ func (s Subject) Names(job string, f userapi.RecordFile) bool {
 	return s.Job == job && s.Output == f.Output && s.Path == f.Path
 }
 
-// subjects is never empty. Older crates state no subjects, and are about their last step.
-func (s *Study) subjects() []Subject {
+// AllSubjects is never empty. Older crates state no subjects, and are about their last step.
+func (s *Study) AllSubjects() []Subject {
 	if len(s.Subjects) == 0 {
 		return []Subject{{Step: len(s.Steps) - 1}}
 	}
 	return s.Subjects
 }
 
-// IsLast reports whether a step has a subject, or is another part of such a step's sweep.
-func (s *Study) IsLast(step int) bool {
-	return slices.ContainsFunc(s.subjects(), func(subject Subject) bool { return s.Steps[subject.Step].ID == s.Steps[step].ID })
+// HasSubject reports whether a step has a subject, or is another part of such a step's sweep.
+func (s *Study) HasSubject(step int) bool {
+	return slices.ContainsFunc(s.AllSubjects(), func(subject Subject) bool { return s.Steps[subject.Step].ID == s.Steps[step].ID })
 }
 
 // checkSubjects needs the results of all jobs.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/reproduce"
@@ -38,11 +39,14 @@ type crateExport struct {
 	inputs   []string
 	file     string
 
+	shared   *pflag.FlagSet // of both commands
+	isStrict bool           // ask about doubts, and stop if the check fails
+
 	replace, dryRun, yes, allowSecrets bool
 }
 
 func (a *App) crateCommand() *cobra.Command {
-	c := &crateExport{App: a, export: reproduce.Export{Data: true, OnlyRead: true}}
+	c := &crateExport{App: a, isStrict: true, export: reproduce.Export{Data: true, OnlyRead: true}}
 	cmd := command("crate FILE...", "Export figures with all that is needed to reproduce them", crateHelp,
 		`  consort crate figure3.pdf
   consort crate figures/*.pdf --to paper.crate.zip --license CC-BY-4.0
@@ -58,14 +62,14 @@ func (a *App) crateCommand() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&c.file, "to", "", "write to this `file` (default FIGURE.crate.zip, or PROJECT.crate.zip for several)")
 	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
-	flags.BoolVarP(&c.yes, "yes", "y", false, "include files of unknown use, and the file lists of older jobs, without asking")
+	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask, except about secrets")
 	flags.BoolVar(&c.allowSecrets, "allow-secrets", false, "write the crate even if it seems to contain a secret")
 	return cmd
 }
 
 // addFlags adds the flags that both commands have.
 func (c *crateExport) addFlags(cmd *cobra.Command) {
-	flags := cmd.Flags()
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.StringArrayVar(&c.export.With, "with", nil, "also include this `path`, which a job received but did not read; repeatable")
 	flags.StringArrayVar(&c.export.Without, "without", nil, "leave out the files that match this `pattern`; repeatable")
 	flags.BoolVar(&c.export.Packages, "packages", false, "include the packages of the codes")
@@ -73,7 +77,10 @@ func (c *crateExport) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&c.export.Restricted, "restricted", false, "include the source of restricted codes and drafts")
 	flags.StringArrayVar(&c.inputs, "input", nil, "take files that would be left out from this file or `folder`; repeatable")
 	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would have")
-	c.citation.add(cmd)
+	c.citation.add(flags)
+
+	c.shared = flags
+	cmd.Flags().AddFlagSet(flags)
 }
 
 func (a *App) notifyLine(format string, args ...any) {

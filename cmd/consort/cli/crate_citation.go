@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"consort/cmd/consort/cli/citation"
 	"consort/cmd/consort/cli/ownscript"
@@ -20,8 +20,7 @@ type citationFlags struct {
 	authors, licences []string
 }
 
-func (f *citationFlags) add(cmd *cobra.Command) {
-	flags := cmd.Flags()
+func (f *citationFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.title, "title", "", "`title` of the crate (default: from CITATION.cff)")
 	flags.StringArrayVar(&f.authors, "author", nil, "`name` of an author; repeatable (default: from CITATION.cff)")
 	flags.StringArrayVar(&f.licences, "license", nil, "SPDX `identifier` or URL of the licence (default: from CITATION.cff)")

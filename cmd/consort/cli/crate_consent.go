@@ -13,7 +13,6 @@ import (
 	"consort/cmd/consort/cli/leaks"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/reproduce"
-	"consort/shared/study"
 )
 
 // This file tells an author what a crate would reveal, and asks. "prov export" only tells, because scripts rely on it.
@@ -76,7 +75,7 @@ func (c *crateExport) sayReview(ctx context.Context, review *reproduce.Review, p
 		c.sayList("Warning: the crate cannot run as it is", review.Obstacles, c.mostLines())
 	}
 
-	if problem != nil && !c.export.OnlyRead && ctx.Err() == nil {
+	if problem != nil && !c.isStrict && ctx.Err() == nil {
 		c.insist("Warning: the check of the crate has failed: %v", problem)
 		return nil
 	}
@@ -102,13 +101,13 @@ func (a *App) sayLeaks(all []reproduce.Leak, most int) {
 		lines = append(lines, home+" in "+ownscript.Some(slices.Compact(homes[home])))
 	}
 	a.sayList("Warning: the crate shows home directories", lines, most)
-	a.sayList("Warning: parts of the crate could not be searched for secrets", others, most)
+	a.sayList("Warning: the search for secrets is incomplete", others, most)
 	a.sayList("Warning: the crate seems to contain secrets", secrets, most)
 }
 
 // confirm fails unless the author agrees to all that is in doubt.
 func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) error {
-	if !c.export.OnlyRead {
+	if !c.isStrict {
 		return nil
 	}
 
@@ -119,10 +118,11 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 				"If these are no secrets, add --allow-secrets."}
 	}
 
-	doubts := len(c.export.Report.Unknown) + len(c.export.Report.Named)
-	if doubts > 0 && !c.yes && !c.agrees(ctx, "Publish what is listed above for "+study.Count(doubts, "file")+"?") {
+	report := &c.export.Report
+	doubts := slices.Concat(report.Unknown, report.UnknownSteps, report.Named, report.Unmatched)
+	if len(doubts) > 0 && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or agree with --yes."
-		if len(c.export.Report.Named) > 0 {
+		if len(report.Named) > 0 {
 			text += " To hide the names in an older job's list, run that step again."
 		}
 		return &advice{errors.New("not confirmed, so the crate was not written"), text}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -62,12 +60,8 @@ a code asks you to cite has only its DOI or bibcode; ADS has the rest.`,
 func (a *App) printCitation(s *userapi.Study, named string, bibtex bool) error {
 	hasScript := slices.ContainsFunc(s.Codes, func(c userapi.StudyCode) bool { return c.Command != "" })
 	if hasScript && (bibtex || a.output == jsonFormat) {
-		dir := "."
-		if _, err := os.Stat(named); err == nil {
-			dir = filepath.Dir(named)
-		}
 		project := rocrate.Citation{Licences: []string{}} // BibTeX has no field for them
-		completeCitation(&project, dir, a.notify)
+		completeCitation(&project, directoryInProject(realPath("."), named), a.notify)
 		s.BibTeX = study.BibTeX(s, project.Title, project.Authors)
 	}
 	if a.output == jsonFormat {

@@ -176,7 +176,7 @@ publish a crate, use "consort crate".`,
 					return err
 				}
 			}
-			if isStudy, err := asksForStudy(cmd, format, args[0], &s); err != nil {
+			if isStudy, err := crate.asksForStudy(cmd, format, args[0], &s); err != nil {
 				return err
 			} else if isStudy {
 				crate.file = s.file

@@ -34,7 +34,7 @@ const reproduceHelp = `Run the steps of a crate again, and compare their results
 as "consort crate" has written it.
 
 The command checks the crate, shows what would run where, and asks. The steps run as sweeps of your own scripts, each with
-the new results of those before it. After an interruption, the same command continues. The new results of the last step
+the new results of those before it. After an interruption, the same command continues. The new figures
 come into a folder.
 
 A crate is a stranger's program. So it runs only in a sandbox that has no network and none of your files, as that of
@@ -74,7 +74,7 @@ func (a *App) reproduceCommand() *cobra.Command {
 	flags.BoolVar(&r.run.As.Unconfined, "unconfined", false, "with --site: no isolation, and the codes keep the network")
 	flags.StringArrayVar(&r.inputs, "input", nil, "take files that the crate lacks from this file or `folder`; repeatable")
 	flags.StringArrayVar(&r.secrets, "secret", nil, "give your variable `NAME` to the scripts that had this secret; repeatable")
-	flags.StringVarP(&r.dir, "dir", "d", "", "`folder` for the results of the last step (default CRATE-reproduced)")
+	flags.StringVarP(&r.dir, "dir", "d", "", "`folder` for the new figures (default CRATE-reproduced)")
 	flags.StringVar(&r.run.Name, "name", "", "`name` with which those of the sweeps begin; another one begins anew")
 	flags.String("tolerance", "0", "accept relative differences of numbers up to this `fraction`, such as 1e-9")
 	flags.String("cores", "", "`number` of cores for each task, in place of the recorded one")
@@ -155,7 +155,7 @@ func (r *reproduction) start(ctx context.Context, name string) (err error) {
 	}
 	defer run.Files.Close()
 	run.Client, run.Server, run.Notef, run.As.Key = r.c, &r.scriptServer, r.notifyLine, r.key.Public()
-	run.Name = cmp.Or(run.Name, "re-"+filelist.Hash(fmt.Append(nil, report.SHA256, r.trustText(), run.Settings.Sites, run.Resources["resource_cores"]))[:10])
+	run.Name = cmp.Or(run.Name, "re-"+filelist.Hash(fmt.Append(nil, report.SHA256, r.trustKey(), run.Settings.Sites, run.Resources["resource_cores"]))[:10])
 	whole, _ := filepath.Abs(name) // it was opened
 	r.dir = cmp.Or(r.dir, strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")+"-reproduced")
 	if err := r.plan(ctx); err != nil {

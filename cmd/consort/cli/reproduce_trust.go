@@ -10,8 +10,8 @@ import (
 	"consort/shared/ids"
 )
 
-// trustText is part of the default name of a reproduction, by which the same command finds its stored sweeps.
-func (r *reproduction) trustText() any {
+// trustKey is part of the default name of a reproduction, by which the same command finds its stored sweeps.
+func (r *reproduction) trustKey() any {
 	return struct {
 		key                 string
 		trusted, unconfined bool
@@ -86,7 +86,10 @@ func (r *reproduction) resolveSites(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 
-	sites := reproduce.TrustedSites(*wanted, scope.Owner, list.Sites)
+	sites, err := reproduce.TrustedSites(*wanted, scope.Owner, list.Sites)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range sites {
 		if ids.IsPersonal(name) && !slices.Contains(*wanted, name) { // the scheduler knows no short names
 			*wanted = append(*wanted, name)

@@ -119,7 +119,7 @@ func (r *scriptServer) Sites(
 	var texts []string
 	for _, s := range answers.Sites {
 		texts = append(texts, s.Site+": "+s.Text)
-		if strings.HasPrefix(s.Needs, siteapi.FeatureLevelPrefix) {
+		if needsNewerAgent(s) {
 			r.tooOld = "the agent of " + s.Site
 		}
 		r.lacksSoftware = r.lacksSoftware || strings.HasPrefix(s.Needs, siteapi.FeatureSoftware(""))

@@ -3,8 +3,6 @@ package scripttest
 import (
 	"archive/zip"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -129,9 +127,8 @@ func TestCrateHasNothingPrivate(t *testing.T) {
 
 func TestWhatGoesIntoACrate(t *testing.T) {
 	u := atDev(t)
-	for _, try := range []func(*user){secretsNeedConsent, filesThatAreNeverRead, expiredFiles} {
-		try(u)
-	}
+	secretsNeedConsent(u)
+	filesThatAreNeverRead(u)
 }
 
 func secretsNeedConsent(u *user) {
@@ -145,7 +142,8 @@ func secretsNeedConsent(u *user) {
 	u.ok(in + "echo y | " + crateOf + "fig; " + crateOf + "fig --allow-secrets")
 
 	u.want(1, in+crateOf+"fig --without login.yaml", "under another name: login.yaml as results/")
-	u.ok(in+crateOf+"fig --without login.yaml --without '*.log' --without typo", "--without typo matches no file", "may not run")
+	u.want(1, in+crateOf+"fig --without loign.yaml --allow-secrets", "--without loign.yaml matches no file", "not confirmed")
+	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
 	u.want(1, in+runCrate, "fig: identical", "has read or may have read: login.yaml")
 
@@ -153,6 +151,11 @@ func secretsNeedConsent(u *user) {
 		"ADS_TOKEN", "/home/ada in", "was not written")
 	u.ok(in+"consort prov export one --format rocrate", "ADS_TOKEN", "/home/ada in")
 	u.want(1, in+crateOf+"fig --without 'f*'", "for which the crate is made")
+
+	in = enter("wget")
+	u.ok(in + `echo 1 >'m31?token=Mira'; echo private >notes.md; consort run sh -c 'cat m3* >fig'`)
+	u.want(3, in+crateOf+"fig; "+runCrate, "names have keys", "fig: not run")
+	wantNotInCrate(u, "Mira", "notes.md")
 }
 
 func filesThatAreNeverRead(u *user) {
@@ -167,7 +170,11 @@ func filesThatAreNeverRead(u *user) {
 	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
 }
 
-func expiredFiles(u *user) {
+func TestCrateAfterExpiry(t *testing.T) {
+	f := newFederation(t)
+	u := f.alice
+	f.allow("--scripts --key " + u.ok("consort key"))
+
 	in := enter("months")
 	u.ok(in + `mkdir -p raw/b/deep; seq 3 >raw/a; seq 4 >raw/b/deep/c; seq 555 >in.txt; echo v1 >notes.md; ` + commitAll + `seq 9 >loose
 		consort run --name s --each 'f=@raw/*' sh -c 'find $0 -type f | xargs cat >part' {f}
@@ -178,17 +185,15 @@ func expiredFiles(u *user) {
 		done >~/urls`)
 	for _, job := range strings.Fields(u.ok("cat ~/urls")) {
 		soon := time.Now().UTC().Add(3 * time.Second).Format(time.RFC3339)
-		answer, err := http.PostForm(job+"/destruction", url.Values{"DESTRUCTION": {soon}})
-		if err != nil || answer.StatusCode != http.StatusOK {
-			u.Fatalf("want %s to expire, got %v, %v", job, answer, err)
-		}
-		answer.Body.Close()
+		expire := coordtest.Form(job+"/destruction", "DESTRUCTION", soon)
+		expire.Token = coordtest.Alice
+		f.Do(expire)
 	}
 	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep -q '1 in git.*files of 3 jobs have expired'")
 
 	u.ok(in+crateOf+"fig --to ~/whole.zip", "!cannot run")
 	u.ok(in+"rm renamed; "+crateOf+"fig", "neither in the project nor in git (--input): loose", "cannot run", "such as loose")
-	u.ok(in+"mv ~/whole.zip ~/s.crate.zip; "+runCrate, "fig: identical", "sweep s: identical")
+	u.ok(in+"consort reproduce --site rome -y ~/whole.zip", "fig: identical", "sweep s: identical")
 }
 
 // addOslo adds a second site that runs the scripts of alice, with a line at the top of its agent.toml.
@@ -213,6 +218,7 @@ func TestCrateOfUnobservedJobs(t *testing.T) {
 	u.ok(crateOf+"fig --without scooped --without trial.sh --yes", "2 steps with 2 jobs")
 	wantNotInCrate(u, "Spica", "trial", "scooped")
 	u.ok("consort reproduce --site rome -y ~/s.crate.zip", "fig: identical\n")
+	u.want(3, crateOf+"fig --without scooped --without chain --yes; consort reproduce --site rome -y ~/s.crate.zip", "fig: not run")
 }
 
 func TestSealCostsNoSite(t *testing.T) {

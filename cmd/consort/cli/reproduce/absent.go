@@ -16,7 +16,7 @@ import (
 // absentFiles has the stored paths of the files that a script has received, and that the crate lacks.
 type absentFiles struct {
 	listed     []string // in its folder
-	concealed  []string // the script has read these, and the crate has only their names
+	concealed  []string // see rocrate.WithheldFile
 	isNamed    set      // by the command or the source
 	isWithheld set      // the author has chosen to leave it out
 }
@@ -88,8 +88,17 @@ func (r *Run) lackingFile(j *userapi.JobRecord) string {
 	return ""
 }
 
+// runWithout notes that a row does not get a file. The path is empty for hidden files.
 func (r *Run) runWithout(step *Step, j *row, stored string) {
-	name := r.Crate.NameOf(j.Code, stored)
+	const mostNamed = 8
+
+	name := "files whose names the author has hidden"
+	if stored != "" {
+		name = r.Crate.NameOf(j.Code, stored)
+	}
+
 	step.note(withoutInputs, name)
-	j.lacks = append(j.lacks, name)
+	if len(j.lacks) < mostNamed {
+		j.lacks = append(j.lacks, name)
+	}
 }

@@ -97,7 +97,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 		e.surveyProjects,
 		e.discloseProjects,
 		func() error { return e.editRecords(edited.File) },
-		e.findAbsent,
+		e.findExpiredAndWithheld,
 		func() error { return e.recoverExpired(ctx) },
 		e.announce,
 	} {

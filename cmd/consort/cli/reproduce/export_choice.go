@@ -33,7 +33,7 @@ const (
 	withheld      = "that the author has excluded (--without)"
 	namedWithKeys = "whose names have keys of URLs"
 
-	isAmongResults = "it is stored with the step that has produced it"
+	amongResults = "it is stored with the step that has produced it"
 )
 
 // choice is what one pass over all items has found. The items themselves are too many to keep.
@@ -49,8 +49,8 @@ type choice struct {
 // takeFunc gets an item of the crate, with the job through which the server has it.
 type takeFunc func(item rocrate.Item, job string) error
 
-// findAbsent makes a first pass, to learn which contents are excluded or have expired.
-func (e *Export) findAbsent() error {
+// findExpiredAndWithheld makes a first pass, to learn which contents are excluded or have expired.
+func (e *Export) findExpiredAndWithheld() error {
 	e.withheldContents = map[string]string{}
 	for _, p := range e.projects {
 		for _, f := range p.files {
@@ -90,7 +90,7 @@ func (e *Export) isTaken(item rocrate.Item, whyNot string) bool {
 	}
 
 	switch {
-	case slices.Contains([]string{unread, withheld, namedWithKeys, isAmongResults}, whyNot):
+	case slices.Contains([]string{unread, withheld, namedWithKeys, amongResults}, whyNot):
 	case e.isKnown[item.SHA256] && !isRepeated:
 	case whyNot == expired: // a later job may still have it
 		e.expired[item.SHA256] = item
@@ -178,7 +178,7 @@ func (e *Export) whyNotOfFolder(code *userapi.StudyCode, f *projectFile) string 
 	case !e.Data && !f.isAdded:
 		return noData
 	case e.OnlyRead && isIntermediate:
-		return isAmongResults
+		return amongResults
 	case code.NoFolder:
 		return expired
 	}
@@ -273,7 +273,7 @@ func (e *Export) findLarge(j rocrate.JobItems) func(rocrate.Item) bool {
 	}
 	share := max(4<<10, LargeBytes/int64(e.study.Steps[j.Step].Jobs))
 	return func(item rocrate.Item) bool {
-		isIntermediate := item.Kind == rocrate.OfResult && !e.study.IsLast(j.Step)
+		isIntermediate := item.Kind == rocrate.OfResult && !e.study.HasSubject(j.Step)
 		return !e.AllFiles && isIntermediate && bytes[item.Output] > share && item.Size*files[item.Output] > share
 	}
 }
@@ -281,7 +281,7 @@ func (e *Export) findLarge(j rocrate.JobItems) func(rocrate.Item) bool {
 // noteJob notes what the record of a job lacks.
 func (e *Export) noteJob(j rocrate.JobItems) error {
 	if j.Unfinished {
-		return fmt.Errorf("job %s has not completed; without --depth, you get the crate of this one job", j.ID)
+		return fmt.Errorf("job %s has not completed; export this one job with: consort prov export %[1]s --format rocrate", j.ID)
 	}
 	step := &e.study.Steps[j.Step]
 	where := " of the " + study.Title(step)

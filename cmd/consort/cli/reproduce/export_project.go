@@ -38,8 +38,9 @@ type project struct {
 	script      *definition.Script
 	files       map[string]*projectFile   // by their stored paths
 	code        map[string][]*projectFile // those with isCode, by SHA-256
-	directories set                       // that the jobs need
-	isObserved  bool                      // all records say which files were read
+	index       script.Index
+	directories set  // that the jobs need
+	isObserved  bool // all records say which files were read
 }
 
 // set has names of files.
@@ -55,6 +56,7 @@ func (s set) addParents(stored string) {
 
 func newProject(source *rocrate.Source) *project {
 	p := &project{script: source.Definition.Script, files: map[string]*projectFile{}, directories: set{}, isObserved: true}
+	p.index = source.Folder.Index(p.script.Directory)
 	p.code = map[string][]*projectFile{}
 
 	isCode := set{}
@@ -101,7 +103,9 @@ func (e *Export) surveyProjects() error {
 }
 
 func (p *project) addJob(j *userapi.JobRecord) {
-	p.isObserved = p.isObserved && knowsReads(j)
+	if !knowsReads(j) && !p.addSignedReads(j) {
+		p.isObserved = false
+	}
 	for _, f := range study.Manifest(j) {
 		p.directories.addParents(f.Path)
 	}
@@ -115,6 +119,23 @@ func (p *project) addJob(j *userapi.JobRecord) {
 			}
 		}
 	}
+}
+
+// addSignedReads is for a record that leaves out files, such as those with a key in their names. It reports whether the
+// site's signature has all reads of the job.
+func (p *project) addSignedReads(j *userapi.JobRecord) bool {
+	signed := j.Payload()
+	if signed.Epoch != 1 || signed.Facts.Files == nil {
+		return false
+	}
+
+	reads, isReported := p.index.Reads(signed.Facts.Files.Reads)
+	for i, stored := range p.index {
+		if f := p.files[stored]; f != nil {
+			f.use = max(f.use, reads[i])
+		}
+	}
+	return isReported
 }
 
 // chooseProject sets whyNot for all files of a script.
@@ -148,14 +169,15 @@ func (f *projectFile) marksPackage() bool {
 
 func (e *Export) whyNotOfProject(p *project, f *projectFile) string {
 	isUnread := f.use == script.NotRead || f.isReplaced && f.use != script.Read
-	isAskedFor := e.Data || f.isCode || e.Files.paths[f.SHA256] != ""
+	isAskedFor := f.isAdded
+	if !e.OnlyRead && !f.isAdded {
+		isAskedFor = e.Data || f.isCode || e.Files.paths[f.SHA256] != ""
+	}
 
 	switch {
 	case e.patterns.excludes(f.name, script.ResultPath(p.script.Directory, f.Path)):
 		return withheld
-	case f.isAdded:
-		return ""
-	case isUnread && (e.OnlyRead || !isAskedFor):
+	case isUnread && !isAskedFor:
 		return unread
 	case p.script.Seal != nil && study.HasKeys(f.Path):
 		return namedWithKeys
@@ -175,7 +197,7 @@ func (p *project) mustBeListed(f *projectFile) bool {
 	switch {
 	case f.whyNot == "", p.script.Seal == nil:
 		return true
-	case f.whyNot == namedWithKeys:
+	case study.HasKeys(f.Path):
 		return false
 	case f.isProduced, f.isReplaced, p.script.Named[f.Path] != "": // other signed records name these
 		return true
@@ -212,10 +234,19 @@ func (e *Export) discloseProjects() error {
 }
 
 func (e *Export) noteWithheld(ref string, p *project) {
-	for _, stored := range slices.Sorted(maps.Keys(p.files)) {
-		if f := p.files[stored]; f.whyNot == withheld && f.use == script.Read {
-			e.study.Withheld = append(e.study.Withheld, rocrate.WithheldFile{Code: ref, Path: stored})
+	paths := set{}
+	for _, f := range p.files {
+		switch {
+		case f.use == script.NotRead, f.whyNot != withheld && f.whyNot != namedWithKeys:
+		case f.use == script.Read && !study.HasKeys(f.Path):
+			paths[f.Path] = true
+		case !p.mustBeListed(f):
+			paths[""] = true
 		}
+	}
+
+	for _, stored := range paths.sorted() {
+		e.study.Withheld = append(e.study.Withheld, rocrate.WithheldFile{Code: ref, Path: stored})
 	}
 }
 

@@ -19,6 +19,7 @@ type ProjectReport struct {
 	Unknown  []string `json:"unknownUse,omitempty"` // in the crate, because a job may have read them
 	Named    []string `json:"onlyNamed,omitempty"`  // left out, but in the list of a script without a seal
 
+	Unmatched    []string `json:"unmatched,omitempty"`         // patterns of --without
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 }
 
@@ -58,7 +59,8 @@ func (e *Export) announce() error {
 		e.Notef("Warning: %s", warning)
 	}
 	for _, typed := range unused(e.patterns.without) {
-		e.Warnf("Warning: --without %s matches no file. --dry-run lists the files.", typed)
+		e.Warnf("Warning: --without %s matches no file of the jobs. --dry-run lists the files.", typed)
+		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
 	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
 
@@ -122,6 +124,9 @@ func (e *Export) reportProjects() {
 
 	needed := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld && f.use == script.Read })
 	sayNames(e.Warnf, "Warning: a job has read these excluded files, so the crate names them, and may not run", needed)
+	if len(e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == namedWithKeys && f.use == script.Read })) > 0 {
+		e.Warnf("Warning: a job has read a file with a key in its name, so the crate may not run. Rename the file, and run the step again.")
+	}
 
 	added := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && f.isAdded })
 	sayNames(e.Notef, "Added by --with", added)

@@ -77,7 +77,7 @@ func (e *Export) findExcludedSteps() (excluded []string, _ error) {
 
 	needs := make([]stepUse, len(uses)) // of all kept steps together
 	for step := range needs {
-		needs[step] = stepUse{isCertain: e.study.IsLast(step), maybeRead: set{}}
+		needs[step] = stepUse{isCertain: e.study.HasSubject(step), maybeRead: set{}}
 	}
 
 	isKept := set{}

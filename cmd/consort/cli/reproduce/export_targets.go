@@ -24,6 +24,10 @@ type Target struct {
 
 // studyIDs returns one identifier for each job or sweep.
 func studyIDs(targets []Target) (all []string, _ error) {
+	if len(targets) > rocrate.MaxSubjects {
+		return nil, fmt.Errorf("a crate can be made for up to %d files; name their jobs instead", rocrate.MaxSubjects)
+	}
+
 	for _, t := range targets {
 		id := t.ID
 		if t.Job != "" && len(targets) > 1 {

@@ -6,8 +6,11 @@
 //	definition.go  a code of the crate as a script of the user
 //	sweeps.go      the jobs of a step as sweeps, with the new results of earlier steps
 //	project.go     these results among the files of a script
+//	absent.go      files that the crate lacks
+//	hashseed.go    the PYTHONHASHSEED of the original
+//	trust.go       the sites at which the user trusts the crate
 //	verdict*.go    compares their results with the recorded ones
-//	save.go        fetches the results of the last step
+//	save.go        fetches the results for which the crate was made
 //	files.go       files by their SHA-256
 package reproduce
 

@@ -1,6 +1,7 @@
 package reproduce
 
 import (
+	"fmt"
 	"slices"
 
 	"consort/shared/ids"
@@ -8,23 +9,27 @@ import (
 )
 
 // TrustedSites returns the full names of the sites that an owner means with the values of --site.
-func TrustedSites(words []string, owner string, sites []userapi.Site) (names []string) {
+func TrustedSites(words []string, owner string, sites []userapi.Site) (names []string, _ error) {
 	for _, word := range words {
-		names = append(names, sitesCalled(word, owner, sites)...)
+		called, err := sitesCalled(word, owner, sites)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, called...)
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.Compact(names), nil
 }
 
 // Sites choose their own tags, and the server reports them. So a tag neither adds to a name nor means a personal site.
-func sitesCalled(word, owner string, sites []userapi.Site) []string {
+func sitesCalled(word, owner string, sites []userapi.Site) ([]string, error) {
 	var tagged []string
 	name := word
 
 	for _, s := range sites {
 		switch {
 		case s.Name == word:
-			return []string{word}
+			return []string{word}, nil
 		case s.Name == ids.PersonalSite(owner, word):
 			name = s.Name
 		case slices.Contains(s.Tags, word) && !ids.IsPersonal(s.Name):
@@ -32,8 +37,11 @@ func sitesCalled(word, owner string, sites []userapi.Site) []string {
 		}
 	}
 
-	if tagged != nil {
-		return tagged
+	switch {
+	case tagged == nil:
+		return []string{name}, nil
+	case name != word:
+		return nil, fmt.Errorf("--site %s can mean your site %s, or a tag of %s; write the full name of a site", word, name, tagged[0])
 	}
-	return []string{name}
+	return tagged, nil
 }

@@ -212,14 +212,14 @@ func (r *Run) noteResults(step int, old *row, j *userapi.JobRecord) {
 			r.returned[old.ID] = append(r.returned[old.ID], cell)
 		}
 	}
-	if dir := "."; r.Crate.IsLast(step) && !j.Expired {
+	if dir := "."; r.Crate.HasSubject(step) && !j.Expired {
 		if r.Crate.Steps[step].Sweep != "" {
 			dir = old.name
 		}
 		if part := r.Crate.Steps[step].Part; part > 0 {
 			dir = fmt.Sprint(part, ".", dir)
 		}
-		for _, item := range r.Crate.ResultItems(dir, old.Code, j) {
+		for _, item := range rocrate.ResultItems(dir, j) {
 			r.last = append(r.last, lastFile{userapi.StudyFile{Job: j.ID, SHA256: item.SHA256, Size: item.Size}, item.Place, step})
 		}
 	}

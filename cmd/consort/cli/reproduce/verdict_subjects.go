@@ -3,9 +3,6 @@ package reproduce
 import (
 	"cmp"
 	"fmt"
-	"path"
-	"slices"
-	"strings"
 
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -21,13 +18,8 @@ type SubjectVerdict struct {
 
 // Subjects returns their verdicts, after all steps have run.
 func (r *Run) Subjects() (all []SubjectVerdict, _ error) {
-	subjects := r.Crate.Subjects
-	if len(subjects) == 0 {
-		subjects = []rocrate.Subject{{Step: len(r.Steps) - 1}}
-	}
-
 	isListed := map[int]bool{}
-	for _, subject := range subjects {
+	for _, subject := range r.Crate.AllSubjects() {
 		if subject.IsFile() {
 			f, err := r.fileSubject(subject)
 			if err != nil {
@@ -81,13 +73,11 @@ func (r *Run) fileSubject(subject rocrate.Subject) (FileVerdict, error) {
 	return FileVerdict{Name: subject.Path, Word: NotCompared, Reason: "the crate has no record of such a file"}, nil
 }
 
-var figureEndings = []string{".pdf", ".png", ".svg", ".eps", ".ps", ".jpg", ".jpeg", ".gif", ".ipynb"}
-
 // FiguresFirst returns the files in the order in which a reader wants to see them.
 func (v *Verdict) FiguresFirst() []FileVerdict {
 	var figures, others []FileVerdict
 	for _, f := range v.Files {
-		if slices.Contains(figureEndings, strings.ToLower(path.Ext(f.Name))) {
+		if rocrate.IsFigure(f.Name) {
 			figures = append(figures, f)
 		} else {
 			others = append(others, f)

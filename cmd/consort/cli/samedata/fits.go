@@ -77,7 +77,7 @@ func (c *comparer) compareRemarks(a, b *fits.Header, hdu int, found *remarks) Re
 
 		p := remarkNumbers(cardsWith(a, key))
 		q := remarkNumbers(cardsWith(b, key))
-		if p != q && p != "" && q != "" {
+		if p != q && cardsWith(a, key) != nil && cardsWith(b, key) != nil {
 			result.worsen(changed(c.compareWords(p, q), "HDU %d: a number in card %s; ", hdu, keyName(key)))
 		}
 	}

@@ -3,6 +3,7 @@ package samedata
 import (
 	"strings"
 	"time"
+	"unicode"
 
 	"consort/shared/lazyregexp"
 	"consort/shared/table"
@@ -31,6 +32,7 @@ var (
 	proseMessage = lazyregexp.New(`^[ :-]+\pL{2,}([ :.][^\t|;]*)?$`)
 
 	timeColumn = lazyregexp.New(`(?i)^\W*(obs\w*|date\S*|time\w*|utc?|epoch|isot?)([\s,;|]+[^\s\d:][^\s:]*)+\s*$`)
+	logName    = lazyregexp.New(`(?i)(^|[/._-])log(\.txt)?(\.gz)?$`)
 	tableName  = lazyregexp.New(`(?i)\.(e?csv|tsv|dat|tab|tbl|cat)(\.gz)?$`)
 )
 
@@ -84,6 +86,7 @@ func (l stampedLine) time() (_ time.Time, ok bool) {
 type logForm struct {
 	ran        Period
 	isTable    bool // by its name or header
+	isLog      bool // by its name
 	hasColumns bool // the lines could be rows
 	isOfLogger bool
 }
@@ -96,6 +99,7 @@ func logFormOf(s *source, name string, ran Period) logForm {
 	}
 
 	form := logForm{ran: ran, isTable: tableName.MatchString(name) || s.format() == table.ECSV}
+	form.isLog = logName.MatchString(name)
 	widths := map[int]bool{}
 	allOfLogger := true
 	allHaveNumbers := true
@@ -129,7 +133,7 @@ func (f logForm) withoutStamp(line string) (_ string, ok bool) {
 	case f.isOfLogger && l.isOfLogger():
 	case !hasDate || f.ran.Start.IsZero():
 		ok = l.isMarked() && (l.isOfLogger() || !f.hasColumns && proseMessage.MatchString(strings.TrimPrefix(l.message, "]")))
-	case l.isMarked() || l.isOfLogger():
+	case l.isMarked() || l.isOfLogger() || f.isLog && strings.ContainsFunc(l.message, unicode.IsLetter):
 		ok = f.ran.has(t)
 	default:
 		ok = f.ran.has(t) && !f.hasColumns && proseMessage.MatchString(l.message)

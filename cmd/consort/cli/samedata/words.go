@@ -56,10 +56,14 @@ func parseNumber(word string) (_ number, ok bool) {
 // compareWords notes the numbers that differ in two texts, and reports whether all else is equal. Blanks may change only
 // to make room for longer numbers.
 func (c *comparer) compareWords(p, q string) (onlyNumbers bool) {
+	if p == q {
+		return true
+	}
+
 	found := c.gaps
 	onlyNumbers = true
 	room := 0
-	for p != q {
+	for p != "" || q != "" {
 		var a, b string
 		restP := strings.TrimLeft(p, " ")
 		restQ := strings.TrimLeft(q, " ")
