@@ -19,8 +19,10 @@ var (
 		'E': {kind: 'f', width: 4}, 'C': {kind: 'f', width: 4}, 'D': {kind: 'f', width: 8}, 'M': {kind: 'f', width: 8},
 	}
 
-	// quantities matches the numbers that begin a word, as in "0.8arcsec", but not the digits of a name or a path.
-	quantities = lazyregexp.New(`(?i)(?:^|[\s=:,;(\[<>~]|\+/)[-+]?(?:(?:\d+\.?\d*|\.\d+)(?:[ed][-+]?\d+)?(?:[-:x/][\d.]+)*|nan\b|inf\b)`)
+	// quantities also matches the numbers within words, as in "0.8arcsec".
+	quantities = lazyregexp.New(`(?i)[-+]?(?:\d+\.?\d*|\.\d+)(?:[ed][-+]?\d+)?|\b(?:nan|inf)\b`)
+	// absolutePaths have the id of the job.
+	absolutePaths = lazyregexp.New(`(?:^|[\s='"])/\pL[^\s'"]*/`)
 
 	// exactCard matches dates, and the cards that change the value of each number.
 	exactCard = lazyregexp.New(`JD|DATE|EPOCH|^[BT](ZERO|SCAL)`)
@@ -75,5 +77,6 @@ func remarkNumbers(cards []fits.Card) string {
 	for _, card := range cards {
 		text.WriteString(card.Lines[min(8, len(card.Lines)):]) // a long text goes on in the next card
 	}
-	return strings.Join(quantities.FindAllString(withoutTimes(text.String()), -1), " ")
+	remark := absolutePaths.ReplaceAllString(withoutTimes(text.String()), " ")
+	return strings.Join(quantities.FindAllString(remark, -1), " ")
 }

@@ -3,7 +3,6 @@ package samedata
 import (
 	"strings"
 	"time"
-	"unicode"
 
 	"consort/shared/lazyregexp"
 	"consort/shared/table"
@@ -22,41 +21,28 @@ var (
 	logLine = lazyregexp.New(`^((?:\[?` + levelPattern + `[\] :|-]+)?[\[']?)(` +
 		`(?:\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d/\d\d/\d{2,4} )?` + secondsPattern + `|` +
 		`[A-Z][a-z]{2} [A-Z][a-z]{2} +\d\d? ` + secondsPattern + `(?: [A-Z]+)? \d{4}|[A-Z][a-z]{2} +\d\d? ` + secondsPattern +
-		`)(\.\d+|,\d{3})?(?:Z|[-+]\d\d:?\d\d)?([\s\]':|].*)$`)
+		`)(\.\d+|,\d{3})?(?:Z|[-+]\d\d:?\d\d)?([\s\]':|].*|,` + levelPattern + `,.+|)$`)
 
 	// loggerMessage matches what follows the time in most loggers, in Astropy's, and in syslog.
 	loggerMessage = lazyregexp.New(`^[\s\[\]:|-]+(?:[\w.]+[\s\[\]:|-]+){0,2}` + levelPattern + `(?:[\s\]:|]|$)|` +
 		`^', '[^']*', '` + levelPattern + `', |^ [\w.-]+ [a-z][\w./-]*\[\d+\]: `)
 	syslogStart  = lazyregexp.New(`^[A-Z][a-z]{2} +\d\d? ` + secondsPattern + ` [\w.-]+ [a-z][\w./-]*: `)
 	routineLevel = lazyregexp.New(`\b(INFO|DEBUG).*\pL|\]: `)
+	hasWord      = lazyregexp.New(`\pL{2}`)
 	proseMessage = lazyregexp.New(`^[ :-]+\pL{2,}([ :.][^\t|;]*)?$`)
 
-	timeColumn = lazyregexp.New(`(?i)^\W*(obs\w*|date\S*|time\w*|utc?|epoch|isot?)([\s,;|]+[^\s\d:][^\s:]*)+\s*$`)
-	logName    = lazyregexp.New(`(?i)(^|[/._-])log(\.txt)?(\.gz)?$`)
-	tableName  = lazyregexp.New(`(?i)\.(e?csv|tsv|dat|tab|tbl|cat)(\.gz)?$`)
+	timeColumn   = lazyregexp.New(`(?i)^\W*(obs\w*|date\S*|time\w*|utc?|epoch|isot?)([\s,;|]+[^\s\d:][^\s:]*)+\s*$`)
+	logName      = lazyregexp.New(`(?i)(^|[/._-])log(\.txt)?(\.gz)?$`)
+	observingLog = lazyregexp.New(`(?i)(obs|night)[^/]*$`)
+	tableName    = lazyregexp.New(`(?i)\.(e?csv|tsv|dat|tab|tbl|cat)(\.gz)?$`)
 )
-
-// Period is when a job ran.
-type Period struct{ Start, End time.Time }
-
-// has reports whether a clock in some time zone has shown a time during the period.
-func (p Period) has(shown time.Time) bool {
-	const slack = time.Minute
-	for zone := -14 * time.Hour; zone <= 12*time.Hour; zone += 30 * time.Minute {
-		t := shown.Add(zone)
-		if t.After(p.Start.Add(-slack)) && t.Before(p.End.Add(slack)) {
-			return true
-		}
-	}
-	return false
-}
 
 // stampedLine is a line that begins with a time.
 type stampedLine struct{ before, stamp, fraction, message string }
 
 func parseStamped(line string) (_ stampedLine, ok bool) {
 	m := logLine.FindStringSubmatch(line)
-	if m == nil {
+	if m == nil || m[4] == "" && strings.HasPrefix(m[3], ",") { // the comma can separate two cells
 		return stampedLine{}, false
 	}
 	return stampedLine{m[1], m[2], m[3], m[4]}, true
@@ -70,7 +56,7 @@ func (l stampedLine) isOfLogger() bool {
 
 // isMarked reports whether the time is in brackets, or has the comma of Python's logging.
 func (l stampedLine) isMarked() bool {
-	return l.before == "[" && l.message[0] == ']' || strings.HasPrefix(l.fraction, ",")
+	return l.before == "[" && strings.HasPrefix(l.message, "]") || strings.HasPrefix(l.fraction, ",")
 }
 
 func (l stampedLine) time() (_ time.Time, ok bool) {
@@ -99,7 +85,7 @@ func logFormOf(s *source, name string, ran Period) logForm {
 	}
 
 	form := logForm{ran: ran, isTable: tableName.MatchString(name) || s.format() == table.ECSV}
-	form.isLog = logName.MatchString(name)
+	form.isLog = logName.MatchString(name) && !observingLog.MatchString(name)
 	widths := map[int]bool{}
 	allOfLogger := true
 	allHaveNumbers := true
@@ -129,14 +115,24 @@ func (f logForm) withoutStamp(line string) (_ string, ok bool) {
 	}
 
 	t, hasDate := l.time()
+	clock, notClock := time.Parse(time.TimeOnly, l.stamp)
+	isInLog := f.isLog && (l.message == "" || hasWord.MatchString(l.message))
+
 	switch {
 	case f.isOfLogger && l.isOfLogger():
+	case notClock == nil && !f.ran.Start.IsZero():
+		ok = f.ran.hasClock(clock) && (isInLog || f.isMarkedProse(l))
 	case !hasDate || f.ran.Start.IsZero():
-		ok = l.isMarked() && (l.isOfLogger() || !f.hasColumns && proseMessage.MatchString(strings.TrimPrefix(l.message, "]")))
-	case l.isMarked() || l.isOfLogger() || f.isLog && strings.ContainsFunc(l.message, unicode.IsLetter):
+		ok = f.isMarkedProse(l)
+	case l.isMarked() || l.isOfLogger() || isInLog:
 		ok = f.ran.has(t)
 	default:
 		ok = f.ran.has(t) && !f.hasColumns && proseMessage.MatchString(l.message)
 	}
 	return l.before + l.message, ok
+}
+
+func (f logForm) isMarkedProse(l stampedLine) bool {
+	isProse := !f.hasColumns && proseMessage.MatchString(strings.TrimPrefix(l.message, "]"))
+	return l.isMarked() && (l.isOfLogger() || isProse)
 }

@@ -60,6 +60,9 @@ func TestLogsAndTables(t *testing.T) {
 			"2020-01-0@ 10:00:00 M31 ERROR clouds\n",
 			"time level text\n2026-01-0@T10:00:00 INFO clouds\n",
 			"10:00:0@ Vega\n",
+			"[01:1@:00] ingress begins\n",
+			"# date: 2019-03-0@T03:00:00\n1\n",
+			`<VOTABLE><RESOURCE><PARAM name="date" value="2019-03-0@"/></RESOURCE></VOTABLE>`,
 			"10:00:01.0000@ +20:00:00\n",
 			"1 2\n# 2026-01-0@ 10:00:00\n3 4\n",
 			"# date: 2026-01-0@\n1\n",
@@ -71,6 +74,22 @@ func TestLogsAndTables(t *testing.T) {
 			if got.Verdict != want {
 				t.Errorf("%q: got %v, want %v", text, got, want)
 			}
+		}
+	}
+
+	o.Name = "logs/run.log"
+	for text, want := range map[string]Verdict{
+		"2026-01-0@ 10:00:00.12345@ step 1 done\n": SameData,
+		"Thu Jan  @ 09:00:00 UTC 2026\n":           SameData,
+		"[10:00:0@] step 1\n":                      SameData,
+		"2026-01-0@ 10:00:00,12@,INFO,done\n":      SameData,
+		"2026-01-0@ 10:00:00 1.5e3\n":              Different,
+		"2019-01-0@ 10:00:00 flare 3.2\n":          Different,
+		"2026-01-01 10:00:00,12@\n":                Different,
+	} {
+		got := compareTexts(t, o, strings.ReplaceAll(text, "@", "1"), strings.ReplaceAll(text, "@", "2"))
+		if got.Verdict != want {
+			t.Errorf("%q in a log: got %v, want %v", text, got, want)
 		}
 	}
 }

@@ -91,6 +91,8 @@ func TestCompare(t *testing.T) {
 			"NAXIS2  = 9000000000000000000"), image(""), samedata.Different, ""},
 
 		"fits number in history": {image("a", "HISTORY chi2=1.5"), image("a", "HISTORY chi2=1.6"), samedata.Different, "a number"},
+		"fits error in history":  {image("a", "HISTORY 73.4+/-0.5km"), image("a", "HISTORY 73.4+/-0.6km"), samedata.Different, "a number"},
+		"fits lost number":       {image("a", "HISTORY chi=1"), image("a", "HISTORY chi failed"), samedata.Different, "a number"},
 		"fits history and data": {image("abc", "HISTORY one"), image("abd", "HISTORY two"), samedata.Different,
 			"HDU 0: data at byte 2"},
 		"fits scale": {image("abc", "BSCALE  = 1"), image("abc", "BSCALE  = 2"), samedata.Different,

@@ -56,7 +56,7 @@ func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 		case p == q:
 		case result.Verdict != Different && rows.haveSameCells(p, q):
 			found.add("the quotes or separators of cells")
-		case isWritingTime(p, inHead) && withoutTimes(p) == withoutTimes(q):
+		case c.isWritingTime(p, inHead) && c.isWritingTime(q, inHead) && withoutTimes(p) == withoutTimes(q):
 			found.add(fmt.Sprintf("the date in the comment of line %d", n))
 		default:
 			result.worsen(c.compareLines(p, q, n, logs))
@@ -129,7 +129,7 @@ var (
 
 // isWritingTime reports whether the date in a comment is about the writing of the file. Those of observations, and
 // those that a code has computed, are data.
-func isWritingTime(line string, inHead bool) bool {
+func (c *comparer) isWritingTime(line string, inHead bool) bool {
 	if !inHead && !strings.HasPrefix(line, "# ") {
 		return false
 	}
@@ -140,7 +140,7 @@ func isWritingTime(line string, inHead bool) bool {
 
 	label := times.ReplaceAllString(line, "")
 	if vagueLabel.MatchString(label) {
-		return inHead && strings.Contains(found[0], ":")
+		return inHead && strings.Contains(found[0], ":") && c.mayBeOfRun(found[0])
 	}
 	return writingLabel.MatchString(label) && !dataLabel.MatchString(label)
 }

@@ -32,7 +32,7 @@ type event struct {
 // processing instructions, prefixes of namespaces, the order of attributes, white space around text, and when and
 // where the file was made. A piece of text may have up to maxBytes.
 func (c *comparer) compareVOTable(x, y io.Reader, maxBytes int) (Result, error) {
-	a, b := newEventReader(x, maxBytes), newEventReader(y, maxBytes)
+	a, b := c.newEventReader(x, maxBytes), c.newEventReader(y, maxBytes)
 	result := sameData
 	for {
 		p, err := a.next()
@@ -84,6 +84,7 @@ func (e *event) difference(o *event) string {
 
 // eventReader reads a document as events.
 type eventReader struct {
+	options *Options
 	decoder *xml.Decoder
 	limiter *tokenLimiter
 	open    []string
@@ -91,8 +92,8 @@ type eventReader struct {
 	fields  strings.Builder // its FIELD elements
 }
 
-func newEventReader(s io.Reader, maxBytes int) *eventReader {
-	t := &eventReader{limiter: &tokenLimiter{source: s, maxBytes: maxBytes}}
+func (c *comparer) newEventReader(s io.Reader, maxBytes int) *eventReader {
+	t := &eventReader{options: &c.Options, limiter: &tokenLimiter{source: s, maxBytes: maxBytes}}
 	t.decoder = usertext.NewXMLDecoder(t.limiter)
 	return t
 }
@@ -228,11 +229,13 @@ func (t *eventReader) isCreationInfo(e *xml.StartElement) bool {
 	if e.Name.Local != "PARAM" && e.Name.Local != "INFO" {
 		return false
 	}
-	var name, ucd string
+	var name, ucd, value string
 	for _, a := range e.Attr {
 		switch a.Name.Local {
 		case "name":
 			name = strings.ToLower(a.Value)
+		case "value":
+			value = a.Value
 		case "ucd":
 			ucd = strings.ToLower(a.Value)
 		}
@@ -245,6 +248,9 @@ func (t *eventReader) isCreationInfo(e *xml.StartElement) bool {
 		return true
 	case ucd == "meta.curation" && (name == "user" || name == "host"), ucd == "meta.dataset" && name == "path":
 		return true
+	}
+	if name == "date" && !t.options.mayBeOfRun(value) { // such as the date of an observation
+		return false
 	}
 	return ucd == "" && !slices.Contains(t.open, "TABLE") && slices.Contains(creationNames, name)
 }
