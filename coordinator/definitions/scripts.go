@@ -3,6 +3,7 @@ package definitions
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,7 +57,7 @@ func (s *Service) UploadScript(ctx context.Context, p auth.Principal, b *definit
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.scriptWithDigest(ctx, b)
+	known, err := s.scriptWithDigest(ctx, b.Definition.Name, b.Digest)
 	if err != nil {
 		return nil, err
 	}
@@ -75,12 +76,28 @@ func (s *Service) checkSource(p auth.Principal, b *definition.Bundle) error {
 	})
 }
 
-func (s *Service) scriptWithDigest(ctx context.Context, b *definition.Bundle) (found *state.Definition, err error) {
+// VersionWithDigest returns another version of a script that Find has returned.
+func (s *Service) VersionWithDigest(ctx context.Context, found *Published, digest string) (*Published, error) {
+	if !ids.ValidSHA256(digest) {
+		return nil, fmt.Errorf("%w: a digest has 64 hexadecimal digits", command.ErrInvalid)
+	}
+
+	record, err := s.scriptWithDigest(ctx, found.Record.Name, digest)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil, fmt.Errorf("%w: no script has the digest %s", ErrNotFound, digest)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.Get(record.Name + "@" + record.Version)
+}
+
+func (s *Service) scriptWithDigest(ctx context.Context, name, digest string) (found *state.Definition, err error) {
 	if err := s.log.WaitRead(ctx); err != nil {
 		return nil, err
 	}
 	err = s.state.View(func(v *state.View) error {
-		found, err = v.ScriptWithDigest(b.Definition.Name, b.Digest)
+		found, err = v.ScriptWithDigest(name, digest)
 		return err
 	})
 	return found, err

@@ -290,6 +290,16 @@ func (c *Client) Definition(ctx context.Context, name string) (*Definition, erro
 	return d, c.getJSON(ctx, "/definitions/"+url.PathEscape(name), nil, d)
 }
 
+// HasScript reports whether a script has a version with a digest. An older server compares only the newest version.
+func (c *Client) HasScript(ctx context.Context, name, digest string) (bool, error) {
+	d := new(Definition)
+	err := c.getJSON(ctx, "/definitions/"+url.PathEscape(name), url.Values{"digest": {digest}}, d)
+	if IsNotFound(err) {
+		return false, nil
+	}
+	return d.Digest == digest, err
+}
+
 // LogChunk is a part of a job's standard output or error.
 type LogChunk struct {
 	Data     []byte

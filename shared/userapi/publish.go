@@ -19,7 +19,6 @@ const DeprecatedHeader = "Consort-Deprecated"
 // DefinitionVersion is one version or draft of a definition.
 type DefinitionVersion struct {
 	Version   string    `json:"version"`
-	Digest    string    `json:"digest,omitempty"` // older servers do not send it
 	Status    string    `json:"status"`
 	Reason    string    `json:"reason,omitempty"`
 	Published time.Time `json:"published"`

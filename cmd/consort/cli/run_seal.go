@@ -45,11 +45,11 @@ func (r *scriptRun) isStored(ctx context.Context, b *definition.Bundle) (bool, e
 		return false, err
 	}
 
-	stored, err := r.c.Definition(ctx, ids.ScriptName(scope.Owner, b.Definition.Name))
-	if isLastingRefusal(err) {
+	isStored, err := r.c.HasScript(ctx, ids.ScriptName(scope.Owner, b.Definition.Name), b.Digest)
+	if isLastingRefusal(err) { // the submission reports what matters
 		return false, nil
 	}
-	return slices.ContainsFunc(stored.Versions, func(v userapi.DefinitionVersion) bool { return v.Digest == b.Digest }), err
+	return isStored, err
 }
 
 // unsealFor gives up the seal because of an older program.

@@ -27,7 +27,7 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /definitions", "listDefinitions", h.listDefinitions, "List the codes").Gives(userapi.DefinitionList{}),
 		route.New("GET /definitions/:name", "getDefinition", h.getDefinition, "Read a definition").
-			Gives(userapi.Definition{}),
+			With(route.Text("digest", "of a script: read the version with this digest")).Gives(userapi.Definition{}),
 		route.New("GET /definitions/:name/schema", "getSchema", h.getSchema, "Read the JSON Schema of a request for a job").
 			Answer(route.Answer{Status: http.StatusOK, JSON: schema{}, Types: []string{schemaType}}),
 		route.New("GET /definitions/:name/files/:sha256", "getDefinitionFile", h.getDefinitionFile,
@@ -82,7 +82,15 @@ func (h *Handlers) findDefinition(c *fiber.Ctx) (*definitions.Published, error) 
 }
 
 func (h *Handlers) getDefinition(c *fiber.Ctx) error {
+	digest, err := queryValue(c, "digest")
+	if err != nil {
+		return err
+	}
+
 	e, err := h.findDefinition(c)
+	if err == nil && digest != "" {
+		e, err = h.Definitions.VersionWithDigest(request.Context(c), e, digest)
+	}
 	if err != nil {
 		return err
 	}
@@ -111,7 +119,7 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 		}
 		d.Versions = append(d.Versions, userapi.DefinitionVersion{
 			Version: v.Version, Status: v.StatusWord(), Reason: v.StatusReason, Published: state.Time(v.PublishedUs),
-			Expires: expires, Digest: v.Digest,
+			Expires: expires,
 		})
 	}
 	if d.Installations, err = h.SiteStatus.Installations(request.Principal(c), e); err != nil {
