@@ -45,7 +45,7 @@ type Study struct {
 // WithheldFile is a file that a script has read or may have read, and that the author has left out.
 type WithheldFile struct {
 	Code string `json:"code"` // name@version
-	Path string `json:"path"` // as in folder.list; empty for those whose names are hidden too
+	Path string `json:"path"` // as in folder.list; empty for all those that are not named here
 }
 
 // FromServer reads what userapi.Client.StudyJobs has written. The Study uses the file until its end.

@@ -12,7 +12,7 @@ import (
 
 // EditJobs changes the records of all jobs. It writes them into an empty file, which the Study uses until its end.
 // The jobs of a step share their groups of files, and only the first job's edit of a group counts.
-func (s *Study) EditJobs(to *os.File, edit func(*userapi.JobRecord)) error {
+func (s *Study) EditJobs(to *os.File, edit func(step int, j *userapi.JobRecord)) error {
 	lines := json.NewEncoder(to)
 	lines.SetEscapeHTML(false)
 
@@ -23,7 +23,7 @@ func (s *Study) EditJobs(to *os.File, edit func(*userapi.JobRecord)) error {
 			if err != nil {
 				return err
 			}
-			edit(j)
+			edit(step, j)
 			if err := lines.Encode(asLine(*j, written)); err != nil {
 				return err
 			}

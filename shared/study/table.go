@@ -100,6 +100,16 @@ func (r Row) Cell(column string) string {
 	return ""
 }
 
+// ValueColumns returns the columns between the row's name and its state, in any order.
+func (r Row) ValueColumns() (names []string) {
+	for name, i := range r.columns {
+		if i > r.columns["row"] && i < r.columns["phase"] {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // Cell is a value of a job that the table of its sweep can have.
 type Cell struct {
 	Name, Text string

@@ -64,6 +64,8 @@ func (c *crateExport) sayDoubts() {
 	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
 	c.sayList("The crate has these steps only because a job may have read their outputs; exclude the outputs to drop a step",
 		report.UnknownSteps, c.mostLines())
+	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
+		report.OwnPackages, c.mostLines())
 	c.sayList("Older jobs have signed a plain list of their files, so the crate shows the names and checksums of these too",
 		report.Named, c.mostLines())
 }
@@ -83,12 +85,14 @@ func (c *crateExport) sayReview(ctx context.Context, review *reproduce.Review, p
 }
 
 func (a *App) sayLeaks(all []reproduce.Leak, most int) {
-	var secrets, others []string
+	var secrets, excluded, others []string
 	homes := map[string][]string{}
 	for _, leak := range all {
 		switch {
 		case leak.IsSecret:
 			secrets = append(secrets, leak.Where+": "+leak.Text)
+		case leak.IsExcluded():
+			excluded = append(excluded, leak.Where+": "+leak.Text)
 		case leak.IsHome():
 			homes[leak.Value] = append(homes[leak.Value], leak.Where)
 		default:
@@ -102,6 +106,7 @@ func (a *App) sayLeaks(all []reproduce.Leak, most int) {
 	}
 	a.sayList("Warning: the crate shows home directories", lines, most)
 	a.sayList("Warning: the search for secrets is incomplete", others, most)
+	a.sayList("Warning: archives go into the crate whole, also with members that --without matches", excluded, most)
 	a.sayList("Warning: the crate seems to contain secrets", secrets, most)
 }
 
@@ -119,8 +124,9 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	}
 
 	report := &c.export.Report
-	doubts := slices.Concat(report.Unknown, report.UnknownSteps, report.Named, report.Unmatched)
-	if len(doubts) > 0 && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
+	doubts := slices.Concat(report.Unknown, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages)
+	hasDoubts := len(doubts) > 0 || slices.ContainsFunc(review.Leaks, reproduce.Leak.IsExcluded)
+	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or agree with --yes."
 		if len(report.Named) > 0 {
 			text += " To hide the names in an older job's list, run that step again."

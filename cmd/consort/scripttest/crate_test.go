@@ -129,6 +129,7 @@ func TestWhatGoesIntoACrate(t *testing.T) {
 	u := atDev(t)
 	secretsNeedConsent(u)
 	filesThatAreNeverRead(u)
+	privatePartsOfRows(u)
 }
 
 func secretsNeedConsent(u *user) {
@@ -170,6 +171,20 @@ func filesThatAreNeverRead(u *user) {
 	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
 }
 
+func privatePartsOfRows(u *user) {
+	in := enter("nights")
+	u.ok(in + `mkdir n1; echo 1 >n1/d; echo Sirius >n1/diary; printf 'f,remark\n@n1,Procyon\n' >rows.csv
+		echo 'cat -n $1/d >fig; echo "{\"target\": \"Anta""res\"}" >values.json' >r.sh
+		consort run --name nights --rows rows.csv r.sh {f}`)
+
+	u.want(1, in+crateOf+"sweep:nights", "cannot tell whether", "n1/diary", "not confirmed")
+	u.ok(in+crateOf+"sweep:nights --without diary --without values.json --yes; "+runCrate, "received: remark", "fig: identical")
+	wantNotInCrate(u, "Sirius", "Procyon", "Antares")
+
+	u.want(1, in+"consort run tar cf all.tar n1; "+crateOf+"all.tar --without diary", `all.tar: an excluded file in "n1/diary"`)
+	u.want(1, in+"ADS=Mizar consort run --secret ADS sh -c 'env | grep ^ADS >seen'; "+crateOf+"seen", "the value of the secret ADS")
+}
+
 func TestCrateAfterExpiry(t *testing.T) {
 	f := newFederation(t)
 	u := f.alice
@@ -191,8 +206,8 @@ func TestCrateAfterExpiry(t *testing.T) {
 	}
 	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep -q '1 in git.*files of 3 jobs have expired'")
 
-	u.ok(in+crateOf+"fig --to ~/whole.zip", "!cannot run")
-	u.ok(in+"rm renamed; "+crateOf+"fig", "neither in the project nor in git (--input): loose", "cannot run", "such as loose")
+	u.ok(in+crateOf+"fig --yes --to ~/whole.zip", "!cannot run")
+	u.ok(in+"rm renamed; "+crateOf+"fig --yes", "neither in the project nor in git (--input): loose", "cannot run", "such as loose")
 	u.ok(in+"consort reproduce --site rome -y ~/whole.zip", "fig: identical", "sweep s: identical")
 }
 
@@ -239,6 +254,8 @@ func TestCrateAndTheLastRelease(t *testing.T) {
 	const plot = " -d ~/out plot.sh"
 
 	u.ok(`echo 'cat in >fig # see old.sh' >plot.sh; seq 9 >in; echo Capella >old.sh; echo Vega >notes.md; ` + released.Consort + " run" + plot)
+	const keyed = " run --key k -d ~/other plot.sh 2"
+	u.ok(released.Consort + keyed + "; consort run -d ~/other plot.sh 3; consort" + keyed)
 	u.ok("consort run --reuse"+plot, "reused")
 	u.want(1, crateOf+"~/out/fig", "names and checksums", "notes.md", "not confirmed")
 	u.ok(crateOf+"~/out/fig --yes; "+runCrate, "fig: identical")

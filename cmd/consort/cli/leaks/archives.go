@@ -53,6 +53,9 @@ func (s *scan) file(at place, r io.Reader) {
 	head, _ := content.Peek(headSize) // the next read repeats an error
 	whole := wholeFile(at.name, string(head))
 	s.label(at, at.name)
+	if at.member != "" && s.excludes != nil && s.excludes(at.member) {
+		s.add(Finding{What: excludedFile, Member: at.member})
+	}
 
 	before := len(s.found)
 	if err := s.content(at, string(head), content); err != nil {

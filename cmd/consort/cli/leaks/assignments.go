@@ -110,7 +110,7 @@ func assignedValue(name string, h hit) string {
 		return value
 	}
 
-	if looksRandom(value) { // as in getenv("TOKEN", "…")
+	if looksRandom(value) || variableNames.MatchString(name) && isMixed(value) { // as in getenv("TOKEN", "…")
 		return value
 	}
 	return ""

@@ -19,6 +19,7 @@ const maxFindings = 20
 // Values of Finding.What that several rules share.
 const (
 	homeDirectory = "a home directory"
+	excludedFile  = "an excluded file"
 	password      = "a password"
 	privateKey    = "a private key"
 	token         = "a token"
@@ -36,6 +37,9 @@ type Finding struct {
 
 // IsHome reports whether the finding is a home directory, which Value then names.
 func (f Finding) IsHome() bool { return f.What == homeDirectory }
+
+// IsExcluded reports whether the finding is a member for which Scanner.Excludes holds.
+func (f Finding) IsExcluded() bool { return f.What == excludedFile }
 
 // String describes the finding without showing a secret.
 func (f Finding) String() string {
@@ -67,13 +71,17 @@ type Scanner struct {
 	// Known has exact values to look for. A key becomes Finding.What, such as "the value of ADS_TOKEN".
 	// Values of less than six bytes are ignored, because they occur by chance.
 	Known map[string]string
+	// Variables are the names of secret variables. A text such as NAME=value shows their value, as "env" prints it.
+	Variables []string
+	// Excludes reports whether a member of an archive should not be published. It may be nil.
+	Excludes func(member string) bool
 }
 
 // Scan searches the name and the content of a file, and reads r to its end. The name may be empty.
 // Each value is reported once. The only errors are those of r.
 func (s *Scanner) Scan(name string, r io.Reader) ([]Finding, error) {
 	source := &errorKeeper{r: r}
-	run := &scan{rules: newIndex(s.rules()), unpackable: maxUnpacked}
+	run := &scan{rules: newIndex(s.rules()), excludes: s.Excludes, unpackable: maxUnpacked}
 	run.file(place{name: name}, source)
 
 	_, _ = io.Copy(io.Discard, source) // source keeps the error
@@ -83,6 +91,7 @@ func (s *Scanner) Scan(name string, r io.Reader) ([]Finding, error) {
 // A scan is the state of one call of Scan.
 type scan struct {
 	rules      *index
+	excludes   func(member string) bool
 	unpackable int64 // bytes
 	found      []Finding
 }

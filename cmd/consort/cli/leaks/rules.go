@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,11 @@ func (s *Scanner) rules() []rule {
 	var rules []rule
 	for _, what := range slices.Sorted(maps.Keys(s.Known)) {
 		rules = append(rules, known(what, s.Known[what])...)
+	}
+	for _, name := range s.Variables {
+		if len(name) >= 2 { // a keyword has three bytes
+			rules = append(rules, pattern("the value of the secret "+name, regexp.QuoteMeta(name)+`=["']?([^\s"'\\]+)`, name+"=")...)
+		}
 	}
 	return slices.Concat(rules, ownHome(s.Home), commonRules)
 }
@@ -162,7 +168,7 @@ func nameAtEnd(text string) string {
 }
 
 var (
-	loginFiles = lazyregexp.New(`(?i)(?:^|[/\\])(?:[._]netrc|\.pgpass|pgpass\.conf|\.git-credentials|\.htpasswd|\.?passwords?(?:\.txt)?|credentials\.txt)$`)
+	loginFiles = lazyregexp.New(`(?i)(?:^|[/\\])(?:[._]netrc|\.?pgpass|pgpass\.conf|\.git-credentials|\.htpasswd|\.?passwords?(?:\.txt)?|credentials\.txt)$`)
 	keyFiles   = lazyregexp.New(`(?:^|[/\\])(?:id_(?:rsa|dsa|ecdsa|ed25519)(?:_\w+)?|x509up_u\d+)$|\.(?:p12|pfx|ppk|keytab)$`)
 	tokenFiles = lazyregexp.New(`(?i)(?:^|[/\\._-])(?:token|secret|(?:dev|api)[_-]?key)(?:\.txt)?$`)
 	// Consort's tokens have no prefix, so their form counts only where a file has nothing else.

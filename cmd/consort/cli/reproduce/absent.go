@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/rocrate"
 	"consort/shared/userapi"
 )
@@ -57,7 +58,18 @@ func isNamedBy(source *rocrate.Source, stored string) bool {
 
 // mayLack reports whether a job is tried without a file of its record.
 func (a *absentFiles) mayLack(f *userapi.GroupFile) bool {
-	return (f.Maybe || a.isWithheld[f.Path]) && !a.isNamed[f.Path] && !f.OfRow
+	isWithheld := a.isWithheld[f.Path] || f.OfRow && a.isWithheld[""]
+	return (f.Maybe || isWithheld) && !a.isNamed[f.Path]
+}
+
+// isDirectoryOfRow reports whether an input of a script is an uploaded directory. Its list begins with its own name.
+func isDirectoryOfRow(in *userapi.RecordInput) bool {
+	return in.From == nil && len(in.Files) > 1 && filelist.IsFolder(in.Files[1].Path)
+}
+
+// mayLackMembers reports whether a row is tried with a part of an input.
+func (a *absentFiles) mayLackMembers(in *userapi.RecordInput) bool {
+	return a.isWithheld[""] && isDirectoryOfRow(in)
 }
 
 // unlisted returns the files that a job may have read, although its record does not have them.
@@ -92,7 +104,7 @@ func (r *Run) lackingFile(j *userapi.JobRecord) string {
 func (r *Run) runWithout(step *Step, j *row, stored string) {
 	const mostNamed = 8
 
-	name := "files whose names the author has hidden"
+	name := "files that the author has excluded"
 	if stored != "" {
 		name = r.Crate.NameOf(j.Code, stored)
 	}

@@ -41,7 +41,8 @@ type Export struct {
 
 	projects       map[string]*project // by name@version
 	concealed      map[filelist.Entry]bool
-	isServed       set // contents of the larger results that the server still has
+	isServed       set          // contents of the larger results that the server still has
+	withoutValues  map[int]bool // steps whose returned values are excluded
 	hasExpiredJobs bool
 
 	withheldContents map[string]string // names by SHA-256
@@ -95,6 +96,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 
 	for _, step := range []func() error{
 		e.surveyProjects,
+		e.prepareScanner,
 		e.discloseProjects,
 		func() error { return e.editRecords(edited.File) },
 		e.findExpiredAndWithheld,

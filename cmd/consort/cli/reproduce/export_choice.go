@@ -43,6 +43,9 @@ type choice struct {
 	expired        map[string]rocrate.Item // by SHA-256
 	isNamed        set                     // names of the project's files that the crate has as inputs or results
 	withheldOfJobs set                     // names of the inputs and results that --without matches
+	tables         set                     // of sweeps, which later jobs have received
+	inRowDirs      set                     // names of the files in the directories of rows, whose reads no site observes
+	ownTaken       set                     // packages in the crate that were built from the author's files
 	ownPackages    set                     // that are left out, and that no channel has
 }
 
@@ -65,6 +68,9 @@ func (e *Export) findExpiredAndWithheld() error {
 // choose calls take for each item of the crate.
 func (e *Export) choose(take takeFunc) error {
 	e.choice = choice{isKnown: set{}, expired: map[string]rocrate.Item{}, isNamed: set{}, withheldOfJobs: set{}, ownPackages: set{}}
+	e.inRowDirs = set{}
+	e.tables = set{}
+	e.ownTaken = set{}
 
 	for i := range e.study.Codes {
 		if err := e.chooseOfCode(i, take); err != nil {
@@ -162,6 +168,8 @@ func (e *Export) whyNotOfPackage(code *userapi.StudyCode, item rocrate.Item) (wh
 
 	if isOwn && whyNot != "" && e.localPath(item.SHA256) == "" {
 		e.ownPackages[item.Name] = true
+	} else if isOwn && item.Package.Source != "" {
+		e.ownTaken[item.Name] = true
 	}
 	return whyNot
 }
@@ -205,6 +213,17 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 			e.withheldOfJobs[item.Name] = true
 			e.withheldContents[item.SHA256] = item.Name
 			whyNot = withheld
+		}
+
+		if item.Input != nil && item.Input.IsTable() && whyNot == "" {
+			e.tables[item.Name] = true
+		}
+		if e.projects[j.Code] != nil && item.Input != nil && isDirectoryOfRow(item.Input) {
+			if whyNot == withheld {
+				e.withhold(j.Code, "")
+			} else if !isAdded {
+				e.inRowDirs[item.Name] = true
+			}
 		}
 
 		if !e.isTaken(item, whyNot) {

@@ -246,7 +246,20 @@ func (e *Export) noteWithheld(ref string, p *project) {
 	}
 
 	for _, stored := range paths.sorted() {
-		e.study.Withheld = append(e.study.Withheld, rocrate.WithheldFile{Code: ref, Path: stored})
+		e.withhold(ref, stored)
+	}
+}
+
+// withhold tells readers to try a script without a file.
+func (e *Export) withhold(ref, stored string) {
+	const mostNamed = 500
+
+	f := rocrate.WithheldFile{Code: ref}
+	if len(e.study.Withheld) < mostNamed {
+		f.Path = stored
+	}
+	if !slices.Contains(e.study.Withheld, f) {
+		e.study.Withheld = append(e.study.Withheld, f)
 	}
 }
 

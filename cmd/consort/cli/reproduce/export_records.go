@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"consort/shared/filelist"
+	"consort/shared/rocrate"
 	"consort/shared/script"
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
@@ -44,14 +46,19 @@ func withoutName(text, name string) string {
 
 // editRecords needs an empty file for the new records.
 func (e *Export) editRecords(to *os.File) error {
-	if len(e.concealed) == 0 && !e.hasExpiredJobs {
+	if len(e.concealed) == 0 && !e.hasExpiredJobs && e.Without == nil {
 		return nil
 	}
 
 	isConcealed := func(f userapi.GroupFile) bool {
 		return e.concealed[filelist.Entry{Path: f.Path, SHA256: f.SHA256, Size: f.Size}]
 	}
-	return e.study.EditJobs(to, func(j *userapi.JobRecord) {
+	e.withoutValues = map[int]bool{}
+	return e.study.EditJobs(to, func(step int, j *userapi.JobRecord) {
+		if e.excludesValues(rocrate.JobItems{JobRecord: j, Step: step}) {
+			j.Returned = nil
+			e.withoutValues[step] = true
+		}
 		for i, in := range j.Inputs {
 			if in.IsList && in.Files == nil {
 				j.Inputs[i].Files = listOfRow(j, &in)
@@ -60,6 +67,20 @@ func (e *Export) editRecords(to *os.File) error {
 		for _, g := range j.FileGroups() {
 			g.Files = slices.DeleteFunc(g.Files, isConcealed)
 		}
+	})
+}
+
+// excludesValues reports whether --without matches a file from which the record has taken the job's returned values.
+func (e *Export) excludesValues(j rocrate.JobItems) bool {
+	source := e.study.Source(j.Code)
+	return len(j.Returned) > 0 && slices.ContainsFunc(study.Manifest(j.JobRecord), func(f userapi.RecordFile) bool {
+		if source != nil {
+			if o := source.Definition.Output(f.Output); o == nil || !o.Values {
+				return false
+			}
+		}
+		item := rocrate.Item{RecordFile: f, Name: e.study.NameOf(j.Code, f.Path)}
+		return e.patterns.excludes(e.namesOf(j, item)...)
 	})
 }
 

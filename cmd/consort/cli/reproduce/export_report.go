@@ -20,6 +20,7 @@ type ProjectReport struct {
 	Named    []string `json:"onlyNamed,omitempty"`  // left out, but in the list of a script without a seal
 
 	Unmatched    []string `json:"unmatched,omitempty"`         // patterns of --without
+	OwnPackages  []string `json:"ownPackages,omitempty"`       // which can have files that the crate otherwise leaves out
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 }
 
@@ -56,13 +57,14 @@ func (e *Export) announce() error {
 		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(files+len(e.study.Documents()), "file"))
 
 	for _, warning := range e.study.Warnings {
-		e.Notef("Warning: %s", warning)
+		e.Warnf("Warning: %s", warning)
 	}
 	for _, typed := range unused(e.patterns.without) {
 		e.Warnf("Warning: --without %s matches no file of the jobs. --dry-run lists the files.", typed)
 		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
 	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
+	sayNames(e.Warnf, "Jobs have received these tables, so the crate has them with all rows and columns", e.tables)
 
 	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {
 		e.leftOut.add(expired, e.expired[sha].Name)
@@ -132,9 +134,11 @@ func (e *Export) reportProjects() {
 	sayNames(e.Notef, "Added by --with", added)
 
 	extra := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && !f.isAdded && !f.marksPackage() })
+	e.Report.OwnPackages = e.ownTaken.sorted()
 	e.Report.Unread = notRead.sorted()
 	e.Report.Withheld = excluded.sorted()
 	if e.OnlyRead {
+		maps.Copy(extra, e.inRowDirs)
 		e.Report.Unknown = extra.sorted()
 	} else if e.Data {
 		sayNames(e.Warnf, `With --data, the crate has the whole folder of each script, so look at it before you publish it, `+

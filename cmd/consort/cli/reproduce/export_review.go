@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"strings"
 
@@ -108,6 +109,21 @@ func (e *Export) review(ctx context.Context, file string, skipped set) (*Review,
 		found.Obstacles = append(found.Obstacles, "it lacks "+name+", which no channel has; add --with "+name)
 	}
 	return found, nil
+}
+
+// prepareScanner tells the scanner what the study knows to be private.
+func (e *Export) prepareScanner() error {
+	variables := set{}
+	for _, p := range e.projects {
+		for _, name := range p.script.Secrets {
+			variables[name] = true
+			e.Scanner.Known["the value of the secret "+name] = os.Getenv(name)
+		}
+	}
+
+	e.Scanner.Variables = variables.sorted()
+	e.Scanner.Excludes = func(member string) bool { return e.patterns.excludes(member) }
+	return nil
 }
 
 // searchLeaks reads every file of a crate. The records and the page repeat commands and names, so a value that was found

@@ -286,6 +286,9 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 		} else if in.Sweep == "" && len(in.From) > 0 && r.willRun[in.From[0].Job] {
 			continue
 		}
+		if r.codes[j.Code].absent.mayLackMembers(&in) {
+			continue
+		}
 		files, err := study.Results(nil).Input(&in)
 		if err != nil {
 			return err.Error()

@@ -172,17 +172,24 @@ func (r *Run) checkReads(s *submission, j *row) error {
 }
 
 // renewRow changes the list of the files that one row adds to the folder. Their paths begin with the name of the list.
-func (r *Run) renewRow(s *submission, files filelist.List) {
+func (r *Run) renewRow(s *submission, files filelist.List, mayLack bool) (renewed filelist.List) {
 	list := userapi.SweepFile{Collection: true, Members: map[string]userapi.SweepFile{}}
 	name := ""
-	for i, f := range files {
+	for _, f := range files {
+		inList := f.Path
 		name, f.Path, _ = strings.Cut(f.Path, "/")
 		now := r.renew(s, f)
-		files[i].SHA256 = now.SHA256
-		files[i].Size = now.Size
-		list.Members[files[i].Path] = userapi.SweepFile{SHA256: now.SHA256, Size: now.Size}
+		if mayLack && now.Size > 0 && !r.canSend(now.SHA256) {
+			continue
+		}
+
+		now.Path = inList
+		renewed = append(renewed, now)
+		list.Members[inList] = userapi.SweepFile{SHA256: now.SHA256, Size: now.Size}
 	}
-	s.rowFiles[files.Hash()+"/"+name] = list
+
+	s.rowFiles[renewed.Hash()+"/"+name] = list
+	return renewed
 }
 
 // renewFolder returns the folder for the new jobs of a script. The rows that need a missing file are removed already.

@@ -132,6 +132,7 @@ type submission struct {
 
 	step     *Step
 	links    links
+	absent   *absentFiles
 	produced map[string]userapi.ProducedFile // by their paths
 	rowFiles map[string]userapi.SweepFile    // as in userapi.ScriptSources
 }
@@ -151,7 +152,7 @@ func (r *Run) addInput(s *submission, d *definition.Definition, key string, in *
 		return cmp.Or(err, fmt.Errorf("its input %s is empty", in.Name))
 	}
 	if d.Script != nil && in.IsList && d.Input(in.Name).InWorkFolder() {
-		r.renewRow(s, files)
+		files = r.renewRow(s, files, s.absent.mayLackMembers(in))
 	}
 
 	file := userapi.SweepFile{Collection: true, Members: map[string]userapi.SweepFile{}}
@@ -247,6 +248,7 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 		inputs: map[string]siteapi.Input{}, contents: map[string]int64{},
 		step: step, links: g.links, produced: map[string]userapi.ProducedFile{}, rowFiles: map[string]userapi.SweepFile{},
 	}
+	s.absent = &r.codes[first.Code].absent
 	s.SubmitSweep = userapi.SubmitSweep{
 		Name: g.name, Settings: userapi.SettingTexts(settings), Files: map[string]userapi.SweepFile{}, Replace: true,
 		Rows: &userapi.RowsTable{Columns: append([]string{"row"}, slices.Sorted(maps.Keys(g.columns))...)},

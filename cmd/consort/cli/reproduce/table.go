@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/definition"
 	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -17,12 +18,14 @@ import (
 
 // writeTable writes the table of a sweep, with the rows of the study and those that have not completed.
 func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
+	fields := map[study.Cell]bool{}
 	isUsed, found := map[string]bool{}, 0
 	for j, err := range e.study.Jobs(step) {
 		if err != nil {
 			return err
 		}
 		isUsed[j.ID] = true
+		addFields(fields, j)
 
 		for _, p := range j.Values {
 			if j.Redacted && slices.Contains(p.Values, "") { // a whole cell is a key, which keyFilter cannot recognise
@@ -40,7 +43,11 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 	defer f.Close()
 
 	hasKeys := false // also in rows that have failed, which the study lacks
+	var unreceived set
 	choose := func(row study.Row) error {
+		if unreceived == nil {
+			unreceived = otherColumns(row, fields)
+		}
 		hasKeys = hasKeys || strings.Contains(row.Cell("row"), study.KeyTag+"~")
 		if isUsed[row.Cell("job")] {
 			found++
@@ -53,10 +60,42 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 		return err
 	} else if hasKeys {
 		return e.writeRecordedTable(step, to, "has a column of keys")
+	} else if e.withoutValues[step] || e.OnlyRead && len(unreceived) > 0 {
+		sayNames(e.Notef, "Left out: columns of the sweep "+e.study.Steps[step].Sweep+" that are excluded, or that no job has received", unreceived)
+		return e.writeRecordedTable(step, to, "has private columns")
 	} else if found < len(isUsed) {
 		return e.writeRecordedTable(step, to, "has got newer jobs since")
 	}
 	return study.EditTable(keyFilter{to}, f.reader(), choose)
+}
+
+// addFields adds the names of what a job has received and returned.
+func addFields(fields map[study.Cell]bool, j *userapi.JobRecord) {
+	for _, cell := range study.Cells(j) {
+		cell.Text = ""
+		fields[cell] = true
+	}
+	for _, p := range slices.Concat(j.Values, j.Defaults) {
+		fields[study.Cell{Name: p.Name}] = true
+	}
+	for _, in := range j.Inputs {
+		fields[study.Cell{Name: in.Name}] = true
+	}
+}
+
+// otherColumns returns the columns that a sweep has only kept from the user's table, such as remarks.
+func otherColumns(row study.Row, fields map[study.Cell]bool) set {
+	others := set{}
+	for _, name := range row.ValueColumns() {
+		isOfConsort := name == "version" || name == "run_limit" || strings.HasPrefix(name, definition.ResourcePrefix)
+		if !isOfConsort {
+			others[name] = true
+		}
+	}
+	for cell := range fields {
+		delete(others, row.ColumnOf(cell))
+	}
+	return others
 }
 
 // keyFilter gets whole lines.
@@ -67,7 +106,7 @@ func (f keyFilter) Write(line []byte) (int, error) {
 	return len(line), err
 }
 
-// writeRecordedTable is for a sweep whose own table has newer jobs than the study, or a column of keys.
+// writeRecordedTable is for a sweep whose own table has newer jobs than the study, or a column that must stay private.
 func (e *Export) writeRecordedTable(step int, to io.Writer, reason string) error {
 	var rows []map[string]string
 	isText := map[string]bool{"row": true, "job": true}

@@ -88,11 +88,11 @@ func logPattern(d *definition.Definition, file string) string {
 
 // uncollected returns a function that reports whether the original job's agent may have left out a result that agents
 // collect now: an unchanged file of a changed dataset, or a file above the working directory or among the inputs.
-func uncollected(folder script.Folder, original map[string]userapi.RecordFile) func(userapi.RecordFile) bool {
+func uncollected(folder script.Folder, original map[string]userapi.RecordFile, isNewAgent bool) func(userapi.RecordFile) bool {
 	isApart := func(f userapi.RecordFile) bool {
 		return script.IsAbove(f.Path) || strings.Contains("/"+f.Path, "/"+script.InputsDir+"/")
 	}
-	hasApart := slices.ContainsFunc(slices.Collect(maps.Values(original)), isApart)
+	hasApart := isNewAgent || slices.ContainsFunc(slices.Collect(maps.Values(original)), isApart)
 	return func(f userapi.RecordFile) bool {
 		isGiven := func(given script.File) bool { return given.Path == f.Path && given.SHA256 == f.SHA256 }
 		return isApart(f) && !hasApart || slices.ContainsFunc(folder, isGiven)
@@ -104,7 +104,7 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 	source := r.Crate.Source(old.Code)
 	before := byName(old, source.Definition)
 	now := byName(j, source.Definition)
-	wasUncollected := uncollected(source.Folder, before)
+	wasUncollected := uncollected(source.Folder, before, old.Project != nil && old.Project.Unobserved == "")
 	given := r.givenContents(old, j)
 
 	names := maps.Clone(now)
