@@ -169,6 +169,7 @@ func filesThatAreNeverRead(u *user) {
 	u.ok(in+crateOf+"fig --with flag --without 'ask*' --without optional; "+runCrate, "Added by --with: flag\n", "fig: identical")
 	wantNotInCrate(u, "ask-bob", "a/flag", checksum("pin 1234\n"))
 	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
+	u.ok(in+"cd a; consort run cp ../flag one; "+crateOf+"one --with flag", "Added by --with: a/flag")
 }
 
 func privatePartsOfRows(u *user) {

@@ -101,7 +101,7 @@ func replacedFiles(u *user) {
 	u.ok(in+export+"out/a --data=false; "+runCrate, "job of anew: identical", note+"out/a")
 	u.ok(in + `echo 'printf 1 1<>../b' >more.sh; consort run --fetch ../b sh -c 'echo 22 >../b'
 		consort run --with ../b --fetch ../b more.sh; consort run --with ../b --fetch ../b more.sh`)
-	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"../b", "\nb: different", "the crate lacks that run")
+	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"b", "\nb: different", "the crate lacks that run")
 
 	in = enter("appended")
 	u.ok(in + `echo 'echo $1 >>bands' >add.sh; consort run add.sh g; consort run add.sh r`)

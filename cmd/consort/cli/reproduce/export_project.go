@@ -3,7 +3,9 @@ package reproduce
 import (
 	"io"
 	"maps"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"consort/shared/definition"
@@ -144,7 +146,7 @@ func (e *Export) chooseProject(p *project) {
 		if !p.isObserved && f.SHA256 != "" {
 			f.use = max(f.use, script.MaybeRead)
 		}
-		f.isAdded = e.patterns.adds(f.name)
+		f.isAdded = e.patterns.adds(e.localName(p, f))
 		f.whyNot = e.whyNotOfProject(p, f)
 		if f.whyNot == "" && !f.marksPackage() {
 			p.directories.addParents(f.Path)
@@ -158,6 +160,22 @@ func (e *Export) chooseProject(p *project) {
 			f.whyNot = unread
 		}
 	}
+}
+
+// localName returns the path of a file below Export.Project. Without git, with --only-named and for older jobs, the record
+// does not say where in the project a script ran. So a file is first looked for as if the script ran here.
+func (e *Export) localName(p *project, f *projectFile) string {
+	if p.script.Place != "" || e.With == nil {
+		return f.name
+	}
+
+	here := filepath.Join(e.Dir, script.ResultPath(p.script.Directory, f.Path))
+	info, err := os.Stat(here)
+	if err != nil || !info.IsDir() && info.Size() != f.Size {
+		return f.name
+	}
+	name, _ := filepath.Rel(e.Project, here) // both are absolute
+	return filepath.ToSlash(name)
 }
 
 // marksPackage reports whether a file matters only along with the other files of its directory. Sites cannot tell
