@@ -77,7 +77,7 @@ func (a *Archive) Check(ctx context.Context) (*Report, error) {
 	}
 	if c.omitting > 0 {
 		c.Report.Warnings = append(c.Report.Warnings, fmt.Sprintf(
-			"the files in record/ leave out inputs that the sites have signed for %s", study.Count(c.omitting, "job")))
+			"%s read files that the crate leaves out, so the lists of inputs in record/ are incomplete", study.Count(c.omitting, "job")))
 	}
 	c.results, c.cells = nil, nil
 	if err := c.checkDocuments(); err != nil {

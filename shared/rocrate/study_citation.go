@@ -57,8 +57,8 @@ func (s *Study) title() string {
 	return "The workflow behind " + study.InWords(names)
 }
 
-// licences returns the authors' licences, or else the one that the last code states for its results.
-func (s *Study) licences() []string {
+// Licences returns the authors' licences, or else the one that the last code states for its results.
+func (s *Study) Licences() []string {
 	if len(s.Citation.Licences) > 0 {
 		return s.Citation.Licences
 	}

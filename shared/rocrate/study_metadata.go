@@ -72,7 +72,7 @@ func (s *Study) addEntities(g *entityWriter, c *contents) error {
 	root.link("mainEntity", m.mainEntities()...)
 	root.link("mentions", m.actions...)
 	root.link("hasPart", m.parts...)
-	m.g.addRoot(root, s.licences()...)
+	m.g.addRoot(root, s.Licences()...)
 	return m.g.err
 }
 

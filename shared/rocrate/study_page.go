@@ -99,7 +99,7 @@ func (w *StudyWriter) writePage(to io.Writer) error {
 		codes = append(codes, w.pageCode(i, &w.contents))
 	}
 	return pageTemplate.Execute(to, map[string]any{
-		"Title": w.title(), "Licences": w.licences(), "Study": w.Study,
+		"Title": w.title(), "Licences": w.Licences(), "Study": w.Study,
 		"Figures": w.figures, "Diagram": diagram, "Steps": steps, "Codes": codes,
 	})
 }

@@ -58,18 +58,22 @@ func Methods(s *userapi.Study) string {
 		return "No job has completed."
 	}
 
-	text := "The results were computed with " + codesText(s.Codes, runs)
-	if dependencies := DependenciesText(s.Codes...); dependencies != "" {
-		text += ", using " + dependencies
-	}
-	text += "." + commitsText(s.Steps)
+	text := "The results were computed with " + codesText(s.Codes, runs) + softwareText(s.Codes) + commitsText(s.Steps)
 	if len(s.Addresses) > 0 {
 		text += " Input data came from " + InWords(shortAddresses(s.Addresses)) + "."
 	}
 	if sites = slices.Compact(slices.Sorted(slices.Values(sites))); len(sites) > 0 {
-		text += " The computations ran through Consort at " + InWords(sites) + "."
+		text += " The computations ran through Consort" + sitesText(sites) + "."
 	}
 	return text + useText(&s.Footprint.Total)
+}
+
+// sitesText leaves out the site of "consort dev", whose name means nothing in a paper.
+func sitesText(sites []string) string {
+	if slices.Equal(sites, []string{"local"}) {
+		return ""
+	}
+	return " at " + InWords(sites)
 }
 
 func commitsText(steps []userapi.Step) string {
@@ -133,6 +137,9 @@ func useText(u *userapi.Use) string {
 	}
 	inFull := strings.NewReplacer("< ", "less than ", "<", "less than ").Replace
 	text := " They used " + usagetext.Hours(u.CoreHours) + " core hours"
+	if u.CoreHours < 0.01 {
+		text = " They used less than 0.01 core hours"
+	}
 	if u.GPUHours > 0 {
 		text += " and " + usagetext.Hours(u.GPUHours) + " GPU hours"
 	}

@@ -32,6 +32,13 @@ func TestCitationOfScripts(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 
+	s.Codes[2].Dependencies = nil
+	s.Codes[2].Files = []userapi.DefinitionFile{{Path: "definition.toml"}}
+	want = "Of these, My fit.py used Python 3.13 and numpy (versions 2.1 and 2.2); plot.py used the software installed at the site."
+	if got := Methods(s); !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
+	}
+
 	want = `@misc{plot-1,
   title = {{Gas \& dust}},
   author = {van de Hulst, Jr., Henk and {The Survey Team} and Vera Rubin},

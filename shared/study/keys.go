@@ -33,8 +33,8 @@ var (
 	oracleLogins = lazyregexp.New(`jdbc:oracle:\w+:([^\s/@:]+/(?:"[^\s"]*"|[^\s@])+@)`)
 	loginParts   = lazyregexp.New(`(?:[:/]|%3[Aa])(.*)(?:@|%40)$`)
 	// Without a scheme, only the host and the slash distinguish a login from a version, as in "debian:12@sha256:ab".
-	bareLogins = lazyregexp.New(`(?:^|[\s'"=])([\w.-]+:[^\s'"/@]+@)(?:[A-Za-z{][\w.{}-]*|\d+(?:\.\d+){3})(?::\d+)?/`)
-	packages   = lazyregexp.New(`^\W?(?:npm|jsr):|@(?:latest|next|stable|main|v\d+(?:\.\d+)*)/`)
+	bareLogins   = lazyregexp.New(`(?:^|[\s'"=])([\w.-]+:[^\s'"/@]+@)(?:[A-Za-z{][\w.{}-]*|\d+(?:\.\d+){3})(?::\d+)?/`)
+	packageNames = lazyregexp.New(`^\W?(?:npm|jsr):|@(?:latest|next|stable|main|v\d+(?:\.\d+)*)/`)
 	// With these schemes, a user name without a password can be a token.
 	tokenSchemes = lazyregexp.New(`(?i)http|ftp|dav|s3`)
 
@@ -133,7 +133,7 @@ func findLogins(text string) (found []span) {
 		}
 	}
 	for _, at := range bareLogins.FindAllStringSubmatchIndex(text, -1) {
-		if !packages.MatchString(text[at[0]:at[1]]) {
+		if !packageNames.MatchString(text[at[0]:at[1]]) {
 			found = append(found, span{start: at[2], end: at[3]})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
+	"consort/shared/packages"
 	"consort/shared/script"
 	"consort/shared/userapi"
 )
@@ -106,17 +107,49 @@ func DependenciesText(codes ...userapi.StudyCode) string {
 	return InWords(texts)
 }
 
-// ImportsNote tells an author for which codes the paragraph may lack dependencies, or returns "".
-func ImportsNote(s *userapi.Study) string {
+// LacksLock reports whether a script is known to have used the software of its site.
+func LacksLock(c userapi.StudyCode) bool {
+	isLock := func(f userapi.DefinitionFile) bool { return f.Path == packages.LockFile }
+	return isScript(&c) && c.Files != nil && !slices.ContainsFunc(c.Files, isLock)
+}
+
+// LabelsWhere names the codes that pass a test, or returns "".
+func LabelsWhere(codes []userapi.StudyCode, test func(userapi.StudyCode) bool) string {
 	var labels []string
-	for _, c := range s.Codes {
-		if c.OnlyImports {
+	for _, c := range codes {
+		if test(c) {
 			labels = appendNew(labels, Label(&c))
 		}
 	}
-	if labels == nil {
-		return ""
+	return InWords(labels)
+}
+
+// softwareText ends the sentence that names the codes. It gives versions only to the codes that had them.
+func softwareText(codes []userapi.StudyCode) string {
+	dependencies := DependenciesText(codes...)
+	if dependencies == "" {
+		return "."
 	}
-	return "For " + InWords(labels) + ", the paragraph names the imported packages, because the list of dependencies " +
-		"is frozen or is not on the server. Add any other program that the code starts."
+	if !slices.ContainsFunc(codes, func(c userapi.StudyCode) bool { return c.Dependencies == nil }) {
+		return ", using " + dependencies + "."
+	}
+
+	text := ". Of these, " + LabelsWhere(codes, func(c userapi.StudyCode) bool { return c.Dependencies != nil }) + " used " + dependencies
+	if others := LabelsWhere(codes, LacksLock); others != "" {
+		text += "; " + others + " used the software installed at the site"
+	}
+	return text + "."
+}
+
+// SoftwareNote tells an author for which codes the paragraph may lack dependencies, or returns "".
+func SoftwareNote(s *userapi.Study) string {
+	var notes []string
+	if labels := LabelsWhere(s.Codes, func(c userapi.StudyCode) bool { return c.OnlyImports }); labels != "" {
+		notes = append(notes, "For "+labels+", the paragraph names the imported packages, because the list of dependencies "+
+			"is frozen or is not on the server. Add any other program that the code starts.")
+	}
+	if labels := LabelsWhere(s.Codes, LacksLock); labels != "" {
+		notes = append(notes, "The paragraph has no dependencies for "+labels+", which used the software of the site. Add them yourself.")
+	}
+	return strings.Join(notes, " ")
 }

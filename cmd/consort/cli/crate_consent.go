@@ -62,6 +62,7 @@ func (c *crateExport) mostLines() int {
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
 	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
+	c.sayList("Sites cannot tell whether an empty file was read, so the crate has the names of these", report.Empty, c.mostLines())
 	c.sayList("The crate has these steps only because a job may have read their outputs; exclude the outputs to drop a step",
 		report.UnknownSteps, c.mostLines())
 	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
@@ -124,7 +125,7 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	}
 
 	report := &c.export.Report
-	doubts := slices.Concat(report.Unknown, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages)
+	doubts := slices.Concat(report.Unknown, report.Empty, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages)
 	hasDoubts := len(doubts) > 0 || slices.ContainsFunc(review.Leaks, reproduce.Leak.IsExcluded)
 	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or agree with --yes."

@@ -71,7 +71,7 @@ func (a *App) printCitation(s *userapi.Study, named string, bibtex bool) error {
 	text := s.Methods + "\n"
 	if bibtex {
 		text = s.BibTeX
-	} else if note := study.ImportsNote(s); note != "" {
+	} else if note := study.SoftwareNote(s); note != "" {
 		a.notify("%s", note)
 	}
 	_, err := io.WriteString(a.Out, safeText(text))

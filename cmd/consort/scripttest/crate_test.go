@@ -146,7 +146,8 @@ func secretsNeedConsent(u *user) {
 	u.want(1, in+crateOf+"fig --without loign.yaml --allow-secrets", "--without loign.yaml matches no file", "not confirmed")
 	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
-	u.want(1, in+runCrate, "fig: identical", "has read or may have read: login.yaml")
+	u.want(1, in+runCrate, "fig: identical", "has read or may have read (--input FILE): login.yaml")
+	u.ok(in+runCrate+" --input login.yaml", "uses your file from --input", "2 files: 2 identical")
 
 	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in; "+crateOf+"one",
 		"ADS_TOKEN", "/home/ada in", "was not written")
@@ -269,7 +270,7 @@ func TestCrateAndTheLastRelease(t *testing.T) {
 	old.want(1, crateOf+"fig", "cannot tell whether", "  in\n  notes.md\n", "not confirmed")
 	old.ok(crateOf + "fig --without notes.md --yes")
 	wantNotInCrate(old, "Vega")
-	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "fig: identical", "may have read: notes.md")
+	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "fig: identical", "(--input FILE): notes.md")
 
 	old.ok(released.Consort + strings.TrimPrefix(export, "consort") + "fig")
 	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "is consistent", "fig: identical", "!Warning")

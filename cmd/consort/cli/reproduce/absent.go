@@ -9,6 +9,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/rocrate"
+	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
@@ -16,13 +17,14 @@ import (
 
 // absentFiles has the stored paths of the files that a script has received, and that the crate lacks.
 type absentFiles struct {
-	listed     []string // in its folder
-	concealed  []string // see rocrate.WithheldFile
-	isNamed    set      // by the command or the source
-	isWithheld set      // the author has chosen to leave it out
+	listed     []string      // in its folder
+	concealed  []string      // see rocrate.WithheldFile
+	supplied   script.Folder // concealed files for which the reader has given a file of that name
+	isNamed    set           // by the command or the source
+	isWithheld set           // the author has chosen to leave it out
 }
 
-const withoutInputs = "runs without files that the crate lacks, and that the original has read or may have read"
+const withoutInputs = "runs without files that the crate lacks, and that the original has read or may have read (--input FILE)"
 
 func (r *Run) findAbsent(ref string) absentFiles {
 	source := r.Crate.Source(ref)
@@ -42,7 +44,13 @@ func (r *Run) findAbsent(ref string) absentFiles {
 			continue
 		}
 		a.isWithheld[f.Path] = true
-		if !isListed[f.Path] {
+		own, isSupplied := r.Files.named[path.Base(f.Path)]
+		switch {
+		case isListed[f.Path]:
+		case isSupplied && filelist.CheckPath(f.Path) == nil:
+			own.Path = f.Path
+			a.supplied = append(a.supplied, script.File{Entry: own})
+		default:
 			a.concealed = append(a.concealed, f.Path)
 		}
 	}

@@ -17,6 +17,7 @@ type ProjectReport struct {
 	Unread   []string `json:"unread,omitempty"`     // left out, because no job has read them
 	Withheld []string `json:"withheld,omitempty"`   // left out by --without
 	Unknown  []string `json:"unknownUse,omitempty"` // in the crate, because a job may have read them
+	Empty    []string `json:"empty,omitempty"`      // likewise; they show only their names
 	Named    []string `json:"onlyNamed,omitempty"`  // left out, but in the list of a script without a seal
 
 	Unmatched    []string `json:"unmatched,omitempty"`         // patterns of --without
@@ -72,7 +73,23 @@ func (e *Export) announce() error {
 	e.report(&e.leftOutCodes)
 	e.report(&e.leftOut)
 	e.reportProjects()
+	e.reportSoftware()
+	if e.OnlyRead && len(e.study.Licences()) == 0 {
+		e.Notef("The crate has no licence, so readers may not reuse its files. Choose one with --license, such as CC-BY-4.0.")
+	}
 	return nil
+}
+
+// reportSoftware is about a gap that the author's own reproduction does not reveal.
+func (e *Export) reportSoftware() {
+	labels := study.LabelsWhere(e.study.Codes, study.LacksLock)
+	if labels == "" {
+		return
+	}
+
+	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software of the site")
+	e.Notef("Warning: readers must install the dependencies of %s themselves, because the jobs used the software of the site. "+
+		"To lock them, run these steps with a list of dependencies, or with --packages current.", labels)
 }
 
 func (e *Export) report(leftOut *tally) {
@@ -133,13 +150,17 @@ func (e *Export) reportProjects() {
 	added := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && f.isAdded })
 	sayNames(e.Notef, "Added by --with", added)
 
-	extra := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && !f.isAdded && !f.marksPackage() })
+	extra := e.namesWhere(func(_ string, f *projectFile) bool { return isExtra(f) && !f.isAdded && f.Size > 0 })
+	empty := e.namesWhere(func(_ string, f *projectFile) bool {
+		return isExtra(f) && f.Size == 0 && !f.isAdded && !f.marksPackage()
+	})
 	e.Report.OwnPackages = e.ownTaken.sorted()
 	e.Report.Unread = notRead.sorted()
 	e.Report.Withheld = excluded.sorted()
 	if e.OnlyRead {
 		maps.Copy(extra, e.inRowDirs)
 		e.Report.Unknown = extra.sorted()
+		e.Report.Empty = empty.sorted()
 	} else if e.Data {
 		sayNames(e.Warnf, `With --data, the crate has the whole folder of each script, so look at it before you publish it, `+
 			`or use "consort crate". No job is known to have read`, extra)

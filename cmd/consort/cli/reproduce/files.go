@@ -30,6 +30,7 @@ import (
 	"sync"
 	"time"
 
+	"consort/shared/filelist"
 	"consort/shared/rocrate"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -39,21 +40,27 @@ import (
 type Files struct {
 	dir   string
 	paths map[string]string
+	named map[string]filelist.Entry // the files that the user has named one by one, by their base names
 }
 
 // NewFiles reads some files and folders. The caller calls Close.
 func NewFiles(ctx context.Context, named []string) (_ *Files, err error) {
-	f := &Files{paths: map[string]string{}}
+	f := &Files{paths: map[string]string{}, named: map[string]filelist.Entry{}}
 	for _, name := range named {
+		base := filepath.Base(name)
 		if name, err = filepath.EvalSymlinks(name); err != nil {
 			return nil, err
 		}
 		err := filepath.WalkDir(name, func(path string, _ fs.DirEntry, err error) error {
-			if info, statErr := os.Stat(path); err != nil || statErr != nil || !info.Mode().IsRegular() {
+			info, statErr := os.Stat(path)
+			if err != nil || statErr != nil || !info.Mode().IsRegular() {
 				return err
 			}
 			sha, err := hashOfFile(path)
 			f.paths[sha] = path
+			if path == name {
+				f.named[base] = filelist.Entry{SHA256: sha, Size: info.Size()}
+			}
 			return cmp.Or(err, ctx.Err())
 		})
 		if err != nil {

@@ -209,6 +209,11 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 			folder = append(folder, f)
 		}
 	}
+
+	for _, f := range s.absent.supplied {
+		s.step.note("uses your file from --input, for which the crate has no checksum", r.Crate.NameOf(code, f.Path))
+		folder = append(folder, f)
+	}
 	return withDirectoriesOf(folder, leftOut)
 }
 

@@ -58,7 +58,7 @@ func (v *jobView) earlierSteps(ctx context.Context, d *jobData, sweeps []provena
 type citePage struct {
 	*userapi.Study
 	ID, Root, Cost string
-	ImportsNote    string
+	SoftwareNote   string
 	StepViews      []stepView
 	MayKeep        bool
 	Kept           *userapi.KeptStudy
@@ -86,7 +86,7 @@ func (h *Handlers) cite(c *fiber.Ctx) error {
 		s.Warnings = p.Kept.Warnings
 	}
 	p.Study, p.StepViews, p.Cost = &s.Study, stepViews(p.Root, &s.Study), study.CostText(s.Bytes, h.Studies.Quota(user))
-	p.ImportsNote = study.ImportsNote(&s.Study)
+	p.SoftwareNote = study.SoftwareNote(&s.Study)
 	p.MayKeep = s.Bytes > 0
 	return h.pages.Send(c, "cite", page.Page{Title: "Cite and keep", Section: "jobs", Content: p})
 }
