@@ -47,7 +47,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	if all, missing, err = a.matchOutputs(d, unchanged...); err != nil {
 		return nil, nil, err
 	}
-	all = withoutGivenAbove(all, unchanged)
+	all = withoutGivenEmpty(all, unchanged)
 	a.countPassedOn(b, all)
 	a.noteNamesOfNest(all)
 	all = a.leaveAtSite(ctx, d, all)
@@ -57,13 +57,24 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	return all, missing, context.Cause(ctx)
 }
 
-// withoutGivenAbove leaves out the project's empty directories, which match as soon as any file above has changed.
-func withoutGivenAbove(all []sentFile, unchanged []string) []sentFile {
+// withoutGivenEmpty leaves out the project's empty directories, which match as soon as a file next to them has changed.
+func withoutGivenEmpty(all []sentFile, unchanged []string) []sentFile {
 	isGiven := map[string]bool{}
 	for _, p := range unchanged {
-		isGiven[p] = script.IsAbove(p)
+		isGiven[p] = true
 	}
-	return slices.DeleteFunc(all, func(f sentFile) bool { return isGiven[f.Path] })
+
+	hasResult := map[string]bool{}
+	for _, f := range all {
+		for dir := path.Dir(f.Path); !isGiven[f.Path] && dir != "."; dir = path.Dir(dir) {
+			hasResult[dir+"/"] = true
+		}
+	}
+
+	return slices.DeleteFunc(all, func(f sentFile) bool {
+		isEmpty := filelist.IsFolder(f.Path) && !hasResult[f.Path]
+		return isGiven[f.Path] && (isEmpty || script.IsAbove(f.Path))
+	})
 }
 
 // unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed. A dataset with any change is
