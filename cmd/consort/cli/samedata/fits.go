@@ -75,8 +75,8 @@ func (c *comparer) compareRemarks(a, b *fits.Header, hdu int, found *remarks) Re
 		}
 		found.add(fmt.Sprintf("card %s of HDU %d", keyName(key), hdu))
 
-		p := remarkNumbers(cardsWith(a, key))
-		q := remarkNumbers(cardsWith(b, key))
+		p := c.remarkNumbers(cardsWith(a, key))
+		q := c.remarkNumbers(cardsWith(b, key))
 		if p != q && cardsWith(a, key) != nil && cardsWith(b, key) != nil {
 			result.worsen(changed(c.compareWords(p, q), "HDU %d: a number in card %s; ", hdu, keyName(key)))
 		}

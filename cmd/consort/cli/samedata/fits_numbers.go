@@ -71,12 +71,12 @@ func (c *comparer) compareCardValues(a, b []fits.Card) (onlyNumbers bool) {
 	})
 }
 
-// remarkNumbers returns the numbers in cards such as HISTORY, apart from dates.
-func remarkNumbers(cards []fits.Card) string {
+// remarkNumbers returns the numbers in cards such as HISTORY, apart from the dates of writing.
+func (c *comparer) remarkNumbers(cards []fits.Card) string {
 	var text strings.Builder
 	for _, card := range cards {
 		text.WriteString(card.Lines[min(8, len(card.Lines)):]) // a long text goes on in the next card
 	}
-	remark := absolutePaths.ReplaceAllString(withoutTimes(text.String()), " ")
+	remark := absolutePaths.ReplaceAllString(c.withoutRunTimes(text.String()), " ")
 	return strings.Join(quantities.FindAllString(remark, -1), " ")
 }

@@ -19,9 +19,9 @@ const (
 var (
 	// logLine has the groups: before the time, the time, its fraction, and the message.
 	logLine = lazyregexp.New(`^((?:\[?` + levelPattern + `[\] :|-]+)?[\[']?)(` +
-		`(?:\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d/\d\d/\d{2,4} )?` + secondsPattern + `|` +
-		`[A-Z][a-z]{2} [A-Z][a-z]{2} +\d\d? ` + secondsPattern + `(?: [A-Z]+)? \d{4}|[A-Z][a-z]{2} +\d\d? ` + secondsPattern +
-		`)(\.\d+|,\d{3})?(?:Z|[-+]\d\d:?\d\d)?([\s\]':|].*|,` + levelPattern + `,.+|)$`)
+		`(?:\d{4}[-/]\d\d[-/]\d\d[T ]|\d\d/\d\d/\d{2,4} |\d\d-[A-Z][a-z]{2}-\d{2,4} )?` + secondsPattern + `(?: [AP]M)?|` +
+		`[A-Z][a-z]{2} [A-Z][a-z]{2} +\d\d? ` + secondsPattern + `(?: [A-Z]+){0,2} \d{4}|[A-Z][a-z]{2} +\d\d? ` + secondsPattern +
+		`)(\.\d+|,\d{3})?(?:Z|[-+]\d\d:?\d\d)?([\s\]':|].*|[,;]` + levelPattern + `[,;].+|)$`)
 
 	// loggerMessage matches what follows the time in most loggers, in Astropy's, and in syslog.
 	loggerMessage = lazyregexp.New(`^[\s\[\]:|-]+(?:[\w.]+[\s\[\]:|-]+){0,2}` + levelPattern + `(?:[\s\]:|]|$)|` +
@@ -33,7 +33,7 @@ var (
 
 	timeColumn   = lazyregexp.New(`(?i)^\W*(obs\w*|date\S*|time\w*|utc?|epoch|isot?)([\s,;|]+[^\s\d:][^\s:]*)+\s*$`)
 	logName      = lazyregexp.New(`(?i)(^|[/._-])log(\.txt)?(\.gz)?$`)
-	observingLog = lazyregexp.New(`(?i)(obs|night)[^/]*$`)
+	observingLog = lazyregexp.New(`(?i)(^|[^a-z])(obs|night)[^/]*$`)
 	tableName    = lazyregexp.New(`(?i)\.(e?csv|tsv|dat|tab|tbl|cat)(\.gz)?$`)
 )
 
@@ -59,32 +59,23 @@ func (l stampedLine) isMarked() bool {
 	return l.before == "[" && strings.HasPrefix(l.message, "]") || strings.HasPrefix(l.fraction, ",")
 }
 
-func (l stampedLine) time() (_ time.Time, ok bool) {
-	for _, layout := range []string{time.DateTime, "2006-01-02T15:04:05", "2006/01/02 15:04:05", time.UnixDate, time.ANSIC} {
-		if t, err := time.Parse(layout, l.stamp); err == nil {
-			return t, true
-		}
-	}
-	return time.Time{}, false
-}
-
 // logForm is what the beginning of a text says about its lines with times.
 type logForm struct {
-	ran        Period
+	ran, study Period
 	isTable    bool // by its name or header
 	isLog      bool // by its name
 	hasColumns bool // the lines could be rows
 	isOfLogger bool
 }
 
-func logFormOf(s *source, name string, ran Period) logForm {
+func (o *Options) logFormOf(s *source, name string, side int) logForm {
 	head, _ := s.Peek(table.SniffBytes)
 	lines := strings.FieldsFunc(usertext.Decode(head), func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(head) == table.SniffBytes && len(lines) > 0 {
 		lines = lines[:len(lines)-1]
 	}
 
-	form := logForm{ran: ran, isTable: tableName.MatchString(name) || s.format() == table.ECSV}
+	form := logForm{ran: o.Ran[side], study: o.study(side), isTable: tableName.MatchString(name) || s.format() == table.ECSV}
 	form.isLog = logName.MatchString(name) && !observingLog.MatchString(name)
 	widths := map[int]bool{}
 	allOfLogger := true
@@ -114,20 +105,20 @@ func (f logForm) withoutStamp(line string) (_ string, ok bool) {
 		return "", false
 	}
 
-	t, hasDate := l.time()
-	clock, notClock := time.Parse(time.TimeOnly, l.stamp)
+	isOfLogger := f.isOfLogger && l.isOfLogger()
 	isInLog := f.isLog && (l.message == "" || hasWord.MatchString(l.message))
 
 	switch {
-	case f.isOfLogger && l.isOfLogger():
-	case notClock == nil && !f.ran.Start.IsZero():
-		ok = f.ran.hasClock(clock) && (isInLog || f.isMarkedProse(l))
-	case !hasDate || f.ran.Start.IsZero():
-		ok = f.isMarkedProse(l)
-	case l.isMarked() || l.isOfLogger() || isInLog:
-		ok = f.ran.has(t)
+	case f.ran.Start.IsZero():
+		ok = isOfLogger || f.isMarkedProse(l)
+	case isOfLogger || isInLog:
+		ok = f.study.hasStamp(l.stamp)
+	case len(l.stamp) == len(time.TimeOnly):
+		ok = f.ran.hasStamp(l.stamp) && f.isMarkedProse(l)
+	case l.isMarked() || l.isOfLogger():
+		ok = f.ran.hasStamp(l.stamp)
 	default:
-		ok = f.ran.has(t) && !f.hasColumns && proseMessage.MatchString(l.message)
+		ok = f.ran.hasStamp(l.stamp) && !f.hasColumns && proseMessage.MatchString(l.message)
 	}
 	return l.before + l.message, ok
 }

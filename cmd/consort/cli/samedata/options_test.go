@@ -33,11 +33,11 @@ func TestLogsAndTables(t *testing.T) {
 	for want, texts := range map[Verdict][]string{
 		SameData: {
 			"2026-01-0@ 10:00:00,12@ step 1\n",
-			"2020-01-0@ 10:00:00,12@ - fit.model - INFO - chi2 = 1.5\n",
-			"2020-01-0@ 10:00:00.12@ | INFO     | __main__:fit:7 - done\r\n",
-			"2020-01-0@ 10:00:00\tINFO\ttclean::::casa\tBegin Task\n",
-			"'2020-01-0@ 10:00:00,123', 'fit', 'INFO', 'done'\n",
-			"INFO:2020-01-0@ 10:00:00,123:done\n",
+			"2026-01-0@ 10:00:00,12@ - fit.model - INFO - chi2 = 1.5\n",
+			"2026-01-0@ 10:00:00.12@ | INFO     | __main__:fit:7 - done\r\n",
+			"2026-01-0@ 10:00:00\tINFO\ttclean::::casa\tBegin Task\n",
+			"'2026-01-0@ 10:00:00,123', 'fit', 'INFO', 'done'\n",
+			"INFO:2026-01-0@ 10:00:00,123:done\n",
 			"Jan  @ 10:00:00 node fit[7]: step 1\n",
 			"[2026-01-0@T10:00:00+01:00] step 1\n",
 			"[10:00:0@] starting\n",
@@ -60,6 +60,10 @@ func TestLogsAndTables(t *testing.T) {
 			"2020-01-0@ 10:00:00 M31 ERROR clouds\n",
 			"time level text\n2026-01-0@T10:00:00 INFO clouds\n",
 			"10:00:0@ Vega\n",
+			"May 0@ 09:30:05 WASP-12b ingress: airmass 1.2\n",
+			"[05/0@/2021 09:30:05] ingress begins\n",
+			"2021-05-0@ 09:30:05 INFO flare 12.3\n",
+			"# processed with flat 2021-05-0@\n1\n",
 			"[01:1@:00] ingress begins\n",
 			"# date: 2019-03-0@T03:00:00\n1\n",
 			`<VOTABLE><RESOURCE><PARAM name="date" value="2019-03-0@"/></RESOURCE></VOTABLE>`,
@@ -77,10 +81,12 @@ func TestLogsAndTables(t *testing.T) {
 		}
 	}
 
-	o.Name = "logs/run.log"
+	o.Name = "logs/jobs.log"
 	for text, want := range map[string]Verdict{
 		"2026-01-0@ 10:00:00.12345@ step 1 done\n": SameData,
 		"Thu Jan  @ 09:00:00 UTC 2026\n":           SameData,
+		"01/0@/2026 10:00:00 AM step 1\n":          SameData,
+		"0@-Jan-26 10:00:00 - step 1\n":            SameData,
 		"[10:00:0@] step 1\n":                      SameData,
 		"2026-01-0@ 10:00:00,12@,INFO,done\n":      SameData,
 		"2026-01-0@ 10:00:00 1.5e3\n":              Different,

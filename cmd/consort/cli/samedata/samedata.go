@@ -118,8 +118,9 @@ type Options struct {
 	Tolerance float64 // the largest relative difference of numbers that is accepted
 
 	// These help to tell a log from a table. They may be empty.
-	Name string
-	Ran  [2]Period // the jobs that wrote the files
+	Name  string
+	Ran   [2]Period    // the jobs that wrote the files
+	Since [2]time.Time // the start of their earliest steps, whose logs and headers they can pass on
 }
 
 // comparer is one comparison, with all members of archives.

@@ -20,7 +20,7 @@ import (
 func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 	result := sameData
 	before := c.gaps
-	logs := [2]logForm{logFormOf(x, name, c.Ran[0]), logFormOf(y, name, c.Ran[1])}
+	logs := [2]logForm{c.logFormOf(x, name, 0), c.logFormOf(y, name, 1)}
 
 	var found remarks
 	if markOf(x) != markOf(y) {
@@ -134,13 +134,13 @@ func (c *comparer) isWritingTime(line string, inHead bool) bool {
 		return false
 	}
 	found := times.FindAllString(line, 2)
-	if len(found) != 1 {
+	if len(found) != 1 || !c.mayBeOfRun(found[0]) {
 		return false
 	}
 
 	label := times.ReplaceAllString(line, "")
 	if vagueLabel.MatchString(label) {
-		return inHead && strings.Contains(found[0], ":") && c.mayBeOfRun(found[0])
+		return inHead && strings.Contains(found[0], ":")
 	}
 	return writingLabel.MatchString(label) && !dataLabel.MatchString(label)
 }
