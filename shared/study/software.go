@@ -107,11 +107,18 @@ func DependenciesText(codes ...userapi.StudyCode) string {
 	return InWords(texts)
 }
 
-// LacksLock reports whether a script is known to have used the software of its site.
-func LacksLock(c userapi.StudyCode) bool {
-	isLock := func(f userapi.DefinitionFile) bool { return f.Path == packages.LockFile }
-	return isScript(&c) && c.Files != nil && !slices.ContainsFunc(c.Files, isLock)
+// lockOf returns the SHA-256 of a code's lock file, or "".
+func lockOf(c userapi.StudyCode) string {
+	for _, f := range c.Files {
+		if f.Path == packages.LockFile {
+			return f.SHA256
+		}
+	}
+	return ""
 }
+
+// LacksLock reports whether a script is known to have used the software of its site.
+func LacksLock(c userapi.StudyCode) bool { return isScript(&c) && c.Files != nil && lockOf(c) == "" }
 
 // LabelsWhere names the codes that pass a test, or returns "".
 func LabelsWhere(codes []userapi.StudyCode, test func(userapi.StudyCode) bool) string {
@@ -126,19 +133,31 @@ func LabelsWhere(codes []userapi.StudyCode, test func(userapi.StudyCode) bool) s
 
 // softwareText ends the sentence that names the codes. It gives versions only to the codes that had them.
 func softwareText(codes []userapi.StudyCode) string {
-	dependencies := DependenciesText(codes...)
-	if dependencies == "" {
-		return "."
-	}
-	if !slices.ContainsFunc(codes, func(c userapi.StudyCode) bool { return c.Dependencies == nil }) {
-		return ", using " + dependencies + "."
+	var locks []string
+	byLock := map[string][]userapi.StudyCode{}
+	for _, c := range codes {
+		if c.Dependencies != nil {
+			locks = appendNew(locks, lockOf(c))
+			byLock[lockOf(c)] = append(byLock[lockOf(c)], c)
+		}
 	}
 
-	text := ". Of these, " + LabelsWhere(codes, func(c userapi.StudyCode) bool { return c.Dependencies != nil }) + " used " + dependencies
-	if others := LabelsWhere(codes, LacksLock); others != "" {
-		text += "; " + others + " used the software installed at the site"
+	if locks == nil {
+		return "."
 	}
-	return text + "."
+	if len(byLock[locks[0]]) == len(codes) {
+		return ", using " + DependenciesText(codes...) + "."
+	}
+
+	var clauses []string
+	for _, lock := range locks {
+		labels := LabelsWhere(byLock[lock], func(userapi.StudyCode) bool { return true })
+		clauses = append(clauses, labels+" used "+DependenciesText(byLock[lock]...))
+	}
+	if others := LabelsWhere(codes, LacksLock); others != "" {
+		clauses = append(clauses, others+" used the software installed at the site")
+	}
+	return ". Of these, " + strings.Join(clauses, "; ") + "."
 }
 
 // SoftwareNote tells an author for which codes the paragraph may lack dependencies, or returns "".

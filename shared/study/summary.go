@@ -73,7 +73,7 @@ func Lines(study *userapi.Study, s *userapi.Step) (lines []Line) {
 	if s.Sweep != "" {
 		add("rows", fmt.Sprintf("%d of %d", s.Rows-s.Unused, s.Rows))
 		missing := strings.Join(s.Missing, ", ")
-		if more := s.Unused - len(s.Missing); more > 0 {
+		if more := s.Unused - len(s.Missing); more > 0 && missing != "" {
 			missing += fmt.Sprintf(" and %d more", more)
 		}
 		add("missing", missing)
