@@ -67,7 +67,7 @@ func (c *crateExport) sayDoubts() {
 		report.UnknownSteps, c.mostLines())
 	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
 		report.OwnPackages, c.mostLines())
-	c.sayList("Older jobs have signed a plain list of their files, so the crate shows the names and checksums of these too",
+	c.sayList("Older jobs and reproductions sign a plain list of their files, so the crate shows the names and checksums of these too",
 		report.Named, c.mostLines())
 }
 
@@ -125,12 +125,13 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	}
 
 	report := &c.export.Report
-	doubts := slices.Concat(report.Unknown, report.Empty, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages)
-	hasDoubts := len(doubts) > 0 || slices.ContainsFunc(review.Leaks, reproduce.Leak.IsExcluded)
+	doubts := slices.Concat(report.Unknown, report.Empty, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages, report.Copies)
+	mayBeExcluded := func(leak reproduce.Leak) bool { return !leak.IsSecret && !leak.IsHome() && c.export.Without != nil }
+	hasDoubts := len(doubts) > 0 || slices.ContainsFunc(review.Leaks, mayBeExcluded)
 	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or agree with --yes."
 		if len(report.Named) > 0 {
-			text += " To hide the names in an older job's list, run that step again."
+			text += " To hide the names in an older job's list, run that step again, after the server and its feature level have been upgraded."
 		}
 		return &advice{errors.New("not confirmed, so the crate was not written"), text}
 	}

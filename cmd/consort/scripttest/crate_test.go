@@ -46,7 +46,7 @@ func makePaper(u *user) {
 		cd ..; ` + commitAll + `cd scripts; export ADS_TOKEN=` + plantedVariable + `
 		consort run --secret ADS_TOKEN clean.sh; consort run one.sh; consort run two.sh`)
 	u.ok(in+crateOf+"figures/*.txt", "3 steps with 3 jobs", "7 files of the project that no job has read",
-		"run once: consort reproduce", "needs the secret ADS_TOKEN", "!seems to contain")
+		"run once: consort reproduce", "needs the secret ADS_TOKEN", "Set that variable", "!seems to contain")
 }
 
 // crateBytes returns the user's crate as it is, followed by all its files.
@@ -130,6 +130,7 @@ func TestWhatGoesIntoACrate(t *testing.T) {
 	secretsNeedConsent(u)
 	filesThatAreNeverRead(u)
 	privatePartsOfRows(u)
+	filesAsTheAuthorKnowsThem(u)
 }
 
 func secretsNeedConsent(u *user) {
@@ -185,6 +186,16 @@ func privatePartsOfRows(u *user) {
 
 	u.want(1, in+"consort run tar cf all.tar n1; "+crateOf+"all.tar --without diary", `all.tar: an excluded file in "n1/diary"`)
 	u.want(1, in+"ADS=Mizar consort run --secret ADS sh -c 'env | grep ^ADS >seen'; "+crateOf+"seen", "the value of the secret ADS")
+}
+
+func filesAsTheAuthorKnowsThem(u *user) {
+	in := enter("fetched")
+	u.ok(in + `mkdir -p out/Alcor; seq 5 >raw
+		consort run --name stars --each s=Vega,Thuban -d run1 sh -c 'cat raw >o; echo Elec""tra >debug' {s}
+		consort run sh -c 'test -e raw && cat -n run1/Vega/o >out/fig'`)
+
+	u.ok(in+crateOf+"out/fig --without 'run*/*/debug'; "+runCrate, "out/fig: identical")
+	wantNotInCrate(u, "Alcor", "Thuban", "Electra")
 }
 
 func TestCrateAfterExpiry(t *testing.T) {

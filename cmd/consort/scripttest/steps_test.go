@@ -34,6 +34,7 @@ func unseededFit(u *user) {
 
 	u.want(1, in+runCrate, "first step that differs is 1, the job of fit", "job of plot: different", "!author's copy")
 	u.want(1, in+runCrate, "2-plot continues with 1 row", "!another name")
+	u.ok(in+"consort prov export new/fig.txt --format rocrate --depth all --dry-run", "source/plot.sh")
 	u.ok(in+"consort prov cite new/fig.txt --bibtex", "{re-fit-", "{re-plot-", "Script plot.sh", "!copies")
 
 	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different", "1 file of the project that no job has read")

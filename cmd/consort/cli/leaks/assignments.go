@@ -10,7 +10,7 @@ import (
 
 // The end of a name says what its value is: "password_file" and "token_count" are no secrets.
 var (
-	passwordNames = lazyregexp.New(`(?i)(?:passw(?:or)?d|passphrase|(?:db|ftp|sql|smtp|mail|user|login|ssh|jobs)[_-]?(?:pass|pwd))\d?$`)
+	passwordNames = lazyregexp.New(`(?i)(?:passw(?:or)?d|passphrase|(?:db|ftp|sql|smtp|mail|user|login|ssh|jobs)[_-]?(?:pass|pwd?))\d?$`)
 	tokenNames    = lazyregexp.New(`(?i)(?:token|secret|(?:api|access|secret|private|dev|auth|account|licen[sc]e)[_-]?key)\d?$`)
 	// These names also have harmless meanings, as in "SORT_KEY" and "first_pass".
 	vagueNames = lazyregexp.New(`_KEY$|(?i:(?:^|[_-])(?:pass|pwd))$`)

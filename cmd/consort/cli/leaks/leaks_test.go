@@ -59,7 +59,7 @@ func TestFinds(t *testing.T) {
 		token: {
 			`TOKEN = "` + random + `"`, "env ADS_TOKEN=KEY python3 plot.py", "ads.config.token = '" + random + "'",
 			`os.environ["ADS_DEV_KEY"] = "abc123"`, `getenv("TOKEN", "` + random + `")`, "setenv ADS_TOKEN abc123",
-			`os.environ.get("ADS_TOKEN", "Betelgeuse42")`,
+			`os.environ.get("ADS_TOKEN", "Betelgeuse42")`, `Observations.login("` + strings.Repeat("a1", 16) + `")`,
 			`{"token": "` + strings.Repeat("AB", 13) + `"}`, "TNS_KEY=" + random, "X-API-Key: " + random,
 		},
 		keyInURL:                          {"https://ada:hunter2@h.org/x", "https://h.org/x?a=1&token=abc123", "https://" + random + "@h.org"},

@@ -54,8 +54,10 @@ var commonRules = slices.Concat(
 	pattern(password, `machine\s+\S+\s+login\s+\S+\s+password\s+([^\s"'\\]+)`, "machine"),
 	pattern(password, `(?:auth ?= ?|login|HTTPBasicAuth)\(\\*["'][^"'\n]+["'], *\\*["']([^\s"'\\]+)`, "auth", "login(", "httpbasicauth"),
 
+	pattern(token, `login\(\\*["']([0-9a-f]{32,})`, "login("),
+
 	withKeywords(matchURL, "://", `:\/\/`),
-	withKeywords(matchAssignment, "pass", "pwd", "token", "secret", "key"),
+	withKeywords(matchAssignment, "pass", "pwd", "_pw", "token", "secret", "key"),
 	withKeywords(matchHome, "/home", "/users", `\users`),
 )
 
@@ -168,7 +170,7 @@ func nameAtEnd(text string) string {
 }
 
 var (
-	loginFiles = lazyregexp.New(`(?i)(?:^|[/\\])(?:[._]netrc|\.?pgpass|pgpass\.conf|\.git-credentials|\.htpasswd|\.?passwords?(?:\.txt)?|credentials\.txt)$`)
+	loginFiles = lazyregexp.New(`(?i)(?:^|[/\\])(?:[._]netrc|\.?pgpass|pgpass\.conf|\.git-credentials|\.htpasswd|\.?passwords?(?:\.txt)?|[\w-]*credentials\.txt)$`)
 	keyFiles   = lazyregexp.New(`(?:^|[/\\])(?:id_(?:rsa|dsa|ecdsa|ed25519)(?:_\w+)?|x509up_u\d+)$|\.(?:p12|pfx|ppk|keytab)$`)
 	tokenFiles = lazyregexp.New(`(?i)(?:^|[/\\._-])(?:token|secret|(?:dev|api)[_-]?key)(?:\.txt)?$`)
 	// Consort's tokens have no prefix, so their form counts only where a file has nothing else.

@@ -13,6 +13,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/script"
@@ -47,7 +48,7 @@ type table = map[string]any
 func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 	files := map[string][]byte{definition.FolderFile: s.Folder.Text()}
 	for p, text := range s.source {
-		files[definition.SourceDir+notInFiles.ReplaceAllString(s.stored(p), "_")] = text
+		files[SourcePath(s.stored(p))] = text
 	}
 	doc := s.document()
 	doc["files"] = slices.Sorted(maps.Keys(files))
@@ -71,6 +72,16 @@ func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 }
 
 var notInFiles = lazyregexp.New(`[^\pL\pN\pM ./+-]`)
+
+// SourcePath returns where a definition keeps the record of a file with code.
+func SourcePath(stored string) string {
+	return definition.SourceDir + notInFiles.ReplaceAllString(stored, "_")
+}
+
+// MayBeSource judges a file by its name and its size.
+func MayBeSource(f filelist.Entry) bool {
+	return f.SHA256 != "" && f.Size <= MaxSource && isCode(f.Path, nil)
+}
 
 // Name returns the name in the definition.
 func (s *Script) Name() string { return script.Name(cmp.Or(s.main, s.Words[0])) }

@@ -177,6 +177,6 @@ func (s *Script) sourcedBy(text string, roots []string) (paths []string) {
 }
 
 func (s *Script) codeOf(p string) string {
-	text, _ := readStart(s.local(p), maxSource) // the job reports a module that it lacks
+	text, _ := readStart(s.local(p), MaxSource) // the job reports a module that it lacks
 	return usertext.Decode(text)
 }

@@ -39,8 +39,8 @@ func isCode(p string, start []byte) bool {
 		definition.IsProgram(start)
 }
 
-// maxSource is the size up to which a file is kept as source.
-const maxSource = 1 << 20
+// MaxSource is the size up to which a file is kept as source.
+const MaxSource = 1 << 20
 
 func readStart(local string, most int64) ([]byte, error) {
 	f, err := os.Open(local)
@@ -89,7 +89,7 @@ func (s *Script) findProgram(ctx context.Context) error {
 	}
 
 	s.main = s.relative(typed)
-	text, err := readStart(s.local(s.main), maxSource)
+	text, err := readStart(s.local(s.main), MaxSource)
 	if err == nil && platformOf(text) == "" {
 		err = s.readDirectives(string(text))
 	}
@@ -221,7 +221,7 @@ func (s *Script) readSource() error {
 func (s *Script) addSource(p string) (err error) {
 	switch f := s.files[p]; {
 	case f == nil || f.info.IsDir() || f.isOfRow || platformOf(f.start) != "" || s.source[p] != nil:
-	case f.info.Size() > maxSource || len(s.source) == definition.MaxScriptFiles-2:
+	case f.info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
 		s.note("The source is too large, so the provenance keeps only the SHA-256 of", p)
 	default:
 		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.sha256 {

@@ -37,6 +37,8 @@ type Export struct {
 
 	study        *rocrate.Study
 	patterns     patterns
+	asked        []string // the identifiers of the targets
+	delivered    delivered
 	leftOutCodes tally
 
 	projects       map[string]*project // by name@version
@@ -60,6 +62,8 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 		return err
 	}
 
+	e.asked = ids
+	e.delivered = e.findDelivered()
 	return e.prepareFrom(ctx, userapi.StudyQuery{IDs: ids}, targets, use)
 }
 
@@ -95,6 +99,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 	defer edited.Close()
 
 	for _, step := range []func() error{
+		e.hideUnusedRows,
 		e.surveyProjects,
 		e.prepareScanner,
 		e.discloseProjects,

@@ -33,7 +33,7 @@ const (
 	withheld      = "that the author has excluded (--without)"
 	namedWithKeys = "whose names have keys of URLs"
 
-	amongResults = "it is stored with the step that has produced it"
+	elsewhere = "the crate has it for another step"
 )
 
 // choice is what one pass over all items has found. The items themselves are too many to keep.
@@ -43,7 +43,7 @@ type choice struct {
 	expired        map[string]rocrate.Item // by SHA-256
 	isNamed        set                     // names of the project's files that the crate has as inputs or results
 	withheldOfJobs set                     // names of the inputs and results that --without matches
-	tables         set                     // of sweeps, which later jobs have received
+	tables         set                     // ids of the sweeps whose tables later jobs have received
 	inRowDirs      set                     // names of the files in the directories of rows, whose reads no site observes
 	ownTaken       set                     // packages in the crate that were built from the author's files
 	ownPackages    set                     // that are left out, and that no channel has
@@ -96,7 +96,7 @@ func (e *Export) isTaken(item rocrate.Item, whyNot string) bool {
 	}
 
 	switch {
-	case slices.Contains([]string{unread, withheld, namedWithKeys, amongResults}, whyNot):
+	case slices.Contains([]string{unread, withheld, namedWithKeys, elsewhere}, whyNot):
 	case e.isKnown[item.SHA256] && !isRepeated:
 	case whyNot == expired: // a later job may still have it
 		e.expired[item.SHA256] = item
@@ -186,7 +186,7 @@ func (e *Export) whyNotOfFolder(code *userapi.StudyCode, f *projectFile) string 
 	case !e.Data && !f.isAdded:
 		return noData
 	case e.OnlyRead && isIntermediate:
-		return amongResults
+		return elsewhere
 	case code.NoFolder:
 		return expired
 	}
@@ -207,7 +207,7 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 		isAdded := slices.ContainsFunc(names, e.patterns.adds)
 		whyNot := e.whyNotOfJob(j.JobRecord, item, isAdded, isLarge(item))
 		if e.patterns.excludes(names...) {
-			if slices.ContainsFunc(e.study.Subjects, func(s rocrate.Subject) bool { return s.Names(j.ID, item.RecordFile) }) {
+			if e.isSubject(j, item) {
 				return fmt.Errorf("--without matches %s, for which the crate is made; keep that file with --with", item.Name)
 			}
 			e.withheldOfJobs[item.Name] = true
@@ -216,7 +216,7 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 		}
 
 		if item.Input != nil && item.Input.IsTable() && whyNot == "" {
-			e.tables[item.Name] = true
+			e.tables[item.Input.Sweep] = true
 		}
 		if e.projects[j.Code] != nil && item.Input != nil && isDirectoryOfRow(item.Input) {
 			if whyNot == withheld {
@@ -238,6 +238,19 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 
 // namesOf returns the paths under which an author may know an input or a result, the most likely one first.
 func (e *Export) namesOf(j rocrate.JobItems, item rocrate.Item) []string {
+	names := e.recordedNames(j, item)
+	isUpload := item.Input != nil && item.Input.From == nil
+	if isUpload || e.isSubject(j, item) {
+		return names
+	}
+	return append(names, e.deliveredNames(item)...)
+}
+
+func (e *Export) isSubject(j rocrate.JobItems, item rocrate.Item) bool {
+	return slices.ContainsFunc(e.study.Subjects, func(s rocrate.Subject) bool { return s.Names(j.ID, item.RecordFile) })
+}
+
+func (e *Export) recordedNames(j rocrate.JobItems, item rocrate.Item) []string {
 	directory := ""
 	p := e.projects[j.Code]
 	if p != nil {

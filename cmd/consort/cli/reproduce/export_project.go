@@ -225,9 +225,15 @@ func (p *project) mustBeListed(f *projectFile) bool {
 
 // discloseProjects decides about all files, and hides what it can of those that are left out.
 func (e *Export) discloseProjects() error {
-	isListed := map[filelist.Entry]bool{} // for all versions together, because the rows of a sweep share their records
 	for _, p := range e.projects {
 		e.chooseProject(p)
+	}
+	if err := e.sharePublished(); err != nil {
+		return err
+	}
+
+	isListed := map[filelist.Entry]bool{} // for all versions together, because the rows of a sweep share their records
+	for _, p := range e.projects {
 		for _, f := range p.files {
 			isListed[f.Entry] = isListed[f.Entry] || p.mustBeListed(f)
 		}
@@ -291,7 +297,8 @@ func (e *Export) disclose(code *userapi.StudyCode, p *project, isListed map[file
 	text, err := e.study.Disclose(code, func(entry script.File) bool {
 		f := p.files[entry.Path]
 		isInRecord := f.use != script.NotRead && isListed[f.Entry]
-		return f.whyNot == "" || isInRecord || filelist.IsFolder(f.Path) && p.directories[path.Clean(f.Path)]
+		isPublished := f.whyNot == "" || f.whyNot == elsewhere
+		return isPublished || isInRecord || filelist.IsFolder(f.Path) && p.directories[path.Clean(f.Path)]
 	})
 	if err != nil {
 		return err

@@ -22,6 +22,7 @@ type ProjectReport struct {
 
 	Unmatched    []string `json:"unmatched,omitempty"`         // patterns of --without
 	OwnPackages  []string `json:"ownPackages,omitempty"`       // which can have files that the crate otherwise leaves out
+	Copies       []string `json:"copies,omitempty"`            // what is excluded, but in the crate in another place
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 }
 
@@ -46,7 +47,8 @@ func (e *Export) announce() error {
 		return fmt.Errorf("it has %d files, which is too many for a crate; leave some out with --without", files)
 	}
 	if missing := unused(e.patterns.with); missing != nil {
-		return fmt.Errorf("--with %s matches no file that the jobs have received or written", missing[0])
+		return fmt.Errorf("--with %s matches no file that the jobs have received or written; "+
+			"add a newer file to the finished zip file instead", missing[0])
 	}
 
 	jobs := 0
@@ -65,7 +67,7 @@ func (e *Export) announce() error {
 		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
 	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
-	sayNames(e.Warnf, "Jobs have received these tables, so the crate has them with all rows and columns", e.tables)
+	e.Report.Copies = copies.sorted()
 
 	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {
 		e.leftOut.add(expired, e.expired[sha].Name)

@@ -122,6 +122,11 @@ func (e *Export) prepareScanner() error {
 	}
 
 	e.Scanner.Variables = variables.sorted()
+	for _, name := range e.Scanner.Variables {
+		if os.Getenv(name) == "" {
+			e.Warnf("Warning: a job had the secret %s. Set that variable, so that the results can be searched for its value.", name)
+		}
+	}
 	e.Scanner.Excludes = func(member string) bool { return e.patterns.excludes(member) }
 	return nil
 }

@@ -4,6 +4,7 @@
 //	table.go       its tables
 //	plan.go        which jobs of a crate can run, and at which sites
 //	definition.go  a code of the crate as a script of the user
+//	source.go      the record of that script's source
 //	sweeps.go      the jobs of a step as sweeps, with the new results of earlier steps
 //	project.go     these results among the files of a script
 //	absent.go      files that the crate lacks

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/shared/definition"
 	"consort/shared/packages"
@@ -47,7 +48,8 @@ type Run struct {
 
 	Steps []*Step
 
-	promised set // contents that a Plan takes as present
+	since    [2]time.Time // see samedata.Options
+	promised set          // contents that a Plan takes as present
 	codes    map[string]*code
 	willRun  map[string]bool // by job
 	willMake map[string]bool // by SHA-256

@@ -137,6 +137,7 @@ func (r *Run) canSend(sha string) bool { return r.has(sha) || r.makers[sha] != "
 
 // checkReads fails if a row cannot get a file that it has read. It notes where the row gets the author's copy.
 func (r *Run) checkReads(s *submission, j *row) error {
+	j.hasOwnInputs = len(s.absent.supplied) > 0
 	j.hadHiddenFiles = r.Crate.Source(j.Code).HasHidden()
 	for _, stored := range r.codes[j.Code].absent.unlisted(j.JobRecord) {
 		r.runWithout(s.step, j, stored)

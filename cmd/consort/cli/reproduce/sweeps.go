@@ -42,6 +42,7 @@ type row struct {
 	*userapi.JobRecord
 	name           string
 	facts          siteapi.Facts // that its site has signed
+	hasOwnInputs   bool          // see absentFiles.supplied
 	hadHiddenFiles bool          // see rocrate.Source.HasHidden
 	hasNewInputs   bool
 	lacksReplaced  bool // see userapi.GroupFile.Replaced
@@ -269,7 +270,11 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 	}
 
 	var err error
-	project.Bundle, err = ownBundle(r.Crate.Source(first.Code), r.As, folder)
+	source := r.Crate.Source(first.Code)
+	project.Bundle, err = ownBundle(r.withSourceRecord(source), r.As, folder)
+	if err != nil { // a definition cannot have every path that a folder can
+		project.Bundle, err = ownBundle(source, r.As, folder)
+	}
 	if err == nil && g.seed != "" {
 		project.Bundle, err = withHashSeed(project.Bundle, g.seed)
 	}

@@ -61,12 +61,39 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 	} else if hasKeys {
 		return e.writeRecordedTable(step, to, "has a column of keys")
 	} else if e.withoutValues[step] || e.OnlyRead && len(unreceived) > 0 {
-		sayNames(e.Notef, "Left out: columns of the sweep "+e.study.Steps[step].Sweep+" that are excluded, or that no job has received", unreceived)
+		e.reportColumns(&e.study.Steps[step], unreceived)
 		return e.writeRecordedTable(step, to, "has private columns")
+	} else if e.hidesRows(step) {
+		return e.writeRecordedTable(step, to, "has rows that were not used")
 	} else if found < len(isUsed) {
 		return e.writeRecordedTable(step, to, "has got newer jobs since")
 	}
 	return study.EditTable(keyFilter{to}, f.reader(), choose)
+}
+
+func (e *Export) reportColumns(step *userapi.Step, private set) {
+	if !e.tables[step.ID] {
+		sayNames(e.Notef, "Left out: columns of the sweep "+step.Sweep+" that are excluded, or that no job has received", private)
+		return
+	}
+	sayNames(e.Warnf, "Warning: a job has received the table of the sweep "+step.Sweep+", so the crate also has its columns", private)
+	e.Report.Copies = append(e.Report.Copies, private.sorted()...)
+}
+
+// hidesRows reports whether a step has other rows, whose names and values can be private. They belong into the crate only
+// if it is made for the whole sweep.
+func (e *Export) hidesRows(step int) bool {
+	about := &e.study.Steps[step]
+	return e.OnlyRead && about.Unused > 0 && !slices.Contains(e.asked, definition.SweepScheme+about.ID)
+}
+
+func (e *Export) hideUnusedRows() error {
+	for step := range e.study.Steps {
+		if e.hidesRows(step) {
+			e.study.Steps[step].Missing = nil
+		}
+	}
+	return nil
 }
 
 // addFields adds the names of what a job has received and returned.

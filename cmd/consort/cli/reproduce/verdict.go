@@ -244,6 +244,9 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	if len(old.lacks) > 0 {
 		all = append(all, "inputs: "+old.lacksText())
 	}
+	if old.hasOwnInputs {
+		all = append(all, "inputs: your files from --input may differ from the author's")
+	}
 	if old.lacksReplaced {
 		all = append(all, "inputs: the original had the output of an earlier run, and the crate lacks that run")
 	}

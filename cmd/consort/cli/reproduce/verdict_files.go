@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
@@ -101,6 +102,12 @@ func uncollected(folder script.Folder, original map[string]userapi.RecordFile, i
 
 // compareJobs returns the verdicts on the files of two jobs.
 func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobRecord) (all []FileVerdict, err error) {
+	for i, started := range []time.Time{old.Started, j.Started} {
+		if r.since[i].IsZero() || started.Before(r.since[i]) {
+			r.since[i] = started
+		}
+	}
+
 	source := r.Crate.Source(old.Code)
 	before := byName(old, source.Definition)
 	now := byName(j, source.Definition)
@@ -118,6 +125,8 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 			continue
 		case a.Path == "" && filelist.IsFolder(b.Path) && source.HasHidden(): // the original may have received it
 			continue
+		case filelist.IsFolder(a.Path) && slices.Contains(source.Folder, script.File{Entry: filelist.Entry{Path: a.Path}}):
+			continue // older agents took some of the received directories for results
 		case a.Path == "" && wasUncollected(b):
 			f = f.with(NotCompared, "the crate has no record of it, and the original's site may not have collected it")
 		case a.Path == "":
@@ -169,7 +178,7 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.
 
 	options := samedata.Options{
 		Tolerance: r.Tolerance, Name: f.Name,
-		Ran: [2]samedata.Period{{Start: old.Started, End: old.Ended}, {Start: j.Started, End: j.Ended}},
+		Ran: [2]samedata.Period{{Start: old.Started, End: old.Ended}, {Start: j.Started, End: j.Ended}}, Since: r.since,
 	}
 	result, err := options.Compare(ctx, io.NewSectionReader(a, 0, f.recorded.Size), b.reader())
 	if err != nil {

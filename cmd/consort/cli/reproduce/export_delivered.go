@@ -1,0 +1,77 @@
+package reproduce
+
+import (
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"consort/shared/rocrate"
+)
+
+// An author knows a result by the path to which it was downloaded, as with "consort run -d". No record on the server has
+// that path. So a pattern also matches the results that have the name and the content of a matching file on this machine.
+
+// delivered has the local files that the patterns match.
+type delivered map[nameAndSize]*candidates
+
+type nameAndSize struct {
+	base string
+	size int64
+}
+
+type candidates struct {
+	unhashed []string
+	names    map[string][]string // in the project, by SHA-256
+}
+
+// findDelivered skips what it cannot read. A pattern that then matches nothing is reported.
+func (e *Export) findDelivered() delivered {
+	found := delivered{}
+	add := func(local string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return nil
+		}
+		info, err := entry.Info()
+		if err != nil || !info.Mode().IsRegular() {
+			return nil
+		}
+
+		key := nameAndSize{info.Name(), info.Size()}
+		if found[key] == nil {
+			found[key] = &candidates{names: map[string][]string{}}
+		}
+		found[key].unhashed = append(found[key].unhashed, local)
+		return nil
+	}
+
+	for _, p := range slices.Concat(e.patterns.with, e.patterns.without) {
+		matches, _ := doublestar.FilepathGlob(filepath.Join(e.Project, p.fromTop))
+		for _, match := range matches {
+			_ = filepath.WalkDir(match, add)
+		}
+	}
+	return found
+}
+
+// deliveredNames returns the paths of the matching copies of a result.
+func (e *Export) deliveredNames(item rocrate.Item) []string {
+	c := e.delivered[nameAndSize{path.Base(item.Path), item.Size}]
+	if c == nil {
+		return nil
+	}
+
+	for _, local := range c.unhashed {
+		name, _ := filepath.Rel(e.Project, local) // both are absolute
+		if sha, err := hashOfFile(local); err == nil {
+			c.names[sha] = append(c.names[sha], filepath.ToSlash(name))
+		}
+	}
+	c.unhashed = nil
+
+	const most = 10 // all rows of a sweep can have the same file
+	names := c.names[item.SHA256]
+	return names[:min(len(names), most)]
+}
