@@ -92,8 +92,8 @@ func statusWithReferences(u *user) {
 	u.update(`echo 1 >in.dat; echo 'sed s/^/x/ in.dat >a.out' >a.sh; echo 'sed s/^/y/ $1 >b.out' >b.sh
 		job=$(consort run -q --detach a.sh); consort job wait $job; consort run -q b.sh consort:$job/files/a.out`,
 		"not downloaded", "--attach")
-	u.update(`echo 2 >in.dat`, "needs the results of a.sh")
-	u.ok("cat b.out", "yx2")
+	u.update(`echo flawed >in.dat`, "needs the results of a.sh") // its retraction must not hit the files of other subtests
+	u.ok("cat b.out", "yxflawed")
 	u.update(`consort prov retract a.out --reason wrong --yes`, "out of date: a.out is retracted")
 	u.want(1, `consort prov retract in.dat --reason wrong --yes; consort status --check`, "because in.dat is retracted", "!To update")
 }
@@ -148,6 +148,7 @@ func refusedSources(u *user) {
 			forward.ServeHTTP(w, r)
 		}))
 		u.Cleanup(proxy.Close)
-		u.ok("consort run -q --server "+proxy.URL+" echo it ran", "it ran", warning)
+		// This process also serves the accounts of other tests, so "consort dev" may not take it for its owner.
+		u.ok("consort run -q --token-file ~/.local/state/consort/dev/coordinator/owner-token --server "+proxy.URL+" echo it ran", "it ran", warning)
 	}
 }
