@@ -142,6 +142,7 @@ func TestCratesOfProjectsForOthers(t *testing.T) {
 
 	old := `consort() { ` + released + ` "$@"; }; `
 	u.want(1, old+runCrate, "needs a newer consort")
-	u.want(1, old+export+"fig.txt; "+runCrate, "first step that differs is 1, the job of fit")
-	u.want(1, runCrate+" --name today", "job of plot: different")
+	u.want(1, old+export+"fig.txt", "script.seal: unknown key") // it would publish the salt
+	u.want(1, old+"consort run fit.sh; "+export+"out/chain.txt; "+runCrate, "first step that differs is 1, the job of fit")
+	u.want(1, runCrate+" --name today", "job of fit: different")
 }
