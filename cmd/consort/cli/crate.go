@@ -92,6 +92,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	e.Notef = c.notifyLine
 	e.Warnf = c.insist
 	e.Data = e.Data || e.AllFiles
+	e.SweepOfTable = c.savedTables().read
 	e.Scanner = c.newScanner()
 	e.Dir = realPath(".")
 	inProject := directoryInProject(e.Dir, args[0])

@@ -30,6 +30,11 @@ func (r *scriptRun) keyedJobs() memory {
 	return memory{filepath.Join(r.asked.StateDir, "keyed-jobs"), 30 * 24 * time.Hour}
 }
 
+// savedTables has the names of sweeps, by the SHA-256 of the tables that this machine has downloaded.
+func (a *App) savedTables() memory {
+	return memory{filepath.Join(a.stateDir(), "saved-tables"), 1000 * 24 * time.Hour}
+}
+
 func (m memory) file(subject string) string {
 	return filepath.Join(m.dir, filelist.Hash([]byte(subject)))
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -89,8 +90,12 @@ func (a *App) getTable(ctx context.Context, c *userapi.Client, name string, q us
 		a.notify("Warning: the sweep has not ended: %s.", countsText(s.Counts))
 	}
 	write := func(to io.Writer) error {
-		notes, err := c.SweepTable(ctx, s.ID, q, to)
+		sum := sha256.New()
+		notes, err := c.SweepTable(ctx, s.ID, q, io.MultiWriter(to, sum))
 		a.warnAll(notes)
+		if err == nil && a.stateDir() != "" {
+			a.savedTables().write(fmt.Sprintf("%x", sum.Sum(nil)), s.Name)
+		}
 		return err
 	}
 	if path == "" {

@@ -196,6 +196,11 @@ func filesAsTheAuthorKnowsThem(u *user) {
 
 	u.ok(in+crateOf+"out/fig --without 'run*/*/debug'; "+runCrate, "out/fig: identical")
 	wantNotInCrate(u, "Alcor", "Thuban", "Electra")
+
+	u.want(1, in+`for n in 1 2; do consort run -d res sh -c 'echo $0 >secret-list; echo 7$0 >fig$0' $n; done; `+
+		crateOf+"res/fig? --without res/secret-list", "may also mean", "results/1-sh/secret-list", "(--with): out/Alcor", "not confirmed")
+	u.want(3, in+"consort sweep table stars >t.csv; consort run sh -c 'wc t.csv >sum'; "+crateOf+"sum; "+runCrate,
+		"t.csv is a saved table of the sweep stars")
 }
 
 func TestCrateAfterExpiry(t *testing.T) {

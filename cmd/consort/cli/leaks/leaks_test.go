@@ -130,6 +130,11 @@ func TestKindsOfFiles(t *testing.T) {
 	}
 }
 
+func TestPairsAndNames(t *testing.T) {
+	check(t, "a.py", `user, pwd = "vera", "swordfish"`, "a password in line 1")
+	check(t, "wsdb.pgpass", "db.invalid:5432:wsdb:vera:swordfish", "a password")
+}
+
 func TestEdgesOfWindows(t *testing.T) {
 	for _, edge := range []int{windowSize - reachAfter, windowSize, windowSize + 4096 - reachAfter, windowSize + 4096} {
 		for lines := edge - 18; lines <= edge; lines += 3 {

@@ -54,6 +54,7 @@ var commonRules = slices.Concat(
 	pattern(password, `machine\s+\S+\s+login\s+\S+\s+password\s+([^\s"'\\]+)`, "machine"),
 	pattern(password, `(?:auth ?= ?|login|HTTPBasicAuth)\(\\*["'][^"'\n]+["'], *\\*["']([^\s"'\\]+)`, "auth", "login(", "httpbasicauth"),
 
+	pattern(password, `user\w*, *(?:pwd?|passw(?:or)?d) *= *\(?\\*["'][^"'\n]+["'], *\\*["']([^\s"'\\]+)`, "user"),
 	pattern(token, `login\(\\*["']([0-9a-f]{32,})`, "login("),
 
 	withKeywords(matchURL, "://", `:\/\/`),
@@ -170,7 +171,7 @@ func nameAtEnd(text string) string {
 }
 
 var (
-	loginFiles = lazyregexp.New(`(?i)(?:^|[/\\])(?:[._]netrc|\.?pgpass|pgpass\.conf|\.git-credentials|\.htpasswd|\.?passwords?(?:\.txt)?|[\w-]*credentials\.txt)$`)
+	loginFiles = lazyregexp.New(`(?i)(?:^|[/\\])(?:[._]netrc|[\w.-]*pgpass|pgpass\.conf|\.git-credentials|\.htpasswd|\.?passwords?(?:\.txt)?|[\w-]*credentials\.txt)$`)
 	keyFiles   = lazyregexp.New(`(?:^|[/\\])(?:id_(?:rsa|dsa|ecdsa|ed25519)(?:_\w+)?|x509up_u\d+)$|\.(?:p12|pfx|ppk|keytab)$`)
 	tokenFiles = lazyregexp.New(`(?i)(?:^|[/\\._-])(?:token|secret|(?:dev|api)[_-]?key)(?:\.txt)?$`)
 	// Consort's tokens have no prefix, so their form counts only where a file has nothing else.

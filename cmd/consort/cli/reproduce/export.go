@@ -29,7 +29,8 @@ type Export struct {
 	Client       *userapi.Client
 	Files        *Files
 	Scanner      *leaks.Scanner
-	Notef, Warnf func(string, ...any) // Warnf also prints with --quiet
+	SweepOfTable func(sha256 string) string // "" unless the user has saved that content with "sweep table"
+	Notef, Warnf func(string, ...any)       // Warnf also prints with --quiet
 
 	// Prepare sets these.
 	Size   int64 // an estimate
@@ -39,6 +40,7 @@ type Export struct {
 	patterns     patterns
 	asked        []string // the identifiers of the targets
 	delivered    delivered
+	downloadDirs set // in which deliveredNames has found results
 	leftOutCodes tally
 
 	projects       map[string]*project // by name@version
@@ -63,6 +65,7 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 	}
 
 	e.asked = ids
+	e.downloadDirs = set{}
 	e.delivered = e.findDelivered()
 	return e.prepareFrom(ctx, userapi.StudyQuery{IDs: ids}, targets, use)
 }
@@ -103,6 +106,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 		e.surveyProjects,
 		e.prepareScanner,
 		e.discloseProjects,
+		e.findSavedTables,
 		func() error { return e.editRecords(edited.File) },
 		e.findExpiredAndWithheld,
 		func() error { return e.recoverExpired(ctx) },

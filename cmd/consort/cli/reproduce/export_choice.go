@@ -46,6 +46,7 @@ type choice struct {
 	tables         set                     // ids of the sweeps whose tables later jobs have received
 	inRowDirs      set                     // names of the files in the directories of rows, whose reads no site observes
 	ownTaken       set                     // packages in the crate that were built from the author's files
+	meant          set                     // places of the results for which mayBeMeant holds
 	ownPackages    set                     // that are left out, and that no channel has
 }
 
@@ -70,6 +71,7 @@ func (e *Export) choose(take takeFunc) error {
 	e.choice = choice{isKnown: set{}, expired: map[string]rocrate.Item{}, isNamed: set{}, withheldOfJobs: set{}, ownPackages: set{}}
 	e.inRowDirs = set{}
 	e.tables = set{}
+	e.meant = set{}
 	e.ownTaken = set{}
 
 	for i := range e.study.Codes {
@@ -215,17 +217,7 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 			whyNot = withheld
 		}
 
-		if item.Input != nil && item.Input.IsTable() && whyNot == "" {
-			e.tables[item.Input.Sweep] = true
-		}
-		if e.projects[j.Code] != nil && item.Input != nil && isDirectoryOfRow(item.Input) {
-			if whyNot == withheld {
-				e.withhold(j.Code, "")
-			} else if !isAdded {
-				e.inRowDirs[item.Name] = true
-			}
-		}
-
+		e.noteDoubts(j, item, whyNot, isAdded)
 		if !e.isTaken(item, whyNot) {
 			continue
 		}
@@ -234,6 +226,24 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 		}
 	}
 	return nil
+}
+
+// noteDoubts notes what the author must be asked about, or the reader be told.
+func (e *Export) noteDoubts(j rocrate.JobItems, item rocrate.Item, whyNot string, isAdded bool) {
+	switch in := item.Input; {
+	case in == nil:
+		e.noteDownloadDirs(j, item)
+		if whyNot == "" && !isAdded && e.mayBeMeant(j, item) {
+			e.meant[item.Place] = true
+		}
+	case in.IsTable() && whyNot == "":
+		e.tables[in.Sweep] = true
+	case e.projects[j.Code] == nil || !isDirectoryOfRow(in):
+	case whyNot == withheld:
+		e.withhold(j.Code, "")
+	case !isAdded:
+		e.inRowDirs[item.Name] = true
+	}
 }
 
 // namesOf returns the paths under which an author may know an input or a result, the most likely one first.

@@ -5,10 +5,12 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/shared/rocrate"
+	"consort/shared/script"
 )
 
 // An author knows a result by the path to which it was downloaded, as with "consort run -d". No record on the server has
@@ -74,4 +76,32 @@ func (e *Export) deliveredNames(item rocrate.Item) []string {
 	const most = 10 // all rows of a sweep can have the same file
 	names := c.names[item.SHA256]
 	return names[:min(len(names), most)]
+}
+
+// belowDownloadDir returns where "consort run -d" puts a result.
+func (e *Export) belowDownloadDir(j rocrate.JobItems, item rocrate.Item) string {
+	directory := ""
+	if p := e.projects[j.Code]; p != nil {
+		directory = p.script.Directory
+	}
+	return path.Join(j.Row, script.ResultPathWithin(directory, item.Path))
+}
+
+func (e *Export) noteDownloadDirs(j rocrate.JobItems, item rocrate.Item) {
+	for _, name := range e.deliveredNames(item) {
+		if dir, ok := strings.CutSuffix(name, "/"+e.belowDownloadDir(j, item)); ok {
+			e.downloadDirs[dir] = true
+		}
+	}
+}
+
+// mayBeMeant reports whether --without would match a result in a directory to which other results were downloaded. Its own
+// copy there may have been replaced, edited or removed.
+func (e *Export) mayBeMeant(j rocrate.JobItems, item rocrate.Item) bool {
+	for dir := range e.downloadDirs {
+		if e.patterns.excludes(path.Join(dir, e.belowDownloadDir(j, item))) {
+			return !e.isSubject(j, item)
+		}
+	}
+	return false
 }

@@ -3,6 +3,7 @@ package reproduce
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"consort/cmd/consort/cli/ownscript"
@@ -67,7 +68,9 @@ func (e *Export) announce() error {
 		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
 	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
-	e.Report.Copies = copies.sorted()
+	sayNames(e.Warnf, "Warning: --without may also mean these results, which stay in the crate because your copies differ; "+
+		"exclude them by their file names", e.meant)
+	e.Report.Copies = append(copies.sorted(), e.meant.sorted()...)
 
 	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {
 		e.leftOut.add(expired, e.expired[sha].Name)
@@ -75,11 +78,32 @@ func (e *Export) announce() error {
 	e.report(&e.leftOutCodes)
 	e.report(&e.leftOut)
 	e.reportProjects()
+	e.reportDirectories()
 	e.reportSoftware()
 	if e.OnlyRead && len(e.study.Licences()) == 0 {
 		e.Notef("The crate has no licence, so readers may not reuse its files. Choose one with --license, such as CC-BY-4.0.")
 	}
 	return nil
+}
+
+// reportDirectories names the empty directories that the crate hides, because a script may use one for temporary files.
+func (e *Export) reportDirectories() {
+	hidden := set{}
+	for _, p := range e.projects {
+		parents := set{}
+		for stored := range p.files {
+			parents.addParents(path.Clean(stored))
+		}
+		for stored, f := range p.files {
+			dir := path.Clean(stored)
+			isEmpty := f.SHA256 == "" && !parents[dir] && !script.IsFrame(p.script.Directory, stored)
+			isHidden := f.whyNot == unread && p.script.Seal != nil && !p.directories[dir]
+			if isEmpty && isHidden {
+				hidden[f.name] = true
+			}
+		}
+	}
+	sayNames(e.Notef, "Left out for the steps that wrote nothing there: empty directories (--with)", hidden)
 }
 
 // reportSoftware is about a gap that the author's own reproduction does not reveal.

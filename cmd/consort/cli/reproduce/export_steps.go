@@ -1,6 +1,7 @@
 package reproduce
 
 import (
+	"fmt"
 	"slices"
 
 	"consort/cmd/consort/cli/ownscript"
@@ -106,4 +107,29 @@ func (e *Export) findExcludedSteps() (excluded []string, _ error) {
 		}
 	}
 	return excluded, nil
+}
+
+// findSavedTables adds a gap for each table of a sweep that a script has read as a file. The server writes such tables on
+// request, so it cannot recognise them.
+func (e *Export) findSavedTables() error {
+	const most = 20
+
+	gaps := set{}
+	for _, p := range e.projects {
+		for _, f := range p.files {
+			isInput := f.use == script.Read || f.use == script.MaybeRead && f.whyNot == ""
+			if !isInput || f.isProduced || !script.IsDistinctive(f.Size) {
+				continue
+			}
+			if sweep := e.SweepOfTable(f.SHA256); sweep != "" {
+				gaps[fmt.Sprintf("a step is missing: %s is a saved table of the sweep %s; to link the sweep, "+
+					"give the script the argument sweep:%[2]s", study.WithoutKeys(f.name), sweep)] = true
+			}
+		}
+	}
+
+	texts := gaps.sorted()[:min(len(gaps), most)]
+	e.study.Gaps = append(e.study.Gaps, texts...)
+	e.study.Warnings = append(e.study.Warnings, texts...)
+	return nil
 }

@@ -76,8 +76,9 @@ func (e *Export) reportColumns(step *userapi.Step, private set) {
 		sayNames(e.Notef, "Left out: columns of the sweep "+step.Sweep+" that are excluded, or that no job has received", private)
 		return
 	}
-	sayNames(e.Warnf, "Warning: a job has received the table of the sweep "+step.Sweep+", so the crate also has its columns", private)
-	e.Report.Copies = append(e.Report.Copies, private.sorted()...)
+	e.Warnf("Warning: a job has received the table of the sweep %s, so the crate has all its values and columns, "+
+		"also the excluded and unused ones.", step.Sweep)
+	e.Report.Copies = append(e.Report.Copies, definition.SweepScheme+step.Sweep)
 }
 
 // hidesRows reports whether a step has other rows, whose names and values can be private. They belong into the crate only
