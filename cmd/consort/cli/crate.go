@@ -154,7 +154,8 @@ func (c *crateExport) findTarget(ctx context.Context, text string) (t reproduce.
 		if err != nil {
 			return t, err
 		}
-		return reproduce.Target{Name: text, ID: f.made.ID, Job: f.made.File.Job, Result: f.made.File.Result, SHA256: f.sha256}, nil
+		made := f.made.File
+		return reproduce.Target{Name: text, ID: f.made.ID, Job: made.Job, Result: made.Result, Local: realPath(text), SHA256: f.sha256}, nil
 	}
 
 	t.ID, err = c.findStudy(ctx, c.export.Client, text)

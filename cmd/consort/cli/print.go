@@ -48,7 +48,9 @@ func (a *App) notify(format string, args ...any) {
 }
 
 // printJSON prints v as indented JSON. Characters that could control a terminal are escaped.
-func (a *App) printJSON(v any) error {
+func (a *App) printJSON(v any) error { return writeJSON(a.Out, v) }
+
+func writeJSON(to io.Writer, v any) error {
 	var buf bytes.Buffer
 	e := json.NewEncoder(&buf)
 	e.SetEscapeHTML(false)
@@ -68,7 +70,7 @@ func (a *App) printJSON(v any) error {
 			fmt.Fprintf(&out, `\u%04x`, r)
 		}
 	}
-	_, err := io.WriteString(a.Out, out.String())
+	_, err := io.WriteString(to, out.String())
 	return err
 }
 

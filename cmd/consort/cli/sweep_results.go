@@ -77,7 +77,20 @@ func (a *App) printRowsAsJSON(ctx context.Context, c *userapi.Client, name strin
 		}
 		rows = append(rows, row)
 	}
-	return a.printJSON(rows)
+
+	to, remember := a.rememberTable(a.Out, name)
+	defer remember()
+	return writeJSON(to, rows)
+}
+
+// rememberTable returns a writer for the table of a sweep, and a function that adds the written table to savedTables.
+func (a *App) rememberTable(to io.Writer, sweep string) (io.Writer, func()) {
+	sum := sha256.New()
+	return io.MultiWriter(to, sum), func() {
+		if a.stateDir() != "" {
+			a.savedTables().write(fmt.Sprintf("%x", sum.Sum(nil)), sweep)
+		}
+	}
 }
 
 // getTable writes a table to standard output, or replaces a file when the table is whole.
@@ -90,12 +103,11 @@ func (a *App) getTable(ctx context.Context, c *userapi.Client, name string, q us
 		a.notify("Warning: the sweep has not ended: %s.", countsText(s.Counts))
 	}
 	write := func(to io.Writer) error {
-		sum := sha256.New()
-		notes, err := c.SweepTable(ctx, s.ID, q, io.MultiWriter(to, sum))
+		to, remember := a.rememberTable(to, s.Name)
+		defer remember()
+
+		notes, err := c.SweepTable(ctx, s.ID, q, to)
 		a.warnAll(notes)
-		if err == nil && a.stateDir() != "" {
-			a.savedTables().write(fmt.Sprintf("%x", sum.Sum(nil)), s.Name)
-		}
 		return err
 	}
 	if path == "" {

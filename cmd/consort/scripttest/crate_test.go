@@ -197,10 +197,14 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	u.ok(in+crateOf+"out/fig --without 'run*/*/debug'; "+runCrate, "out/fig: identical")
 	wantNotInCrate(u, "Alcor", "Thuban", "Electra")
 
-	u.want(1, in+`for n in 1 2; do consort run -d res sh -c 'echo $0 >secret-list; echo 7$0 >fig$0' $n; done; `+
-		crateOf+"res/fig? --without res/secret-list", "may also mean", "results/1-sh/secret-list", "(--with): out/Alcor", "not confirmed")
-	u.want(3, in+"consort sweep table stars >t.csv; consort run sh -c 'wc t.csv >sum'; "+crateOf+"sum; "+runCrate,
-		"t.csv is a saved table of the sweep stars")
+	u.ok(in+`for n in 1 2; do consort run -d res sh -c 'echo Ma""ia$0 >"list [a]"; echo 7$0 >fig$0' $n; done
+		echo edited >>res/list*; consort run sh -c 'cat -n res/fig1 >fig'; `+crateOf+"fig res/fig2 --without res/list*", "(--with): out/Alcor")
+	wantNotInCrate(u, "Maia")
+
+	u.want(1, in+`consort run --name two --each n=1,2 -d grid sh -c 'echo 1234$0 >c' {n}; rm grid/2/c; `+
+		crateOf+"sweep:two --without 'grid/*/c'", "may also mean", "not confirmed")
+	u.want(3, in+"consort sweep table stars >t.csv; consort sweep table two -o json >t.json; consort run sh -c 'wc t.* >sum'; "+
+		crateOf+"sum; "+runCrate, "t.csv is a saved table of the sweep stars", "t.json is a saved table")
 }
 
 func TestCrateAfterExpiry(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -40,7 +41,8 @@ type Export struct {
 	patterns     patterns
 	asked        []string // the identifiers of the targets
 	delivered    delivered
-	downloadDirs set // in which deliveredNames has found results
+	landmarks    map[string][]landmark // by job
+	downloadDirs set                   // in which deliveredNames has found results
 	leftOutCodes tally
 
 	projects       map[string]*project // by name@version
@@ -62,6 +64,13 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 	}
 	if err := e.readPatterns(); err != nil {
 		return err
+	}
+
+	e.landmarks = map[string][]landmark{}
+	for _, t := range targets {
+		if name, err := filepath.Rel(e.Project, t.Local); err == nil {
+			e.addLandmark(t.Job, landmark{filepath.ToSlash(name), t.Result})
+		}
 	}
 
 	e.asked = ids

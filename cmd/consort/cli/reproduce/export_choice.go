@@ -205,6 +205,9 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 		names := e.namesOf(j, item)
 		item.Name = names[0]
 		e.isNamed[item.Name] = true
+		for _, name := range e.namesByLandmarks(j, item) {
+			e.isNamed[name] = true
+		}
 
 		isAdded := slices.ContainsFunc(names, e.patterns.adds)
 		whyNot := e.whyNotOfJob(j.JobRecord, item, isAdded, isLarge(item))
@@ -253,6 +256,9 @@ func (e *Export) namesOf(j rocrate.JobItems, item rocrate.Item) []string {
 	if isUpload || e.isSubject(j, item) {
 		return names
 	}
+	if item.Input == nil {
+		names = append(names, e.namesByLandmarks(j, item)...)
+	}
 	return append(names, e.deliveredNames(item)...)
 }
 
@@ -261,14 +267,9 @@ func (e *Export) isSubject(j rocrate.JobItems, item rocrate.Item) bool {
 }
 
 func (e *Export) recordedNames(j rocrate.JobItems, item rocrate.Item) []string {
-	directory := ""
-	p := e.projects[j.Code]
-	if p != nil {
-		directory = p.script.Directory
-	}
-
+	directory := e.directoryOf(j.Code)
 	if in := item.Input; in != nil {
-		if p == nil || !in.IsList || in.From != nil {
+		if e.projects[j.Code] == nil || !in.IsList || in.From != nil {
 			return []string{item.Name}
 		}
 		_, stored, _ := strings.Cut(item.Path, "/") // the file of a row

@@ -2,6 +2,7 @@ package reproduce
 
 import (
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,8 +14,43 @@ import (
 	"consort/shared/script"
 )
 
-// An author knows a result by the path to which it was downloaded, as with "consort run -d". No record on the server has
-// that path. So a pattern also matches the results that have the name and the content of a matching file on this machine.
+// An author knows a result by the path to which it was downloaded, as with "consort run -d". The records have that path
+// only for the results that a later job has read, and the others are next to these. As a fallback, a pattern also matches
+// the results that have the name and the content of a matching file on this machine.
+
+// landmark is a result whose path in the project is known.
+type landmark struct{ name, result string }
+
+func (e *Export) addLandmark(job string, l landmark) {
+	const most = 4
+	if known := e.landmarks[job]; len(known) < most && !slices.Contains(known, l) {
+		e.landmarks[job] = append(known, l)
+	}
+}
+
+// namesByLandmarks returns where a result is if it was downloaded together with the other results of its job.
+func (e *Export) namesByLandmarks(j rocrate.JobItems, item rocrate.Item) (names []string) {
+	directory := e.directoryOf(j.Code)
+	for _, l := range e.landmarks[j.ID] {
+		_, stored, _ := strings.Cut(l.result, "/")
+		dir, isBelow := strings.CutSuffix(l.name, "/"+script.ResultPathWithin(directory, stored))
+		if stored == "" { // the result is a single file
+			dir = path.Dir(l.name)
+		} else if !isBelow {
+			continue
+		}
+		names = append(names, path.Join(dir, script.ResultPathWithin(directory, item.Path)))
+	}
+	return names
+}
+
+// directoryOf returns definition.Script.Directory, or "" for another code.
+func (e *Export) directoryOf(ref string) string {
+	if p := e.projects[ref]; p != nil {
+		return p.script.Directory
+	}
+	return ""
+}
 
 // delivered has the local files that the patterns match.
 type delivered map[nameAndSize]*candidates
@@ -50,9 +86,16 @@ func (e *Export) findDelivered() delivered {
 	}
 
 	for _, p := range slices.Concat(e.patterns.with, e.patterns.without) {
-		matches, _ := doublestar.FilepathGlob(filepath.Join(e.Project, p.fromTop))
+		matches := []string{p.fromTop}
+		if !p.isLiteral {
+			base, rest := doublestar.SplitPattern(p.fromTop)
+			matches, _ = doublestar.Glob(os.DirFS(filepath.Join(e.Project, base)), rest)
+			for i := range matches {
+				matches[i] = path.Join(base, matches[i])
+			}
+		}
 		for _, match := range matches {
-			_ = filepath.WalkDir(match, add)
+			_ = filepath.WalkDir(filepath.Join(e.Project, match), add)
 		}
 	}
 	return found
@@ -80,11 +123,7 @@ func (e *Export) deliveredNames(item rocrate.Item) []string {
 
 // belowDownloadDir returns where "consort run -d" puts a result.
 func (e *Export) belowDownloadDir(j rocrate.JobItems, item rocrate.Item) string {
-	directory := ""
-	if p := e.projects[j.Code]; p != nil {
-		directory = p.script.Directory
-	}
-	return path.Join(j.Row, script.ResultPathWithin(directory, item.Path))
+	return path.Join(j.Row, script.ResultPathWithin(e.directoryOf(j.Code), item.Path))
 }
 
 func (e *Export) noteDownloadDirs(j rocrate.JobItems, item rocrate.Item) {

@@ -2,9 +2,11 @@ package reproduce
 
 import (
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
@@ -14,9 +16,10 @@ import (
 
 // pattern is a value of --with or --without.
 type pattern struct {
-	typed   string
-	fromTop string // what it means in the working directory, as a path in the project
-	isUsed  bool
+	typed     string
+	fromTop   string // what it means in the working directory, as a path in the project
+	isLiteral bool   // it is the path of a file on this machine, whatever characters it has
+	isUsed    bool
 }
 
 // patterns chooses among the files of a study by their paths in the project.
@@ -34,23 +37,29 @@ func (e *Export) readPatterns() (err error) {
 func (e *Export) parsePatterns(flag string, texts []string) (all []*pattern, _ error) {
 	for _, text := range texts {
 		typed := filepath.ToSlash(text)
-		if typed == "" || !doublestar.ValidatePattern(typed) {
-			return nil, fmt.Errorf("--%s %q is no valid path or pattern", flag, text)
-		}
-
 		local := config.ExpandHome(text)
 		if !filepath.IsAbs(local) {
 			local = filepath.Join(e.Dir, local)
 		}
+
+		_, err := os.Lstat(local)
+		isLiteral := err == nil
+		if typed == "" || !isLiteral && !doublestar.ValidatePattern(typed) {
+			return nil, fmt.Errorf("--%s %q is no valid path or pattern", flag, text)
+		}
+
 		fromTop, _ := filepath.Rel(e.Project, local) // a path on another drive matches nothing
-		all = append(all, &pattern{typed: typed, fromTop: filepath.ToSlash(fromTop)})
+		all = append(all, &pattern{typed: typed, fromTop: filepath.ToSlash(fromTop), isLiteral: isLiteral})
 	}
 	return all, nil
 }
 
 // covers reports whether the pattern, as a path, has a file or one of its directories.
 func (p *pattern) covers(name string) bool {
-	return p.fromTop == "." || p.fromTop == name || ownscript.Matches("./"+p.fromTop, name)
+	if p.fromTop == "." || strings.HasPrefix(name+"/", p.fromTop+"/") {
+		return true
+	}
+	return !p.isLiteral && ownscript.Matches("./"+p.fromTop, name)
 }
 
 // adds reports whether --with asks for a file. To be safe, a bare name means only the file in the working directory.

@@ -33,8 +33,10 @@ func (e *Export) announce() error {
 
 	files := 0
 	copies := set{}
+	contents := set{}
 	err := e.choose(func(item rocrate.Item, _ string) error {
 		files++
+		contents[item.SHA256] = true
 		e.Size += item.Size + perFile
 		if name := e.withheldContents[item.SHA256]; name != "" && script.IsDistinctive(item.Size) {
 			copies[name+" as "+item.Place] = true
@@ -77,7 +79,7 @@ func (e *Export) announce() error {
 	}
 	e.report(&e.leftOutCodes)
 	e.report(&e.leftOut)
-	e.reportProjects()
+	e.reportProjects(contents)
 	e.reportDirectories()
 	e.reportSoftware()
 	if e.OnlyRead && len(e.study.Licences()) == 0 {
@@ -144,7 +146,8 @@ func (e *Export) namesWhere(test func(ref string, f *projectFile) bool) set {
 	return names
 }
 
-func (e *Export) reportProjects() {
+// reportProjects gets the SHA-256 of all files in the crate.
+func (e *Export) reportProjects(contents set) {
 	isRead := set{} // by name and content
 	for ref, p := range e.projects {
 		for _, f := range p.files {
@@ -156,6 +159,12 @@ func (e *Export) reportProjects() {
 	isExtra := func(f *projectFile) bool { return f.whyNot == "" && !isRead[f.name+f.SHA256] }
 
 	notRead := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == unread && !e.isNamed[f.name] })
+	copied := e.namesWhere(func(_ string, f *projectFile) bool {
+		return notRead[f.name] && contents[f.SHA256] && script.IsDistinctive(f.Size)
+	})
+	maps.DeleteFunc(notRead, func(name string, _ bool) bool { return copied[name] })
+	sayNames(e.Notef, "No job has read these files, but the crate has their content as other inputs or results", copied)
+
 	excluded := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld })
 	maps.Copy(excluded, e.withheldOfJobs)
 	keyed := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == namedWithKeys })

@@ -59,6 +59,8 @@ func (e *Export) addUses(ref string, g *userapi.FileGroup, useOf func(job string
 	source := e.study.Source(ref)
 	for _, f := range g.Files {
 		name := e.study.NameOf(ref, f.Path)
+		e.addLandmark(f.Job, landmark{name, f.Result})
+
 		switch {
 		case f.Job == "":
 		case !f.Maybe || source == nil || isInCommand(source.Definition, f.Path):

@@ -19,7 +19,8 @@ type Target struct {
 	ID     string // for userapi.Client.Study
 	Job    string // empty for a sweep
 	Result string // of that job, also with a path; empty for all
-	SHA256 string // of a file on the user's disk
+	Local  string // the absolute path of a file on the user's disk
+	SHA256 string // of that file
 }
 
 // studyIDs returns one identifier for each job or sweep.
