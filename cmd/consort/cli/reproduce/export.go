@@ -42,7 +42,6 @@ type Export struct {
 	asked        []string // the identifiers of the targets
 	delivered    delivered
 	landmarks    map[string][]landmark // by job
-	downloadDirs set                   // in which deliveredNames has found results
 	leftOutCodes tally
 
 	projects       map[string]*project // by name@version
@@ -52,6 +51,7 @@ type Export struct {
 	hasExpiredJobs bool
 
 	withheldContents map[string]string // names by SHA-256
+	withheldBases    set               // the last parts of their paths
 	recovered        map[string]string // local paths of expired files, by SHA-256
 	choice
 }
@@ -74,7 +74,6 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 	}
 
 	e.asked = ids
-	e.downloadDirs = set{}
 	e.delivered = e.findDelivered()
 	return e.prepareFrom(ctx, userapi.StudyQuery{IDs: ids}, targets, use)
 }
@@ -115,9 +114,9 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 		e.surveyProjects,
 		e.prepareScanner,
 		e.discloseProjects,
-		e.findSavedTables,
 		func() error { return e.editRecords(edited.File) },
 		e.findExpiredAndWithheld,
+		e.findSavedTables,
 		func() error { return e.recoverExpired(ctx) },
 		e.announce,
 	} {

@@ -47,6 +47,7 @@ type choice struct {
 	inRowDirs      set                     // names of the files in the directories of rows, whose reads no site observes
 	ownTaken       set                     // packages in the crate that were built from the author's files
 	meant          set                     // places of the results for which mayBeMeant holds
+	uploads        map[string]string       // names of the inputs that no job has made, by SHA-256
 	ownPackages    set                     // that are left out, and that no channel has
 }
 
@@ -56,10 +57,11 @@ type takeFunc func(item rocrate.Item, job string) error
 // findExpiredAndWithheld makes a first pass, to learn which contents are excluded or have expired.
 func (e *Export) findExpiredAndWithheld() error {
 	e.withheldContents = map[string]string{}
+	e.withheldBases = set{}
 	for _, p := range e.projects {
 		for _, f := range p.files {
 			if f.whyNot == withheld {
-				e.withheldContents[f.SHA256] = f.name
+				e.noteExcluded(f.name, f.SHA256)
 			}
 		}
 	}
@@ -72,6 +74,7 @@ func (e *Export) choose(take takeFunc) error {
 	e.inRowDirs = set{}
 	e.tables = set{}
 	e.meant = set{}
+	e.uploads = map[string]string{}
 	e.ownTaken = set{}
 
 	for i := range e.study.Codes {
@@ -216,7 +219,7 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 				return fmt.Errorf("--without matches %s, for which the crate is made; keep that file with --with", item.Name)
 			}
 			e.withheldOfJobs[item.Name] = true
-			e.withheldContents[item.SHA256] = item.Name
+			e.noteExcluded(item.Name, item.SHA256)
 			whyNot = withheld
 		}
 
@@ -233,10 +236,15 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 
 // noteDoubts notes what the author must be asked about, or the reader be told.
 func (e *Export) noteDoubts(j rocrate.JobItems, item rocrate.Item, whyNot string, isAdded bool) {
-	switch in := item.Input; {
+	in := item.Input
+	if in != nil && in.From == nil && in.Sweep == "" {
+		e.uploads[item.SHA256] = item.Name
+	}
+
+	switch {
 	case in == nil:
-		e.noteDownloadDirs(j, item)
-		if whyNot == "" && !isAdded && e.mayBeMeant(j, item) {
+		isWanted := isAdded || e.isSubject(j, item)
+		if whyNot == "" && !isWanted && e.mayBeMeant(item) {
 			e.meant[item.Place] = true
 		}
 	case in.IsTable() && whyNot == "":

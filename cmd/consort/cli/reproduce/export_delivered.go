@@ -52,13 +52,8 @@ func (e *Export) directoryOf(ref string) string {
 	return ""
 }
 
-// delivered has the local files that the patterns match.
-type delivered map[nameAndSize]*candidates
-
-type nameAndSize struct {
-	base string
-	size int64
-}
+// delivered has the local files that the patterns match, by their sizes.
+type delivered map[int64]*candidates
 
 type candidates struct {
 	unhashed []string
@@ -77,7 +72,7 @@ func (e *Export) findDelivered() delivered {
 			return nil
 		}
 
-		key := nameAndSize{info.Name(), info.Size()}
+		key := info.Size()
 		if found[key] == nil {
 			found[key] = &candidates{names: map[string][]string{}}
 		}
@@ -101,9 +96,9 @@ func (e *Export) findDelivered() delivered {
 	return found
 }
 
-// deliveredNames returns the paths of the matching copies of a result.
-func (e *Export) deliveredNames(item rocrate.Item) []string {
-	c := e.delivered[nameAndSize{path.Base(item.Path), item.Size}]
+// localCopies returns the paths of the matching files that have the content of a result.
+func (e *Export) localCopies(item rocrate.Item) []string {
+	c := e.delivered[item.Size]
 	if c == nil {
 		return nil
 	}
@@ -121,26 +116,24 @@ func (e *Export) deliveredNames(item rocrate.Item) []string {
 	return names[:min(len(names), most)]
 }
 
-// belowDownloadDir returns where "consort run -d" puts a result.
-func (e *Export) belowDownloadDir(j rocrate.JobItems, item rocrate.Item) string {
-	return path.Join(j.Row, script.ResultPathWithin(e.directoryOf(j.Code), item.Path))
-}
-
-func (e *Export) noteDownloadDirs(j rocrate.JobItems, item rocrate.Item) {
-	for _, name := range e.deliveredNames(item) {
-		if dir, ok := strings.CutSuffix(name, "/"+e.belowDownloadDir(j, item)); ok {
-			e.downloadDirs[dir] = true
+// deliveredNames returns the localCopies that also have the name of a result.
+func (e *Export) deliveredNames(item rocrate.Item) (names []string) {
+	for _, name := range e.localCopies(item) {
+		if path.Base(name) == path.Base(item.Path) {
+			names = append(names, name)
 		}
 	}
+	return names
 }
 
-// mayBeMeant reports whether --without would match a result in a directory to which other results were downloaded. Its own
-// copy there may have been replaced, edited or removed.
-func (e *Export) mayBeMeant(j rocrate.JobItems, item rocrate.Item) bool {
-	for dir := range e.downloadDirs {
-		if e.patterns.excludes(path.Join(dir, e.belowDownloadDir(j, item))) {
-			return !e.isSubject(j, item)
-		}
-	}
-	return false
+// mayBeMeant reports whether a result that stays has the name or the content of an excluded file. Its own copy on this
+// machine may have been edited, renamed or removed.
+func (e *Export) mayBeMeant(item rocrate.Item) bool {
+	isCopy := script.IsDistinctive(item.Size) && e.patterns.excludes(e.localCopies(item)...)
+	return isCopy || e.withheldBases[path.Base(item.Path)]
+}
+
+func (e *Export) noteExcluded(name, sha string) {
+	e.withheldContents[sha] = name
+	e.withheldBases[path.Base(name)] = true
 }

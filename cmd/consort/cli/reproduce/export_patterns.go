@@ -18,7 +18,7 @@ import (
 type pattern struct {
 	typed     string
 	fromTop   string // what it means in the working directory, as a path in the project
-	isLiteral bool   // it is the path of a file on this machine, whatever characters it has
+	isLiteral bool   // it is the path of a known file, whatever characters it has
 	isUsed    bool
 }
 

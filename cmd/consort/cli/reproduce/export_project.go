@@ -225,6 +225,11 @@ func (p *project) mustBeListed(f *projectFile) bool {
 
 // discloseProjects decides about all files, and hides what it can of those that are left out.
 func (e *Export) discloseProjects() error {
+	for _, p := range e.patterns.with {
+		isRecorded := func(_ string, f *projectFile) bool { return f.name == p.fromTop }
+		p.isLiteral = p.isLiteral || len(e.namesWhere(isRecorded)) > 0
+	}
+
 	for _, p := range e.projects {
 		e.chooseProject(p)
 	}

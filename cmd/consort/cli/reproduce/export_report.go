@@ -70,8 +70,8 @@ func (e *Export) announce() error {
 		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
 	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
-	sayNames(e.Warnf, "Warning: --without may also mean these results, which stay in the crate because your copies differ; "+
-		"exclude them by their file names", e.meant)
+	sayNames(e.Warnf, "Warning: --without may also mean these results, which have the name or the content of an excluded file; "+
+		"they stay unless you exclude their file names", e.meant)
 	e.Report.Copies = append(copies.sorted(), e.meant.sorted()...)
 
 	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/ids"
 	"consort/shared/script"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -111,23 +112,29 @@ func (e *Export) findExcludedSteps() (excluded []string, _ error) {
 	return excluded, nil
 }
 
-// findSavedTables adds a gap for each table of a sweep that a script has read as a file. The server writes such tables on
+// findSavedTables adds a gap for each table of a sweep that a job has got as a file. The server writes such tables on
 // request, so it cannot recognise them.
 func (e *Export) findSavedTables() error {
 	const most = 20
 
 	gaps := set{}
+	try := func(name, sha string) {
+		if sweep := e.SweepOfTable(sha); sweep != "" && sha != ids.EmptySHA256 {
+			gaps[fmt.Sprintf("a step is missing: %s is a saved table of the sweep %s; to link the sweep, "+
+				"give the job sweep:%[2]s", study.WithoutKeys(name), sweep)] = true
+		}
+	}
+
 	for _, p := range e.projects {
 		for _, f := range p.files {
 			isInput := f.use == script.Read || f.use == script.MaybeRead && f.whyNot == ""
-			if !isInput || f.isProduced || !script.IsDistinctive(f.Size) {
-				continue
-			}
-			if sweep := e.SweepOfTable(f.SHA256); sweep != "" {
-				gaps[fmt.Sprintf("a step is missing: %s is a saved table of the sweep %s; to link the sweep, "+
-					"give the script the argument sweep:%[2]s", study.WithoutKeys(f.name), sweep)] = true
+			if isInput && !f.isProduced {
+				try(f.name, f.SHA256)
 			}
 		}
+	}
+	for sha, name := range e.uploads {
+		try(name, sha)
 	}
 
 	texts := gaps.sorted()[:min(len(gaps), most)]
