@@ -204,6 +204,9 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	u.want(1, in+`consort run --name two --each n=1,2 -d grid sh -c 'echo 1234$0 >c' {n}; rm grid/2/c; `+
 		crateOf+"sweep:two --without 'grid/*/c'", "may also mean", "not confirmed")
 	u.want(1, in+"mkdir hush; mv grid/1/c hush/d; "+crateOf+"sweep:two --without hush", "may also mean")
+	u.want(1, in+"mv hush/d hush/c; echo edited >>hush/c; "+crateOf+"sweep:two --without hush", "may also mean")
+	u.want(1, in+"rm hush/c; "+crateOf+"sweep:two --without 'grid/*/c'", "may also mean")
+	u.want(1, in+"mv raw hush; "+crateOf+"out/fig --without hush", "folder/raw")
 	u.want(3, in+"consort sweep table stars >t.csv; consort sweep table two -o json >t.json; consort run sh -c 'wc t.* >sum'; "+
 		crateOf+"sum; "+runCrate, "t.csv is a saved table of the sweep stars", "t.json is a saved table")
 	u.ok(in+"consort run --name tt --each t=@t.csv sort -o sorted {t}; "+crateOf+"sweep:tt", "t.csv is a saved table")

@@ -46,7 +46,7 @@ type choice struct {
 	tables         set                     // ids of the sweeps whose tables later jobs have received
 	inRowDirs      set                     // names of the files in the directories of rows, whose reads no site observes
 	ownTaken       set                     // packages in the crate that were built from the author's files
-	meant          set                     // places of the results for which mayBeMeant holds
+	meant          set                     // places of the files for which mayBeMeant holds
 	uploads        map[string]string       // names of the inputs that no job has made, by SHA-256
 	ownPackages    set                     // that are left out, and that no channel has
 }
@@ -57,7 +57,6 @@ type takeFunc func(item rocrate.Item, job string) error
 // findExpiredAndWithheld makes a first pass, to learn which contents are excluded or have expired.
 func (e *Export) findExpiredAndWithheld() error {
 	e.withheldContents = map[string]string{}
-	e.withheldBases = set{}
 	for _, p := range e.projects {
 		for _, f := range p.files {
 			if f.whyNot == withheld {
@@ -135,6 +134,9 @@ func (e *Export) chooseOfCode(i int, take takeFunc) error {
 
 		if !e.isTaken(item, whyNot) {
 			continue
+		}
+		if item.Kind == rocrate.OfFolder && e.mayBeMeant(item) {
+			e.meant[item.Place] = true
 		}
 		if err := take(item, code.Job); err != nil {
 			return err
@@ -236,6 +238,11 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 
 // noteDoubts notes what the author must be asked about, or the reader be told.
 func (e *Export) noteDoubts(j rocrate.JobItems, item rocrate.Item, whyNot string, isAdded bool) {
+	isWanted := isAdded || e.isSubject(j, item)
+	if whyNot == "" && !isWanted && e.mayBeMeant(item) {
+		e.meant[item.Place] = true
+	}
+
 	in := item.Input
 	if in != nil && in.From == nil && in.Sweep == "" {
 		e.uploads[item.SHA256] = item.Name
@@ -243,10 +250,6 @@ func (e *Export) noteDoubts(j rocrate.JobItems, item rocrate.Item, whyNot string
 
 	switch {
 	case in == nil:
-		isWanted := isAdded || e.isSubject(j, item)
-		if whyNot == "" && !isWanted && e.mayBeMeant(item) {
-			e.meant[item.Place] = true
-		}
 	case in.IsTable() && whyNot == "":
 		e.tables[in.Sweep] = true
 	case e.projects[j.Code] == nil || !isDirectoryOfRow(in):

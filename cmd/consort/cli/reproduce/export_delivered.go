@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 )
@@ -60,9 +61,12 @@ type candidates struct {
 	names    map[string][]string // in the project, by SHA-256
 }
 
-// findDelivered skips what it cannot read. A pattern that then matches nothing is reported.
+// findDelivered also begins withheldBases. It skips what it cannot read.
+// A pattern that then matches nothing is reported.
 func (e *Export) findDelivered() delivered {
 	found := delivered{}
+	e.withheldBases = set{}
+	isExcluding := false
 	add := func(local string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return nil
@@ -70,6 +74,10 @@ func (e *Export) findDelivered() delivered {
 		info, err := entry.Info()
 		if err != nil || !info.Mode().IsRegular() {
 			return nil
+		}
+
+		if isExcluding {
+			e.withheldBases[info.Name()] = true
 		}
 
 		key := info.Size()
@@ -81,6 +89,7 @@ func (e *Export) findDelivered() delivered {
 	}
 
 	for _, p := range slices.Concat(e.patterns.with, e.patterns.without) {
+		isExcluding = slices.Contains(e.patterns.without, p)
 		matches := []string{p.fromTop}
 		if !p.isLiteral {
 			base, rest := doublestar.SplitPattern(p.fromTop)
@@ -126,11 +135,21 @@ func (e *Export) deliveredNames(item rocrate.Item) (names []string) {
 	return names
 }
 
-// mayBeMeant reports whether a result that stays has the name or the content of an excluded file. Its own copy on this
-// machine may have been edited, renamed or removed.
+// mayBeMeant reports whether a file that stays has the content of an excluded file, or is a result with such a name. Its
+// own copy on this machine may have been edited, moved or removed.
 func (e *Export) mayBeMeant(item rocrate.Item) bool {
-	isCopy := script.IsDistinctive(item.Size) && e.patterns.excludes(e.localCopies(item)...)
-	return isCopy || e.withheldBases[path.Base(item.Path)]
+	if script.IsDistinctive(item.Size) && e.patterns.excludes(e.localCopies(item)...) {
+		return true
+	}
+	if item.Kind != rocrate.OfResult {
+		return false
+	}
+
+	matchesEnd := func(p *pattern) bool {
+		end := path.Base(p.typed)
+		return strings.Trim(end, "*") != "" && ownscript.Matches(end, item.Name)
+	}
+	return e.withheldBases[path.Base(item.Path)] || slices.ContainsFunc(e.patterns.without, matchesEnd)
 }
 
 func (e *Export) noteExcluded(name, sha string) {

@@ -70,7 +70,7 @@ func (e *Export) announce() error {
 		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
 	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
-	sayNames(e.Warnf, "Warning: --without may also mean these results, which have the name or the content of an excluded file; "+
+	sayNames(e.Warnf, "Warning: --without may also mean these files, which have the name or the content of an excluded file; "+
 		"they stay unless you exclude their file names", e.meant)
 	e.Report.Copies = append(copies.sorted(), e.meant.sorted()...)
 
