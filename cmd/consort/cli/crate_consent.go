@@ -61,6 +61,8 @@ func (c *crateExport) mostLines() int {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
+	c.sayList("--without can miss a file that you have moved, edited or removed since its job. These stay in the crate",
+		report.Staying, c.mostLines())
 	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
 	c.sayList("Sites cannot tell whether an empty file was read, so the crate has the names of these", report.Empty, c.mostLines())
 	c.sayList("The crate has these steps only because a job may have read their outputs; exclude the outputs to drop a step",

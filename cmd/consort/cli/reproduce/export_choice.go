@@ -135,7 +135,7 @@ func (e *Export) chooseOfCode(i int, take takeFunc) error {
 		if !e.isTaken(item, whyNot) {
 			continue
 		}
-		if item.Kind == rocrate.OfFolder && e.mayBeMeant(item) {
+		if item.Kind == rocrate.OfFolder && !e.patterns.adds(item.Name) && e.mayBeMeant(item) {
 			e.meant[item.Place] = true
 		}
 		if err := take(item, code.Job); err != nil {
@@ -212,6 +212,7 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 		e.isNamed[item.Name] = true
 		for _, name := range e.namesByLandmarks(j, item) {
 			e.isNamed[name] = true
+			e.patterns.adds(name) // --with can also name a subject by this path
 		}
 
 		isAdded := slices.ContainsFunc(names, e.patterns.adds)

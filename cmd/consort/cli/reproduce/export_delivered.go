@@ -98,8 +98,17 @@ func (e *Export) findDelivered() delivered {
 				matches[i] = path.Join(base, matches[i])
 			}
 		}
+		if isExcluding && !strings.Contains(p.typed, "/") { // a bare name matches at any depth
+			nested, _ := doublestar.Glob(os.DirFS(e.Project), "*/**/"+p.typed, doublestar.WithNoFollow())
+			matches = append(matches, nested...)
+		}
+
 		for _, match := range matches {
-			_ = filepath.WalkDir(filepath.Join(e.Project, match), add)
+			local := filepath.Join(e.Project, match)
+			if info, err := os.Stat(local); err == nil && info.IsDir() {
+				local += string(filepath.Separator) // follows a link
+			}
+			_ = filepath.WalkDir(local, add)
 		}
 	}
 	return found
@@ -135,21 +144,26 @@ func (e *Export) deliveredNames(item rocrate.Item) (names []string) {
 	return names
 }
 
-// mayBeMeant reports whether a file that stays has the content of an excluded file, or is a result with such a name. Its
+// mayBeMeant reports whether a file that stays has the content or the name of an excluded file. Its
 // own copy on this machine may have been edited, moved or removed.
 func (e *Export) mayBeMeant(item rocrate.Item) bool {
 	if script.IsDistinctive(item.Size) && e.patterns.excludes(e.localCopies(item)...) {
 		return true
 	}
-	if item.Kind != rocrate.OfResult {
-		return false
+	if item.Size > 0 && e.hasExcludedName(item.Path) {
+		return true
 	}
 
 	matchesEnd := func(p *pattern) bool {
 		end := path.Base(p.typed)
 		return strings.Trim(end, "*") != "" && ownscript.Matches(end, item.Name)
 	}
-	return e.withheldBases[path.Base(item.Path)] || slices.ContainsFunc(e.patterns.without, matchesEnd)
+	return item.Kind == rocrate.OfResult && slices.ContainsFunc(e.patterns.without, matchesEnd)
+}
+
+func (e *Export) hasExcludedName(name string) bool {
+	base := path.Base(name)
+	return e.withheldBases[base] || e.withheldBases[base+".gz"] || e.withheldBases[strings.TrimSuffix(base, ".gz")]
 }
 
 func (e *Export) noteExcluded(name, sha string) {

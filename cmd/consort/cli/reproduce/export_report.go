@@ -24,6 +24,7 @@ type ProjectReport struct {
 	Unmatched    []string `json:"unmatched,omitempty"`         // patterns of --without
 	OwnPackages  []string `json:"ownPackages,omitempty"`       // which can have files that the crate otherwise leaves out
 	Copies       []string `json:"copies,omitempty"`            // what is excluded, but in the crate in another place
+	Staying      []string `json:"staying,omitempty"`           // set with --without, which cannot follow every move of a file
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 }
 
@@ -34,9 +35,13 @@ func (e *Export) announce() error {
 	files := 0
 	copies := set{}
 	contents := set{}
+	staying := set{}
 	err := e.choose(func(item rocrate.Item, _ string) error {
 		files++
 		contents[item.SHA256] = true
+		if e.Without != nil && item.Kind != rocrate.OfSource && item.Kind != rocrate.OfPackage {
+			staying[item.Name] = true
+		}
 		e.Size += item.Size + perFile
 		if name := e.withheldContents[item.SHA256]; name != "" && script.IsDistinctive(item.Size) {
 			copies[name+" as "+item.Place] = true
@@ -57,7 +62,11 @@ func (e *Export) announce() error {
 	jobs := 0
 	for _, step := range e.study.Steps {
 		jobs += step.Jobs
+		if e.Without != nil && step.Sweep != "" {
+			staying["(the names and values of the rows of the sweep "+step.Sweep+")"] = true
+		}
 	}
+	e.Report.Staying = staying.sorted()
 	e.Size += int64(perCrate + perJob*jobs)
 	e.Notef("The crate will have about %s: %s with %s, and %s.", config.Size(e.Size).Decimal(),
 		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(files+len(e.study.Documents()), "file"))

@@ -127,7 +127,7 @@ func (e *Export) prepareScanner() error {
 			e.Warnf("Warning: a job had the secret %s. Set that variable, so that the results can be searched for its value.", name)
 		}
 	}
-	e.Scanner.Excludes = func(member string) bool { return e.patterns.excludes(member) }
+	e.Scanner.Excludes = func(member string) bool { return e.patterns.excludes(member) || e.hasExcludedName(member) }
 	return nil
 }
 
