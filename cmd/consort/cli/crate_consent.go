@@ -61,7 +61,7 @@ func (c *crateExport) mostLines() int {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	c.sayList("--without can miss a file that you have moved, edited or removed since its job. These stay in the crate",
+	c.sayList("These stay in the crate; check the list, because --without can miss a file that has moved or changed",
 		report.Staying, c.mostLines())
 	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
 	c.sayList("Sites cannot tell whether an empty file was read, so the crate has the names of these", report.Empty, c.mostLines())
@@ -129,7 +129,8 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	report := &c.export.Report
 	doubts := slices.Concat(report.Unknown, report.Empty, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages, report.Copies)
 	mayBeExcluded := func(leak reproduce.Leak) bool { return !leak.IsSecret && !leak.IsHome() && c.export.Without != nil }
-	hasDoubts := len(doubts) > 0 || slices.ContainsFunc(review.Leaks, mayBeExcluded)
+	isListCut := len(report.Staying) > mostListed
+	hasDoubts := len(doubts) > 0 || isListCut || slices.ContainsFunc(review.Leaks, mayBeExcluded)
 	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or agree with --yes."
 		if len(report.Named) > 0 {

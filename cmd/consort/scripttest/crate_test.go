@@ -211,8 +211,9 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	in = enter("nested")
 	u.ok(in + `mkdir ~/disk; ln -s ~/disk link; consort run -d runs/hush sh -c 'echo Alhe""na >a; echo Sha""ula >b; echo 1 >c; echo 2 >f'
 		mv runs/hush/f .; mv runs/hush/b link; rm runs/hush/c`)
-	u.ok(in+crateOf+"f --without hush --without link", "stay in the crate:\n  c\n  f\n")
+	u.ok(in+crateOf+"f --without hush --without link", "moved or changed:\n  c\n  f\n")
 	wantNotInCrate(u, "Alhena", "Shaula")
+	u.want(1, in+"consort run sh -c 'seq 50 | split -l1'; "+crateOf+"xaa --without xab", "and 9 more", "not confirmed")
 	u.want(3, in+"consort sweep table stars >t.csv; consort sweep table two -o json >t.json; consort run sh -c 'wc t.* >sum'; "+
 		crateOf+"sum; "+runCrate, "t.csv is a saved table of the sweep stars", "t.json is a saved table")
 	u.ok(in+"consort run --name tt --each t=@t.csv sort -o sorted {t}; "+crateOf+"sweep:tt", "t.csv is a saved table")

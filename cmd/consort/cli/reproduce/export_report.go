@@ -8,6 +8,8 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/packages"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 	"consort/shared/study"
@@ -39,7 +41,7 @@ func (e *Export) announce() error {
 	err := e.choose(func(item rocrate.Item, _ string) error {
 		files++
 		contents[item.SHA256] = true
-		if e.Without != nil && item.Kind != rocrate.OfSource && item.Kind != rocrate.OfPackage {
+		if e.Without != nil && isOfAuthor(item) {
 			staying[item.Name] = true
 		}
 		e.Size += item.Size + perFile
@@ -127,6 +129,14 @@ func (e *Export) reportSoftware() {
 	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software of the site")
 	e.Notef("Warning: readers must install the dependencies of %s themselves, because the jobs used the software of the site. "+
 		"To lock them, run these steps with a list of dependencies, or with --packages current.", labels)
+}
+
+// isOfAuthor is false for packages, and for the files that describe a code.
+func isOfAuthor(item rocrate.Item) bool {
+	if item.Kind != rocrate.OfSource {
+		return item.Kind != rocrate.OfPackage
+	}
+	return !slices.Contains([]string{definition.MainFile, definition.FolderFile, script.PublicFile, packages.LockFile}, item.Path)
 }
 
 func (e *Export) report(leftOut *tally) {
