@@ -20,7 +20,7 @@ import (
 
 // scriptCommand returns a command that starts a script in its directory, and as its #SBATCH lines say. The shell reads
 // none of the arguments.
-func scriptCommand(shell string, d *definition.Definition, argv []string) []string {
+func (a *Attempt) scriptCommand(shell string, d *definition.Definition, argv []string) []string {
 	if d.Script == nil {
 		return argv
 	}

@@ -346,7 +346,7 @@ func (a *Attempt) writeJobFiles(
 	if err != nil {
 		return nil, nil, err
 	}
-	program := batch.Program{Args: scriptCommand(site.Setup.Shell(), d, argv), Env: env, Reports: reports}
+	program := batch.Program{Args: a.scriptCommand(site.Setup.Shell(), d, argv), Env: env, Reports: reports}
 	if err := a.addLaunch(ctx, &program, d, site); err != nil {
 		return nil, nil, err
 	}

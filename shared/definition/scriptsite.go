@@ -34,6 +34,9 @@ type ScriptSite struct {
 	// AsWritten means that only Options ask Slurm for cores, memory and GPUs. The job's resources are an estimate.
 	AsWritten  bool `toml:"as_written,omitempty" json:"as_written,omitempty"`
 	ExportNone bool `toml:"export_none,omitempty" json:"export_none,omitempty"` // as --export=NONE of sbatch
+
+	Slurm   *ScriptSlurm `toml:"slurm,omitempty" json:"slurm,omitempty"` // with AsWritten, in place of Options and ExportNone
+	InPlace *InPlace     `toml:"in_place,omitempty" json:"in_place,omitempty"`
 }
 
 // PathsWith returns the Paths of a job with some values of parameters.

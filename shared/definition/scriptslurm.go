@@ -1,0 +1,28 @@
+package definition
+
+// ScriptSlurm is the table [script.site.slurm]. With it, the owner's Slurm runs the script as sbatch would: sbatch judges
+// the options, and Slurm keeps the time limit, sets the variables, opens the logs and requeues the job.
+//
+// The default duration of the definition only shows the limit that the options ask for. If a job has another run limit,
+// its owner has changed it, and that limit replaces --time.
+// The default equals the maximum if the options set no limit, so that Slurm chooses one.
+type ScriptSlurm struct {
+	// Header has the script's lines for sbatch, such as "#SBATCH --ntasks=2" or "#PBS -l nodes=2". It lacks the options
+	// that Consort obeys itself: --array, --chdir, --wait, and dependencies on Consort's jobs.
+	Header []string `toml:"header,omitempty" json:"header,omitempty"`
+	// Arguments are the options of the command line, which override the login's SBATCH_* variables and Header.
+	Arguments []string `toml:"arguments,omitempty" json:"arguments,omitempty"`
+}
+
+// InPlace is the table [script.site.in_place]: the job runs in an existing directory of its owner's site. The files of
+// the script's folder are put there first, and nothing is collected from there.
+type InPlace struct {
+	Directory string `toml:"directory" json:"directory"`                       // absolute, or below SiteHome
+	SubmitDir string `toml:"submit_dir,omitempty" json:"submit_dir,omitempty"` // where sbatch is called; empty: Directory
+
+	// The agent whose store has the id Store starts each row once for a Number. A greater Round starts a row again,
+	// unless it has completed or still runs.
+	Store  string `toml:"store" json:"store"`
+	Number string `toml:"number" json:"number"`
+	Round  int    `toml:"round,omitempty" json:"round,omitempty"`
+}
