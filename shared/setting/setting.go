@@ -26,6 +26,7 @@ type Values struct {
 	Sites      []string   `json:",omitempty"` // the job runs only at these sites, or at sites with these tags
 	AvoidSites []string   `json:",omitempty"` // the job does not run at these
 	MoreMemory *bool      `json:",omitempty"` // after a kill for memory, the job is tried again with more
+	After      []string   `json:",omitempty"` // the job starts when all of these hold; see ParseAfter
 }
 
 // Fields of UWS that other packages treat specially.
@@ -40,6 +41,7 @@ const (
 
 	// MoreMemoryField has the prefix of resources, so no published definition has a parameter of this name.
 	MoreMemoryField = "RESOURCE_MORE_MEMORY"
+	AfterField      = "RESOURCE_AFTER" // likewise
 )
 
 // Setting is a row of the table.
@@ -118,6 +120,14 @@ var All = []Setting{
 		Title: "Not at", About: "Names of sites, or of their tags.",
 		Group:  "sites",
 		access: list(func(v *Values) *[]string { return &v.AvoidSites }),
+		typed:  typedNames,
+	},
+	{
+		Field: AfterField, Flag: "after",
+		Usage: "start when this `job` or sweep has completed; afterany:JOB and afternotok:JOB as in Slurm; repeatable",
+		Title: "Start after", About: "Ids of jobs, or names of sweeps, that must complete first.",
+		Once:   true,
+		access: list(func(v *Values) *[]string { return &v.After }),
 		typed:  typedNames,
 	},
 }
