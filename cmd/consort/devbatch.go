@@ -19,8 +19,10 @@ import (
 
 	"consort/agent"
 	"consort/agent/personal"
+	"consort/cmd/consort/cli"
 	"consort/shared/atomicfile"
 	"consort/shared/ids"
+	"consort/shared/userapi"
 )
 
 // devUser has the token of "consort dev".
@@ -143,4 +145,16 @@ func (s *localSite) allowOwner(ctx context.Context, cfg agent.Config, key string
 		return s.place.AllowKey(ctx, cfg, key)
 	}
 	return allowScripts(cfg.Policy, key)
+}
+
+// linkPersonal lets the user's other commands see that a personal site is on this machine.
+func linkPersonal(ctx context.Context, client *userapi.Client, cfg agent.Config) error {
+	if !cfg.IsPersonal() {
+		return nil
+	}
+	server, err := client.Version(ctx)
+	if err != nil {
+		return err
+	}
+	return cli.New("").LinkDevSite(server.ClusterID, cfg.Site, cfg.File)
 }

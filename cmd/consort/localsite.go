@@ -59,6 +59,10 @@ func (s *localSite) start(ctx context.Context) error {
 		return fmt.Errorf("enrol the local site: %w", err)
 	}
 
+	if err := linkPersonal(ctx, client, cfg); err != nil {
+		s.logger.Warn("consort sbatch will need --chdir to run in place", "error", err)
+	}
+
 	// Ports may have changed since the last start. The host key must be the same.
 	cfg.Servers = []string{base}
 	cfg.SFTP = []siteapi.SFTP{{Address: localAddress(a.SFTP), HostKey: cfg.SFTP[0].HostKey}}

@@ -18,7 +18,6 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/remote"
 	"consort/shared/atomicfile"
-	"consort/shared/filelist"
 	"consort/shared/flagvalue"
 	"consort/shared/ids"
 	"consort/shared/shellword"
@@ -75,7 +74,7 @@ func (o *ownSite) readServer(ctx context.Context) (err error) {
 		return &advice{errors.New("a personal site needs a login"), "Log in with: consort login URL\n" +
 			"Without a server, run on a login node: consort dev --batch slurm"}
 	}
-	o.owner, o.federation = me.Name, filelist.Hash([]byte(server.ClusterID))[:8]
+	o.owner, o.federation = me.Name, federationFolder(server.ClusterID)
 	return nil
 }
 
