@@ -328,7 +328,7 @@ func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeStay_Change.Descriptor instead.
 func (ChangeStay_Change) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64, 0}
 }
 
 type SetAccess_Kind int32
@@ -374,7 +374,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93, 0}
 }
 
 type Value_Type int32
@@ -426,7 +426,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -481,7 +481,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -3773,6 +3773,7 @@ type ResolveJob struct {
 	FailedBy      string                 `protobuf:"bytes,6,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // as in CreateJob
 	ReuseOf       string                 `protobuf:"bytes,7,opt,name=reuse_of,json=reuseOf,proto3" json:"reuse_of,omitempty"`    // as in CreateJob
 	ReadUs        int64                  `protobuf:"varint,8,opt,name=read_us,json=readUs,proto3" json:"read_us,omitempty"`      // time of the last command that the leader had seen when it decided
+	After         *After                 `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                     // the job keeps waiting, with these dependencies
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3861,6 +3862,13 @@ func (x *ResolveJob) GetReadUs() int64 {
 		return x.ReadUs
 	}
 	return 0
+}
+
+func (x *ResolveJob) GetAfter() *After {
+	if x != nil {
+		return x.After
+	}
+	return nil
 }
 
 // GatherRows stores, for provenance, which results are in the GATHERED inputs of a job that waits.
@@ -4253,7 +4261,7 @@ type Retry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Max           int32                  `protobuf:"varint,1,opt,name=max,proto3" json:"max,omitempty"`  // further attempts after the first
 	On            []string               `protobuf:"bytes,2,rep,name=on,proto3" json:"on,omitempty"`     // error classes
-	Lost          string                 `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"` // hold, requeue, stop
+	Lost          string                 `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"` // hold, requeue, stop, or LostWait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4645,6 +4653,7 @@ type CreateJob struct {
 	MoreMemory          *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                 // after a kill for memory; absent: the definition decides
 	Portals             []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                                // origins of the portals whose tokens have asked for it
 	Sources             string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                                // of a script: a StoreSources.sha256, or empty
+	After               *After                 `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -4896,6 +4905,134 @@ func (x *CreateJob) GetSources() string {
 	return ""
 }
 
+func (x *CreateJob) GetAfter() *After {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+// After is what must have happened to other jobs before a job starts. The job gets no files from them.
+type After struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	All           []*After_Condition     `protobuf:"bytes,1,rep,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *After) Reset() {
+	*x = After{}
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *After) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*After) ProtoMessage() {}
+
+func (x *After) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use After.ProtoReflect.Descriptor instead.
+func (*After) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *After) GetAll() []*After_Condition {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
+type Dependency struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                // as in package setting
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`                            // id of a job or sweep
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                // of the sweep
+	RowIndex      *uint32                `protobuf:"varint,4,opt,name=row_index,json=rowIndex,proto3,oneof" json:"row_index,omitempty"` // only this row of the sweep counts
+	Row           string                 `protobuf:"bytes,5,opt,name=row,proto3" json:"row,omitempty"`                                  // its name, if the user has given it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Dependency) Reset() {
+	*x = Dependency{}
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Dependency) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Dependency) ProtoMessage() {}
+
+func (x *Dependency) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
+func (*Dependency) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *Dependency) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Dependency) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Dependency) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Dependency) GetRowIndex() uint32 {
+	if x != nil && x.RowIndex != nil {
+		return *x.RowIndex
+	}
+	return 0
+}
+
+func (x *Dependency) GetRow() string {
+	if x != nil {
+		return x.Row
+	}
+	return ""
+}
+
 // UpdateJob changes a job. Parameters and inputs can change only in PENDING, run_limit_seconds until the job ends, and
 // the destruction time until it has come.
 type UpdateJob struct {
@@ -4913,6 +5050,7 @@ type UpdateJob struct {
 	SiteChoice      *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`         // replaces, when present; only in PENDING
 	ReadVersion     uint64                 `protobuf:"varint,63,opt,name=read_version,json=readVersion,proto3" json:"read_version,omitempty"`     // of the draft from which the new values were made; 0: any
 	MoreMemory      *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"` // as in CreateJob; only in PENDING
+	After           *After                 `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                                    // replaces, when present; only in PENDING
 	Portals         []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                // are added to those of CreateJob
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -4920,7 +5058,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4932,7 +5070,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4945,7 +5083,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -5039,6 +5177,13 @@ func (x *UpdateJob) GetMoreMemory() bool {
 	return false
 }
 
+func (x *UpdateJob) GetAfter() *After {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 func (x *UpdateJob) GetPortals() []string {
 	if x != nil {
 		return x.Portals
@@ -5058,7 +5203,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5070,7 +5215,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5083,7 +5228,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RunJob) GetId() string {
@@ -5113,7 +5258,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5270,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5283,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AbortJob) GetId() string {
@@ -5172,7 +5317,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5184,7 +5329,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5197,7 +5342,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -5220,7 +5365,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5232,7 +5377,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5245,7 +5390,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -5281,7 +5426,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5438,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5451,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Purge) GetIds() []string {
@@ -5340,7 +5485,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5352,7 +5497,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5365,7 +5510,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -5423,7 +5568,7 @@ type Energy struct {
 
 func (x *Energy) Reset() {
 	*x = Energy{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5435,7 +5580,7 @@ func (x *Energy) String() string {
 func (*Energy) ProtoMessage() {}
 
 func (x *Energy) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5448,7 +5593,7 @@ func (x *Energy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Energy.ProtoReflect.Descriptor instead.
 func (*Energy) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Energy) GetWattsPerCore() float64 {
@@ -5488,7 +5633,7 @@ type CountStoredUse struct {
 
 func (x *CountStoredUse) Reset() {
 	*x = CountStoredUse{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5645,7 @@ func (x *CountStoredUse) String() string {
 func (*CountStoredUse) ProtoMessage() {}
 
 func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5658,7 @@ func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStoredUse.ProtoReflect.Descriptor instead.
 func (*CountStoredUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 // SetBudget gives a group a budget. It replaces a budget with the same site and period.
@@ -5531,7 +5676,7 @@ type SetBudget struct {
 
 func (x *SetBudget) Reset() {
 	*x = SetBudget{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5543,7 +5688,7 @@ func (x *SetBudget) String() string {
 func (*SetBudget) ProtoMessage() {}
 
 func (x *SetBudget) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5556,7 +5701,7 @@ func (x *SetBudget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBudget.ProtoReflect.Descriptor instead.
 func (*SetBudget) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetBudget) GetGroup() string {
@@ -5612,7 +5757,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5624,7 +5769,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5637,7 +5782,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Lease) GetJob() string {
@@ -5670,7 +5815,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5682,7 +5827,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5695,7 +5840,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -5753,7 +5898,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5765,7 +5910,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5778,7 +5923,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -5822,7 +5967,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5834,7 +5979,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5847,7 +5992,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LogFile) GetName() string {
@@ -5895,7 +6040,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5907,7 +6052,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5920,7 +6065,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -5991,7 +6136,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6148,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6161,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -6051,7 +6196,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6063,7 +6208,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6076,7 +6221,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Software) GetName() string {
@@ -6105,7 +6250,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6262,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6275,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Config) GetName() string {
@@ -6185,7 +6330,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6197,7 +6342,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6210,7 +6355,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -6382,7 +6527,7 @@ type AttemptFiles struct {
 
 func (x *AttemptFiles) Reset() {
 	*x = AttemptFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6394,7 +6539,7 @@ func (x *AttemptFiles) String() string {
 func (*AttemptFiles) ProtoMessage() {}
 
 func (x *AttemptFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6407,7 +6552,7 @@ func (x *AttemptFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptFiles.ProtoReflect.Descriptor instead.
 func (*AttemptFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AttemptFiles) GetKeptIn() string {
@@ -6465,7 +6610,7 @@ type HomeArchive struct {
 
 func (x *HomeArchive) Reset() {
 	*x = HomeArchive{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6477,7 +6622,7 @@ func (x *HomeArchive) String() string {
 func (*HomeArchive) ProtoMessage() {}
 
 func (x *HomeArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6490,7 +6635,7 @@ func (x *HomeArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeArchive.ProtoReflect.Descriptor instead.
 func (*HomeArchive) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *HomeArchive) GetSha256() string {
@@ -6536,7 +6681,7 @@ type SiteFile struct {
 
 func (x *SiteFile) Reset() {
 	*x = SiteFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6548,7 +6693,7 @@ func (x *SiteFile) String() string {
 func (*SiteFile) ProtoMessage() {}
 
 func (x *SiteFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6561,7 +6706,7 @@ func (x *SiteFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFile.ProtoReflect.Descriptor instead.
 func (*SiteFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SiteFile) GetPath() string {
@@ -6620,7 +6765,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6632,7 +6777,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6645,7 +6790,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -6702,7 +6847,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6859,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6727,7 +6872,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *File) GetOutput() string {
@@ -6814,7 +6959,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6826,7 +6971,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6839,7 +6984,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -6898,7 +7043,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6910,7 +7055,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6923,7 +7068,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Output) GetId() string {
@@ -7028,7 +7173,7 @@ type Stay struct {
 
 func (x *Stay) Reset() {
 	*x = Stay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7040,7 +7185,7 @@ func (x *Stay) String() string {
 func (*Stay) ProtoMessage() {}
 
 func (x *Stay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7053,7 +7198,7 @@ func (x *Stay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stay.ProtoReflect.Descriptor instead.
 func (*Stay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Stay) GetDigest() string {
@@ -7132,7 +7277,7 @@ type ChangeStay struct {
 
 func (x *ChangeStay) Reset() {
 	*x = ChangeStay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7144,7 +7289,7 @@ func (x *ChangeStay) String() string {
 func (*ChangeStay) ProtoMessage() {}
 
 func (x *ChangeStay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7157,7 +7302,7 @@ func (x *ChangeStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeStay.ProtoReflect.Descriptor instead.
 func (*ChangeStay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ChangeStay) GetJob() string {
@@ -7204,7 +7349,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7216,7 +7361,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7229,7 +7374,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Commit) GetJob() string {
@@ -7301,7 +7446,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7313,7 +7458,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7326,7 +7471,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -7445,7 +7590,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7457,7 +7602,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7470,7 +7615,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Stop) GetManifest() *Manifest {
@@ -7500,7 +7645,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7512,7 +7657,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7525,7 +7670,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Checkpoint) GetEpoch() uint64 {
@@ -7570,7 +7715,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7582,7 +7727,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7595,7 +7740,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -7648,7 +7793,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7660,7 +7805,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7673,7 +7818,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -7733,7 +7878,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +7890,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +7903,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AddSite) GetName() string {
@@ -7806,7 +7951,7 @@ type LimitPersonalSites struct {
 
 func (x *LimitPersonalSites) Reset() {
 	*x = LimitPersonalSites{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7818,7 +7963,7 @@ func (x *LimitPersonalSites) String() string {
 func (*LimitPersonalSites) ProtoMessage() {}
 
 func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7831,7 +7976,7 @@ func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitPersonalSites.ProtoReflect.Descriptor instead.
 func (*LimitPersonalSites) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *LimitPersonalSites) GetLimit() int32 {
@@ -7853,7 +7998,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7865,7 +8010,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7878,7 +8023,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -7912,7 +8057,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7924,7 +8069,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7937,7 +8082,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -7959,7 +8104,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7971,7 +8116,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7984,7 +8129,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -8019,7 +8164,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8176,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8189,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -8072,7 +8217,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8084,7 +8229,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8097,7 +8242,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -8125,7 +8270,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8137,7 +8282,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8150,7 +8295,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Announcement) GetText() string {
@@ -8179,7 +8324,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8336,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8349,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StartTests) GetSite() string {
@@ -8244,7 +8389,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8256,7 +8401,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8269,7 +8414,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *EndTests) GetSite() string {
@@ -8331,7 +8476,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8343,7 +8488,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8356,7 +8501,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -8377,7 +8522,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8389,7 +8534,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8402,7 +8547,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -8430,7 +8575,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8442,7 +8587,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8455,7 +8600,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -8489,7 +8634,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8646,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8659,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Retract) GetEntity() string {
@@ -8562,7 +8707,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8574,7 +8719,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8587,7 +8732,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -8607,7 +8752,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8619,7 +8764,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8632,7 +8777,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Names) GetNames() []string {
@@ -8661,7 +8806,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8673,7 +8818,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8686,7 +8831,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SaveUser) GetName() string {
@@ -8771,7 +8916,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8783,7 +8928,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8796,7 +8941,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -8870,7 +9015,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8882,7 +9027,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8895,7 +9040,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -8961,7 +9106,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8973,7 +9118,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8986,7 +9131,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AddToken) GetId() string {
@@ -9078,7 +9223,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9090,7 +9235,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9103,7 +9248,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -9131,7 +9276,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9143,7 +9288,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9156,7 +9301,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -9188,7 +9333,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9200,7 +9345,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9213,7 +9358,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -9271,7 +9416,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9283,7 +9428,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9296,7 +9441,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -9338,7 +9483,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9350,7 +9495,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9363,7 +9508,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -9392,7 +9537,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9404,7 +9549,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9417,7 +9562,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -9454,7 +9599,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9466,7 +9611,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9479,7 +9624,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -9529,7 +9674,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9541,7 +9686,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9554,7 +9699,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *StartSession) GetId() string {
@@ -9631,7 +9776,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9643,7 +9788,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9656,7 +9801,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -9684,7 +9829,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9696,7 +9841,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9709,7 +9854,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -9732,7 +9877,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9744,7 +9889,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9757,7 +9902,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -9799,7 +9944,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9811,7 +9956,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9824,7 +9969,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Notice) GetJob() string {
@@ -9854,7 +9999,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9866,7 +10011,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9879,7 +10024,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -9914,7 +10059,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9926,7 +10071,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9939,7 +10084,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -9970,7 +10115,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9982,7 +10127,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9995,7 +10140,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ShareJob) GetId() string {
@@ -10047,7 +10192,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10059,7 +10204,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10072,7 +10217,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AddLink) GetJob() string {
@@ -10121,7 +10266,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10133,7 +10278,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10146,7 +10291,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -10178,7 +10323,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +10335,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +10348,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -10252,7 +10397,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10264,7 +10409,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10277,7 +10422,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PutFirst) GetId() string {
@@ -10307,7 +10452,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10319,7 +10464,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10332,7 +10477,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Value) GetName() string {
@@ -10377,7 +10522,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10389,7 +10534,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10402,7 +10547,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -10452,7 +10597,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10464,7 +10609,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10477,7 +10622,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -10513,7 +10658,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10525,7 +10670,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10538,7 +10683,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -10576,7 +10721,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10588,7 +10733,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10601,7 +10746,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -10660,7 +10805,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10672,7 +10817,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10685,7 +10830,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -10832,7 +10977,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10844,7 +10989,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10857,7 +11002,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -10934,7 +11079,7 @@ type SweepLimits struct {
 
 func (x *SweepLimits) Reset() {
 	*x = SweepLimits{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10946,7 +11091,7 @@ func (x *SweepLimits) String() string {
 func (*SweepLimits) ProtoMessage() {}
 
 func (x *SweepLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10959,7 +11104,7 @@ func (x *SweepLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
 func (*SweepLimits) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SweepLimits) GetParallel() uint32 {
@@ -10986,7 +11131,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10998,7 +11143,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11011,7 +11156,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *PassSweep) GetId() string {
@@ -11035,7 +11180,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11047,7 +11192,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11060,7 +11205,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ResetRows) GetId() string {
@@ -11103,7 +11248,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11115,7 +11260,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11128,7 +11273,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *StartRows) GetId() string {
@@ -11164,7 +11309,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11176,7 +11321,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11189,7 +11334,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -11224,7 +11369,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11236,7 +11381,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11249,7 +11394,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -11293,7 +11438,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11305,7 +11450,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11318,7 +11463,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -11437,7 +11582,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11449,7 +11594,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11462,7 +11607,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -11491,7 +11636,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11503,7 +11648,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11516,7 +11661,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *StageImport) GetJob() string {
@@ -11552,7 +11697,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11564,7 +11709,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11577,7 +11722,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -11615,7 +11760,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11627,7 +11772,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11640,7 +11785,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ImportUser) GetName() string {
@@ -11684,7 +11829,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11696,7 +11841,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11709,7 +11854,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *FormerUser) GetName() string {
@@ -11752,7 +11897,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11764,7 +11909,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11777,7 +11922,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -11813,7 +11958,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11825,7 +11970,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11838,7 +11983,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -11873,7 +12018,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11885,7 +12030,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11898,7 +12043,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -11927,7 +12072,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11939,7 +12084,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11952,7 +12097,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -11986,7 +12131,7 @@ type StoreSources struct {
 
 func (x *StoreSources) Reset() {
 	*x = StoreSources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11998,7 +12143,7 @@ func (x *StoreSources) String() string {
 func (*StoreSources) ProtoMessage() {}
 
 func (x *StoreSources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12011,7 +12156,7 @@ func (x *StoreSources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreSources.ProtoReflect.Descriptor instead.
 func (*StoreSources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *StoreSources) GetName() string {
@@ -12082,7 +12227,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12094,7 +12239,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12107,7 +12252,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SignScript) GetName() string {
@@ -12143,7 +12288,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12155,7 +12300,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12168,7 +12313,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -12192,6 +12337,50 @@ func (x *ExpireScript) GetDueUs() int64 {
 	return 0
 }
 
+type After_Condition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Any           []*Dependency          `protobuf:"bytes,1,rep,name=any,proto3" json:"any,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *After_Condition) Reset() {
+	*x = After_Condition{}
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *After_Condition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*After_Condition) ProtoMessage() {}
+
+func (x *After_Condition) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use After_Condition.ProtoReflect.Descriptor instead.
+func (*After_Condition) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35, 0}
+}
+
+func (x *After_Condition) GetAny() []*Dependency {
+	if x != nil {
+		return x.Any
+	}
+	return nil
+}
+
 type ResetRows_Row struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -12203,7 +12392,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12404,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12417,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -12263,7 +12452,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12275,7 +12464,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12288,7 +12477,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -12322,7 +12511,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12334,7 +12523,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12347,7 +12536,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -12732,7 +12921,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vrow_changes\x18\x94\x05 \x01(\x04B\x04\x80\xb5\x18\fR\n" +
 	"rowChanges\x12$\n" +
 	"\n" +
-	"table_rows\x18\x95\x05 \x01(\rB\x04\x80\xb5\x18\fR\ttableRows\"\xf5\x01\n" +
+	"table_rows\x18\x95\x05 \x01(\rB\x04\x80\xb5\x18\fR\ttableRows\"\xad\x02\n" +
 	"\n" +
 	"ResolveJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
@@ -12742,7 +12931,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\afailure\x18\x05 \x01(\tR\afailure\x12\x1b\n" +
 	"\tfailed_by\x18\x06 \x01(\tR\bfailedBy\x12\x19\n" +
 	"\breuse_of\x18\a \x01(\tR\areuseOf\x12\x17\n" +
-	"\aread_us\x18\b \x01(\x03R\x06readUs\"{\n" +
+	"\aread_us\x18\b \x01(\x03R\x06readUs\x126\n" +
+	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05after\"{\n" +
 	"\n" +
 	"GatherRows\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
@@ -12806,7 +12996,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xdd\t\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\x95\n" +
+	"\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -12846,8 +13037,22 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bB\x04\x80\xb5\x18\vH\x00R\n" +
 	"moreMemory\x88\x01\x01\x12\x1f\n" +
 	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\x12\x1f\n" +
-	"\asources\x18\xdc\x06 \x01(\tB\x04\x80\xb5\x18\rR\asourcesB\x0e\n" +
-	"\f_more_memory\"\xb1\x05\n" +
+	"\asources\x18\xdc\x06 \x01(\tB\x04\x80\xb5\x18\rR\asources\x126\n" +
+	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05afterB\x0e\n" +
+	"\f_more_memory\"}\n" +
+	"\x05After\x125\n" +
+	"\x03all\x18\x01 \x03(\v2#.consort.command.v1.After.ConditionR\x03all\x1a=\n" +
+	"\tCondition\x120\n" +
+	"\x03any\x18\x01 \x03(\v2\x1e.consort.command.v1.DependencyR\x03any\"\x8e\x01\n" +
+	"\n" +
+	"Dependency\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12 \n" +
+	"\trow_index\x18\x04 \x01(\rH\x00R\browIndex\x88\x01\x01\x12\x10\n" +
+	"\x03row\x18\x05 \x01(\tR\x03rowB\f\n" +
+	"\n" +
+	"_row_index\"\xe9\x05\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x0eset_parameters\x18\x02 \x03(\v2\x1d.consort.command.v1.ParameterR\rsetParameters\x128\n" +
@@ -12864,7 +13069,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"siteChoice\x12!\n" +
 	"\fread_version\x18? \x01(\x04R\vreadVersion\x12+\n" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bB\x04\x80\xb5\x18\vH\x05R\n" +
-	"moreMemory\x88\x01\x01\x12\x1f\n" +
+	"moreMemory\x88\x01\x01\x126\n" +
+	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05after\x12\x1f\n" +
 	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportalsB\b\n" +
 	"\x06_labelB\x14\n" +
 	"\x12_run_limit_secondsB\x11\n" +
@@ -13547,7 +13753,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -13592,110 +13798,113 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*DeleteCredential)(nil),              // 40: consort.command.v1.DeleteCredential
 	(*SiteChoice)(nil),                    // 41: consort.command.v1.SiteChoice
 	(*CreateJob)(nil),                     // 42: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),                     // 43: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                        // 44: consort.command.v1.RunJob
-	(*AbortJob)(nil),                      // 45: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),                    // 46: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),                   // 47: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                         // 48: consort.command.v1.Purge
-	(*GrantLeases)(nil),                   // 49: consort.command.v1.GrantLeases
-	(*Energy)(nil),                        // 50: consort.command.v1.Energy
-	(*CountStoredUse)(nil),                // 51: consort.command.v1.CountStoredUse
-	(*SetBudget)(nil),                     // 52: consort.command.v1.SetBudget
-	(*Lease)(nil),                         // 53: consort.command.v1.Lease
-	(*ReturnLease)(nil),                   // 54: consort.command.v1.ReturnLease
-	(*Usage)(nil),                         // 55: consort.command.v1.Usage
-	(*LogFile)(nil),                       // 56: consort.command.v1.LogFile
-	(*Transfer)(nil),                      // 57: consort.command.v1.Transfer
-	(*Fragment)(nil),                      // 58: consort.command.v1.Fragment
-	(*Software)(nil),                      // 59: consort.command.v1.Software
-	(*Config)(nil),                        // 60: consort.command.v1.Config
-	(*Facts)(nil),                         // 61: consort.command.v1.Facts
-	(*AttemptFiles)(nil),                  // 62: consort.command.v1.AttemptFiles
-	(*HomeArchive)(nil),                   // 63: consort.command.v1.HomeArchive
-	(*SiteFile)(nil),                      // 64: consort.command.v1.SiteFile
-	(*ReportAttempt)(nil),                 // 65: consort.command.v1.ReportAttempt
-	(*File)(nil),                          // 66: consort.command.v1.File
-	(*StageManifest)(nil),                 // 67: consort.command.v1.StageManifest
-	(*Output)(nil),                        // 68: consort.command.v1.Output
-	(*Stay)(nil),                          // 69: consort.command.v1.Stay
-	(*ChangeStay)(nil),                    // 70: consort.command.v1.ChangeStay
-	(*Commit)(nil),                        // 71: consort.command.v1.Commit
-	(*FailAttempt)(nil),                   // 72: consort.command.v1.FailAttempt
-	(*Stop)(nil),                          // 73: consort.command.v1.Stop
-	(*Checkpoint)(nil),                    // 74: consort.command.v1.Checkpoint
-	(*Manifest)(nil),                      // 75: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),                  // 76: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                       // 77: consort.command.v1.AddSite
-	(*LimitPersonalSites)(nil),            // 78: consort.command.v1.LimitPersonalSites
-	(*EnrolSite)(nil),                     // 79: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),                    // 80: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                      // 81: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),                  // 82: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),                // 83: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),                  // 84: consort.command.v1.Announcement
-	(*StartTests)(nil),                    // 85: consort.command.v1.StartTests
-	(*EndTests)(nil),                      // 86: consort.command.v1.EndTests
-	(*RequestTests)(nil),                  // 87: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),                 // 88: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),                // 89: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                       // 90: consort.command.v1.Retract
-	(*MarkSeen)(nil),                      // 91: consort.command.v1.MarkSeen
-	(*Names)(nil),                         // 92: consort.command.v1.Names
-	(*SaveUser)(nil),                      // 93: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),                 // 94: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),                     // 95: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                      // 96: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),            // 97: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),                   // 98: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),                     // 99: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),                   // 100: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),                   // 101: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),                    // 102: consort.command.v1.InviteUser
-	(*SetPassword)(nil),                   // 103: consort.command.v1.SetPassword
-	(*StartSession)(nil),                  // 104: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),                // 105: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),                   // 106: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),                  // 107: consort.command.v1.MarkNotified
-	(*Notice)(nil),                        // 108: consort.command.v1.Notice
-	(*SetWebhook)(nil),                    // 109: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),                     // 110: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                      // 111: consort.command.v1.ShareJob
-	(*AddLink)(nil),                       // 112: consort.command.v1.AddLink
-	(*RevokeLink)(nil),                    // 113: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 114: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 115: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 116: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 117: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 118: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 119: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 120: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 121: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 122: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 123: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 124: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 125: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 126: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 127: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 128: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 129: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 130: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 131: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 132: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 133: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 134: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 135: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 136: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 137: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 138: consort.command.v1.FolderPart
-	(*StoreSources)(nil),                  // 139: consort.command.v1.StoreSources
-	(*SignScript)(nil),                    // 140: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 141: consort.command.v1.ExpireScript
-	(*ResetRows_Row)(nil),                 // 142: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 143: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 144: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 145: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 146: google.protobuf.EnumValueOptions
+	(*After)(nil),                         // 43: consort.command.v1.After
+	(*Dependency)(nil),                    // 44: consort.command.v1.Dependency
+	(*UpdateJob)(nil),                     // 45: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                        // 46: consort.command.v1.RunJob
+	(*AbortJob)(nil),                      // 47: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),                    // 48: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),                   // 49: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                         // 50: consort.command.v1.Purge
+	(*GrantLeases)(nil),                   // 51: consort.command.v1.GrantLeases
+	(*Energy)(nil),                        // 52: consort.command.v1.Energy
+	(*CountStoredUse)(nil),                // 53: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),                     // 54: consort.command.v1.SetBudget
+	(*Lease)(nil),                         // 55: consort.command.v1.Lease
+	(*ReturnLease)(nil),                   // 56: consort.command.v1.ReturnLease
+	(*Usage)(nil),                         // 57: consort.command.v1.Usage
+	(*LogFile)(nil),                       // 58: consort.command.v1.LogFile
+	(*Transfer)(nil),                      // 59: consort.command.v1.Transfer
+	(*Fragment)(nil),                      // 60: consort.command.v1.Fragment
+	(*Software)(nil),                      // 61: consort.command.v1.Software
+	(*Config)(nil),                        // 62: consort.command.v1.Config
+	(*Facts)(nil),                         // 63: consort.command.v1.Facts
+	(*AttemptFiles)(nil),                  // 64: consort.command.v1.AttemptFiles
+	(*HomeArchive)(nil),                   // 65: consort.command.v1.HomeArchive
+	(*SiteFile)(nil),                      // 66: consort.command.v1.SiteFile
+	(*ReportAttempt)(nil),                 // 67: consort.command.v1.ReportAttempt
+	(*File)(nil),                          // 68: consort.command.v1.File
+	(*StageManifest)(nil),                 // 69: consort.command.v1.StageManifest
+	(*Output)(nil),                        // 70: consort.command.v1.Output
+	(*Stay)(nil),                          // 71: consort.command.v1.Stay
+	(*ChangeStay)(nil),                    // 72: consort.command.v1.ChangeStay
+	(*Commit)(nil),                        // 73: consort.command.v1.Commit
+	(*FailAttempt)(nil),                   // 74: consort.command.v1.FailAttempt
+	(*Stop)(nil),                          // 75: consort.command.v1.Stop
+	(*Checkpoint)(nil),                    // 76: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                      // 77: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),                  // 78: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                       // 79: consort.command.v1.AddSite
+	(*LimitPersonalSites)(nil),            // 80: consort.command.v1.LimitPersonalSites
+	(*EnrolSite)(nil),                     // 81: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),                    // 82: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                      // 83: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),                  // 84: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),                // 85: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),                  // 86: consort.command.v1.Announcement
+	(*StartTests)(nil),                    // 87: consort.command.v1.StartTests
+	(*EndTests)(nil),                      // 88: consort.command.v1.EndTests
+	(*RequestTests)(nil),                  // 89: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),                 // 90: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),                // 91: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                       // 92: consort.command.v1.Retract
+	(*MarkSeen)(nil),                      // 93: consort.command.v1.MarkSeen
+	(*Names)(nil),                         // 94: consort.command.v1.Names
+	(*SaveUser)(nil),                      // 95: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),                 // 96: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),                     // 97: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                      // 98: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),            // 99: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),                   // 100: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),                     // 101: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),                   // 102: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),                   // 103: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),                    // 104: consort.command.v1.InviteUser
+	(*SetPassword)(nil),                   // 105: consort.command.v1.SetPassword
+	(*StartSession)(nil),                  // 106: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),                // 107: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),                   // 108: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),                  // 109: consort.command.v1.MarkNotified
+	(*Notice)(nil),                        // 110: consort.command.v1.Notice
+	(*SetWebhook)(nil),                    // 111: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),                     // 112: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                      // 113: consort.command.v1.ShareJob
+	(*AddLink)(nil),                       // 114: consort.command.v1.AddLink
+	(*RevokeLink)(nil),                    // 115: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),                     // 116: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 117: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 118: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 119: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 120: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 121: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 122: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 123: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 124: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 125: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 126: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 127: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 128: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 129: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 130: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 131: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),                  // 132: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 133: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 134: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 135: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 136: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 137: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 138: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 139: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 140: consort.command.v1.FolderPart
+	(*StoreSources)(nil),                  // 141: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 142: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 143: consort.command.v1.ExpireScript
+	(*After_Condition)(nil),               // 144: consort.command.v1.After.Condition
+	(*ResetRows_Row)(nil),                 // 145: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 146: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 147: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 148: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 149: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -13711,179 +13920,184 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	22,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
 	23,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
 	42,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	43,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	44,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	45,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	46,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	47,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	48,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	49,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	65,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	67,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	71,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	72,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	76,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	54,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	77,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	79,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	80,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	82,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	83,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	84,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	85,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	86,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	87,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	88,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	89,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	45,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	46,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	47,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	48,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	49,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	50,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	51,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	67,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	69,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	73,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	74,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	78,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	56,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	79,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	81,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	82,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	84,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	85,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	86,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	87,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	88,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	89,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	90,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	91,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	70,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	117, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	118, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	119, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	90,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	91,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	93,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	94,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	95,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	96,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	98,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	99,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	103, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	104, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	105, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	102, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	111, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	112, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	113, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	100, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	101, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	106, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	107, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	109, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	110, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	114, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	115, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	72,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	119, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	120, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	121, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	92,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	93,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	95,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	96,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	97,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	98,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	100, // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	101, // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	105, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	106, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	107, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	104, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	113, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	114, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	115, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	102, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	103, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	108, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	109, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	111, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	112, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	116, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	117, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	135, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	136, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	137, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	140, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	141, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	139, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
-	78,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	137, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	138, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	139, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	142, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	143, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	141, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	80,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
 	31,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	32,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	120, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	121, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	122, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	124, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	125, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	126, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	51,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	52,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	97,  // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	128, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	131, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	133, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	122, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	123, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	124, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	126, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	127, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	128, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	53,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	54,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	99,  // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	130, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	133, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	135, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	19,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	39,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	40,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	132, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	134, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	12,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	21,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
 	28,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	138, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	140, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
 	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
 	33,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
 	30,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
 	29,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	29,  // 105: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	66,  // 106: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 107: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 108: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 109: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 110: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 111: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 112: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 113: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	127, // 114: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	28,  // 115: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 116: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 117: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 118: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	53,  // 119: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	50,  // 120: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	55,  // 121: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	56,  // 122: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	57,  // 123: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	59,  // 124: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	60,  // 125: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	64,  // 126: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	62,  // 127: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	63,  // 128: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	61,  // 129: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	66,  // 130: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	69,  // 131: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 132: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	66,  // 133: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	75,  // 134: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	61,  // 135: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	58,  // 136: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	61,  // 137: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 138: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	75,  // 139: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	73,  // 140: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 141: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	75,  // 142: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	74,  // 143: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	68,  // 144: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	116, // 145: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 146: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 147: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	75,  // 148: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	81,  // 149: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 150: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	92,  // 151: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	92,  // 152: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 153: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	108, // 154: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 155: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 156: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	66,  // 157: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	66,  // 158: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	66,  // 159: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 160: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	123, // 161: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	111, // 162: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	123, // 163: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	142, // 164: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 165: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	143, // 166: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	129, // 167: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 168: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 169: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	68,  // 170: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	130, // 171: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	66,  // 172: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	130, // 173: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 174: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	134, // 175: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	96,  // 176: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	66,  // 177: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	144, // 178: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	145, // 179: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	146, // 180: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	181, // [181:181] is the sub-list for method output_type
-	181, // [181:181] is the sub-list for method input_type
-	181, // [181:181] is the sub-list for extension type_name
-	179, // [179:181] is the sub-list for extension extendee
-	0,   // [0:179] is the sub-list for field type_name
+	43,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
+	29,  // 106: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	68,  // 107: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 108: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	38,  // 109: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 110: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 111: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 112: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	37,  // 113: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 114: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	129, // 115: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	43,  // 116: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
+	144, // 117: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	28,  // 118: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 119: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 120: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	41,  // 121: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	43,  // 122: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
+	55,  // 123: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	52,  // 124: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	57,  // 125: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	58,  // 126: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	59,  // 127: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	61,  // 128: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	62,  // 129: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	66,  // 130: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	64,  // 131: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	65,  // 132: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	63,  // 133: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	68,  // 134: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	71,  // 135: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 136: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	68,  // 137: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	77,  // 138: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	63,  // 139: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	60,  // 140: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 141: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	60,  // 142: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	77,  // 143: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	75,  // 144: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 145: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	77,  // 146: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	76,  // 147: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	70,  // 148: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	118, // 149: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	63,  // 150: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	60,  // 151: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	77,  // 152: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	83,  // 153: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 154: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	94,  // 155: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	94,  // 156: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 157: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	110, // 158: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 159: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 160: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	68,  // 161: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	68,  // 162: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	68,  // 163: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 164: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	125, // 165: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	113, // 166: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	125, // 167: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	145, // 168: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 169: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	146, // 170: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	131, // 171: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 172: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	58,  // 173: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	70,  // 174: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	132, // 175: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	68,  // 176: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	132, // 177: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 178: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	136, // 179: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	98,  // 180: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	68,  // 181: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	147, // 182: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	44,  // 183: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	148, // 184: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	149, // 185: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	186, // [186:186] is the sub-list for method output_type
+	186, // [186:186] is the sub-list for method input_type
+	186, // [186:186] is the sub-list for extension type_name
+	184, // [184:186] is the sub-list for extension extendee
+	0,   // [0:184] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -13987,21 +14201,22 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteCredential)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[85].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[36].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[37].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[55].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[99].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[113].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[114].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[89].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[101].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[115].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[116].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[117].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   137,
+			NumMessages:   140,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

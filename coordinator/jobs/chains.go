@@ -17,6 +17,7 @@ import (
 const (
 	chainWorkers = 16                     // jobs that are followed at the same time; gathering can take seconds
 	lookSoon     = 200 * time.Millisecond // after errUnsure, and after a change that came between
+	lookAgain    = 5 * time.Second        // after errPolled
 	lookLater    = 10 * time.Second       // after another error
 )
 
@@ -234,6 +235,8 @@ func (r *chainRun) finish(f followed) {
 	case err == nil, errors.Is(err, command.ErrIllegalPhase):
 	case errors.Is(err, errUnsure), errors.Is(err, command.ErrChanged):
 		r.later[f.job] = time.Now()
+	case errors.Is(err, errPolled):
+		r.later[f.job] = time.Now().Add(lookAgain)
 	case errors.Is(err, command.ErrOverLimit): // for its new job
 		r.later[f.job] = time.Now().Add(lookLater)
 	default:

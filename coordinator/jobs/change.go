@@ -190,6 +190,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 		body.Resources = withFeaturesFor(j, checked.parameters, body.Resources)
 	}
 	changeSettings(body, r.Values, j)
+	if len(r.After) > 0 {
+		body.After = &command.After{All: checked.after.GetAll()}
+	}
 	if r.RunLimit != nil {
 		if err := s.checkRunLimit(ctx, j.Job, *r.RunLimit); err != nil {
 			return nil, err

@@ -24,17 +24,30 @@ type condition struct {
 	failure  string
 	failedBy string // the source, if a new job or new rows of it could help
 	advice   string // if it is pending until somebody acts
+
+	// These are for a dependency that is pending.
+	awaited string // such as "job X to complete"
+	polled  bool   // Chains gets no event when that happens
 }
 
 // outlook is the condition of all inputs of a job.
 type outlook struct {
 	condition
 	inputs []*command.Input // with the newest jobs in place of replaced ones
+	after  *command.After   // likewise
 	reason string           // if it is pending
 }
 
-// outlookOf returns the outlook of a job of p with some inputs. One failure decides it.
-func (s *Service) outlookOf(v *state.View, p auth.Principal, inputs []*command.Input) (*outlook, error) {
+// outlookOf returns the outlook of a job with its dependencies and some inputs. One failure decides it.
+func (s *Service) outlookOf(v *state.View, f *follower, inputs []*command.Input) (*outlook, error) {
+	o, err := s.outlookOfInputs(v, f.owner, inputs)
+	if err != nil {
+		return nil, err
+	}
+	return o, s.addDependencies(v, f.owner, f.spec.After, o)
+}
+
+func (s *Service) outlookOfInputs(v *state.View, p auth.Principal, inputs []*command.Input) (*outlook, error) {
 	o := &outlook{inputs: slices.Clone(inputs)}
 	var pending []*command.Input
 	for i, in := range inputs {
@@ -81,10 +94,7 @@ func (s *Service) Awaited(p auth.Principal, id string) (completed, failure strin
 
 // conditionOfJob is for an input that awaits a job. If that job was replaced, it changes in to await the new one.
 func (s *Service) conditionOfJob(v *state.View, p auth.Principal, in *command.Input) (condition, error) {
-	j, err := v.JobOrDeleted(in.FromJob)
-	for err == nil && j.ReplacedBy != "" {
-		j, err = v.JobOrDeleted(j.ReplacedBy)
-	}
+	j, err := lastReplacement(v, in.FromJob)
 	switch {
 	case errors.Is(err, state.ErrNotFound), err == nil && j.Deleted:
 		return condition{failure: fmt.Sprintf("job %s was deleted", cmp.Or(j.GetId(), in.FromJob))}, nil
@@ -108,6 +118,23 @@ func (s *Service) conditionOfJob(v *state.View, p auth.Principal, in *command.In
 		return condition{failure: fmt.Sprintf("the results of job %s have expired", j.Id), failedBy: j.Id}, nil
 	}
 	return condition{failure: fmt.Sprintf("job %s did not complete (it is %s)", j.Id, j.Phase), failedBy: j.Id}, nil
+}
+
+// lastReplacement returns the newest job that has taken the place of a job, or that job itself. It may be deleted.
+func lastReplacement(v *state.View, id string) (*state.Job, error) {
+	j, err := v.JobOrDeleted(id)
+	for err == nil && j.ReplacedBy != "" {
+		j, err = v.JobOrDeleted(j.ReplacedBy)
+	}
+	return j, err
+}
+
+// stoppedAdvice returns condition.advice for a sweep that cannot end by itself, or "".
+func stoppedAdvice(sweep *state.Sweep) string {
+	if (sweep.Paused || sweep.HasStopped()) && sweep.WithoutJob() > 0 {
+		return "; " + sweep.Name + " starts no more rows: resume or abort it"
+	}
+	return ""
 }
 
 // isRowReset reports whether the row of a job is about to get another job.
@@ -141,10 +168,8 @@ func (s *Service) conditionOfSweep(v *state.View, p auth.Principal, in *command.
 		return condition{failure: fmt.Sprintf("sweep %s was deleted", g.Name)}, nil
 	case !s.mayReadSweep(p, sweep):
 		return condition{failure: fmt.Sprintf("you may not read sweep %s any more", g.Name)}, nil
-	case (sweep.Paused || sweep.HasStopped()) && sweep.WithoutJob() > 0:
-		return condition{pending: true, advice: "; " + g.Name + " starts no more rows: resume or abort it"}, nil
 	case !sweep.HasEnded():
-		return condition{pending: true}, nil
+		return condition{pending: true, advice: stoppedAdvice(sweep)}, nil
 	}
 	if changes, err := mayChange(v, sweep, map[string]bool{}); changes || sweep.Pass.GetShare() != nil || err != nil {
 		return condition{pending: true, unsure: true}, err

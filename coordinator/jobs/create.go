@@ -48,6 +48,8 @@ type Request struct {
 	// Late is for the job of a row, which is created long after its request. It waits also for a job or sweep that has
 	// failed or was replaced, so that it fails, or follows, like the jobs of earlier rows.
 	Late bool
+	// Row is the name of the job's row in a sweep. Then After is from ExactAfter.
+	Row string
 	// RowByRow are inputs for which Late does not count, because their sweep follows their sources itself.
 	RowByRow []string
 	// For is the id of the draft or sweep that the request changes. Its inputs must not wait for that.
@@ -213,10 +215,11 @@ func (s *Service) prepare(
 		Run:                 r.Run,
 		Portals:             s.PortalsOf(p),
 		Sources:             r.Sources,
+		After:               checked.after,
 	}
 	setSettings(body, r.Values)
 	body.IgnoredFields = listIgnored(r.Ignored)
-	body.ReuseLater = r.Reuse && slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited)
+	body.ReuseLater = r.Reuse && (body.After != nil || slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited))
 	if s.cfg.State.Level() >= command.LevelSecondRelease {
 		body.CoordinatorVersion = s.cfg.Version
 	}
@@ -268,6 +271,7 @@ func retryPolicy(d *definition.Definition) *command.Retry {
 type checked struct {
 	parameters []*command.Parameter // those that the user gave, in canonical form
 	inputs     []*command.Input
+	after      *command.After
 	folders    folderLists
 	resources  *command.Resources
 	doubts     []definition.Problem
@@ -347,6 +351,9 @@ func (s *Service) check(
 		return nil, &InvalidError{problems}
 	}
 	if err := s.checkCycle(ctx, r.For, out.inputs); err != nil {
+		return nil, err
+	}
+	if out.after, err = s.checkAfter(ctx, p, r); err != nil {
 		return nil, err
 	}
 	out.doubts = append(out.doubts, unused...)

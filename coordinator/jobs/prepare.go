@@ -19,7 +19,7 @@ func (s *Service) Prepare(ctx context.Context, p auth.Principal, r CreateRequest
 		return nil, err
 	}
 	body.Id = ids.NewJob(s.cfg.WallClock())
-	if r.Reuse {
+	if r.Reuse && body.After == nil {
 		body.ReuseOf = s.findEarlier(p, body, maxComputedRead).GetId()
 	}
 	return body, nil

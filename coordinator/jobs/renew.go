@@ -25,7 +25,7 @@ func (s *Service) readRenewal(v *state.View, f *follower) error {
 	isDue, err := false, error(nil)
 	if f.FailedBy != "" {
 		asked = f.spec.Inputs
-		isDue, err = isOwnSource(v, f.Owner, f.FailedBy)
+		isDue, err = mayRecover(v, f)
 	} else {
 		isDue, err = isOutdated(v, f)
 	}
@@ -33,7 +33,8 @@ func (s *Service) readRenewal(v *state.View, f *follower) error {
 		return err
 	}
 
-	o, err := s.outlookOf(v, f.owner, asked)
+	isCause := func(in *command.Input) bool { return in.Awaits() == f.FailedBy }
+	o, err := s.outlookOf(v, f, asked)
 	switch {
 	case err != nil:
 		return err
@@ -41,7 +42,7 @@ func (s *Service) readRenewal(v *state.View, f *follower) error {
 		return nil
 	case o.failure != "":
 		o.inputs = asked
-	case !o.pending && f.FailedBy != "" && ids.ValidSweep(f.FailedBy):
+	case !o.pending && ids.ValidSweep(f.FailedBy) && slices.ContainsFunc(asked, isCause):
 		// All rows may have completed, and still lack the result. That changes only if the sweep gets work.
 		if sweep, err := v.Sweep(f.FailedBy); err != nil || sweep.ResumedUs <= f.SourcesReadUs {
 			return err
@@ -49,6 +50,22 @@ func (s *Service) readRenewal(v *state.View, f *follower) error {
 	}
 	f.outlook = o
 	return nil
+}
+
+// mayRecover reports whether the source that has failed a job, or an alternative to that source, may be made again.
+func mayRecover(v *state.View, f *follower) (bool, error) {
+	isCause := func(d *command.Dependency) bool { return d.Source == f.FailedBy }
+	for _, c := range f.spec.After.GetAll() {
+		if !slices.ContainsFunc(c.Any, isCause) {
+			continue
+		}
+		for _, d := range c.Any {
+			if isOwn, err := isOwnSource(v, f.Owner, d.Source); isOwn || err != nil {
+				return isOwn, err
+			}
+		}
+	}
+	return isOwnSource(v, f.Owner, f.FailedBy)
 }
 
 // isOwnSource reports whether a job or sweep belongs to an owner, and the owner has not given it up.
@@ -153,6 +170,7 @@ func (s *Service) renewal(f *follower) *command.CreateJob {
 		Label: f.Label, Notify: f.Notify, Priority: f.Priority, ReuseLater: f.ReuseLater, Portals: f.spec.Portals,
 		RunLimitSeconds: f.RunLimitSeconds, MaxRunLimitSeconds: f.MaxRunLimitSeconds,
 		RetentionSeconds: f.RetentionSeconds, MaxRetentionSeconds: f.MaxRetentionSeconds, Sources: f.spec.Sources,
+		After: f.outlook.after,
 	}
 	if f.RetentionSeconds == 0 { // its owner chose the time
 		body.DestructionUs = f.DestructionUs

@@ -16,11 +16,14 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/ids"
 )
 
 var (
 	// errUnsure means that a job must be looked at again soon; see condition.
 	errUnsure = errors.New("its sources are being changed")
+	// errPolled means that a job must be looked at again and again; see condition.
+	errPolled = errors.New("no event will tell that it can start")
 	// errNoRoom means that a job can start when its owner has fewer jobs.
 	errNoRoom = errors.New("its owner has too many jobs")
 )
@@ -40,7 +43,7 @@ type follower struct {
 // hasNewSources reports whether jobs that a job waits for were replaced.
 func (f *follower) hasNewSources() bool {
 	isSame := func(a, b *command.Input) bool { return a.FromJob == b.FromJob }
-	return !slices.EqualFunc(f.outlook.inputs, f.spec.Inputs, isSame)
+	return !slices.EqualFunc(f.outlook.inputs, f.spec.Inputs, isSame) || !proto.Equal(f.outlook.after, f.spec.After)
 }
 
 func (s *Service) doAsLeader(ctx context.Context, body proto.Message) (*command.Result, error) {
@@ -62,6 +65,9 @@ func (s *Service) follow(ctx context.Context, id string) (owner string, err erro
 	if err == nil && f.outlook.unsure {
 		err = errUnsure
 	}
+	if err == nil && f.outlook.polled {
+		err = errPolled
+	}
 	return f.Owner, err
 }
 
@@ -77,19 +83,26 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 		return s.readRenewal(v, f)
 	}
 
-	if f.outlook, err = s.outlookOf(v, f.owner, f.spec.Inputs); err != nil || !f.outlook.pending {
+	if f.outlook, err = s.outlookOf(v, f, f.spec.Inputs); err != nil || !f.outlook.pending {
 		return err
 	}
 
 	// Requests are checked too, but two of them at the same time can close a cycle, and so can new rows. Each cycle has
 	// a job that was a draft, or that waits for a sweep or a newer job. Checking all jobs of a chain would be quadratic.
 	looksAhead := func(in *command.Input) bool { return in.Awaits() != "" && (in.Gathering != nil || in.FromJob > id) }
-	if f.PlaceUs == f.CreatedUs && !slices.ContainsFunc(f.outlook.inputs, looksAhead) {
+	isAhead := func(d *command.Dependency) bool { return ids.ValidSweep(d.Source) || d.Source > id }
+	mayCloseCycle := slices.ContainsFunc(f.outlook.inputs, looksAhead) || slices.ContainsFunc(f.outlook.after.Targets(), isAhead)
+	if f.PlaceUs == f.CreatedUs && !mayCloseCycle {
+		return nil
+	}
+	if f.outlook.polled && f.outlook.reason == f.Reason { // it was checked when it got this reason
 		return nil
 	}
 	downstream, err := v.Downstream(id)
 	if cycle := cycleError(downstream, f.outlook.inputs); cycle != nil {
 		f.outlook = &outlook{condition: condition{failure: failureText(cycle)}}
+	} else if closesCycle(downstream, f.outlook.after) {
+		f.outlook = &outlook{condition: condition{failure: cycleOfDependencies}}
 	}
 	return err
 }
@@ -97,6 +110,8 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 // resolve lets a job that waits fail, start, or keep waiting.
 func (s *Service) resolve(ctx context.Context, f *follower) error {
 	switch o := f.outlook; {
+	case o.failure != "" && o.inputs != nil && f.hasNewSources(): // it must follow the job that has failed last
+		return s.keepWaiting(ctx, f, f.Reason)
 	case o.failure != "":
 		return s.fail(ctx, f, o.failure, o.failedBy)
 	case o.pending:
@@ -138,7 +153,7 @@ func (s *Service) keepWaiting(ctx context.Context, f *follower, reason string) e
 		return nil
 	}
 	_, err := s.doAsLeader(ctx, &command.ResolveJob{
-		Id: f.Id, ReadVersion: f.Version, Inputs: f.outlook.inputs, Reason: reason,
+		Id: f.Id, ReadVersion: f.Version, Inputs: f.outlook.inputs, After: f.outlook.after, Reason: reason,
 	})
 	return err
 }

@@ -97,6 +97,7 @@ func (j *Job) showSettings(view *userapi.Job) {
 	view.Label, view.RunLimitSeconds, view.Notify, view.Priority = j.Label, j.RunLimitSeconds, j.Notify, j.Priority
 	view.Sites, view.AvoidSites = j.Spec.SiteChoice.GetWanted(), j.Spec.SiteChoice.GetAvoided()
 	view.MoreMemory = j.Spec.MoreMemory
+	view.After = AfterTexts(j.Spec.After)
 	if j.DestructionUs != 0 {
 		view.Destruction = time.UnixMicro(j.DestructionUs).UTC()
 	}

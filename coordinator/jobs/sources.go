@@ -82,6 +82,7 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 	reader.Job, reader.Spec, reader.Hidden.Inputs = proto.CloneOf(j.Job), proto.CloneOf(j.Spec), map[int]*command.Input{}
 	reader.Job = s.veiled(v, p, reader.Job)
 	reader.hidesSources = true
+	reader.Spec.After = nil
 	reader.noTransfers = s.cfg.Guard.Allow(p, auth.SendResults, auth.Job(j.Job)) != nil
 	for i, in := range j.Spec.Inputs {
 		readable, err := s.MayReadInput(v, p, j.Job, in)

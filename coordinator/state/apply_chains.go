@@ -15,6 +15,8 @@ import (
 const (
 	// MaxGatheredAtOnce is how many results one GatherRows can have.
 	MaxGatheredAtOnce = 100
+	// MaxDependencies is how many jobs, sweeps and rows one command.After can name.
+	MaxDependencies = 100
 
 	// awaitedExtension is by how many seconds the destruction of an awaited job is postponed, again and again.
 	awaitedExtension = 3600
@@ -29,8 +31,21 @@ func WaitingLimit(maxJobs int64) int64 {
 	return min(maxJobs, greatest/factor) * factor
 }
 
-// awaitInputs lets a job that was just queued wait, if it has AWAITED inputs. The caller saves the job.
+func checkAfter(after *command.After) *command.Result {
+	targets := after.Targets()
+	isMalformed := func(d *command.Dependency) bool { return !isSource(d.Source) }
+	if len(targets) > MaxDependencies || slices.ContainsFunc(targets, isMalformed) {
+		return refuse(command.Result_INVALID, "the dependencies of the job are malformed")
+	}
+	return nil
+}
+
+// awaitInputs lets a job that was just queued wait, if it has dependencies or AWAITED inputs. The caller saves the job.
 func (t *tx) awaitInputs(j *Job, spec *Spec) {
+	if spec.After != nil && j.SourcesReadUs == 0 { // a job that was HELD has waited already
+		j.Waiting = true
+		j.Reason = "waits for other jobs"
+	}
 	if !slices.ContainsFunc(spec.Inputs, (*command.Input).IsAwaited) {
 		return
 	}
@@ -104,9 +119,11 @@ func (t *tx) resolveJob(c *command.ResolveJob) *command.Result {
 		if c.FailedBy == "" { // no new job of a source would help
 			after.Awaits = nil
 		}
-	case slices.ContainsFunc(c.Inputs, (*command.Input).IsAwaited):
-		_, refusal = t.replaceInputs(after, t.spec(j.Id), c.Inputs)
-		after.Awaits, after.Reason = awaitedSources(c.Inputs), usertext.Clip(c.Reason, maxReason)
+	case c.After != nil, slices.ContainsFunc(c.Inputs, (*command.Input).IsAwaited):
+		spec := t.spec(j.Id)
+		spec.After = c.After
+		_, refusal = t.replaceInputs(after, spec, c.Inputs)
+		after.Awaits, after.Reason = awaitedSources(c.Inputs, c.After), usertext.Clip(c.Reason, maxReason)
 	default:
 		refusal = t.endWaiting(before, after, c)
 	}
@@ -122,6 +139,9 @@ func (t *tx) resolveJob(c *command.ResolveJob) *command.Result {
 func (t *tx) endWaiting(before, after *Job, c *command.ResolveJob) *command.Result {
 	spec := t.spec(after.Id)
 	spec.Asked = spec.Inputs
+	if spec.After != nil { // a retry of a dependency does not outdate the job
+		after.Awaits = awaitedSources(spec.Asked, nil)
+	}
 	added, refusal := t.replaceInputs(after, spec, c.Inputs)
 	if refusal != nil {
 		return refusal

@@ -40,7 +40,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
 		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion, IgnoredFields: c.IgnoredFields,
-		MoreMemory: c.MoreMemory, Portals: c.Portals}
+		MoreMemory: c.MoreMemory, Portals: c.Portals, After: c.After}
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
 	}
@@ -59,7 +59,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		Notify: c.Notify, Priority: c.Priority, InputsShared: t.hasSecondRelease(), ReuseLater: c.ReuseLater,
 	}
 	if c.Failure == "" {
-		j.Awaits = awaitedSources(spec.Inputs)
+		j.Awaits = awaitedSources(spec.Inputs, spec.After)
 	}
 	if old := t.job(c.Replaces); c.AbortReplaced && old != nil && !isFinal(old) {
 		t.abort(old, "job "+j.Id+" takes its place, because its inputs are made again", false)
@@ -175,6 +175,9 @@ func checkSpec(s *Spec) *command.Result {
 	if refusal := checkSiteChoice(s.SiteChoice); refusal != nil {
 		return refusal
 	}
+	if refusal := checkAfter(s.After); refusal != nil {
+		return refusal
+	}
 	for _, in := range s.Inputs {
 		if in.Sha256 != "" && !ids.ValidSHA256(in.Sha256) || in.Size < 0 {
 			return refuse(command.Result_INVALID, "input %.64q: its SHA-256 or size is malformed", in.Name)
@@ -276,7 +279,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	}
 	isDraft := phase(j) == uws.Pending
 	changesSpec := len(c.SetParameters)+len(c.SetInputs)+len(c.Unset) > 0 || c.Resources != nil || c.SiteChoice != nil ||
-		c.MoreMemory != nil
+		c.MoreMemory != nil || c.After != nil
 	changesRun := c.RunLimitSeconds != nil || c.Notify != nil || c.Priority != nil
 	switch {
 	case isArchived(j), changesSpec && !isDraft, changesRun && isFinal(j):
@@ -369,6 +372,11 @@ func (t *tx) updateSpec(j *Job, c *command.UpdateJob) *command.Result {
 	if c.MoreMemory != nil {
 		spec.MoreMemory = c.MoreMemory
 	}
+	if len(c.After.GetAll()) > 0 {
+		spec.After = c.After
+	} else if c.After != nil {
+		spec.After = nil
+	}
 
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
@@ -377,7 +385,7 @@ func (t *tx) updateSpec(j *Job, c *command.UpdateJob) *command.Result {
 		return refusal
 	}
 	j.HasSecrets, j.InputWords, j.InputBytes = hasSecrets(spec), inputWords(spec.Inputs), inputBytes(spec.Inputs)
-	j.Awaits = awaitedSources(spec.Inputs)
+	j.Awaits = awaitedSources(spec.Inputs, spec.After)
 	t.put(keySpec(j.Id), spec)
 	t.updateInputReferences(j.Id, oldInputs, spec.Inputs)
 	t.updateSecretReferences(j.Id, oldParameters, spec.Parameters)

@@ -54,8 +54,13 @@ func (j *Job) FollowsSources() bool {
 	return len(j.Awaits) > 0 && isListed(j) && phase(j) != uws.Pending && !j.Waiting && j.ReplacedBy == "" && !isGivenUp
 }
 
-// awaitedSources returns the sources of inputs, each once.
-func awaitedSources(inputs []*command.Input) (sources []string) {
+// awaitedSources returns the sources of inputs and dependencies, each once.
+func awaitedSources(inputs []*command.Input, after *command.After) (sources []string) {
+	for _, d := range after.Targets() {
+		if !slices.Contains(sources, d.Source) {
+			sources = append(sources, d.Source)
+		}
+	}
 	for _, in := range inputs {
 		if id := in.Awaits(); id != "" && !slices.Contains(sources, id) {
 			sources = append(sources, id)
@@ -153,8 +158,11 @@ func (v *View) sweepsAfter(id string) (sweeps []string, err error) {
 }
 
 // RowOf returns the row in which a job is or was.
-func (v *View) RowOf(j *Job) (*SweepRow, error) {
-	return readOne(v, prefixRows(j.Sweep).u32(j.RowIndex), new(SweepRow))
+func (v *View) RowOf(j *Job) (*SweepRow, error) { return v.Row(j.Sweep, j.RowIndex) }
+
+// Row returns a row of a sweep. A row that never had a job may have no record.
+func (v *View) Row(sweep string, index uint32) (*SweepRow, error) {
+	return readOne(v, prefixRows(sweep).u32(index), new(SweepRow))
 }
 
 // Gathered returns the results of rows that are in the GATHERED inputs of a job, in their order.

@@ -1358,6 +1358,7 @@ type Spec struct {
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	Portals            []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                               // as in CreateJob. It gets only credentials that all of them may use
 	Sources            string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                               // of a script; see command.StoreSources
+	After              *command.After         `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                                                   // from level 13. Its sources are in Job.awaits until they let the job start
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1481,6 +1482,13 @@ func (x *Spec) GetSources() string {
 		return x.Sources
 	}
 	return ""
+}
+
+func (x *Spec) GetAfter() *command.After {
+	if x != nil {
+		return x.After
+	}
+	return nil
 }
 
 // GatheredPart has the results of one GatherRows.
@@ -5884,7 +5892,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x13\n" +
-	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\x98\x05\n" +
+	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\xca\x05\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -5903,7 +5911,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
 	"formerLogs\x12\x19\n" +
 	"\aportals\x18\xd8\x04 \x03(\tR\aportals\x12\x19\n" +
-	"\asources\x18\xdc\x06 \x01(\tR\asourcesB\x0e\n" +
+	"\asources\x18\xdc\x06 \x01(\tR\asources\x120\n" +
+	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterR\x05afterB\x0e\n" +
 	"\f_more_memory\"C\n" +
 	"\fGatheredPart\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
@@ -6440,20 +6449,21 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.Retry)(nil),                   // 65: consort.command.v1.Retry
 	(*command.SiteChoice)(nil),              // 66: consort.command.v1.SiteChoice
 	(*command.LogFile)(nil),                 // 67: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 68: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 69: consort.command.v1.Energy
-	(*command.File)(nil),                    // 70: consort.command.v1.File
-	(*command.Output)(nil),                  // 71: consort.command.v1.Output
-	(*command.Value)(nil),                   // 72: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 73: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 74: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 75: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 76: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 77: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 78: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 79: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 80: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 81: consort.command.v1.ShareJob
+	(*command.After)(nil),                   // 68: consort.command.v1.After
+	(*command.Facts)(nil),                   // 69: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 70: consort.command.v1.Energy
+	(*command.File)(nil),                    // 71: consort.command.v1.File
+	(*command.Output)(nil),                  // 72: consort.command.v1.Output
+	(*command.Value)(nil),                   // 73: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 74: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 75: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 76: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 77: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 78: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 79: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 80: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 81: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 82: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	57, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -6474,48 +6484,49 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	66, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
 	62, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
 	67, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	62, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	68, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	60, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	61, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	16, // 22: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	69, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	70, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	71, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	72, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	73, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	63, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	74, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 30: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	29, // 31: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	69, // 32: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	75, // 33: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	32, // 34: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	32, // 35: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	32, // 36: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	76, // 37: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	77, // 38: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 39: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	40, // 40: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	42, // 41: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	78, // 42: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	79, // 43: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 44: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	45, // 45: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	80, // 46: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	50, // 47: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	70, // 48: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	53, // 49: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	54, // 50: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	49, // 51: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	61, // 52: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	66, // 53: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	81, // 54: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	68, // 18: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	62, // 19: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	69, // 20: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	60, // 21: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	61, // 22: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	16, // 23: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	70, // 24: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	71, // 25: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	72, // 26: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	73, // 27: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	74, // 28: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	63, // 29: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	75, // 30: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 31: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	29, // 32: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	70, // 33: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	76, // 34: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	32, // 35: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	32, // 36: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	32, // 37: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	77, // 38: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	78, // 39: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 40: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	40, // 41: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	42, // 42: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	79, // 43: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	80, // 44: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 45: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	45, // 46: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	81, // 47: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	50, // 48: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	71, // 49: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	53, // 50: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	54, // 51: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	49, // 52: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	61, // 53: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	66, // 54: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	82, // 55: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

@@ -125,6 +125,9 @@ func (v *View) JobOrDeleted(id string) (*Job, error) {
 	return readOne(v, keyJob(id), new(Job))
 }
 
+// JobsWithPrefix returns the jobs whose ids begin with a text, including deleted jobs.
+func (v *View) JobsWithPrefix(text string) ([]*Job, error) { return readAll[Job](v, keyJob(text)) }
+
 // Spec returns the parameters, inputs and resources of a job.
 func (v *View) Spec(id string) (*Spec, error) { return readOne(v, keySpec(id), new(Spec)) }
 

@@ -32,6 +32,10 @@ func (s *Service) Retry(
 			return nil, fmt.Errorf("%w: %s is for a whole sweep, so a retry cannot change it", command.ErrInvalid, field)
 		}
 	}
+	var err error
+	if r.Settings, err = s.withExactAfter(ctx, p, r.Settings); err != nil {
+		return nil, err
+	}
 	return whileChanged(ctx, func() (*userapi.SweepChange, error) { return s.retry(ctx, p, name, &r) })
 }
 

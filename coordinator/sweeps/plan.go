@@ -191,7 +191,7 @@ func (p *plan) names(r *planRow) []string {
 
 // request returns the request for the job of a row, without secrets and without the results of other rows.
 func (p *plan) request(r *planRow) (jobs.Request, error) {
-	request := jobs.Request{Parameters: map[string][]string{}}
+	request := jobs.Request{Parameters: map[string][]string{}, Row: r.Name}
 	for _, name := range p.names(r) {
 		p.addTo(&request, name, p.value(r, name))
 	}

@@ -42,6 +42,10 @@ func (s *Service) Submit(ctx context.Context, p auth.Principal, r userapi.Submit
 	if err := cmp.Or(checkSettingFields(r.Settings), s.checkLimits(r.SweepLimits)); err != nil {
 		return nil, err
 	}
+	var err error
+	if r.Settings, err = s.withExactAfter(ctx, p, r.Settings); err != nil {
+		return nil, err
+	}
 	return whileChanged(ctx, func() (*userapi.SweepChange, error) { return s.submit(ctx, p, &r, nil) })
 }
 

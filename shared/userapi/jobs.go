@@ -21,8 +21,8 @@ type ChangeJob struct {
 	// Parameters, inputs and resources, such as resource_cores. An input is a URL, an identifier, consort:JOB/RESULT or
 	// sweep:NAME/RESULT.
 	Values Fields `json:"values,omitempty"`
-	// RUNID (the label), EXECUTIONDURATION (seconds), DESTRUCTION, NOTIFY, PRIORITY, RUNSITE, AVOIDSITE and
-	// RESOURCE_MORE_MEMORY.
+	// RUNID (the label), EXECUTIONDURATION (seconds), DESTRUCTION, NOTIFY, PRIORITY, RUNSITE, AVOIDSITE,
+	// RESOURCE_AFTER and RESOURCE_MORE_MEMORY.
 	Settings Fields `json:"settings,omitempty"`
 }
 

@@ -53,6 +53,8 @@ type Job struct {
 
 	// MoreMemory is whether its user wants another attempt with more memory after a kill. Absent: the definition decides.
 	MoreMemory *bool `json:"moreMemory,omitempty"`
+	// After has the dependencies of the job, such as afterok:ID. Readers of a shared job do not see them.
+	After []string `json:"after,omitempty"`
 	// RaisedMemoryBytes is the memory per node that the job has got in place of the memory in Resources. A note says why.
 	RaisedMemoryBytes int64 `json:"raisedMemoryBytes,omitempty"`
 	// Progress is what the code reports while it runs. It changes without a new Version.
@@ -105,7 +107,7 @@ func (j *Job) Settings() setting.Values {
 	return setting.Values{
 		Label: unlessZero(j.Label), RunLimit: new(j.RunLimitSeconds), Destroy: unlessZero(j.Destruction),
 		Notify: unlessZero(j.Notify), Priority: unlessZero(j.Priority), Sites: j.Sites, AvoidSites: j.AvoidSites,
-		MoreMemory: j.MoreMemory,
+		MoreMemory: j.MoreMemory, After: j.After,
 	}
 }
 

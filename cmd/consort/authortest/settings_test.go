@@ -102,6 +102,7 @@ func TestNoSettingIsLost(t *testing.T) {
 	w.bob.ok("user set-webhook https://hooks.example/consort")
 
 	want, resources := everySetting(t), everyResource()
+	want.After = []string{"afterany:" + coordtest.JobID(w.CreateAs(coordtest.Bob, "mine"))}
 	var flags, pairs []string
 	query := url.Values{}
 	add := func(field, text string, flag ...string) {

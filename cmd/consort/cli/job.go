@@ -242,6 +242,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"ended", timeText(j.Ended)},
 		{"priority", priorityText(j)},
 		{"more memory", moreMemoryText(j.MoreMemory)},
+		{"after", strings.Join(j.After, ", ")},
 		{"only at", strings.Join(j.Sites, ", ")},
 		{"not at", strings.Join(j.AvoidSites, ", ")},
 		{"results of", j.ReusedFrom},

@@ -323,6 +323,8 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		return adviseResuming(err)
 	case errors.As(err, &p) && p.Status == 404:
 		return &advice{err, "List the available codes with: consort definition ls"}
+	case errors.As(err, &p) && lacksAfter(err):
+		return errNoAfter
 	case errors.As(err, &p) && refusedInputReference(p, s) != "":
 		return &advice{
 			errors.New("the server is too old to use an input of a job that has a result of the same name"),

@@ -136,6 +136,8 @@ func explainSweepError(err error, code string) error {
 	switch {
 	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:
 		return &advice{err, "The sweep may exist or not. Run the same command again: it does only what is missing."}
+	case p != nil && lacksAfter(err):
+		return errNoAfter
 	case p != nil && p.Status == 400:
 		return &advice{err, "Nothing was started. See the parameters and inputs with: consort definition show " + code}
 	}

@@ -30,6 +30,9 @@ func (v *jobView) relatives(ctx context.Context, d *jobData) (all []relative) {
 	add("Row "+d.Row+" of", d.Sweep)
 	add("Replaces", d.Replaces)
 	add("Was replaced by", d.ReplacedBy)
+	for _, target := range d.Spec.After.Targets() {
+		add("Depends on", target.Source)
+	}
 	add("Got no input from", d.FailedBy)
 	for _, in := range d.Spec.Inputs {
 		if !d.phase().Final() {

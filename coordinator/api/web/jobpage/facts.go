@@ -35,6 +35,7 @@ type jobFacts struct {
 	TimeLimit          string
 	Priority           string // "" if it is the usual one
 	Sites, AvoidSites  string // that its user wants and avoids
+	After              string
 	CPUTime, Memory    string
 	MoreMemory         string // "" if the job gets no more after a kill, and its user has not said so
 	BatchJob           string
@@ -109,6 +110,7 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 	f.Priority = priorityText(d.Job.Job)
 	f.Sites = strings.Join(d.Spec.SiteChoice.GetWanted(), ", ")
 	f.AvoidSites = strings.Join(d.Spec.SiteChoice.GetAvoided(), ", ")
+	f.After = strings.Join(jobs.AfterTexts(d.Spec.After), ", ")
 	f.Notify = v.notifyFact(d)
 	f.Use = v.useFact(d)
 	if f.Lock = d.Definition.Lock; f.Lock != nil {

@@ -104,6 +104,9 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 		f.Avoid = field{setting.AvoidSiteField, group.Site}
 	}
 	switch class := definition.Class(group.Class); {
+	case group.ID == userapi.InputFailed && v.Settings()[setting.AfterField] != nil:
+		f.Title = rows + " could not start"
+		f.RetryURL = ""
 	case group.ID == userapi.InputFailed:
 		f.Title, f.Reason, f.RetryURL = rows+" got no input", "", ""
 		f.Advice = "The jobs that were to make it failed. Retry those, and these rows follow by themselves."
