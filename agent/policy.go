@@ -218,10 +218,15 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		}
 	}
 
+	size := lease.Resources.Total()
+	if d.IsLeftToSlurm() && d.OwnSite().Name == p.site {
+		size = siteapi.Resources{}.Total()
+	}
+
 	now, number, err := p.match(policy.Request{
 		Definition: ruleName(d), Key: p.signer(d, lease), Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
 		Draft: ids.IsDraft(lease.Definition.Version),
-		Cores: lease.Resources.Total().Cores, MemoryBytes: lease.Resources.Total().MemoryBytes,
+		Cores: size.Cores, MemoryBytes: size.MemoryBytes,
 		Duration: attempt.LeastWallTime(d, lease), URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
 			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""

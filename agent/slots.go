@@ -30,7 +30,7 @@ func (a *Agent) freeWith(short map[*batch.Job]batch.ShortJob) siteapi.Capacity {
 			unfinished++
 		}
 		if occupies && !short[at.Slot().Job].NeedsSuccessor {
-			free = free.Minus(at.Resources().Total())
+			free = free.Minus(at.Slot().Size)
 		} else if at.WaitsForServer() {
 			waiting++
 		}

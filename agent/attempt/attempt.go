@@ -185,9 +185,6 @@ func (a *Attempt) Ref() siteapi.AttemptRef {
 	return siteapi.AttemptRef{Job: a.lease.Job, Epoch: a.lease.Epoch}
 }
 
-// Resources returns what the attempt reserves in the batch system.
-func (a *Attempt) Resources() siteapi.Resources { return a.lease.Resources }
-
 // Info returns what a poll reports about the attempt.
 func (a *Attempt) Info() siteapi.AttemptInfo {
 	a.mu.Lock()

@@ -242,6 +242,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	hidden := a.hiddenPackages(&permission)
 	files := a.initialFiles(bundle.Definition)
 	return func(d *entryData) {
+		d.IsEstimated = bundle.Definition.IsLeftToSlurm()
 		d.Facts.Files = files
 		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput

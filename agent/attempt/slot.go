@@ -87,8 +87,13 @@ func (a *Attempt) Slot() Slot {
 	occupies, _ := a.SlotUse()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
+	resources := a.lease.Resources
+	if a.data.IsEstimated {
+		resources = siteapi.Resources{}
+	}
 	return Slot{
-		Attempt: a, Size: a.lease.Resources.Total(), Job: a.job,
+		Attempt: a, Size: resources.Total(), Job: a.job,
 		IsHeld: occupies && a.slotState() == slotHeld, IsAwaited: a.slotState() == slotAwaited,
 		Since: a.slotWait.since, Predecessor: a.slotWait.predecessor,
 	}

@@ -58,6 +58,9 @@ type entryData struct {
 	Removed       []byte            `json:"removed,omitempty"`    // see siteapi.AttemptFiles
 	Reads         []byte            `json:"reads,omitempty"`      // likewise
 	Unobserved    string            `json:"unobserved,omitempty"` // likewise
+
+	// IsEstimated means that Slurm alone knows what the job needs, so that the job takes only one slot and one core.
+	IsEstimated bool `json:"estimated,omitempty"`
 }
 
 func (a *Attempt) stage() journal.Stage {

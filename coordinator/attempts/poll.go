@@ -195,7 +195,17 @@ func (s *Service) warn(doing string, ref siteapi.AttemptRef, err error) {
 // without the time in which the job waited, was suspended, or uploaded its outputs.
 func (s *Service) overran(a *state.OpenAttempt, info siteapi.AttemptInfo) bool {
 	limit := time.Duration(a.RunLimitSeconds) * time.Second
-	return limit > 0 && time.Duration(info.RunSeconds)*time.Second > limit+s.cfg.Overrun
+	return limit > 0 && time.Duration(info.RunSeconds)*time.Second > limit+s.cfg.Overrun && s.isLimitBinding(a.Job)
+}
+
+// isLimitBinding is false for a job that Slurm can requeue or extend. After an error, the next poll asks again.
+func (s *Service) isLimitBinding(id string) bool {
+	var j *state.Job
+	if err := s.viewLocal(func(v *state.View) (err error) { j, err = v.Job(id); return err }); err != nil {
+		return false
+	}
+	d, err := s.cfg.Definitions.OfJob(j.Definition, j.DefinitionVersion)
+	return err == nil && !d.IsLeftToSlurm()
 }
 
 func (s *Service) abortOverrun(ctx context.Context, a *state.OpenAttempt) error {

@@ -81,3 +81,6 @@ func DecodeResult(data []byte) (*Result, error) {
 	}
 	return r, nil
 }
+
+// LostWait is a Retry.Lost like "hold", but the attempt is not given up however long its site is silent.
+const LostWait = "wait"

@@ -73,6 +73,9 @@ func (h *Housekeeper) silenceLimit(a *state.OpenAttempt) (time.Duration, error) 
 	if err != nil {
 		return 0, fmt.Errorf("read job %s: %w", a.Job, err)
 	}
+	if spec.Retry.GetLost() == command.LostWait {
+		return forever, nil
+	}
 	return h.cfg.SilenceLimits.For(spec.Retry.GetLost(), a.RunLimitSeconds), nil
 }
 

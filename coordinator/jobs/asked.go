@@ -25,6 +25,7 @@ func (j *Job) Asked() userapi.Job {
 	if !j.hidesSources {
 		view.Sources = j.Spec.Sources
 	}
+	view.LeftToSlurm = j.Definition.IsLeftToSlurm()
 	j.showSettings(&view)
 	return view
 }

@@ -64,6 +64,9 @@ func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definit
 		return invalidInput(declared.Name, "%s has no results yet, and waiting for them needs feature level %d; "+
 			"see consort cluster upgrade", source, command.LevelSecondRelease)
 	}
+	if err := checkCollected(declared, d, source); err != nil {
+		return err
+	}
 	if problem := PathProblem(d, result); problem != "" {
 		return invalidInput(declared.Name, "in %s, %s", source, problem)
 	}

@@ -28,6 +28,9 @@ func (s *Service) Run(ctx context.Context, p auth.Principal, list, id string) er
 	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Definition(j.Job.Definition)); err != nil { // may have changed
 		return err
 	}
+	if uws.Phase(j.Phase) == uws.Held && j.HasRunInPlace() {
+		return errRunsOnce
+	}
 	if uws.Phase(j.Phase) == uws.Pending {
 		if err := checkComplete(j); err != nil {
 			return err

@@ -261,6 +261,9 @@ func orZero[T any](p *T) (v T) {
 
 func retryPolicy(d *definition.Definition) *command.Retry {
 	r := &command.Retry{Max: int32(d.Retry.Max), Lost: d.Retry.Lost}
+	if d.IsLeftToSlurm() || d.OwnSite().InPlace != nil {
+		r.Lost = command.LostWait
+	}
 	for _, c := range d.Retry.On {
 		r.On = append(r.On, string(c))
 	}
@@ -316,7 +319,11 @@ func (s *Service) check(
 			Name: setting.RunLimitField, Why: "the job gets a run limit of " + greatest.Text() + ", the most that the code allows",
 		})
 	}
-	if orZero(r.MoreMemory) && needs.MemoryBytes >= int64(d.Limits.Memory.Max) {
+	if orZero(r.MoreMemory) && !d.RaisesMemory(r.MoreMemory) {
+		out.doubts = append(out.doubts, definition.Problem{
+			Name: setting.MoreMemoryField, Why: "has no effect on a job that runs in place, or with its own options for Slurm",
+		})
+	} else if orZero(r.MoreMemory) && needs.MemoryBytes >= int64(d.Limits.Memory.Max) {
 		out.doubts = append(out.doubts, definition.Problem{
 			Name: setting.MoreMemoryField, Why: "has no effect: the job starts with the most memory that the code allows",
 		})

@@ -261,6 +261,9 @@ func (s *Service) copyInput(
 func (s *Service) resultInput(
 	ctx context.Context, j *Job, declared *definition.Input, result, member string, lists folderLists,
 ) ([]*command.Input, error) {
+	if err := checkCollected(declared, j.Definition, "job "+j.Id); err != nil {
+		return nil, err
+	}
 	inputs, err := s.filesOfResult(ctx, j, declared, result, member, lists)
 	if err != nil {
 		return nil, err

@@ -92,9 +92,17 @@ func changeSettings(body *command.UpdateJob, v setting.Values, j *Job) {
 	}
 }
 
+// KnownRunLimit returns the run limit in seconds as users see it. It is 0 also if Slurm chooses the limit.
+func (j *Job) KnownRunLimit() int64 {
+	if j.RunLimitSeconds == j.MaxRunLimitSeconds && j.Definition != nil && j.Definition.IsLeftToSlurm() {
+		return 0
+	}
+	return j.RunLimitSeconds
+}
+
 // showSettings puts the settings of the job into its view.
 func (j *Job) showSettings(view *userapi.Job) {
-	view.Label, view.RunLimitSeconds, view.Notify, view.Priority = j.Label, j.RunLimitSeconds, j.Notify, j.Priority
+	view.Label, view.RunLimitSeconds, view.Notify, view.Priority = j.Label, j.KnownRunLimit(), j.Notify, j.Priority
 	view.Sites, view.AvoidSites = j.Spec.SiteChoice.GetWanted(), j.Spec.SiteChoice.GetAvoided()
 	view.MoreMemory = j.Spec.MoreMemory
 	view.After = AfterTexts(j.Spec.After)

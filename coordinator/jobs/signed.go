@@ -27,6 +27,9 @@ func (s *Service) checkSigned(ctx context.Context, published *definitions.Publis
 	if len(published.Record.Folder) == 0 {
 		return fmt.Errorf("%w: %s", command.ErrInvalid, state.ScriptExpired)
 	}
+	if err := s.checkFirstInPlace(ctx, d, r); err != nil {
+		return err
+	}
 	for name, given := range inputReferences(d, r.Parameters) {
 		in := d.Input(name)
 		isOther := func(ref definition.Reference) bool {

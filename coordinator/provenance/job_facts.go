@@ -17,7 +17,7 @@ func addStatus(facts *prov.Job, j *jobs.Job) {
 	facts.Owner.ID = j.Owner
 	facts.Created, facts.Queued = state.Time(j.CreatedUs), state.Time(j.QueuedUs)
 	facts.Started, facts.Ended = state.Time(j.StartedUs), state.Time(j.EndedUs)
-	facts.RunLimit = j.RunLimitSeconds
+	facts.RunLimit = j.KnownRunLimit()
 	facts.Reason = j.Reason
 	facts.FormerID, facts.RanElsewhere = j.Former.GetId(), j.RanElsewhere()
 	facts.ReusedFrom, facts.Replaces, facts.ReplacedBy = j.ReusedFrom, j.Replaces, j.ReplacedBy
@@ -202,6 +202,9 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 			Started: state.Time(reported.GetStartedUs()), Ended: state.Time(reported.GetEndedUs()),
 			Outcome: outcomeOf(a.State), Signal: reported.GetSignal(), Image: reported.GetImage(),
 			MaxRSSBytes: reported.GetUsage().GetMaxRssBytes(), Cores: int32(shape.Resources(j.Spec.Resources).TotalCores()),
+		}
+		if j.Definition.IsLeftToSlurm() {
+			attempt.Cores = 0 // they are an estimate
 		}
 		if j.RaisedMemory != nil { // the documents of other jobs stay as they were released
 			attempt.MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()

@@ -53,6 +53,7 @@ type resources struct {
 	software     string // names of all software of the code, if there are several; see joinLines
 	lock         *packages.Lock
 	choosesNodes bool // only the batch system of its personal site knows whether it fits
+	leftToSlurm  bool // which also knows whether it ends before a downtime
 
 	reproduction *definition.Reproduction
 }
@@ -104,6 +105,11 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 	r := n.resources.Value()
 	r.lock, r.choosesNodes = d.Lock, d.OwnSite().ChoosesNodes()
 	r.reproduction = d.Reproduction
+	if d.IsLeftToSlurm() { // an estimate must not hold the job back
+		r.leftToSlurm = true
+		r.Demand = siteapi.Resources{}.Demand()
+		r.scratchBytes = 0
+	}
 	if len(d.Software) > 1 {
 		var names []string
 		for _, s := range d.Software {

@@ -171,7 +171,10 @@ func (s *Shape) check(site *Site) Reason {
 		return *r
 	}
 	r := needs.checkTotal(p.Total)
-	if d := site.Downtime; r.Rule == "" && d != nil && (s.runLimit == 0 || s.runLimit+needs.shortestPart > d.Left) {
+	if r.Rule != "" || needs.leftToSlurm {
+		return r
+	}
+	if d := site.Downtime; d != nil && (s.runLimit == 0 || s.runLimit+needs.shortestPart > d.Left) {
 		return d.reason(s.runLimit) // a part also needs the time to upload its checkpoint
 	}
 	return r

@@ -74,12 +74,13 @@ func (s *Service) retry(
 		change.Notes = append(change.Notes, "row "+shown.Name(rows[i])+" is not retried: "+surplusReason)
 	}
 	isNewVersion := change.Version != old.Record.DefinitionVersion
-	waitersChange := isNewVersion || old.Record.HasStopped() // else they would fail like the first rows
+	isNewCode := isNewVersion && !n.isNextRound()
+	waitersChange := isNewCode || old.Record.HasStopped() // else they would fail like the first rows
 	rows = slices.DeleteFunc(rows, func(i int) bool {
 		return old.plan.Rows[i].IsSurplus || !old.Row(i).HasFailed() && (!waitersChange || !old.Row(i).isUnstarted())
 	})
 	if waitersChange {
-		if rows, err = s.retryRowsAtSites(old, rows, isNewVersion, change); err != nil {
+		if rows, err = s.retryRowsAtSites(old, rows, isNewCode, change); err != nil {
 			return nil, err
 		}
 	}
@@ -106,6 +107,9 @@ func (s *Service) retry(
 		if err := s.takeScriptSources(n.plan, n.published.Record); err != nil {
 			return nil, err
 		}
+	}
+	if err := n.checkInPlace(); err != nil {
+		return nil, err
 	}
 	doubts, err := s.checkRetry(ctx, n)
 	if err != nil {
@@ -153,6 +157,9 @@ func (n *saving) changeRows(rows []int, changes map[string][]string, r *userapi.
 // changeVersion gives new jobs to all rows that have not started, and returns a note on the rows that stay.
 func (n *saving) changeVersion() (notes []string) {
 	n.plan.HasVersions = true
+	if n.isNextRound() { // rows that wait keep their places in the batch queue
+		return nil
+	}
 	for i := range n.plan.Rows {
 		if row := &n.plan.Rows[i]; row.Since < n.generation && n.old.Row(i).isUnstarted() {
 			row.Since, n.rows = n.generation, append(n.rows, i)

@@ -136,6 +136,9 @@ func (s *Service) submit(
 		name: r.Name, published: published, plan: m.next, generation: m.generation, rows: m.started, secrets: e.secrets,
 		old: old, limits: r.SweepLimits,
 	}
+	if err := n.checkInPlace(); err != nil {
+		return nil, err
+	}
 	change := &m.change
 	if repeats != nil && m.next.Split != nil {
 		m.next.Split.Notes, n.revision = change.Notes, &repeats.Record.Revision

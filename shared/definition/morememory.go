@@ -3,6 +3,9 @@ package definition
 // RaisesMemory reports whether a job that was killed for memory is tried again with more. chosen is the setting of the
 // job; with nil, the definition decides.
 func (d *Definition) RaisesMemory(chosen *bool) bool {
+	if d.IsLeftToSlurm() || d.OwnSite().InPlace != nil { // it would get the same memory, or not start again
+		return false
+	}
 	if chosen != nil {
 		return *chosen
 	}

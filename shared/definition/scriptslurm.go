@@ -26,3 +26,11 @@ type InPlace struct {
 	Number string `toml:"number" json:"number"`
 	Round  int    `toml:"round,omitempty" json:"round,omitempty"`
 }
+
+// IsLeftToSlurm reports whether Slurm alone judges and limits the jobs. Their resources are only an estimate.
+func (d *Definition) IsLeftToSlurm() bool { return d.OwnSite().Slurm != nil }
+
+// IsNextRoundOf reports whether the site starts the failed rows of an earlier version again. Both may be nil.
+func (p *InPlace) IsNextRoundOf(earlier *InPlace) bool {
+	return p != nil && earlier != nil && p.Number == earlier.Number && p.Round > earlier.Round
+}

@@ -55,6 +55,8 @@ type Job struct {
 	MoreMemory *bool `json:"moreMemory,omitempty"`
 	// After has the dependencies of the job, such as afterok:ID. Readers of a shared job do not see them.
 	After []string `json:"after,omitempty"`
+	// LeftToSlurm means that Resources are an estimate, and that Slurm chooses the limit if RunLimitSeconds is 0.
+	LeftToSlurm bool `json:"leftToSlurm,omitempty"`
 	// RaisedMemoryBytes is the memory per node that the job has got in place of the memory in Resources. A note says why.
 	RaisedMemoryBytes int64 `json:"raisedMemoryBytes,omitempty"`
 	// Progress is what the code reports while it runs. It changes without a new Version.

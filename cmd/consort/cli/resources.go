@@ -21,6 +21,8 @@ func resourceRows(j *userapi.Job) [][]string {
 	limit := "no limit"
 	if j.RunLimitSeconds > 0 {
 		limit = secondsText(float64(j.RunLimitSeconds))
+	} else if j.LeftToSlurm {
+		limit = "chosen by Slurm"
 	}
 	memory := config.Size(asked.MemoryBytes).Text()
 	if asked.Nodes > 1 {
@@ -34,6 +36,12 @@ func resourceRows(j *userapi.Job) [][]string {
 		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), coresText(&used)},
 		{"memory", memory, usedMemoryText(&used)},
 		{"nodes", strconv.Itoa(asked.Nodes), used.Node},
+	}
+	if j.LeftToSlurm { // the amounts are an estimate
+		for _, row := range rows[1:] {
+			row[1] = "as under sbatch"
+		}
+		return rows
 	}
 	if asked.Tasks > 1 {
 		rows = append(rows, []string{"tasks", strconv.Itoa(asked.Tasks), ""})

@@ -74,8 +74,10 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 	if d.DestructionUs > 0 && d.phase() != uws.Archived {
 		f.KeptUntil = time.UnixMicro(d.DestructionUs)
 	}
-	if d.RunLimitSeconds > 0 {
+	if d.KnownRunLimit() > 0 {
 		f.TimeLimit = page.Duration(time.Duration(d.RunLimitSeconds) * time.Second)
+	} else if d.Definition.IsLeftToSlurm() {
+		f.TimeLimit = "chosen by Slurm"
 	}
 	if used := d.Attempt.GetFacts(); used != nil {
 		if used.Usage.GetCpuSeconds() > 0 {

@@ -88,10 +88,10 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 		return h
 	}
 	isDraft := d.phase() == uws.Pending
-	if isDraft || d.phase() == uws.Held {
+	if isDraft || d.phase() == uws.Held && !d.HasRunInPlace() {
 		h.RunURL = v.path("jobs", d.Id, "run")
 	}
-	if d.phase().Final() {
+	if d.phase().Final() && d.Definition.OwnSite().InPlace == nil {
 		h.AgainURL = h.CodeURL + "?from=" + d.Id
 	}
 	h.AgainIsBest = d.phase() == uws.Error

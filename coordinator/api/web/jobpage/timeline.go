@@ -122,7 +122,7 @@ func (d *jobData) axis(stages [][]state.Stage, now time.Time) (axis timeAxis, li
 				axis = timeAxis{from, to}
 			}
 			axis.to = laterOf(axis.to, to)
-			if s.Name == state.StageRunning && s.ToUs == 0 && d.phase() == uws.Executing && d.RunLimitSeconds > 0 {
+			if s.Name == state.StageRunning && s.ToUs == 0 && d.phase() == uws.Executing && d.KnownRunLimit() > 0 {
 				limit = from.Add(time.Duration(d.RunLimitLeft()) * time.Second)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
+	"consort/coordinator/sweeps"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/setting"
@@ -61,6 +62,13 @@ func (v *sweepView) failures(ctx context.Context, view *userapi.Sweep) *failures
 		all = append(all, f)
 	}
 
+	for i := range all {
+		if f := &all[i]; f.RetryURL != "" && v.Definition.OwnSite().InPlace != nil {
+			f.RetryURL = ""
+			f.Advice = sweeps.InPlaceAdvice(v.Record.Name)
+		}
+	}
+
 	n := min(len(all), shownFailures)
 	shown := &failures{First: all[:n], Folded: all[n:], IsError: len(view.Failures) > 0}
 	if others > 0 {
@@ -110,6 +118,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 	case group.ID == userapi.InputFailed:
 		f.Title, f.Reason, f.RetryURL = rows+" got no input", "", ""
 		f.Advice = "The jobs that were to make it failed. Retry those, and these rows follow by themselves."
+	case v.Definition.IsLeftToSlurm(): // only Slurm knows the limits that the rows had
 	case class == definition.ClassRunLimit:
 		f.Title, f.Reason = rows+" reached the run limit", ""
 		if j, err := v.Jobs.Head(ctx, v.user, "", group.Job); err == nil { // else it was deleted meanwhile
