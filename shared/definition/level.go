@@ -26,7 +26,7 @@ func (d *Definition) Level() int {
 		return LevelFourthRelease
 	case d.Reproduction != nil && (d.Reproduction.Sites != nil || len(d.Files) > MaxScriptFiles):
 		return LevelFourthRelease
-	case d.hasNewScriptVariables(), d.IsSealed(), d.OwnSite().Slurm != nil, d.OwnSite().InPlace != nil:
+	case d.hasNewScriptVariables(), d.IsSealed(), d.OwnSite().Slurm != nil, d.OwnSite().InPlace != nil, d.OwnSite().Spooled != "":
 		return LevelFourthRelease
 	case d.Packages != nil, d.IsPrivate(), d.Run.Pack != nil,
 		slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Example != nil }),

@@ -37,6 +37,8 @@ type ScriptSite struct {
 
 	Slurm   *ScriptSlurm `toml:"slurm,omitempty" json:"slurm,omitempty"` // with AsWritten, in place of Options and ExportNone
 	InPlace *InPlace     `toml:"in_place,omitempty" json:"in_place,omitempty"`
+	// Spooled is the file of the definition with the text of a job script. The command has this name in place of its path.
+	Spooled string `toml:"spooled,omitempty" json:"spooled,omitempty"`
 }
 
 // PathsWith returns the Paths of a job with some values of parameters.

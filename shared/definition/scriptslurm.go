@@ -12,6 +12,8 @@ type ScriptSlurm struct {
 	Header []string `toml:"header,omitempty" json:"header,omitempty"`
 	// Arguments are the options of the command line, which override the login's SBATCH_* variables and Header.
 	Arguments []string `toml:"arguments,omitempty" json:"arguments,omitempty"`
+	// Directory is a relative --chdir of a job that runs in a copy.
+	Directory string `toml:"directory,omitempty" json:"directory,omitempty"`
 }
 
 // InPlace is the table [script.site.in_place]: the job runs in an existing directory of its owner's site. The files of
@@ -25,6 +27,27 @@ type InPlace struct {
 	Store  string `toml:"store" json:"store"`
 	Number string `toml:"number" json:"number"`
 	Round  int    `toml:"round,omitempty" json:"round,omitempty"`
+
+	Receipt *Receipt `toml:"receipt,omitempty" json:"receipt,omitempty"` // if the client has read the script at the site
+}
+
+// Receipt says which text the client got when it asked the site for a script. That text has passed through the server,
+// so the agent runs the job only if it recognises its own Proof.
+type Receipt struct {
+	Question string `toml:"question" json:"question"` // its id
+	Path     string `toml:"path" json:"path"`
+	SHA256   string `toml:"sha256" json:"sha256"`
+	Proof    string `toml:"proof" json:"proof"`
+}
+
+// IsForSameText reports whether two receipts differ only in their questions. Both can be nil.
+func (r *Receipt) IsForSameText(other *Receipt) bool {
+	return r != nil && other != nil && r.Path == other.Path && r.SHA256 == other.SHA256
+}
+
+// IsArray reports whether the jobs of a script are the tasks of an array, which leave their files in one directory.
+func (d *Definition) IsArray() bool {
+	return d.Script != nil && d.Run.Environment["SLURM_ARRAY_JOB_ID"] != ""
 }
 
 // IsLeftToSlurm reports whether Slurm alone judges and limits the jobs. Their resources are only an estimate.

@@ -9,7 +9,7 @@ import (
 	"consort/shared/testenv"
 )
 
-// FuzzParse: each option is allowed, comes from an #SBATCH line, and means the same when it is passed on to sbatch.
+// FuzzParse: each option comes from an #SBATCH line, and means the same when it is passed on to sbatch.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"#!/bin/sh\n#SBATCH -t 1-12:30 --mem=4G -N2 # why\n\n#SBATCH -J 'a b' -o %x-%04j.out\nsrun fit\n",
@@ -19,24 +19,22 @@ func FuzzParse(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
-	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
 
 	f.Fuzz(func(t *testing.T, script string) {
-		var options []Option
-		testenv.CheckAllocations(t, 1<<20+4000*len(script), func() { options, _ = Parse(script) })
+		var h Header
+		testenv.CheckAllocations(t, 1<<20+4000*len(script), func() { h, _ = Parse(script) })
 
 		lines := strings.Split(script, "\n")
-		for _, o := range options {
-			isComplete := slices.Contains(withoutValue, o.Name) || slices.Contains(withValue, o.Name) && o.Value != ""
-			if !isComplete || !strings.HasPrefix(lines[o.Line-1], "#SBATCH") {
-				t.Errorf("got %#v, want an allowed option with its value and its line", o)
+		for _, o := range h.Options {
+			if !strings.HasPrefix(lines[o.Line-1], "#SBATCH") {
+				t.Errorf("got %#v, want an option with its line", o)
 			}
 			if !utf8.ValidString(o.Value) {
 				t.Errorf("got the value %q, want UTF-8, which a definition needs", o.Value)
 			}
 
-			again, err := Parse(`#SBATCH "` + escape(o.String()) + `"`)
-			if want := []Option{{Name: o.Name, Value: o.Value, Line: 1}}; !slices.Equal(again, want) {
+			again, err := Parse(Header{Options: []Option{o}}.Lines()[0])
+			if want := []Option{{Name: o.Name, Value: o.Value, IsEmpty: o.IsEmpty, Line: 1}}; !slices.Equal(again.Options, want) {
 				t.Errorf("the argument %q is read as %#v (%v), want %#v", o.String(), again, err, want)
 			}
 

@@ -3,7 +3,6 @@ package sbatch
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -19,6 +18,7 @@ var letters = map[byte]string{
 	'J': "job-name", 'k': "no-kill", 'L': "licenses", 'M': "clusters", 'm': "distribution", 'N': "nodes", 'n': "ntasks",
 	'O': "overcommit", 'o': "output", 'p': "partition", 'Q': "quiet", 'q': "qos", 'S': "core-spec",
 	's': "oversubscribe", 't': "time", 'v': "verbose", 'W': "wait", 'w': "nodelist", 'x': "exclude",
+	'h': "help", 'V': "version",
 }
 
 var (
@@ -28,45 +28,38 @@ var (
 		kill-on-invalid-dep licenses mail-type mail-user mcs-label mem mem-bind mem-per-cpu mem-per-gpu mincpus network
 		nodelist nodes ntasks ntasks-per-core ntasks-per-gpu ntasks-per-node ntasks-per-socket open-mode output partition
 		prefer priority profile qos reservation segment sockets-per-node switches tasks-per-node thread-spec
-		threads-per-core time tmp tres-bind tres-per-task wait-all-nodes wckey`)
+		threads-per-core time tmp tres-bind tres-per-task wait-all-nodes wckey
+		array bbf clusters comment container container-id export-file gid input nodefile power signal time-min uid wrap`)
 	withoutValue = strings.Fields(`contiguous exclusive get-user-env nice no-kill no-requeue overcommit oversubscribe
-		propagate reboot requeue spread-job stepmgr use-min-nodes`)
+		propagate reboot requeue spread-job stepmgr use-min-nodes
+		help hold ignore-pbs parsable quiet test-only usage verbose version wait`)
 )
 
-const (
-	notForJob  = "it is about the command sbatch, which the agent runs; remove it"
-	readsFile  = "the file would be read where the agent runs; remove it"
-	ofOtherJob = "the agent could not follow such a job; remove it"
-)
-
-// refused says why Consort cannot obey an option.
-var refused = map[string]string{
-	"array": "write an array as a sweep: remove the line, and run " +
-		"consort run --name NAME --each i=1..10 env SLURM_ARRAY_TASK_ID={i} bash SCRIPT",
-	"clusters":  "a site is one cluster; choose it with --site",
-	"comment":   "the comment names the Consort job; use --label",
-	"input":     "write < FILE after the command that reads it",
-	"signal":    "the batch job has more time than the script, so the signal would come too late; use timeout in the script",
-	"time-min":  "a job gets its whole run limit; remove it",
-	"container": ofOtherJob, "gid": ofOtherJob, "hold": ofOtherJob, "uid": ofOtherJob, "wrap": ofOtherJob,
-	"bbf": readsFile, "export-file": readsFile, "nodefile": readsFile,
-	"parsable": notForJob, "quiet": notForJob, "test-only": notForJob, "verbose": notForJob, "wait": notForJob,
+// WhyRefused says why Consort could not follow a job with the option, or returns "".
+func (o Option) WhyRefused() string {
+	switch o.Name {
+	case "uid", "gid":
+		return "the agent could not follow the job of another account; remove it"
+	case "help", "usage", "version", "wrap":
+		return "sbatch would not run the script; remove it"
+	}
+	return ""
 }
 
-// wholeName returns the option that a name or its beginning means, or "".
+// IsKnown is false for the options of plug-ins and of future versions of Slurm.
+func (o Option) IsKnown() bool {
+	return slices.Contains(withValue, o.Name) || slices.Contains(withoutValue, o.Name)
+}
+
+var synonyms = map[string]string{"tasks-per-node": "ntasks-per-node", "cluster": "clusters"}
+
+// wholeName completes the beginning of an option's name. It leaves an unknown or ambiguous name to sbatch.
 func wholeName(name string) string {
-	all := slices.AppendSeq(slices.Concat(withValue, withoutValue), maps.Keys(refused))
-	if !slices.Contains(all, name) {
-		all = slices.DeleteFunc(all, func(known string) bool { return !strings.HasPrefix(known, name) })
-		if len(all) != 1 {
-			return ""
-		}
+	all := slices.DeleteFunc(slices.Concat(withValue, withoutValue), func(known string) bool { return !strings.HasPrefix(known, name) })
+	if len(all) == 1 {
 		name = all[0]
 	}
-	if name == "tasks-per-node" {
-		return "ntasks-per-node"
-	}
-	return name
+	return cmp.Or(synonyms[name], name)
 }
 
 var timeForm = regexp.MustCompile(`^(\d{1,4}-)?\d{1,7}(:\d{1,7}){0,2}$`)
@@ -108,14 +101,14 @@ func IsDevice(pattern string) bool { return path.Dir(pattern) == "/dev" }
 // does not know, or "". command can set the index of an array, as that of a sweep does.
 func FileName(pattern, jobName string, command []string) (word, unknown string) {
 	const id = "${SLURM_JOB_ID:-$$}"
-	numbers := map[string]string{"j": id, "J": id, "A": id, "n": "0", "t": "0", "a": "4294967294"} // as outside an array
+	numbers := map[string]string{"j": id, "J": id, "n": "0", "t": "0"}
+	numbers["A"] = `"${` + ArrayIDVariable + ":-" + id + `}"`
+	numbers["a"] = `"${` + TaskVariable + `:-4294967294}"` // as outside an array
 	texts := map[string]string{
 		"%": "%", "x": shellword.Quote(jobName), "u": `"$USER"`, "N": `"$(uname -n | cut -d. -f1)"`, "s": "batch",
 	}
-	for _, argument := range command {
-		if index, isIndex := strings.CutPrefix(argument, "SLURM_ARRAY_TASK_ID="); isIndex {
-			numbers["a"] = shellword.Quote(index)
-		}
+	if index := TaskOf(command).Index; index != "" {
+		numbers["a"] = shellword.Quote(index)
 	}
 	word = inFileName.ReplaceAllStringFunc(pattern, func(part string) string {
 		switch letter := strings.TrimLeft(part[1:], "0123456789"); {

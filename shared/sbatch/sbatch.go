@@ -1,4 +1,4 @@
-// Package sbatch reads the #SBATCH lines of a job script. Each of their options is returned, or is an error.
+// Package sbatch reads the options of sbatch, from the #SBATCH lines of a job script and from a command line.
 package sbatch
 
 import (
@@ -7,54 +7,149 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"consort/shared/lazyregexp"
 )
 
 // Option is one option of sbatch.
 type Option struct {
 	Name, Value string // the long name, without dashes
+	IsEmpty     bool   // it has a value, and that is ""
 	Line        int    // from 1; 0: it is not from the script
 }
 
+// NextComponent is the Name of the separator in a heterogeneous job.
+const NextComponent = "hetjob"
+
 // String returns the option as one argument.
 func (o Option) String() string {
-	if o.Value == "" {
+	switch {
+	case o.Name == NextComponent:
+		return ":"
+	case o.Value == "" && !o.IsEmpty:
 		return "--" + o.Name
 	}
 	return "--" + o.Name + "=" + o.Value
 }
 
-// Errorf returns an error that names the option and its line.
-func (o Option) Errorf(format string, args ...any) error {
-	return fmt.Errorf("line %d: #SBATCH %s: %s", o.Line, o, fmt.Sprintf(format, args...))
+// Words returns options as arguments.
+func Words(options []Option) (words []string) {
+	for _, o := range options {
+		words = append(words, o.String())
+	}
+	return words
 }
 
-var hereDocument = regexp.MustCompile(`(?:^|[^<])<<-?\s*['"\\]?([A-Za-z_]\w*)`)
+// FirstComponent returns the options for the part of a job in which its script runs.
+func FirstComponent(options []Option) []Option {
+	for i, o := range options {
+		if o.Name == NextComponent {
+			return options[:i]
+		}
+	}
+	return options
+}
 
-// Parse returns the options in their order. It refuses the lines that sbatch would take for comments without a word.
-func Parse(script string) (all []Option, _ error) {
-	isBody, documentEnd := false, ""
+var plainWord = lazyregexp.New(`^[\w=%/.,:@+-]*$`)
+
+// directive returns the option as it follows "#SBATCH".
+func (o Option) directive() string {
+	switch {
+	case o.Name == NextComponent:
+		return o.Name
+	case plainWord.MatchString(o.String()):
+		return o.String()
+	}
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(o.String()) + `"`
+}
+
+func (o Option) place() string {
+	if o.Line == 0 {
+		return ""
+	}
+	return fmt.Sprintf("line %d: ", o.Line)
+}
+
+// Errorf returns an error that names the option and its line.
+func (o Option) Errorf(format string, args ...any) error {
+	written := o.String()
+	if o.Line > 0 {
+		written = "#SBATCH " + o.directive()
+	}
+	return fmt.Errorf("%s%s: %s", o.place(), written, fmt.Sprintf(format, args...))
+}
+
+// Header is what sbatch reads in a script.
+type Header struct {
+	Options []Option
+	Foreign []string // the #PBS and #BSUB lines, which sbatch translates
+	Skipped []int    // the numbers of #SBATCH lines that sbatch takes for comments
+}
+
+// Lines returns lines in which sbatch finds the same request.
+func (h Header) Lines() []string {
+	var lines []string
+	for _, o := range h.Options {
+		lines = append(lines, "#SBATCH "+o.directive())
+	}
+	return append(lines, h.Foreign...)
+}
+
+var (
+	hereDocument = regexp.MustCompile(`(?:^|[^<])<<-?\s*['"\\]?([A-Za-z_]\w*)`)
+	foreignLine  = lazyregexp.New(`^#(PBS|BSUB)\s+-`)
+	foreignLog   = lazyregexp.New(`^#\w+[^#]*\s-o`)
+	foreignArray = lazyregexp.New(`^(#PBS[^#]*?)\s-[tJ]\s*(\d[\d,:%-]*)(.*)`)
+)
+
+// NamesForeignLog reports whether a line for another batch system sets the file for standard output.
+func (h Header) NamesForeignLog() bool { return slices.ContainsFunc(h.Foreign, foreignLog.MatchString) }
+
+// TakeForeignArray returns the array that a #PBS line asks for, or "", and removes it from that line.
+func (h *Header) TakeForeignArray() (tasks string) {
+	for i, line := range h.Foreign {
+		if m := foreignArray.FindStringSubmatch(line); m != nil {
+			tasks = m[2]
+			h.Foreign[i] = m[1] + m[3]
+		}
+	}
+	return tasks
+}
+
+// Parse returns the options in their order. An option need not be known, because each centre can add its own.
+func Parse(script string) (h Header, _ error) {
+	const foreignReach = 100 // sbatch looks for lines of other systems among so many commands
+	isBody := false
+	commands := 0
+	documentEnd := ""
 	for i, line := range strings.Split(script, "\n") {
 		text := strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
 		rest, isDirective := strings.CutPrefix(text, "#SBATCH")
+		if line != "" && line[0] != '#' {
+			commands++
+		}
+
 		switch {
 		case documentEnd != "": // the script writes another one
 			if strings.Contains(text, documentEnd) {
 				documentEnd = ""
 			}
 		case isDirective && (isBody || line[0] != '#'):
-			return nil, fmt.Errorf("line %d: sbatch would ignore this #SBATCH line, because it is indented or follows a "+
-				"command; move it to the top, or write ##SBATCH", i+1)
+			h.Skipped = append(h.Skipped, i+1)
 		case isDirective:
 			options, err := parseLine(rest, i+1)
 			if err != nil {
-				return nil, err
+				return Header{}, err
 			}
-			all = append(all, options...)
+			h.Options = append(h.Options, options...)
+		case commands <= foreignReach && foreignLine.MatchString(line):
+			h.Foreign = append(h.Foreign, strings.ToValidUTF8(text, "\ufffd"))
 		case text != "" && text[0] != '#':
-			isBody, documentEnd = true, endOfDocument(text)
+			isBody = true
+			documentEnd = endOfDocument(text)
 		}
 	}
-	return all, nil
+	return h, nil
 }
 
 // endOfDocument returns what ends the text of several lines that a line of a shell or of Python begins, or "".
@@ -75,25 +170,18 @@ func parseLine(text string, line int) (all []Option, _ error) {
 	if !isClosed {
 		return nil, fmt.Errorf("line %d: a quote of this #SBATCH line is not closed", line)
 	}
-	for len(words) > 0 {
-		word := words[0]
-		name, value, hasValue := strings.Cut(strings.TrimPrefix(word, "--"), "=")
-		if words = words[1:]; len(word) < 2 || word[0] != '-' {
+	r := optionReader{words: words, line: line}
+	for len(r.words) > 0 {
+		word := r.words[0]
+		if strings.EqualFold(word, NextComponent) || strings.EqualFold(word, "packjob") {
+			return append(all, Option{Name: NextComponent, Line: line}), nil
+		}
+		if !isOption(word) {
 			return nil, fmt.Errorf("line %d: #SBATCH: %q is no option", line, word)
-		} else if word[1] != '-' {
-			name, value, hasValue = letters[word[1]], word[2:], len(word) > 2
 		}
-		o := Option{Name: wholeName(name), Value: value, Line: line}
-		if o.Name == "" {
-			return nil, fmt.Errorf("line %d: #SBATCH: the option %q is unknown or ambiguous", line, word)
-		}
-		if why := refused[o.Name]; why != "" {
-			return nil, o.Errorf("%s", why)
-		}
-		if needsValue := slices.Contains(withValue, o.Name); needsValue && !hasValue && len(words) > 0 {
-			o.Value, words = words[0], words[1:]
-		} else if needsValue && value == "" {
-			return nil, o.Errorf("it needs a value")
+		o, err := r.next()
+		if err != nil {
+			return nil, err
 		}
 		all = append(all, o)
 	}
@@ -105,9 +193,9 @@ func split(text string) (words []string, isClosed bool) {
 	var word strings.Builder
 	var quote rune
 	isEscaped := false
-	for _, r := range text + " " {
+	for _, r := range text + "\n" {
 		switch {
-		case isEscaped:
+		case isEscaped && r != '\n':
 			word.WriteRune(r)
 			isEscaped = false
 		case r == '\\':

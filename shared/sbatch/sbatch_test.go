@@ -14,12 +14,16 @@ func TestParse(t *testing.T) {
 		"#SBATCH --part=gpu --gres=gpu:a100:2#two":                        "[--partition=gpu --gres=gpu:a100:2]",
 		"#SBATCH -t 1\ncat <<'END'\n#SBATCH -a 1\nEND":                    "[--time=1]",
 		"text = \"\"\"\n#SBATCH -a 1\n\"\"\"":                             "[]",
-		"set -e\n#SBATCH -t 1":                                            "line 2: sbatch would ignore",
-		" #SBATCH -t 1":                                                   "line 1: sbatch would ignore",
-		"\n#SBATCH -a 1-9":                                                "line 2: #SBATCH --array: write an array as a sweep",
-		"#SBATCH --nt=2":                                                  "unknown or ambiguous",
-		"#SBATCH -Z":                                                      "unknown or ambiguous",
-		"#SBATCH hetjob":                                                  "is no option",
+		"set -e\n#SBATCH -t 1":                                            "[] [] [2]",
+		" #SBATCH -t 1":                                                   "[] [] [1]",
+		"\n#SBATCH -a 1-9":                                                "[--array=1-9]",
+		"#SBATCH --nt=2":                                                  "[--nt=2]",
+		"#SBATCH -Z":                                                      "has no option",
+		"#SBATCH -n1\n#SBATCH hetjob\n#SBATCH -n2":                        "[--ntasks=1 : --ntasks=2]",
+		`#SBATCH --constraint="" -Osn3 -koff \`:                           "[--constraint= --overcommit --oversubscribe --ntasks=3 --no-kill=off]",
+		"#SBATCH --image a:b --fast -n 1":                                 "[--image=a:b --fast --ntasks=1]",
+		"#PBS -l nodes=2\ndate\n#PBS -N a":                                "[] [#PBS -l nodes=2 #PBS -N a]",
+		"#SBATCH -n 1 two":                                                "is no option",
 		"#SBATCH --mem":                                                   "needs a value",
 		"#SBATCH -J 'a":                                                   "not closed",
 	} {
@@ -46,5 +50,58 @@ func TestValues(t *testing.T) {
 	name, _ := exec.Command("sh", "-c", "SLURM_JOB_ID=42; printf %s "+word).Output()
 	if string(name) != "fit-00042% $it's 07" || unknown != "%q" {
 		t.Errorf("got %q and %q, want fit-00042%% $it's 07 and %%q", name, unknown)
+	}
+}
+
+func TestParseArguments(t *testing.T) {
+	for line, want := range map[string]string{
+		"-t 5 --site a -W job -n 1": "[--time=5 --site=a --wait] [job -n 1]",
+		"--fast job":                "[--fast] [job]",
+		"-n1 : -n2 -- -job":         "[--ntasks=1 : --ntasks=2] [-job]",
+		"--exclusive job":           "[--exclusive] [job]",
+		"--time":                    "--time: it needs a value",
+	} {
+		got := fmt.Sprint(ParseArguments(strings.Fields(line), map[string]bool{"site": true}))
+		if !strings.Contains(got, want) {
+			t.Errorf("%q gives %s, want %s", line, got, want)
+		}
+	}
+}
+
+func TestParseArray(t *testing.T) {
+	for text, want := range map[string]string{
+		"0-3": "{[0 1 2 3] 1 0}", "7,1,01-2%2": "{[1 2 7] 1 2}", "0-9:4": "{[0 4 8] 4 0}", "[1-2]%0": "{[1 2] 1 0}",
+		"3-1": "expected", "1-2:0": "expected", "1-$N": "expected", "1%": "expected", ",": "expected", "1-999999999": "at most 10",
+	} {
+		if got := fmt.Sprint(ParseArray(text, 10)); !strings.Contains(got, want) {
+			t.Errorf("--array=%s gives %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestTaskOptions(t *testing.T) {
+	h, _ := Parse("#SBATCH -o %A_%3a-%j-%%a -J %a --mail-type=END")
+	for index, want := range map[string]string{
+		"7": "[--output=12_007-%j-%%a --job-name=%a]",
+		"9": "[--output=12_009-%j-%%a --job-name=%a --mail-type=END]",
+	} {
+		if got := fmt.Sprint(Task{Array: "12", Index: index, Last: "9"}.Options(h.Options)); got != want {
+			t.Errorf("task %s has %s, want %s", index, got, want)
+		}
+	}
+}
+
+func TestSplitDependency(t *testing.T) {
+	for text, want := range map[string]string{
+		"afterok:12_3?after:4+5": "afterok:12_3?after:4+5[]",
+		"afterok:a:12,singleton": "afterok:12,singleton[afterok:a]",
+		"a":                      "[afterany:a]",
+		"afterok:a?afternotok:b": "[afterok:a?afternotok:b]",
+		"afterok:a?afterok:12":   "name only jobs of",
+		"afterok:":               "missing",
+	} {
+		if got := fmt.Sprint(SplitDependency(text)); !strings.Contains(got, want) {
+			t.Errorf("--dependency=%s gives %s, want %s", text, got, want)
+		}
 	}
 }

@@ -42,16 +42,22 @@ const MaxFileAnswer = 12 << 20
 // FileQuestion asks a personal site about its files. It answers only if a key for scripts has signed the question.
 type FileQuestion struct {
 	ID        string    `json:"id"`
-	Time      time.Time `json:"time"`               // a site refuses old questions
-	Patterns  []string  `json:"patterns,omitempty"` // to expand, as a shell does; absolute, or below "~"
-	Paths     []string  `json:"paths,omitempty"`    // to describe
+	Time      time.Time `json:"time"`                // a site refuses old questions
+	Patterns  []string  `json:"patterns,omitempty"`  // to expand, as a shell does; absolute, or below "~"
+	Paths     []string  `json:"paths,omitempty"`     // to describe
+	Directory string    `json:"directory,omitempty"` // in which a job is to run; it must exist
+	Script    string    `json:"script,omitempty"`    // the path of a script that such a job is to run
 	Key       string    `json:"key"`
 	Signature string    `json:"signature"`
 }
 
 // Content returns what is signed.
 func (q FileQuestion) Content() string {
-	return fmt.Sprintf("%x %d %x %x", q.ID, q.Time.Unix(), q.Patterns, q.Paths)
+	content := fmt.Sprintf("%x %d %x %x", q.ID, q.Time.Unix(), q.Patterns, q.Paths)
+	if q.Directory+q.Script != "" {
+		content += fmt.Sprintf(" %x %x", q.Directory, q.Script)
+	}
+	return content
 }
 
 // FileAnswer answers a FileQuestion, in its order.
@@ -60,4 +66,8 @@ type FileAnswer struct {
 	Problem string     `json:"problem,omitempty"` // why there is no other answer
 	Matches [][]string `json:"matches,omitempty"`
 	Files   []SiteFile `json:"files,omitempty"`
+
+	Store  string `json:"store,omitempty"`  // see definition.InPlace
+	Script []byte `json:"script,omitempty"` // its first MiB; empty if there is no such file
+	Proof  string `json:"proof,omitempty"`  // see definition.Receipt
 }

@@ -237,7 +237,8 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 		return err
 	}
 	asked := &r.asked
-	asked.Key, asked.Notef, asked.Results = r.key.Public(), once(r.notify), cmp.Or(asked.Results, asked.Sweep)
+	asked.Key = r.key.Public()
+	asked.Notef = once(r.notify)
 	asked.Warnf = once(r.insist)
 	asked.StateDir = filepath.Dir(r.loginsFile())
 	asked.IsConfirmed = r.yes

@@ -32,9 +32,19 @@ func (o *Origin) StoredValues() string { return o.stored(path.Join(o.NotebookDir
 // common begins each definition. A sweep knows its script by the digest, so any change of the text is an edit for it.
 const common = `format = 2
 version = "1"
-duration = { default = "1h", max = "366d" }
+duration = { default = "%s", max = "366d" }
 resources.scratch = { default = "1 GiB", min = "0 B", max = "1024 TiB" }
 `
+
+// longestRun is that maximum, in seconds.
+const longestRun = 366 * 24 * 3600
+
+func (s *Script) defaultDuration() string {
+	if s.Account.Slurm == nil {
+		return "1h"
+	}
+	return fmt.Sprint(cmp.Or(s.RunLimit, longestRun), "s")
+}
 
 const openLimits = `resources.nodes = { default = 1, max = 100000 }
 resources.tasks = { default = 1, max = 10000000 }
@@ -50,6 +60,9 @@ func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 	for p, text := range s.source {
 		files[SourcePath(s.stored(p))] = text
 	}
+	if s.Account.Spooled != "" {
+		files[s.Account.Spooled] = s.job.text
+	}
 	doc := s.document()
 	doc["files"] = slices.Sorted(maps.Keys(files))
 	if listed != nil {
@@ -63,7 +76,7 @@ func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 		return nil, err
 	}
 
-	files[definition.MainFile] = append([]byte(common+s.limits()), text...)
+	files[definition.MainFile] = append([]byte(fmt.Sprintf(common, s.defaultDuration())+s.limits()), text...)
 	b, err := definition.FromFiles(files)
 	if mistakes := config.List(err); len(mistakes) > 0 { // the user has not seen that file
 		return nil, fmt.Errorf("the command cannot run: %s: %s", cmp.Or(mistakes[0].Key, "its text"), mistakes[0].Problem)
@@ -122,7 +135,7 @@ func (s *Script) document() table {
 			{"name": ValuesResult, "file": s.Origin.StoredValues(), "multiplicity": "0..1", "values": true},
 		},
 	}
-	if s.runsOnce {
+	if s.runsOnce || s.Account.InPlace != nil {
 		doc["retry"] = table{"max": 0, "on": []string{}}
 	}
 	add := func(key string, t table) {

@@ -115,7 +115,7 @@ func (s *Script) planNamedList() error {
 // whyNoList names the environment that the command has chosen in place of a list, or returns "".
 func (s *Script) whyNoList() string {
 	switch {
-	case s.Account.Conda != "" || s.Account.Modules != nil || s.Account.AsWritten:
+	case s.Account.Conda != "" || s.Account.Modules != nil || s.Account.AsWritten, s.Account.InPlace != nil:
 		return "the script uses what is at " + s.Account.Name
 	case len(s.Software) > 0:
 		return "the command has --software"
@@ -154,6 +154,10 @@ func (s *Script) runsPython() bool {
 
 // Project returns the definition with its lock, by the best plan that works.
 func (s *Script) Project(ctx context.Context, update *solve.Update) (*solve.Project, error) {
+	if err := s.obeyDirectives(); err != nil {
+		return nil, err
+	}
+
 	d := &s.dependencies
 	if earlier, isKept := s.earlierPlan(); isKept {
 		return s.follow(ctx, earlier, update)

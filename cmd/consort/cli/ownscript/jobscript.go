@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/sbatch"
 )
 
@@ -22,44 +22,60 @@ var ofOtherSystems = regexp.MustCompile(`(?m)^#(PBS|OAR|BSUB|\$) +-`)
 
 var submitsJobs = regexp.MustCompile(`(?m)^\s*(\w+=\$\()?sbatch `)
 
-func (s *Script) readDirectives(text string) (err error) {
-	if m := ofOtherSystems.FindStringSubmatch(text); m != nil {
-		s.Notef("Warning: the #%s lines of %s have no effect; give its resources as options of consort run.", m[1], s.main)
+// bindJobScript chooses the site of a job script, and keeps what the command has asked for.
+func (s *Script) bindJobScript(context.Context) error {
+	if s.job.isJobScript && len(s.Account.candidates()) > 0 {
+		if err := s.Account.Bind("a script with #SBATCH lines"); err != nil {
+			return err
+		}
 	}
-	if submitsJobs.MatchString(text) {
-		s.Notef("Warning: %s calls sbatch. Its folder is deleted when it ends, so those jobs need --wait or --chdir.", s.main)
-	}
-	if s.directives, err = sbatch.Parse(text); err != nil {
-		return fmt.Errorf("%s, %w", s.main, err)
-	} else if s.directives != nil && strings.Contains(text, "\r\n") {
-		return fmt.Errorf("%s has the line ends of Windows, with which it cannot run; save it with those of Unix", s.main)
+	s.givenSite = s.Account.ScriptSite
+	s.givenResources = maps.Clone(s.Resources)
+	return s.obeyDirectives()
+}
+
+// obeyDirectives gives each option of sbatch its effect. It is repeated when the definition may need another form.
+func (s *Script) obeyDirectives() error {
+	j := &s.job
+	a := s.Account
+	if j.isJobScript {
+		a.ScriptSite = s.givenSite
+		a.AsWritten = a.Name != "" && a.hasSlurm(a.Name)
+		s.Resources = maps.Clone(s.givenResources)
+		s.Batch = &definition.ScriptBatch{JobName: path.Base(cmp.Or(s.main, j.name, s.Words[0]))}
+		s.runsOnce = false
 	}
 
-	for _, o := range s.directives {
-		if strings.ContainsRune(o.Value, utf8.RuneError) {
-			s.Notef("Warning: %s, %v", s.main, o.Errorf("characters that are not UTF-8 were replaced; save the script as UTF-8."))
-		}
+	isLeftToSlurm := a.AsWritten && !s.mustTranslate()
+	if m := ofOtherSystems.FindSubmatch(j.text); m != nil && (!isLeftToSlurm || j.header.Foreign == nil) {
+		s.Notef("Warning: the #%s lines of %s have no effect; give its resources as options of consort run.", m[1], j.name)
+	}
+	if isLeftToSlurm {
+		return s.leaveToSlurm()
+	}
+
+	if a.InPlace == nil && submitsJobs.Match(j.text) {
+		s.Notef("Warning: %s calls sbatch. Its folder is deleted when it ends, so those jobs need --wait or --chdir.", j.name)
+	}
+	switch {
+	case j.header.Skipped != nil:
+		return fmt.Errorf("%s, line %d: sbatch would ignore this #SBATCH line, because it is indented or follows a "+
+			"command; move it to the top, or write ##SBATCH", j.name, j.header.Skipped[0])
+	case j.startsIn != "":
+		return fmt.Errorf("--chdir=%s: %s", j.startsIn, s.onlyAtOwnSlurm())
+	case j.isJobScript:
+		return s.translate()
 	}
 	return nil
 }
 
-// obeyDirectives gives each #SBATCH option its effect. Options of the command come first, as with sbatch.
-func (s *Script) obeyDirectives(context.Context) error {
-	if s.directives == nil {
-		return nil
-	}
+// translate turns the options into settings of Consort. Options of the command come first, as with sbatch.
+func (s *Script) translate() error {
 	a := s.Account
-	if len(a.candidates()) > 0 {
-		if err := a.Bind("a script with #SBATCH lines"); err != nil {
-			return err
-		}
-		a.AsWritten = cmp.Or(FindSite(a.Sites, a.Name).Batch, "slurm") == "slurm"
-	}
-	s.Batch = &definition.ScriptBatch{JobName: path.Base(s.main)}
-	given, rest := a.ScriptSite, map[string]sbatch.Option{}
-	for _, o := range s.directives {
+	rest := map[string]sbatch.Option{}
+	for _, o := range s.job.options() {
 		if isObeyed, why := s.obey(o); why != "" {
-			return fmt.Errorf("%s, %w", s.main, o.Errorf("%s", why))
+			return s.job.refuse(o, why)
 		} else if !isObeyed && rest[o.Name].Line > 0 && o.Name == "mail-type" { // sbatch adds these up
 			o.Value += "," + rest[o.Name].Value
 			rest[o.Name] = o
@@ -67,9 +83,28 @@ func (s *Script) obeyDirectives(context.Context) error {
 			rest[o.Name] = o
 		}
 	}
-	a.Partition, a.Account = cmp.Or(given.Partition, a.Partition), cmp.Or(given.Account, a.Account)
-	a.QOS = cmp.Or(given.QOS, a.QOS)
+	a.Partition = cmp.Or(s.givenSite.Partition, a.Partition)
+	a.Account = cmp.Or(s.givenSite.Account, a.Account)
+	a.QOS = cmp.Or(s.givenSite.QOS, a.QOS)
+
+	if s.Array != nil {
+		s.Batch.Output = cmp.Or(s.Batch.Output, "slurm-%A_%a.out")
+	} else if s.IsJobScript {
+		s.Batch.Output = cmp.Or(s.Batch.Output, "slurm-%j.out")
+	}
 	return s.obeyResources(rest)
+}
+
+// onlyAtOwnSlurm says why an option that only sbatch can obey is refused.
+func (s *Script) onlyAtOwnSlurm() string {
+	switch {
+	case !s.Account.AsWritten:
+		return onlyAtOwnSite
+	case s.Earlier != nil:
+		return "the sweep was created by an older version of Consort; add --again or --only-failed"
+	}
+	return "the server or the site's agent is too old for that; upgrade the agent with: consort site connect --upgrade " +
+		ids.ShortSite(s.Account.Name)
 }
 
 const onlyAtOwnSite = "only your own site with Slurm obeys that; make one with: consort site connect USER@HOST"
@@ -89,7 +124,7 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 	case "output", "error":
 		*map[string]*string{"output": &s.Batch.Output, "error": &s.Batch.Error}[o.Name] = o.Value
 		name, unknown := sbatch.FileName(o.Value, "", s.Words)
-		isOfRow := strings.Contains(name, "SLURM_JOB_ID") || s.Rows.template(name) != escape(name)
+		isOfRow := strings.Contains(name, "SLURM_JOB_ID") || s.Rows.template(name) != escape(name) || s.Array != nil
 		if s.Rows.columns != nil && path.IsAbs(o.Value) && !sbatch.IsDevice(o.Value) && !isOfRow {
 			return true, "all rows would write to one file; put %j into its name"
 		}
@@ -100,16 +135,16 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 		s.runsOnce = o.Name == "no-requeue"
 	case "open-mode":
 		return true, unless(o.Value == "truncate", "each job writes its logs anew")
-	case "chdir":
-		return true, unless(path.Clean(o.Value) == ".", "a job starts in a copy of this folder; use cd in the script")
-	case "export", "get-user-env": // with all of these, a job has the environment of a login
-		a.ExportNone = a.ExportNone || strings.EqualFold(o.Value, "NONE")
-		return true, cmp.Or(unless(a.Name != "", onlyAtOwnSite),
-			unless(slices.Contains([]string{"", "ALL", "NONE", "L"}, strings.ToUpper(o.Value)), "set the variables in the script"))
+	case "export":
+		return true, s.translateExport(o.Value)
+	case "get-user-env": // a job has the environment of a login anyway
+		return true, unless(a.Name != "", onlyAtOwnSite)
 	case "dependency":
-		return false, unless(!strings.Contains(o.Value, "singleton"), "each batch job has a name of its own; a sweep has --parallel")
+		return false, unless(!strings.Contains(o.Value, "singleton"), s.onlyAtOwnSlurm())
+	case "bbf", "clusters", "comment", "container", "export-file", "hold", "input", "nodefile", "signal", "time-min":
+		return true, s.onlyAtOwnSlurm()
 	default:
-		return false, ""
+		return false, unless(o.IsKnown(), s.onlyAtOwnSlurm())
 	}
 	return true, ""
 }
@@ -127,32 +162,50 @@ var replacedBy = map[string][]string{
 	"memory": {"mem", "mem-per-cpu", "mem-per-gpu"}, "gpus": {"gpus-per-task", "gpus", "gpus-per-node", "gpus-per-socket"},
 }
 
-// obeyResources passes the other options to the user's own Slurm. For any other site, it translates them.
-func (s *Script) obeyResources(options map[string]sbatch.Option) error {
-	for key, names := range replacedBy {
+// isReplaced reports whether a resource of the command takes the place of an option.
+func (s *Script) isReplaced(o sbatch.Option) bool {
+	isGPU := o.Name == "gres" && strings.HasPrefix(o.Value, "gpu")
+	for key := range s.givenResources {
+		if slices.Contains(replacedBy[key], o.Name) || key == "gpus" && isGPU {
+			return true
+		}
+	}
+	return false
+}
+
+// resourceOptions returns the resources of the command as options of sbatch.
+func (s *Script) resourceOptions() (options []sbatch.Option, _ error) {
+	for _, key := range slices.Sorted(maps.Keys(replacedBy)) {
 		if s.Account.AsWritten && s.Rows.Varies(definition.ResourcePrefix+key) {
-			return fmt.Errorf("the #SBATCH lines of %s hold for all rows, so the %s cannot vary", s.main, key)
+			return nil, fmt.Errorf("the #SBATCH lines of %s hold for all rows, so the %s cannot vary", s.job.name, key)
 		}
-		text, isGiven := s.Resources[key]
-		if !isGiven {
-			continue
-		}
+		text, isGiven := s.givenResources[key]
 		if size, err := config.ParseSize(text); key == "memory" && err == nil {
 			text = fmt.Sprint(int64((size+config.MiB-1)/config.MiB), "M")
 		}
-		maps.DeleteFunc(options, func(name string, o sbatch.Option) bool {
-			return slices.Contains(names, name) || key == "gpus" && name == "gres" && strings.HasPrefix(o.Value, "gpu")
-		})
-		if key != "gpus" || text != "0" {
-			options[names[0]] = sbatch.Option{Name: names[0], Value: text}
+		if isGiven && (key != "gpus" || text != "0") {
+			options = append(options, sbatch.Option{Name: replacedBy[key][0], Value: text})
 		}
+	}
+	return options, nil
+}
+
+// obeyResources passes the other options to the user's own Slurm. For any other site, it translates them.
+func (s *Script) obeyResources(options map[string]sbatch.Option) error {
+	given, err := s.resourceOptions()
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(options, func(_ string, o sbatch.Option) bool { return s.isReplaced(o) })
+	for _, o := range given {
+		options[o.Name] = o
 	}
 
 	var written []string
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		o := options[name]
 		if written = append(written, o.String()); !s.Account.AsWritten && amount(o) == 0 {
-			return fmt.Errorf("%s, %w", s.main, o.Errorf(onlyAtOwnSite))
+			return s.job.refuse(o, onlyAtOwnSite)
 		}
 	}
 	if maps.Copy(s.Resources, estimate(options)); s.Account.AsWritten {

@@ -48,6 +48,10 @@ type Origin struct {
 
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 
+	InPlace string               `json:"inPlace,omitempty"` // SITE:/path in which the job runs; no file comes back
+	IsArray bool                 `json:"isArray,omitempty"` // all rows deliver into Results
+	Tasks   map[string]TaskFiles `json:"tasks,omitempty"`   // of an array, by the names of its rows
+
 	Step *history.Step `json:"-"` // gets the delivered files; may be nil
 
 	products *products

@@ -2,6 +2,7 @@ package ownscript
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -17,6 +18,7 @@ type Outputs struct {
 	Files   []userapi.Member
 	Results map[int]string // ID or ID/PATH at the server, by the positions in Files
 	Folders []string
+	Task    string // the name of its row in an array
 	// Download writes some of Files into a directory. names has their names there, by their positions in Files.
 	Download func(dir string, names map[int]string) error
 	Waiting  func() // see delivery.Delivery
@@ -38,6 +40,9 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 	positions := map[*delivery.File]int{}
 	results := map[*delivery.File]string{}
 	for i, m := range out.Files {
+		if o.IsArray && m.Path == o.StoredValues() { // it is in the table
+			continue
+		}
 		local, why := o.Target(dir, m.Path)
 		if why == whyCode && o.isProduct(ctx, local) {
 			why = ""
@@ -78,11 +83,21 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 	}
 	isFaithfulCopy := !o.HasLinkedDir && !o.LacksData
 	d.RanToEnd = ranToEnd(out.Job) && !o.hasInput(held) && isFaithfulCopy
+	if earlier := o.Tasks[out.Task].Files; len(earlier) > 0 { // they are no edits of the user, but need a backup
+		d.RanToEnd = false
+		received := map[string]string{}
+		maps.Copy(received, d.Received)
+		maps.Copy(received, earlier)
+		d.Received = received
+	}
 	report, err := d.Run(ctx)
+	if o.IsArray && err == nil {
+		o.noteTask(out.Task, d)
+	}
 	o.noteProducts(d, report, out.Job.Phase == string(uws.Completed))
 	o.noteOutputs(d, report, results, err == nil)
 	o.noteOutdated(ctx, out.Job.ID, held)
-	if o.OnlyNamed && dir == o.Here { // the other files belong to the other steps
+	if o.IsArray || o.OnlyNamed && dir == o.Here { // the other files belong to the other tasks or steps
 		delete(report, delivery.Leftover)
 	}
 	return report, lacking(ctx, held), err

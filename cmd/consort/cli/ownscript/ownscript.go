@@ -13,7 +13,8 @@
 //   - listsecrets.go: keys and variables in lists
 //   - variables.go, pythonpath.go, secrets.go: its environment; notebook.go: how a notebook is executed
 //   - rows.go: what varies in a sweep; stored.go: whether it has changed; requests.go: what is signed for each row
-//   - site.go: what it uses of a personal site; jobscript.go: its #SBATCH lines
+//   - site.go: what it uses of a personal site; inplace.go: a job in a directory there
+//   - header.go: the options of sbatch; ownslurm.go: at the user's Slurm; jobscript.go: elsewhere; array.go, export.go
 //   - origin.go: which files come back; outputs.go: their delivery; rowfolder.go: the folders of rows
 package ownscript
 
@@ -45,7 +46,7 @@ type Command struct {
 	Software             []string
 	Packages             string // a file with their list, "current" or NoPackages; empty: it is looked for
 	Image                string // a SIF file, in place of packages
-	Results              string // a folder; empty: Dir
+	Results              string // a folder; empty: Dir, or the name of a sweep
 	Key                  string // public
 	Sweep                string // its name
 	Rows                 Rows
@@ -59,6 +60,13 @@ type Command struct {
 	Env         []string                         // each is NAME or NAME=VALUE
 	SecretNames []string                         // of variables
 	LookupEnv   func(name string) (string, bool) // nil: the user has no variables
+
+	Sbatch         []sbatch.Option          // of the command line
+	IsJobScript    bool                     // even without #SBATCH lines
+	Text           []byte                   // of a script that is no file
+	SubmitDir      string                   // SITE:/path if the job runs in place by default
+	Environ        []string                 // the user's variables, as NAME=VALUE
+	LoginVariables func() map[string]string // of a new login on this machine; it and its result may be nil
 
 	StateDir     string // has the client's records; empty: none are kept
 	OnlyNamed    bool   // only the script, its modules and the named files are uploaded
@@ -85,11 +93,19 @@ type Script struct {
 	SecretValues map[string]string // by the names of their variables
 
 	// From its #SBATCH lines.
-	Batch      *definition.ScriptBatch
-	RunLimit   int64 // seconds
-	Label      string
-	directives []sbatch.Option
-	runsOnce   bool
+	Batch    *definition.ScriptBatch
+	RunLimit int64 // seconds
+	Label    string
+	Array    *sbatch.Array
+	After    []string        // see setting.Values
+	Switches map[string]bool // the options that are about the command sbatch, such as "wait"
+
+	job            jobScript
+	runsOnce       bool
+	givenSite      definition.ScriptSite // before the #SBATCH lines are obeyed
+	givenResources map[string]string     // likewise
+	inPlace        definition.InPlace    // for a job or a sweep that is new
+	receipt        *definition.Receipt
 
 	main     string // its path; empty if the command is only a program of the site
 	argv     []string
@@ -147,19 +163,35 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.Origin.CommandID = filelist.Hash([]byte(here + "\n" + s.Line()))[:16]
 	s.Origin.Results = s.local(s.relative(c.Results))
 	s.Origin.ProjectLevels = s.Origin.projectLevels()
-	for _, step := range []func(context.Context) error{
-		s.checkProject, s.openProducts, s.checkOptions, s.checkImage, s.readSiteColumns, s.readVariables,
-		s.findProgram, s.identifyMain, s.addFolder, s.readArguments, s.addShellWords, s.bindOptions, s.obeyDirectives, s.addRows,
-		s.chooseDirectory, s.addModules, s.addOutputDirs, s.findExtras, s.limitExtras,
-		s.checkLinks, s.hashFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys,
-	} {
-		if err := step(ctx); err != nil {
-			return nil, err
-		}
+	err = runSteps(ctx, s.checkProject, s.openProducts, s.checkImage, s.readSiteColumns,
+		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports)
+	if err != nil {
+		return nil, err
+	}
+
+	if s.Account.InPlace != nil {
+		err = runSteps(ctx, s.readCommandInPlace, s.addFolder, s.checkEdits, s.spool, s.bindJobScript,
+			s.hashFiles, s.readSecrets, s.findDependencies)
+	} else {
+		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.addFolder, s.readArguments, s.addShellWords,
+			s.bindOptions, s.spool, s.bindJobScript, s.addRows, s.chooseDirectory, s.addModules, s.addOutputDirs,
+			s.findExtras, s.limitExtras, s.checkLinks, s.hashFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
+	}
+	if err != nil {
+		return nil, err
 	}
 	s.Origin.LacksData = s.Origin.LacksData || s.OnlyNamed || len(s.used) > 0
 	s.report()
 	return s, nil
+}
+
+func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Line returns the command as the user would type it.
@@ -234,7 +266,7 @@ func (s *Script) report() {
 		})
 		switch {
 		case len(paths) == 0:
-		case slices.Contains([]string{privateModule, editedProduct, unknownSource}, topic):
+		case slices.Contains([]string{privateModule, editedProduct, unknownSource, ofCluster}, topic):
 			s.warnf("%s: %s", topic, Some(paths))
 		default:
 			s.Notef("%s: %s", topic, Some(paths))

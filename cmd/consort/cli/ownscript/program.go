@@ -60,44 +60,56 @@ var programName = lazyregexp.New(`^\w[\w+-]*[\d.]*$`)
 
 var isInterpreter = lazyregexp.New(`^((ba|da|k|z|c|tc)?sh|python[\d.]*|Rscript|julia|perl|ruby|gnuplot|octave)$`)
 
+// typedScript returns the word of the command that names its script on this machine, or "".
+func (s *Script) typedScript() string {
+	typed := s.Words[0]
+	if s.isFile(typed) {
+		return typed
+	}
+
+	i := slices.IndexFunc(s.Words, func(word string) bool { return interpreters[ending(word)] != "" && s.isFile(word) })
+	isInterpreted := isInterpreter.MatchString(typed) || typed == "env" && slices.ContainsFunc(s.Words, isInterpreter.MatchString)
+	if i < 0 && isInterpreted && !slices.Contains(s.Words, "-c") && !slices.Contains(s.Words, "-m") {
+		i = slices.IndexFunc(s.Words, s.isFile)
+	}
+	if i < 0 || s.IsJobScript && (!isInterpreted || slices.Contains(s.Words, "-c")) {
+		return ""
+	}
+	return s.Words[i]
+}
+
 // findProgram begins the command. Its first word is a script, or a program of the site as in "Rscript fit.R".
 func (s *Script) findProgram(ctx context.Context) error {
 	typed := s.Words[0]
+	if s.Text != nil {
+		return s.beginWithText(typed)
+	}
 	if !s.isFile(typed) {
 		found, err := s.readSitePath(typed, false)
 		if found == nil && !programName.MatchString(typed) {
 			return cmp.Or(err, fmt.Errorf("there is no file %s", typed))
 		} else if typed == "sbatch" {
-			return errors.New("consort run submits the job itself, and obeys #SBATCH lines; leave out the word sbatch")
+			return errors.New("consort run submits the job itself; leave out the word sbatch, or use: consort sbatch")
 		}
 		if s.argv = []string{escape(append(found, typed)[0])}; typed == "python" {
 			s.argv[0] = interpreters[".py"]
 		}
-		i := slices.IndexFunc(s.Words, func(word string) bool { return interpreters[ending(word)] != "" && s.isFile(word) })
-		isInterpreted := isInterpreter.MatchString(typed) || typed == "env" && slices.ContainsFunc(s.Words, isInterpreter.MatchString)
-		if i < 0 && isInterpreted && !slices.Contains(s.Words, "-c") && !slices.Contains(s.Words, "-m") {
-			i = slices.IndexFunc(s.Words, s.isFile)
-		}
 		launcher, _ := lists.ParseLauncher(s.Words) // findDependencies reports a failure
-		if i < 0 && found == nil && launcher.Tool == "" {
+		isExpected := found != nil || launcher.Tool != "" || s.IsJobScript
+		if s.job.name == "" && !isExpected {
 			s.Notef("There is no file %s here, so it is taken for a program of the site or of the packages.", typed)
 		}
-		if i < 0 {
+		if s.job.name == "" {
 			return nil
 		}
-		typed = s.Words[i]
 	}
 
-	s.main = s.relative(typed)
-	text, err := readStart(s.local(s.main), MaxSource)
-	if err == nil && platformOf(text) == "" {
-		err = s.readDirectives(string(text))
-	}
-	if err == nil && s.argv == nil {
-		err = s.chooseInterpreter(typed, text)
-	}
-	if err != nil {
-		return err
+	s.main = s.relative(s.job.name)
+	text := s.job.text
+	if s.argv == nil {
+		if err := s.chooseInterpreter(typed, text); err != nil {
+			return err
+		}
 	}
 	for _, p := range append(s.modules(text), s.main) {
 		if p == s.main || levelsUp(p) > 0 && !s.isExcluded(p) {
@@ -122,16 +134,15 @@ func (s *Script) modules(text []byte) (paths []string) {
 
 var isPython = lazyregexp.New(`\b(python3[\d.]*|python|uv run|pipx run)( |$)`)
 
-// chooseInterpreter names it without its folder, so that the packages or the site provide it.
-func (s *Script) chooseInterpreter(typed string, text []byte) error {
-	file := s.main
+// interpreterOf names it without its folder, so that the packages or the site provide it. A compiled program has none.
+func (s *Script) interpreterOf(file string, text []byte) ([]string, error) {
 	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
 	words := strings.Fields(strings.TrimPrefix(line, "#!"))
 	switch {
 	case platformOf(text) != "":
 		words = nil
 	case strings.HasPrefix(line, "#!") && len(words) > 0:
-		if s.directives != nil { // it was written for its cluster
+		if s.job.isJobScript { // it was written for its cluster
 			break
 		}
 		if path.Base(words[0]) == "env" && len(words) > 1 {
@@ -144,14 +155,21 @@ func (s *Script) chooseInterpreter(typed string, text []byte) error {
 	case interpreters[ending(file)] != "":
 		words = []string{interpreters[ending(file)]}
 	case ending(file) == ".ipynb":
-		var err error
-		if words, err = s.readNotebook(typed); err != nil {
-			return err
-		}
+		return s.readNotebook(file)
 	default:
-		return fmt.Errorf(`%s has no "#!" line and no known ending; name its program, as in: consort run sh %[1]s`, typed)
+		return nil, fmt.Errorf(`%s has no "#!" line and no known ending; name its program, as in: consort run sh %[1]s`, file)
+	}
+	return words, nil
+}
+
+// chooseInterpreter begins a command whose first word is the script.
+func (s *Script) chooseInterpreter(typed string, text []byte) error {
+	words, err := s.interpreterOf(typed, text)
+	if err != nil {
+		return err
 	}
 
+	file := s.main
 	if levelsUp(file) == 0 && (words == nil || strings.HasPrefix(typed, "./") || strings.HasPrefix(file, "-")) {
 		file = "./" + file
 	}

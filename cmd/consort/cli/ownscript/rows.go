@@ -40,6 +40,7 @@ type column struct {
 	values     definition.Type
 	cells      []string
 	isAtSite   bool // its values are paths there
+	isOfArray  bool // the script gets its values only as a variable
 }
 
 var placeholder = lazyregexp.New(`\{[A-Za-z]\w*(:[\w.+]+)?\}`)
@@ -184,6 +185,9 @@ func isUsed(name string, arguments []string) bool {
 
 func (r *Rows) checkUse(arguments []string, notef func(string, ...any)) error {
 	for _, c := range r.columns {
+		if c.isOfArray {
+			return nil
+		}
 		if !isUsed(c.name, arguments) {
 			return fmt.Errorf("%s varies, but no argument of the script has {%[1]s}, and no --env has it", c.name)
 		}
@@ -200,6 +204,9 @@ func (r *Rows) checkUse(arguments []string, notef func(string, ...any)) error {
 func (r *Rows) template(argument string) string {
 	var pairs []string
 	for _, c := range r.columns {
+		if c.isOfArray {
+			continue
+		}
 		if c.kind == ofValues {
 			pairs = append(pairs, "{"+c.name+"}", "{param."+field(c.name)+"}")
 		} else if c.kind != ofResources {

@@ -23,6 +23,7 @@ import (
 type Account struct {
 	definition.ScriptSite
 	Sites  []userapi.Site // of the user
+	Here   []string       // the names of those whose account this command runs in
 	Wanted []string       // by --site
 	// Ask passes a question to the site with Name.
 	Ask func(siteapi.FileQuestion) (*siteapi.FileAnswer, error)

@@ -15,6 +15,8 @@ import (
 // Continue sets Earlier, and sets aside the extras that this version does not have. It returns those that are files.
 func (s *Script) Continue(earlier *definition.Bundle, folder script.Folder) (aside []string, _ error) {
 	s.Earlier = earlier
+	s.keepArrayID()
+	s.keepNumber()
 	had := map[string]bool{}
 	for _, f := range folder {
 		had[f.Path] = true

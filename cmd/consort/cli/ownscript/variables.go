@@ -41,7 +41,7 @@ func (s *Script) readVariables(context.Context) error {
 		}
 	}
 
-	if !s.namesPythonPath {
+	if !s.namesPythonPath && s.Account.InPlace == nil {
 		list, _ := s.lookupEnv(pythonPathName)
 		s.setPythonPath(list, false)
 	}
@@ -69,6 +69,9 @@ func (s *Script) readVariable(text string) error {
 		return fmt.Errorf("the value of %s is not UTF-8", name)
 	case len(value) > definition.MaxArgument:
 		return fmt.Errorf("the value of %s has more than %d bytes; pass it in a file", name, definition.MaxArgument)
+	case s.Account.InPlace != nil: // no path leads into a copy
+		s.variables[name] = template
+		return nil
 	case name == pythonPathName && template != escape(value):
 		return fmt.Errorf("%s cannot vary in a sweep; pass the directory as an argument, and add it to sys.path", name)
 	case name == pythonPathName:

@@ -1,0 +1,102 @@
+package ownscript
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"strconv"
+
+	"consort/shared/delivery"
+	"consort/shared/sbatch"
+	"consort/shared/script"
+	"consort/shared/sweep"
+	"consort/shared/userapi"
+)
+
+// taskColumn is the column of an array's sweep.
+const taskColumn = "task"
+
+// leastArrayID is above all of Slurm's job ids, so a command with the id of an array reaches no other job.
+const leastArrayID = 100_000_000
+
+// readArray turns --array into the rows of a sweep. It also decides where the results go.
+func (s *Script) readArray(context.Context) error {
+	o := s.job.take("array")
+	if tasks := s.job.header.TakeForeignArray(); tasks != "" && s.job.isJobScript && s.job.find("ignore-pbs") == nil {
+		o = cmp.Or(o, &sbatch.Option{Name: "array", Value: tasks})
+	}
+	if o == nil || o.Value == "" {
+		s.Results = cmp.Or(s.Results, s.Sweep)
+		s.Origin.Results = s.local(s.relative(s.Results))
+		return nil
+	}
+	if s.Rows.columns != nil {
+		return s.job.refuse(*o, "an array is a sweep already, so it cannot have --each or --rows")
+	}
+	array, err := sbatch.ParseArray(o.Value, sweep.MaxRows)
+	if err != nil {
+		return s.job.refuse(*o, err)
+	}
+
+	id := strconv.Itoa(leastArrayID + rand.IntN(9*leastArrayID))
+	name := cmp.Or(s.job.find("job-name"), new(sbatch.Option)).Value
+	s.Array = &array
+	s.Sweep = cmp.Or(s.Sweep, script.Name(cmp.Or(name, s.job.name, s.Words[0]))+"-"+id)
+	s.Origin.IsArray = true
+
+	maps.Copy(s.variables, array.Variables())
+	s.variables[sbatch.ArrayIDVariable] = id
+	s.variables[sbatch.TaskVariable] = "{param." + taskColumn + "}"
+
+	tasks := &column{name: taskColumn, isOfArray: true}
+	for _, task := range array.Tasks {
+		tasks.cells = append(tasks.cells, strconv.Itoa(task))
+	}
+	s.Rows.Each = []userapi.Each{{Name: taskColumn, Values: tasks.cells}}
+	return s.Rows.addAxis(len(tasks.cells), tasks)
+}
+
+// keepArrayID gives an array the id of its stored sweep.
+func (s *Script) keepArrayID() {
+	id, err := strconv.Atoi(s.Earlier.Definition.Run.Environment[sbatch.ArrayIDVariable])
+	if s.Array != nil && err == nil && id >= leastArrayID {
+		s.variables[sbatch.ArrayIDVariable] = strconv.Itoa(id)
+	}
+}
+
+// TaskFiles is what the task of an array has delivered.
+type TaskFiles struct {
+	Job   string            `json:"job"`
+	Files map[string]string `json:"files,omitempty"` // SHA-256 by local path
+}
+
+// Contested returns the local paths to which several tasks have written different content.
+func (o *Origin) Contested() (locals []string) {
+	first := map[string]string{}
+	isNamed := map[string]bool{}
+	for _, task := range o.Tasks {
+		for local, sum := range task.Files {
+			first[local] = cmp.Or(first[local], sum)
+			if first[local] != sum && !isNamed[local] {
+				isNamed[local] = true
+				locals = append(locals, local)
+			}
+		}
+	}
+	return locals
+}
+
+func (o *Origin) noteTask(name string, d *delivery.Delivery) {
+	task := TaskFiles{Job: d.Job, Files: map[string]string{}}
+	if o.OnlyAsked {
+		maps.Copy(task.Files, o.Tasks[name].Files)
+	}
+	for _, f := range d.Files {
+		task.Files[f.Path] = f.SHA256()
+	}
+	if o.Tasks == nil {
+		o.Tasks = map[string]TaskFiles{}
+	}
+	o.Tasks[name] = task
+}

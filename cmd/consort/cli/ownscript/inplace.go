@@ -1,0 +1,301 @@
+package ownscript
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// This file has the commands that run in a directory of a personal site; see definition.InPlace.
+
+// isAtSite reports whether the command was typed at the site where it runs.
+func (s *Script) isAtSite() bool {
+	names := s.Account.candidates()
+	return len(names) == 1 && slices.Contains(s.Account.Here, names[0])
+}
+
+// chosenDirectories returns the directory of the site in which the job starts, and the one from which it is submitted.
+// Both are empty if the job runs in a copy.
+func (s *Script) chosenDirectories() (start, submit string, err error) {
+	a := s.Account
+	submit, err = a.MustBePath(s.SubmitDir)
+	o := s.job.find("chdir")
+	if err != nil || o == nil {
+		return submit, submit, err
+	}
+
+	start, err = a.MustBePath(o.Value)
+	if start == "" && err == nil && atSite.MatchString("any:"+o.Value) {
+		if err := a.Bind(o.String()); err != nil {
+			return "", "", err
+		}
+		start, err = a.Path(a.Name + ":" + o.Value)
+	}
+	if err != nil {
+		return "", "", err
+	}
+
+	staysHere := start == "" && o.Line > 0 && path.Clean(o.Value) == "." // such a line has always meant the copy
+	if submit == "" && s.isAtSite() && !staysHere {
+		submit = s.Origin.Here
+		err = a.Bind(o.String())
+	}
+	if start == "" && submit != "" {
+		start = submit + "/" + o.Value
+	}
+	return strings.TrimSuffix(start, "/."), cmp.Or(submit, start), err
+}
+
+// readSiteScript replaces the script's text if the job runs the site's file. As with sbatch, a job script that exists
+// where the command is typed is taken from there.
+func (s *Script) readSiteScript() error {
+	j := &s.job
+	start, submit, err := s.chosenDirectories()
+	if start == "" || err != nil || j.isJobScript && j.text != nil {
+		return err
+	}
+	typed := s.Words[0]
+	if s.isFile(typed) && s.isNamedByWith(s.relative(typed)) {
+		return nil
+	}
+
+	p, err := s.Account.Path(typed)
+	switch {
+	case err != nil:
+		return err
+	case path.IsAbs(typed):
+		p = typed
+	case p == "" && s.SubmitDir != "" && s.isAtSite():
+		p = submit + "/" + typed
+	case p == "":
+		p = start + "/" + typed
+	}
+
+	question := siteapi.FileQuestion{ID: ids.NewKey(), Script: p}
+	answer, err := s.Account.Ask(question)
+	if err != nil {
+		return err
+	}
+	j.name = typed
+	j.text = answer.Script
+	j.isFromSite = true
+	s.receipt = &definition.Receipt{Question: question.ID, Path: p, SHA256: filelist.Hash(j.text), Proof: answer.Proof}
+	return nil
+}
+
+func (s *Script) isNamedByWith(p string) bool {
+	return slices.ContainsFunc(s.With, func(typed string) bool {
+		found := s.glob(s.relative(config.ExpandHome(typed)))
+		return slices.ContainsFunc(found, func(named string) bool { return named == "." || isWithin(p, named) })
+	})
+}
+
+// readPlace obeys --chdir.
+func (s *Script) readPlace(context.Context) error {
+	start, submit, err := s.chosenDirectories()
+	o := s.job.take("chdir")
+	if err != nil {
+		return err
+	}
+	if start != "" {
+		return s.askForPlace(start, submit)
+	}
+
+	if o != nil && o.Line == 0 {
+		s.warnf("Warning: %s is relative, so the job runs in a copy. For a directory of the cluster, write SITE:/path.", o)
+	}
+	if o != nil && path.Clean(o.Value) != "." {
+		s.job.startsIn = o.Value
+		s.job.isSpooled = s.job.text != nil
+	}
+	return nil
+}
+
+func (s *Script) askForPlace(start, submit string) error {
+	a := s.Account
+	switch {
+	case s.Results != "" || a.Results != "" || s.Fetch != nil:
+		return errors.New("a job that runs in place leaves its files where it writes them, so it takes neither -d nor --fetch")
+	case slices.ContainsFunc(s.Rows.columns, func(c *column) bool { return c.kind == ofFiles }):
+		return fmt.Errorf("the rows of a job that runs in place get no files of this machine; write %s:/path", a.Name)
+	case s.Rows.template(start) != escape(start):
+		return errors.New("--chdir takes no {NAME}; pass the directory as an argument, and use cd in the script")
+	}
+
+	answer, err := a.Ask(siteapi.FileQuestion{Directory: start})
+	if err != nil && strings.HasPrefix(start, config.ExpandHome("~")+"/") && !s.isAtSite() {
+		return fmt.Errorf("%w; if your shell has replaced a ~, write %s:~/…", err, ids.ShortSite(a.Name))
+	}
+	if err != nil {
+		return err
+	}
+
+	s.inPlace = definition.InPlace{Directory: start, Store: answer.Store, Number: ids.NewKey(), Receipt: s.receipt}
+	if submit != start {
+		s.inPlace.SubmitDir = submit
+	}
+	a.InPlace = new(s.inPlace)
+	s.Origin.InPlace = ids.ShortSite(a.Name) + ":" + strings.TrimPrefix(start, a.Name+":")
+	s.Origin.ProjectLevels = 0
+	s.OnlyNamed = true
+	s.job.isSpooled = s.job.isJobScript && len(s.job.text) > 0 && platformOf(s.job.text) == ""
+	return nil
+}
+
+// keepNumber gives the command the one-time number of its stored sweep, so that completed rows cannot run again.
+func (s *Script) keepNumber() {
+	own := s.Account.InPlace
+	stored := s.Earlier.Definition.OwnSite().InPlace
+	if own == nil || stored == nil {
+		return
+	}
+
+	own.Number = stored.Number
+	own.Round = stored.Round
+	if s.IsEarlierOwn && own.Receipt.IsForSameText(stored.Receipt) {
+		own.Receipt = stored.Receipt
+	}
+}
+
+// NextVersion is called before a stored sweep gets a new version. The site then starts all its rows again, or only
+// those that have failed.
+func (s *Script) NextVersion(stored *definition.Bundle, onlyFailed bool) {
+	s.Earlier = stored
+	s.keepArrayID()
+	switch own := s.Account.InPlace; {
+	case own == nil:
+	case onlyFailed:
+		s.keepNumber()
+		own.Round++
+	default:
+		*own = s.inPlace
+	}
+}
+
+// readCommandInPlace makes the command. Its paths are those of the site, so none is rewritten, and no file is added.
+func (s *Script) readCommandInPlace(context.Context) error {
+	if err := s.beginCommandInPlace(); err != nil {
+		return err
+	}
+
+	for _, word := range s.Words[1:] {
+		before := option.FindString(word)
+		value := word[len(before):]
+		if isReference(value) {
+			s.argv = append(s.argv, escape(before)+s.chain(value))
+			continue
+		}
+
+		paths, err := s.readSitePath(value, before == "")
+		if err != nil {
+			return err
+		}
+		if paths == nil {
+			paths = []string{value}
+			s.noteUnsent(value)
+		}
+		for _, p := range paths {
+			s.argv = append(s.argv, s.Rows.template(before+p))
+		}
+	}
+	return s.Rows.checkUse(s.Templates(), s.Notef)
+}
+
+func (s *Script) noteUnsent(typed string) {
+	isSpooled := s.job.isSpooled && typed == s.job.name
+	if s.isAtSite() || isSpooled || filepath.IsAbs(typed) {
+		return
+	}
+	if s.isFile(typed) && !s.isNamedByWith(s.relative(typed)) {
+		s.note(ofCluster, typed)
+	}
+}
+
+const ofCluster = "Warning: the job uses the cluster's versions of these files; to put yours there, add --with"
+
+func (s *Script) beginCommandInPlace() error {
+	j := &s.job
+	typed := s.Words[0]
+	if j.name == typed && len(j.text) > 0 {
+		atSite, err := s.Account.Path(typed)
+		if err != nil {
+			return err
+		}
+		s.noteUnsent(typed)
+		return s.beginWithText(cmp.Or(atSite, filepath.ToSlash(typed)))
+	}
+
+	switch {
+	case s.isFile(typed):
+		return fmt.Errorf("%s has no file %s; put yours there with --with %[2]s", s.Origin.InPlace, typed)
+	case !programName.MatchString(typed):
+		return fmt.Errorf("there is no file %s, neither here nor in %s", typed, s.Origin.InPlace)
+	}
+	s.argv = []string{escape(typed)}
+	return nil
+}
+
+// beginWithText begins a command whose script is not among the job's files.
+func (s *Script) beginWithText(file string) error {
+	if ending(file) == ".ipynb" {
+		return errors.New("a notebook runs only in a copy; in place, write: jupyter nbconvert --execute --to notebook FILE")
+	}
+	words, err := s.interpreterOf(file, s.job.text)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case s.job.isSpooled:
+		file = s.job.name
+	case words == nil && !strings.Contains(file, "/"):
+		file = "./" + file
+	}
+	for _, word := range append(words, file) {
+		s.argv = append(s.argv, escape(word))
+	}
+	return nil
+}
+
+// spool makes the script's text a part of the definition, as sbatch makes it a part of the job.
+func (s *Script) spool(context.Context) error {
+	j := &s.job
+	if !j.isSpooled {
+		return nil
+	}
+	if len(j.text) >= MaxSource {
+		return fmt.Errorf("the job script %s has more than %s; move its data to another file", j.name, config.Size(MaxSource).Text())
+	}
+	if err := s.Account.Bind("this job script"); err != nil {
+		return err
+	}
+
+	s.Account.Spooled = SourcePath(".job/" + path.Base(filepath.ToSlash(j.name)))
+	isScript := func(word string) bool { return word == escape(j.name) || path.Clean(word) == escape(s.main) }
+	if i := slices.IndexFunc(s.argv, isScript); i >= 0 {
+		s.argv[i] = s.Account.Spooled
+	}
+	return nil
+}
+
+// checkEdits refuses files of --with that would land outside the job's directory.
+func (s *Script) checkEdits(context.Context) error {
+	for _, p := range s.Origin.Named {
+		if levelsUp(p) > 0 {
+			return fmt.Errorf("--with %s: the file gets the same relative path in %s, so it must be below the current directory",
+				p, s.Origin.InPlace)
+		}
+	}
+	return nil
+}
