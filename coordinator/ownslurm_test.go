@@ -82,7 +82,7 @@ func TestSlurmAloneLimitsItsJob(t *testing.T) {
 		a := w.lease(job)
 		a.Report("running")
 
-		requeued := siteapi.AttemptInfo{AttemptRef: siteapi.AttemptRef{Job: job, Epoch: a.Epoch}, RunSeconds: 100_000}
+		requeued := siteapi.AttemptInfo{Job: job, Epoch: a.Epoch, RunSeconds: 100_000}
 		w.Site.Poll(1, 0, requeued)
 		w.WantPhase(job, "EXECUTING")
 		time.Sleep(73 * time.Hour)
