@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -51,7 +50,7 @@ func (w *chainWorld) useOwnSlurm() {
 	}
 }
 
-// storeInPlace stores a script with signatures for a single job and for the tasks 1 and 2. Only agents verify them.
+// storeInPlace stores a script with signatures for a single job and for the tasks 1 and 2.
 func (w *chainWorld) storeInPlace(round int) (ref, version string) {
 	key, err := userkey.Open(filepath.Join(w.T.TempDir(), "key"))
 	w.must(err)
@@ -62,12 +61,14 @@ func (w *chainWorld) storeInPlace(round int) (ref, version string) {
 	stored, err := w.alice().UploadScript(w.T.Context(), bundle)
 	w.must(err)
 
+	server, err := w.alice().Version(w.T.Context())
+	w.must(err)
 	var signed []userapi.SignedRequest
 	task := func(n string) []siteapi.Parameter { return []siteapi.Parameter{{Name: "task", Values: []string{n}}} }
 	for _, values := range [][]siteapi.Parameter{nil, task("1"), task("2")} {
-		signed = append(signed, userapi.SignedRequest{
-			SHA256: script.Request(bundle.Definition, values, nil), Signature: strings.Repeat("A", userkey.SignatureLen),
-		})
+		request := script.Request(bundle.Definition, values, nil)
+		signature := key.Sign(userkey.OfRequest(server.ClusterID, "alice", bundle.Digest, request))
+		signed = append(signed, userapi.SignedRequest{SHA256: request, Signature: signature})
 	}
 	ref = stored.Name + "@" + stored.Version
 	w.must(w.alice().SignScript(w.T.Context(), ref, signed))
