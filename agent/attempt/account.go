@@ -31,10 +31,11 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 	}
 	var used []string
 	if d.Packages == nil || own.Conda != "" || len(own.Modules) > 0 || d.JobScript() != nil {
-		e, err := login.Read(ctx, !own.ExportNone)
+		e, err := login.Read(ctx, !own.ExportNone || own.Slurm != nil)
 		if err != nil {
 			return cmp.Or[error](context.Cause(ctx), failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err))
 		}
+		site.Login = e
 		site.Setup.UseAccount(e, own)
 		if site.Variables = site.VariablesOver(e.Variables); d.Packages != nil {
 			site.Variables["PYTHONNOUSERSITE"] = "1" // ~/.local would come before its packages

@@ -13,6 +13,7 @@
 //   - data.go: inputs that are at the site already
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job
+//   - slurmjob.go, slurmlogs.go, slurmend.go: a job script that its owner's Slurm runs as sbatch would
 //   - failure.go: whether the attempt failed, and in which class; node.go: what that says about its node
 //   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
 //   - outputs.go, upload.go: find the outputs, compare them with the limits, upload and seal them

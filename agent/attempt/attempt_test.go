@@ -249,7 +249,7 @@ func TestHostileFiles(t *testing.T) {
 	if got := a.exitMessage(1, &definition.Definition{}); got != noWords {
 		t.Errorf("got %q", got)
 	}
-	if chunk, _, err := a.dir.readChunk(stdoutFile, 0); err != nil || len(chunk) != 0 {
+	if chunk, _, err := a.readChunk(stdoutFile, 0); err != nil || len(chunk) != 0 {
 		t.Errorf("a pipe as a live log: %q, %v", chunk, err)
 	}
 }
@@ -258,18 +258,18 @@ func second(_ int, err error) error { return err }
 
 func TestReadChunk(t *testing.T) {
 	a := newAttempt(t)
-	if chunk, at, err := a.dir.readChunk(stdoutFile, -1); len(chunk) != 0 || at != 0 || err != nil {
+	if chunk, at, err := a.readChunk(stdoutFile, -1); len(chunk) != 0 || at != 0 || err != nil {
 		t.Errorf("no file: %q %d %v", chunk, at, err)
 	}
 	write(t, a.dir.metaFile(stdoutFile), strings.Repeat("x", liveHistory+10))
-	chunk, at, err := a.dir.readChunk(stdoutFile, -1)
+	chunk, at, err := a.readChunk(stdoutFile, -1)
 	if len(chunk) != siteapi.MaxLiveChunk || at != 10 || err != nil {
 		t.Errorf("first look: %d bytes at %d, %v", len(chunk), at, err)
 	}
-	if chunk, at, err = a.dir.readChunk(stdoutFile, liveHistory); len(chunk) != 10 || at != liveHistory || err != nil {
+	if chunk, at, err = a.readChunk(stdoutFile, liveHistory); len(chunk) != 10 || at != liveHistory || err != nil {
 		t.Errorf("next: %d bytes at %d, %v", len(chunk), at, err)
 	}
-	if chunk, at, err = a.dir.readChunk(stdoutFile, 1<<40); at != 10 || err != nil {
+	if chunk, at, err = a.readChunk(stdoutFile, 1<<40); at != 10 || err != nil {
 		t.Errorf("beyond the end: %d bytes at %d, %v", len(chunk), at, err)
 	}
 }

@@ -70,11 +70,13 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		}
 		if seen.Record.Ended {
 			failpoint.Here("agent-after-exit-file")
+			a.noteSlurmEnd(ctx, seen.Record)
 			return a.saveEnd(seen.Record)
 		}
 		if seen.Forgotten && !a.submittedAgain {
 			return a.submitAgain()
 		}
+		a.noteRequeue()
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ func (a *Attempt) stopJob(ctx context.Context) error {
 	job.Cancel()
 	for {
 		if end := job.Verdict().Record; end.Ended {
+			a.noteSlurmEnd(ctx, end)
 			a.auditEnd(end)
 			return a.save(a.stage(), a.rt.Journal.PutUnsynced, a.ending(end))
 		}

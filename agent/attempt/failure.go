@@ -136,6 +136,9 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
 		return failf(definition.ClassSiteTransient, "%s", a.general(terminal.Text([]byte(exit.Problem()))))
 	}
+	if err := a.failureOfSlurm(end); err != nil {
+		return err
+	}
 	if err := a.failureOfStart(end); err != nil {
 		return err
 	}

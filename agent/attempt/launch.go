@@ -92,7 +92,7 @@ func (a *Attempt) checkLaunched() error {
 	if len(a.dir.readStart(launchFile, 1)) == 0 {
 		return nil
 	}
-	return a.softwareFailure(a.general(cause.OfLaunch(a.dir.readEnd(stderrFile, 0, maxSearched))))
+	return a.softwareFailure(a.general(cause.OfLaunch(a.dir.readEnd(a.dir.errorLog(), 0, maxSearched))))
 }
 
 // launchOffset returns where the code's own part of standard error begins.

@@ -184,7 +184,7 @@ func (l *liveLogs) follow(ctx context.Context, name string) {
 	var offset int64 = -1
 	var sent time.Time
 	for retry.Sleep(ctx, liveInterval) == nil {
-		chunk, at, err := l.a.dir.readChunk(name, offset)
+		chunk, at, err := l.a.readChunk(name, offset)
 		if err != nil {
 			l.a.logger.Warn("cannot read a log", "stream", name, "error", err)
 			return
@@ -212,8 +212,8 @@ func (l *liveLogs) follow(ctx context.Context, name string) {
 
 // readChunk reads the next bytes of a log from offset. If offset is negative or after the end, it starts near the
 // end. A missing log is empty.
-func (dir folder) readChunk(name string, offset int64) (chunk []byte, at int64, err error) {
-	f, size, err := dir.open(dir.metaFile(name))
+func (a *Attempt) readChunk(name string, offset int64) (chunk []byte, at int64, err error) {
+	f, log, err := a.openLog(name)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, jobfile.ErrIrregular) {
 		return nil, max(0, offset), nil
 	}
@@ -221,11 +221,12 @@ func (dir folder) readChunk(name string, offset int64) (chunk []byte, at int64, 
 		return nil, 0, err
 	}
 	defer f.Close()
+	size := log.Size()
 	if offset < 0 || offset > size {
 		offset = max(0, size-liveHistory)
 	}
 	chunk = make([]byte, min(size-offset, siteapi.MaxLiveChunk))
-	n, err := f.ReadAt(chunk, offset)
+	n, err := log.ReadAt(chunk, offset)
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}

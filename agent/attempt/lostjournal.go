@@ -113,6 +113,9 @@ func hasAttempts(dir string) bool {
 // attempt continues; it is never submitted again. While the batch system does not answer, the step is repeated.
 func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	entry, begun := a.dir.readEntry(a.Ref())
+	var before entryData
+	hasData := json.Unmarshal(entry.Data, &before) == nil
+	a.setSlurmJob(before.Slurm)
 	a.setBatchID(entry.BatchID)
 	found, err := a.batchJob().Find(ctx)
 	if err != nil {
@@ -128,8 +131,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	a.setBatchID(id)
 	isHeld := batch.IsHeld(a.dir.meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
-		var before entryData
-		if json.Unmarshal(entry.Data, &before) == nil {
+		if hasData {
 			*d = before
 		}
 		d.Facts.BatchID = id

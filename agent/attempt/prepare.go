@@ -209,6 +209,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.spreadAbove(bundle.Definition.Script); err != nil {
 		return nil, preparationFailure(err)
 	}
+	a.createLogDirs()
 	earlierReads := a.readsOfInterrupted(ctx, earlier)
 	err = a.continueFrom(ctx, earlier, in.folder)
 	if ctx.Err() != nil {
@@ -346,6 +347,9 @@ func (a *Attempt) writeJobFiles(
 	env, err := a.environment(d, given, site, secrets)
 	if err != nil {
 		return nil, nil, err
+	}
+	if d.OwnSite().Slurm != nil {
+		return argv, configs, a.writeSlurmJob(ctx, d, site, argv, env)
 	}
 	program := batch.Program{Args: a.scriptCommand(site.Setup.Shell(), d, argv), Env: env, Reports: reports}
 	if err := a.addLaunch(ctx, &program, d, site); err != nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/attempt/observe"
+	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -194,6 +195,10 @@ func (a *Attempt) observedJob(ctx context.Context, dir folder, start string) obs
 	for _, log := range []string{stdoutFile, stderrFile} {
 		if name := string(dir.readStart(log+logName, unix.PathMax)); name != "" && !path.IsAbs(name) {
 			job.Logs = append(job.Logs, path.Join(start, name))
+		}
+		place := batch.ReadLogPlace(dir.meta(), log)
+		if name, isInCopy := strings.CutPrefix(place.Path, string(dir)+"/"); isInCopy && place.Start == 0 {
+			job.Logs = append(job.Logs, name)
 		}
 	}
 	return job

@@ -14,6 +14,7 @@ import (
 	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/kept"
+	"consort/agent/login"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
@@ -114,6 +115,8 @@ type Permission struct {
 
 	Packages *policy.Packages // nil: the site installs none
 	Offer    *packages.Offer  // only for a code with packages
+
+	Login *login.Environment // of the owner of a personal site, if the script gets it
 
 	// VariablesOver returns Variables for a script that has those of a login.
 	VariablesOver func(login map[string]string) map[string]string

@@ -50,6 +50,7 @@ type entryData struct {
 	Packages      string            `json:"packages,omitempty"`  // the folder of their installation
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
 	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
+	Slurm         *slurmJob         `json:"slurm,omitempty"`
 	Recall        recallState       `json:"recall,omitempty"`
 	MoveReason    string            `json:"moveReason,omitempty"` // empty: the recall is no move
 	Ready         time.Time         `json:"ready,omitzero"`       // when the wait for the start began

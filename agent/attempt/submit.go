@@ -26,6 +26,9 @@ func (a *Attempt) submit(ctx context.Context) error {
 		failpoint.Here("agent-after-submit-before-record")
 		a.setBatchID(a.batchJob().Ref().ID)
 		a.rt.Audit.Submitted(a.auditEvent())
+		if warning := a.batchJob().Warning(); warning != "" {
+			a.notef("sbatch: %s", warning)
+		}
 	}
 
 	id, accepted := a.batchJob().Ref().ID, a.batchJob().Accepted()
@@ -82,7 +85,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
 	}
-	if a.rt.Submitted != nil {
+	if a.rt.Submitted != nil && a.slurmJob() == nil { // the options of a job script say nothing about the site
 		asked := a.lease
 		asked.RunLimitSeconds = int64(a.runLimit().Seconds())
 		a.rt.Submitted(&asked, a.data.Placement, err)
@@ -198,7 +201,7 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
 		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
-		Isolate:  a.data.Isolate,
+		Isolate: a.data.Isolate, JobScript: a.data.Slurm.jobScript(),
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
 		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir,
 		NoLane: !slices.Contains(a.lease.RetryClasses, definition.ClassPreempted), // see checkLane

@@ -79,7 +79,7 @@ func (t *Tracker) Avoid(all []Avoidance) (avoided []string) {
 // avoidedBy returns the nodes that a job avoids, by name. It keeps at least half of the nodes that are large enough
 // for it, and as many as it needs. Which partitions have a node is not known, so each counts. The caller holds mu.
 func (t *Tracker) avoidedBy(spec Spec) (nodes []string) {
-	if len(t.avoidances) == 0 {
+	if len(t.avoidances) == 0 || spec.JobScript != nil {
 		return nil
 	}
 	part := t.capacity.Partition(spec.Placement.Partition)

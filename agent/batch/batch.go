@@ -73,6 +73,8 @@ type Spec struct {
 	OwnBatchJob bool `json:",omitempty"`
 	// NoLane forbids running side by side with others in a runner. The job would not be repeated if that went wrong.
 	NoLane bool `json:",omitempty"`
+	// JobScript replaces resources, limits and placement for Slurm. It needs OwnBatchJob.
+	JobScript *JobScript `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit
@@ -152,12 +154,14 @@ type Ref struct {
 	Name      string    // job name, as submitted
 	Index     int       // in an array of jobs; 0: the job is in none
 	Submitted time.Time // by the site's clock, so that accounting need not be searched further back; zero: not known
+	IsScript  bool      `json:",omitempty"` // of a JobScript, which has another name in the accounting
 }
 
 // Result is the answer to the submit of one job: its id, or an error that wraps ErrRejected, ErrBusy or ErrAmbiguous.
 type Result struct {
-	ID  string
-	Err error
+	ID      string
+	Err     error
+	Warning string // of the submit command about a JobScript that it has accepted
 }
 
 // State is the state of a job in the batch system.
@@ -186,6 +190,9 @@ type Status struct {
 	// Ran is how long the job has been running, without the time in which it was suspended. It does not depend on
 	// changes of the clock. It is 0 before the start, after the end, and if it is not known.
 	Ran time.Duration
+
+	Dir       string        // its working directory; may be empty
+	TimeLimit time.Duration // its wall time; 0: none, or not known
 }
 
 // Cause is why a job ended.
@@ -217,6 +224,8 @@ type Record struct {
 	Node        string    // name of the node where it ran; may be empty
 
 	NodeMemoryBytes int64 `json:",omitempty"` // peak memory of all processes on the first node; 0: not known
+
+	TimeLimit time.Duration `json:",omitempty"` // as in Status, for a JobScript
 }
 
 // Succeeded reports whether the code ended by itself with exit code 0.

@@ -35,6 +35,9 @@ type evidence struct {
 	suspended bool     // the queue has listed it as suspended
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
+	isScript   bool // see decideScript
+	waitsAgain bool // replaces requeued for such a job, until its next start
+
 	withdrawn  bool // see Job.Withdraw
 	neverLeft  bool // it was withdrawn before the batch system or a runner got it
 	cancelSent bool // a cancel command has named a batch job that was certainly this job's
@@ -67,6 +70,12 @@ type evidence struct {
 //	  otherwise                           | wait for the file exit, then as the queue or the accounting say
 //	  none of them knows                  | ended for an unknown reason, after maxMissing
 func decide(e evidence) Verdict {
+	if e.isScript && !e.neverLeft {
+		if v, isDecided := e.decideScript(); isDecided {
+			return v
+		}
+	}
+
 	switch {
 	case e.neverLeft:
 		return e.ended(Cancelled, "")
@@ -140,7 +149,7 @@ func (e evidence) byExitFile() Verdict {
 			cause = Exited // it had ended before the cancel
 		case e.cancelled || e.requeued:
 			cause = e.ownCause()
-		case e.record.ExitCode == secondStart && e.exit.Status != secondStart:
+		case !e.isScript && e.record.ExitCode == secondStart && e.exit.Status != secondStart:
 			cause = Preempted
 		case known == Exited:
 			cause = Exited

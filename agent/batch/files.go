@@ -62,7 +62,7 @@ func (t *Tracker) dueForLook(news map[string]bool) (due []*Job) {
 // isExitOverdue reports whether the code has ended or the job is gone, and it is time to look for the file exit again.
 // The caller holds mu.
 func (j *Job) isExitOverdue() bool {
-	hasEnded := j.codeEnded || !j.goneSince.IsZero()
+	hasEnded := j.codeEnded && !j.evidence.waitsAgain || !j.goneSince.IsZero()
 	return j.lookedAt.Before(j.goneSince) || hasEnded && time.Since(j.lookedAt) >= endLookGap
 }
 
@@ -79,7 +79,7 @@ func (t *Tracker) look(j *Job) {
 	t.mu.Lock()
 	j.lookedAt, j.waitsForRoom = begun, err == nil && info.Mode()&fs.ModeSticky != 0
 	next, isGone := []string{endedFile, ExitFile}, !j.goneSince.IsZero()
-	if !j.evidence.started.isComplete() {
+	if !j.evidence.started.isComplete() || j.evidence.isScript && j.codeEnded { // it may have started again
 		next = append(next, StartedFile)
 	}
 	changed := j.waitsForRoom != j.verdict.WaitsForRoom && j.update()
@@ -132,7 +132,9 @@ func (t *Tracker) readFiles(j *Job) {
 			j.ref.ID = started.ID
 		}
 	}
-	if exit != nil {
+	if j.evidence.isScript {
+		j.noteScriptExit(exit)
+	} else if exit != nil {
 		note(&j.exitSince, true)
 		j.evidence.exit, j.samples = exit, samples
 	}

@@ -22,7 +22,7 @@ type kind struct {
 }
 
 func (s Spec) kind() kind {
-	return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.Key(), s.Notice}
+	return kind{s.Owner, s.Resources, s.RunLimit, s.busyKey(), s.Notice}
 }
 
 // anywhere returns the kind without what is known only after the preparation of a job.

@@ -45,7 +45,8 @@ type Job struct {
 	hasNews     bool      // see newsFolder
 	codeEnded   bool      // the wrapper is saving the outputs
 
-	waitsForRoom bool // as in Verdict
+	waitsForRoom bool   // as in Verdict
+	warning      string // as in Result
 
 	live       []Ref     // batch jobs of the attempt that have not ended, and whose ids are certain; see doubtIDs
 	surplus    []Ref     // those of them that have no work to do, by the queue's last answer
@@ -84,7 +85,8 @@ func (t *Tracker) newJob(spec Spec, ref Ref, onChange func()) *Job {
 		tracker: t, spec: spec, onChange: onChange, since: time.Now(),
 		cancelWait: retry.Backoff{First: 20 * time.Second, Max: 5 * time.Minute},
 	}
-	j.ref = Ref{ID: ref.ID, Name: spec.Name, Submitted: ref.Submitted}
+	j.ref = Ref{ID: ref.ID, Name: spec.Name, Submitted: ref.Submitted, IsScript: spec.JobScript != nil}
+	j.evidence.isScript = j.ref.IsScript
 	j.submitted = ref.ID != ""
 	j.evidence.trusted, j.evidence.parallel = t.direct, spec.Resources.TotalTasks() > 1
 	j.evidence.queryGap, j.evidence.fileDelay, j.evidence.maxMissing = t.cfg.QueryGap, t.cfg.FileDelay, t.cfg.MaxMissing
@@ -167,7 +169,7 @@ func (j *Job) WaitReason() string {
 	if k := t.tickets[j.spec.key()]; k != nil && k.pack.reason != waitsInQueue {
 		return k.pack.reason
 	}
-	return cmp.Or(j.verdict.Reason, t.busy[j.spec.Placement.Key()].reason)
+	return cmp.Or(j.verdict.Reason, t.busy[j.spec.busyKey()].reason)
 }
 
 // Cancel requests the end of the job. The Tracker repeats the request until the job has ended.
@@ -386,7 +388,7 @@ func (j *Job) addUsage(r *Record) {
 	if j.evidence.parallel || j.samples.HasSteps { // the wrapper does not see all processes
 		r.CPUSeconds = j.evidence.record.CPUSeconds
 	}
-	if r.Cause == OutOfMemory { // the kill came between two samples
+	if r.Cause == OutOfMemory && !j.evidence.isScript { // the kill came between two samples
 		r.NodeMemoryBytes = max(r.NodeMemoryBytes, j.spec.Resources.MemoryBytes)
 	}
 }

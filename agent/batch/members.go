@@ -80,6 +80,9 @@ func (t *Tracker) byJob(list []Status) map[string][]Status {
 		if s, found := byID[j.ref.ID]; found {
 			byName[name] = append(byName[name], s)
 		}
+		if j.evidence.isScript && j.ref.ID != "" && byName[name] == nil {
+			byName[name] = j.findByID(list)
+		}
 	}
 	return byName
 }

@@ -224,7 +224,12 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	if j.verdict.Record.Ended {
 		return
 	}
-	e.requeued = e.requeued || e.status.State.waits() && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
+	isRequeued := e.status.State.waits() && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
+	e.requeued = e.requeued || isRequeued && !e.isScript
+	e.waitsAgain = isRequeued && e.isScript
+	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
+		e.status.State = Queued
+	}
 
 	j.noteFailedNode(begun)
 	e.suspended = e.suspended || e.status.State == Suspended
@@ -308,7 +313,7 @@ func (t *Tracker) withoutRecord() map[Ref]*Job {
 func (j *Job) isUnexplained() bool {
 	e := &j.evidence
 	return !j.verdict.Record.Ended && !j.goneSince.IsZero() && !e.record.Ended &&
-		(j.tracker.direct || e.status.Cause == "" && (e.exit == nil || e.mayBeStopped()))
+		(j.tracker.direct || e.status.Cause == "" && (e.exit == nil || e.isScript || e.mayBeStopped()))
 }
 
 // lacksRecord reports whether the accounting is to be asked about the resources that the ended job has used. The caller

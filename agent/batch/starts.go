@@ -24,7 +24,7 @@ func (s *starts) note(e evidence, cause Cause) {
 	switch {
 	case e.started != nil:
 		s.failed = 0
-	case cause == Unknown && !e.cancelled:
+	case cause == Unknown && !e.cancelled && !e.isScript: // a wrong --output is no fault of the site
 		s.failed, s.last = s.failed+1, time.Now()
 	}
 }

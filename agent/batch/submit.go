@@ -41,6 +41,7 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 
 	// The adapter refuses a wrong job, but does not see the members of an array or a pack.
 	canShare := (t.arraySystem != nil || t.cfg.Pack) && j.spec.Validate() == nil && CheckWrapper(j.spec.Wrapper) == nil
+	canShare = canShare && j.spec.JobScript == nil
 	if canShare && t.cfg.Pack {
 		if isPacked, err := j.submitPacked(ctx, waiting); isPacked || err != nil {
 			return err
@@ -187,7 +188,7 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	placement := specs[0].Placement.Key()
+	placement := specs[0].busyKey()
 	delete(t.busy, placement)
 	for i, r := range results {
 		switch {
@@ -264,6 +265,7 @@ func (t *Tracker) deliver(s *submission, r Result) {
 	if r.Err == nil {
 		j.ref.ID, j.acceptedAt, j.evidence.unsaved = r.ID, time.Now(), true
 		j.live = []Ref{j.ref}
+		j.warning = r.Warning
 	}
 	if j.evidence.withdrawn {
 		wake(t.queryWanted)
@@ -283,6 +285,8 @@ func (t *Tracker) deliver(s *submission, r Result) {
 func (c Capacity) wallTime(spec Spec) time.Duration {
 	longest := c.Partition(spec.Placement.Partition).LongestWall
 	switch {
+	case spec.JobScript != nil:
+		return 0
 	case spec.RunLimit == 0:
 		return longest
 	case longest == 0:

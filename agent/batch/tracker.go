@@ -69,6 +69,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it
 //   - idle.go: which nodes are idle
 //   - withdraw.go: end a recalled job quickly
+//   - followscript.go: job scripts, whose end only Slurm knows; leftjobs.go: the jobs that they have submitted
 //   - pacer.go: the pauses between calls
 //
 // A System that is a Notifier knows all about its jobs at any time, and answers at once. So it is asked directly, and

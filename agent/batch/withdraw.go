@@ -40,9 +40,10 @@ func (j *Job) noteInterruption() {
 	j.isInterrupted = true
 }
 
-// needsEarlyQuery reports whether the queue must confirm the id of a withdrawn job, or its end. The caller holds mu.
+// needsEarlyQuery reports whether the queue must confirm the id of a withdrawn job, or an end. The caller holds mu.
 func (j *Job) needsEarlyQuery() bool {
-	return j.earlyQueries > 0 && j.evidence.cancelled && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel()
+	isAwaited := j.evidence.cancelled || j.awaitsFinalEnd()
+	return j.earlyQueries > 0 && isAwaited && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel()
 }
 
 // needsCancel reports whether the next cancel command is to include the job. The caller holds mu.

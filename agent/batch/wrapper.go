@@ -85,6 +85,9 @@ type Program struct {
 	HasTasks bool
 	// Srun is the path of Slurm's srun. If the node lacks it, srun must be in the batch job's PATH.
 	Srun string
+
+	// JobScript selects the wrapper for a job script at its owner's Slurm.
+	JobScript *ScriptProgram
 }
 
 // Variables selects environment variables by patterns for their names. A * matches any characters.
@@ -139,6 +142,9 @@ func (p Program) check() error {
 			return refuse("the environment variable %.60q is not of the form NAME=value, has a NUL byte or more than %d bytes",
 				v, MaxArgument)
 		}
+	}
+	if p.JobScript != nil {
+		return p.JobScript.check()
 	}
 	return nil
 }
@@ -214,6 +220,10 @@ func CheckWrapper(path string) error {
 }
 
 func (p Program) script(dir string) string {
+	if p.JobScript != nil {
+		return p.jobScriptWrapper(dir)
+	}
+
 	stdin := p.Stdin
 	if stdin == "" {
 		stdin = os.DevNull
@@ -225,7 +235,7 @@ func (p Program) script(dir string) string {
 	var text strings.Builder
 	text.Grow(usualWrapper)
 	_, _ = strings.NewReplacer( // a Builder returns no error
-		"@ID@", idText, "@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
+		"@ID@", idText, "@MARKERS@", markersText, "@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
@@ -237,6 +247,9 @@ func (p Program) script(dir string) string {
 	).WriteString(&text, wrapperText)
 	return text.String()
 }
+
+//go:embed markers.sh
+var markersText string
 
 //go:embed id.sh
 var idText string

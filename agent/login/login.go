@@ -28,6 +28,9 @@ type Environment struct {
 	Functions        []string // of bash, such as module; each is its definition
 	Umask            string
 	Stack, OpenFiles string // as ulimit prints them
+
+	FunctionVariables []string // Functions as bash exports them, as NAME=value
+	Limits            []string // all that Slurm can pass on, such as "-s 8192"
 }
 
 const (
@@ -77,7 +80,8 @@ func init() {
 // Each shell reads this command in the same way. With the blank, most do not add it to their history.
 const (
 	mark    = "\x00consort\x00"
-	command = ` exec /bin/bash --norc -c 'printf "%s\0" "" consort $(umask; ulimit -s; ulimit -n); ` +
+	command = ` exec /bin/bash --norc -c 'printf "%s\0" "" consort $(umask; ulimit -s; ulimit -n) ` +
+		`"$(for o in c d f l m n s t u v; do printf "%s " -$o; ulimit -$o; done)"; ` +
 		`/usr/bin/env -0; printf "\0consort\0"; exec pkill -P $CONSORT_LOGIN'`
 )
 
@@ -124,10 +128,12 @@ var (
 
 func parse(fields []string) *Environment {
 	e := &Environment{Umask: fields[0], Stack: fields[1], OpenFiles: fields[2], Variables: map[string]string{}}
-	for _, field := range fields[3:] {
+	e.Limits = strings.Split(fields[3], "\n")
+	for _, field := range fields[4:] {
 		name, value, _ := strings.Cut(field, "=")
 		if m := function.FindStringSubmatch(name); m != nil {
 			e.Functions = append(e.Functions, m[1]+" "+value)
+			e.FunctionVariables = append(e.FunctionVariables, field)
 		} else if policy.MaySet(name) && !ofSession.MatchString(name) {
 			e.Variables[name] = value
 		}

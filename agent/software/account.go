@@ -9,14 +9,13 @@ import (
 
 // UseAccount gives a script the functions of its owner's login, and the modules and the environment that it asks for.
 func (s *Setup) UseAccount(e *login.Environment, own *definition.ScriptSite) {
-	steps := []string{"umask", e.Umask, "raise", "s" + e.Stack, "raise", "n" + e.OpenFiles}
-	if own.ExportNone { // for srun
-		steps = append(steps, "set", "SLURM_EXPORT_ENV=NONE")
+	steps := []string{}
+	if own.Slurm == nil { // otherwise sbatch passes the login on
+		steps = loginSteps(e, own)
 	}
-	for _, f := range e.Functions {
-		steps = append(steps, "define", f)
+	if own.Slurm == nil || len(own.Modules) > 0 {
+		steps = append(steps, "offer", s.modulesInit)
 	}
-	steps = append(steps, "offer", s.modulesInit)
 	for _, name := range own.Modules {
 		steps = append(steps, "load", name)
 	}
@@ -32,6 +31,17 @@ func (s *Setup) UseAccount(e *login.Environment, own *definition.ScriptSite) {
 		steps = append(steps, condaSteps(prefix)...)
 	}
 	s.account = steps
+}
+
+func loginSteps(e *login.Environment, own *definition.ScriptSite) []string {
+	steps := []string{"umask", e.Umask, "raise", "s" + e.Stack, "raise", "n" + e.OpenFiles}
+	if own.ExportNone { // for srun
+		steps = append(steps, "set", "SLURM_EXPORT_ENV=NONE")
+	}
+	for _, f := range e.Functions {
+		steps = append(steps, "define", f)
+	}
+	return steps
 }
 
 // HasAccount reports whether UseAccount was called.

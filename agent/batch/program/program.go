@@ -56,6 +56,10 @@ type Command struct {
 	Stdin    io.Reader // nil: no input
 	IsSubmit bool      // it has more time
 	StopAt   string    // the command is killed when it writes this to standard error; empty: never
+
+	Starter []string // runs in place of Name, with Args as its last arguments
+	Dir     string   // empty: that of the agent
+	OnlyEnv []string // replaces all other variables, unless it is nil
 }
 
 // Answer is what a command returned.
@@ -78,8 +82,16 @@ func (r Runner) Run(ctx context.Context, c Command) Answer {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	cmd := exec.CommandContext(limited, c.Name, c.Args...)
+	argv := slices.Concat([]string{c.Name}, c.Args)
+	if c.Starter != nil {
+		argv = slices.Concat(c.Starter, c.Args)
+	}
+	cmd := exec.CommandContext(limited, argv[0], argv[1:]...)
+	cmd.Dir = c.Dir
 	cmd.Env = slices.Concat([]string{"LC_ALL=C", "TZ=UTC"}, Inherit("PATH", "HOME", "USER"), r.Env, c.Env)
+	if c.OnlyEnv != nil {
+		cmd.Env = c.OnlyEnv
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a site may have scripts in place of the commands
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = min(limit, 10*time.Second) // on a busy node, the agent can be late with reading the answer

@@ -117,7 +117,12 @@ func variableProblem(name, value string) string {
 // environment returns the variables of all commands. The last one of two with the same name counts.
 func (c Config) environment() []string {
 	// Without SLURM_BITSTR_LEN, sacct shortens the list of the members of an array.
-	env := append(program.Inherit("SLURM_CONF", "SLURM_CONF_SERVER"), "SLURM_TIME_FORMAT=%s", "SLURM_BITSTR_LEN=0")
+	return append([]string{"SLURM_TIME_FORMAT=%s", "SLURM_BITSTR_LEN=0"}, c.siteVariables()...)
+}
+
+// siteVariables returns the variables by which commands find the cluster, and those of the settings.
+func (c Config) siteVariables() []string {
+	env := program.Inherit("SLURM_CONF", "SLURM_CONF_SERVER")
 	if c.ConfFile != "" {
 		env = append(env, "SLURM_CONF="+c.ConfFile)
 	}

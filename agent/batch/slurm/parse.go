@@ -68,11 +68,16 @@ func parseQueue(out string) []batch.Status {
 	isIdle := !slices.ContainsFunc(all, func(f []string) bool {
 		return idPattern.MatchString(f[0]) && f[2] != "PENDING" && causes[f[2]] == ""
 	})
+	details := detailsByID(out)
 	for _, f := range all {
-		if !idPattern.MatchString(f[0]) || !batch.ValidName(f[1]) {
+		id, isLeader := leaderID(f[0])
+		st := batch.Status{Ref: batch.Ref{ID: id, Name: f[1], Index: indexOf(id)}, Reason: f[3]}
+		if more := details[f[0]]; more != nil {
+			addDetails(&st, more)
+		}
+		if !idPattern.MatchString(id) || !isLeader || !batch.ValidName(st.Name) {
 			continue // not a job of an agent
 		}
-		st := batch.Status{Ref: batch.Ref{ID: f[0], Name: f[1], Index: indexOf(f[0])}, Reason: f[3]}
 		st.State, st.Cause = state(f[2], f[3])
 		if isIdle && st.State == batch.Queued && userLimit.MatchString(f[3]) { // so the job alone exceeds it
 			st.State = batch.Stuck
@@ -259,6 +264,12 @@ func findRecords(list []entry, refs []batch.Ref, found map[batch.Ref]batch.Recor
 		byName[e.name] = append(byName[e.name], e.record)
 	}
 	for _, ref := range refs {
+		if ref.IsScript {
+			if r, isFound := findScriptRecord(list, ref); isFound {
+				found[ref] = r
+			}
+			continue
+		}
 		for _, r := range byName[ref.Name] {
 			id, isSelected := selectMember(r.ID, ref.Index)
 			old, exists := found[ref]

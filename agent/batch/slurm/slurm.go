@@ -6,6 +6,7 @@
 //   - layout.go, partition.go: how the cluster is configured, and what jobs can use in each partition
 //   - idle.go: what is free on the nodes
 //   - submit.go: the options of sbatch, and the meaning of its messages
+//   - scriptsubmit.go, scriptoptions.go, scriptqueue.go: job scripts, which run as under sbatch
 //   - resources.go: the ways to ask for memory, cores and GPUs
 //   - advise.go: the setting with which Slurm takes a job that it has refused
 //   - array.go: job arrays and the ids of their members
@@ -32,7 +33,9 @@ import (
 type System struct {
 	runner   program.Runner
 	settings Settings
+	siteEnv  []string // see Config.siteVariables
 	failures failures
+	others   others
 
 	last    atomic.Pointer[layout] // nil until Slurm has answered
 	reading singleflight.Group
@@ -41,6 +44,7 @@ type System struct {
 var (
 	_ batch.System         = (*System)(nil)
 	_ batch.ArraySubmitter = (*System)(nil)
+	_ batch.OtherLister    = (*System)(nil)
 	_ batch.Adviser        = (*System)(nil)
 	_ batch.Shortener      = (*System)(nil)
 	_ batch.Redirector     = (*System)(nil)
@@ -48,7 +52,10 @@ var (
 
 // New returns a System. It starts nothing; see Check.
 func New(cfg Config) *System {
-	return &System{runner: program.Runner{Timeout: cfg.Timeout, Env: cfg.environment()}, settings: cfg.Settings}
+	return &System{
+		runner:   program.Runner{Timeout: cfg.Timeout, Env: cfg.environment()},
+		settings: cfg.Settings, siteEnv: cfg.siteVariables(),
+	}
 }
 
 // inCluster returns the arguments of a command for the cluster of the settings.
@@ -84,7 +91,7 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 // Queue returns the jobs of the agent's account, also those in hidden partitions. Slurm lists a job for some minutes
 // after its end, by default five.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.squeue(ctx, "--states=all", "--format="+queueFormat)
+	out, err := s.squeue(ctx, "--states=all", "--format="+queueFormat+detailFormat)
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +99,7 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 		return nil, err
 	}
 	list := parseQueue(out)
+	s.others.note(list)
 	if err := s.markPreempted(ctx, list); err != nil {
 		return nil, err
 	}

@@ -19,11 +19,19 @@ import (
 
 // Submit submits jobs, one after the other. A script that is not complete is refused.
 func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	return program.SubmitEach(ctx, specs, s.submit)
-}
-
-func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
-	return s.sbatch(ctx, spec)
+	warnings := map[string]string{}
+	results := program.SubmitEach(ctx, specs, func(ctx context.Context, spec batch.Spec) (string, error) {
+		if spec.JobScript == nil {
+			return s.sbatch(ctx, spec)
+		}
+		id, warning, err := s.submitScript(ctx, spec)
+		warnings[spec.Name] = warning
+		return id, err
+	})
+	for i, spec := range specs {
+		results[i].Warning = warnings[spec.Name]
+	}
+	return results
 }
 
 // sbatch submits a job with further options, and returns its id.

@@ -1,0 +1,186 @@
+package attempt
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/batch/slurm"
+	"consort/agent/jobfile"
+	"consort/agent/software"
+	"consort/shared/definition"
+)
+
+// This file prepares a job script that its owner's Slurm runs as sbatch would. See DESIGN.md in package batch.
+
+// slurmJob describes such a job. The journal lacks most of Script, such as the variables of the login: a restarted agent
+// prepares a job again before it submits it.
+type slurmJob struct {
+	Script batch.JobScript `json:"script"`
+	Logs   []string        `json:"logs,omitempty"`  // patterns of --output and --error, absolute
+	Input  string          `json:"input,omitempty"` // likewise
+}
+
+// jobScript returns batch.Spec.JobScript. s may be nil.
+func (s *slurmJob) jobScript() *batch.JobScript {
+	if s == nil {
+		return nil
+	}
+	return &s.Script
+}
+
+func (a *Attempt) slurmJob() *slurmJob {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.data.Slurm
+}
+
+// setSlurmJob stores the description. The next save writes it to the journal.
+func (a *Attempt) setSlurmJob(s *slurmJob) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Slurm = s
+}
+
+// writeSlurmJob writes the wrapper, and stores the call of sbatch. env is the result of Attempt.environment.
+func (a *Attempt) writeSlurmJob(
+	ctx context.Context, d *definition.Definition, site *Permission, argv, env []string,
+) error {
+	if site.Login == nil || d.JobScript() == nil {
+		return failf(definition.ClassDefinition, "only a job script at a personal site can have [script.site.slurm]")
+	}
+	submitted, onNode := splitSlurmVariables(d, env)
+	args, err := a.slurmCommand(ctx, d, site, argv, slices.Concat(submitted, onNode))
+	if err != nil {
+		return err
+	}
+
+	request := a.slurmRequest(d)
+	job := &slurmJob{Script: batch.JobScript{
+		StartDir: filepath.Clean(a.startDir(d)), SubmitDir: a.submitDir(d), Sweep: a.lease.Sweep,
+		Header:    slurm.ScriptHeader(request.Header, d.JobScript().JobName, site.Placement),
+		Arguments: request.Arguments, Overrides: a.slurmOverrides(d),
+		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.lease.Job}),
+		Umask: site.Login.Umask, Limits: site.Login.Limits,
+	}}
+	job.findFiles()
+	a.setSlurmJob(job)
+
+	return a.writeWrapper(d, definition.ArgvContext{}, batch.Program{
+		Args: args, Env: onNode, Srun: a.rt.Wrapper.Srun,
+		JobScript: &batch.ScriptProgram{
+			Header: job.Script.Header, StartDir: job.Script.StartDir, IsInPlace: d.OwnSite().InPlace != nil,
+			Submitted: submitted,
+		},
+	})
+}
+
+// splitSlurmVariables drops Consort's defaults and the variables of the login. It returns the variables that sbatch
+// gets, and those that only the script gets.
+func splitSlurmVariables(d *definition.Definition, env []string) (submitted, onNode []string) {
+	for _, v := range env {
+		name, _, _ := strings.Cut(v, "=")
+		_, isDefined := d.Run.Environment[name]
+		switch {
+		case strings.HasPrefix(name, "CONSORT_"), isDefined && strings.HasPrefix(name, "SLURM_ARRAY_"):
+			onNode = append(onNode, v)
+		case isDefined, name == "PYTHONNOUSERSITE" && d.Packages != nil:
+			submitted = append(submitted, v)
+		}
+	}
+	return submitted, onNode
+}
+
+// loginVariables returns the environment of a login, with the variables of the site's policy.
+func loginVariables(site *Permission) []string {
+	env := slices.Clone(site.Login.FunctionVariables)
+	for _, name := range slices.Sorted(maps.Keys(site.Variables)) {
+		env = append(env, name+"="+site.Variables[name])
+	}
+	return env
+}
+
+// slurmOverrides returns what the owner has chosen with Consort's own options.
+func (a *Attempt) slurmOverrides(d *definition.Definition) []string {
+	own := d.OwnSite()
+	options := slices.Concat(own.Options,
+		slurm.Option("partition", own.Partition), slurm.Option("account", own.Account), slurm.Option("qos", own.QOS))
+	if limit := a.runLimit(); limit != d.Duration.Default.Std() {
+		minutes := int((limit + time.Minute - 1) / time.Minute)
+		options = append(options, "--time="+strconv.Itoa(minutes))
+	}
+	return options
+}
+
+// slurmCommand puts modules, packages and secrets before the script's command, if it has any. env are its own variables.
+func (a *Attempt) slurmCommand(
+	ctx context.Context, d *definition.Definition, site *Permission, argv, env []string,
+) ([]string, error) {
+	launch, err := site.Setup.Launch(ctx, software.Job{
+		Dir: string(a.dir), Env: env, Keep: keptVariables(env, d, site), GPUs: a.lease.Resources.GPUs > 0, Cache: site.Cache,
+	})
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if err != nil {
+		return nil, a.softwareFailure(err.Error())
+	}
+
+	steps := exportVariables(d.Script)
+	if launch.IsEmpty() && steps == "" {
+		return argv, nil
+	}
+	if len(launch.Enter) > 0 { // a container starts in work/
+		if d.OwnSite().InPlace != nil {
+			return nil, failf(definition.ClassDefinition, "a job with --chdir cannot have an image; start the container in the script")
+		}
+		steps = `cd "./$1" && shift && ` + steps
+		argv = slices.Concat([]string{strings.TrimPrefix(a.startDir(d), a.dir.work()+"/")}, argv)
+	}
+
+	if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
+		return nil, preparationFailure(err)
+	}
+	steps += `: >"${CONSORT_PARAMS%/*}/` + launchFile + `" && exec "$@"`
+	return launch.Command(slices.Concat([]string{site.Setup.Shell(), "-c", steps, "consort"}, argv)), nil
+}
+
+func (s *slurmJob) findFiles() {
+	absolute := func(path string) string {
+		if path == "" || filepath.IsAbs(path) {
+			return path
+		}
+		return filepath.Join(s.Script.StartDir, path)
+	}
+
+	logs, input := slurm.ScriptFiles(&s.Script)
+	s.Input = absolute(input)
+	for _, log := range logs {
+		s.Logs = append(s.Logs, absolute(log))
+	}
+}
+
+// createLogDirs creates the directories of the logs in a copy, which lacks those that git ignores.
+func (a *Attempt) createLogDirs() {
+	job := a.slurmJob()
+	if job == nil {
+		return
+	}
+	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	if err != nil {
+		return // failureOfSlurmStart reports a missing directory
+	}
+	defer work.Close()
+
+	for _, log := range job.Logs {
+		dir, isInCopy := strings.CutPrefix(filepath.Dir(log), a.dir.work()+"/")
+		if isInCopy && !strings.Contains(dir, "%") {
+			_ = work.MkdirAll(dir, 0o777) // likewise
+		}
+	}
+}

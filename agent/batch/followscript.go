@@ -1,0 +1,101 @@
+package batch
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// endQueries is how many early queries of the queue the end of a job script can cause.
+	endQueries = 4
+	// fewJobs is up to how many followed jobs the rows of a sweep cause such queries, too.
+	fewJobs = 10
+)
+
+// decideScript comes before the table of decide for a JobScript. Slurm can requeue such a job after its wrapper has
+// written the file exit, so only Slurm knows the end. The first matching row counts.
+//
+//	it waits again after a start         | suspended
+//	the queue lists it as alive          | as listed
+//	its files were not read since        | ending
+//	Slurm has ended it                   | ended for Slurm's reason
+//	the accounting may still know more   | ending
+//	otherwise                            | not decided here
+func (e evidence) decideScript() (v Verdict, isDecided bool) {
+	v = e.alive()
+	v.Ran = 0 // the coordinators would compare it with a limit that only Slurm knows
+
+	cause, reason := e.status.Cause, e.status.Reason
+	if cause == "" {
+		cause = e.record.Cause
+		reason = e.record.Reason
+	}
+
+	switch {
+	case e.waitsAgain:
+		v.State = Suspended
+		v.Reason = "Slurm has requeued the job" + suffix(": ", e.status.Reason)
+		return v, true
+	case e.goneFor <= 1: // see between
+		return v, true
+	case cause != "" && cause != Exited:
+		return e.endedBySlurm(cause, reason), true
+	}
+	awaitsAccounting := cause == "" && !e.noAccounting && e.goneFor < 3*e.queryGap
+	return v, awaitsAccounting && e.exit != nil
+}
+
+func (e evidence) endedBySlurm(cause Cause, reason string) Verdict {
+	v := e.ended(cause, reason)
+	v.Record.TimeLimit = e.status.TimeLimit
+	if e.exit != nil {
+		v.Record.Start = e.exit.Start
+		v.Record.End = e.exit.End
+		v.Record.CPUSeconds = e.exit.CPU.Seconds()
+		v.Record.Node = e.exit.Host
+	}
+	return v
+}
+
+// noteScriptExit stores the file exit of a job script, which a requeued job removes again. The caller holds mu.
+func (j *Job) noteScriptExit(exit *Exit) {
+	isNew := exit != nil && (j.evidence.exit == nil || !exit.End.Equal(j.evidence.exit.End))
+	if isNew && (j.spec.JobScript.Sweep == "" || len(j.tracker.jobs) <= fewJobs) {
+		j.earlyQueries = endQueries
+		wake(j.tracker.queryWanted)
+	}
+	j.evidence.exit = exit
+	note(&j.exitSince, exit != nil)
+}
+
+// awaitsFinalEnd reports whether a job script has ended, and the queue must say what follows. The caller holds mu.
+func (j *Job) awaitsFinalEnd() bool {
+	e := &j.evidence
+	return e.isScript && e.exit != nil && !e.waitsAgain && j.goneSince.IsZero()
+}
+
+// findByID finds a job script whose command is not its wrapper, because the centre's sbatch submits a copy. The
+// directory guards against an id that Slurm has used again after a crash. The caller holds mu.
+func (j *Job) findByID(list []Status) []Status {
+	i := slices.IndexFunc(list, func(s Status) bool { return s.ID == j.ref.ID && s.Dir == j.spec.JobScript.StartDir })
+	if i < 0 {
+		return nil
+	}
+	return list[i : i+1]
+}
+
+// busyKey identifies the jobs that wait together while the batch system takes none of them. The Placement of a job
+// script has only defaults, so it says nothing about other scripts.
+func (s Spec) busyKey() string {
+	if s.JobScript == nil {
+		return s.Placement.Key()
+	}
+	return "script " + cmp.Or(s.JobScript.Sweep, s.Name)
+}
+
+// Warning returns what the submit command has printed about the accepted job, or "".
+func (j *Job) Warning() string {
+	j.tracker.mu.Lock()
+	defer j.tracker.mu.Unlock()
+	return j.warning
+}

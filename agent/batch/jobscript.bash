@@ -1,0 +1,161 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # jobscript.go adds the first line, the values and the shared parts
+# Runs a job script as Slurm would, and writes its start and its end to the attempt's folder.
+# Because of the option -p, bash has read neither BASH_ENV nor the functions of the login. It still passes them on.
+set +p
+
+relay_delay=${1:-} # see relay_signals
+job_umask=$(umask)
+umask 077
+unset TMOUT
+LC_ALL=C
+PATH=/usr/bin:/bin${PATH:+:$PATH}
+id=$SLURM_JOB_ID
+host=${SLURM_JOB_NODELIST:-}
+[ -n "$host" ] && [ "${#host}" -le 255 ] || host=$SLURMD_NODENAME
+cause=-
+pid=
+
+# The script's input and logs move to other descriptors, so that the logs get no message of this shell.
+exec 5<&0 6>&1 7>&2 </dev/null >/dev/null
+exec 2>>"$dir/batch.log" || exec 2>/dev/null
+
+# @PARTS@
+nodes=${SLURM_JOB_NUM_NODES_HET_GROUP_0:-$nodes}
+[ -z "$in_place" ] || nodes=1 # the other nodes have written nothing that is collected
+
+# note_log NAME DESCRIPTOR: adds size and path of a log to the file that logplace.go reads.
+note_log() {
+	local open=/proc/$$/fd/$2 path size
+	[ -f "$open" ] && path=$(readlink "$open") && size=$(stat -L -c %s "$open") || return 0
+	[[ $path != "$physical_workdir"/* ]] || path=$workdir${path#"$physical_workdir"} # a node can mount it elsewhere
+	printf '%s %s\0' "$size" "$path" >>"$dir/$1"
+}
+
+note_logs() {
+	note_log "stdout-$1" 6
+	note_log "stderr-$1" 7
+}
+
+# begin: only the batch job that has started the script can start it again.
+begin() {
+	refresh
+	if [ "${SLURM_RESTART_COUNT:-0}" != 0 ] && grep -qsx "id $id" "$dir/started"; then
+		rm -f "$dir/exit" "$dir/exit.new" "$dir/stdout-end" "$dir/stderr-end"
+		create "$dir/requeued"
+		return
+	fi
+
+	trap 'echo "consort: batch job $id cannot start the job $job: it has run already, or $dir is missing" >&7' EXIT
+	until_written claim_start
+	trap - EXIT
+	until_written write_started
+	until_written create "$dir/stdout"
+	"$sync" "$dir/started" # the next node reads it if this one fails
+}
+
+signals="HUP INT QUIT ILL TRAP ABRT BUS FPE USR1 SEGV USR2 PIPE ALRM TERM CONT TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF
+	WINCH IO PWR SYS $(echo {34..64})"
+
+# on_signals COMMAND: the command gets the name of the signal.
+on_signals() {
+	for signal in $signals; do
+		# shellcheck disable=SC2064 # expanded now
+		trap "$1 $signal" "$signal"
+	done
+}
+
+# shellcheck disable=SC2086 # a list
+ignore_signals() { trap '' $signals; }
+
+# relay_signals: reads the signals that the wrapper has received, and sends them to the script. This process is a sibling
+# of the script. So if it has received a signal itself, the script has too, and must not get it twice. If Slurm signals
+# the processes one by one, that is certain only after relay_delay.
+relay_signals() {
+	received=
+	on_signals receive
+	echo ready
+	while read -r signal pid || [ "$?" -gt 128 ]; do
+		[ -z "$relay_delay" ] || [[ $received == *"<$signal>"* ]] || sleep "$relay_delay"
+		if [[ $received == *"<$signal>"* ]]; then
+			received=${received/"<$signal>"/}
+		else
+			kill "-$signal" "$pid"
+		fi
+	done 2>/dev/null
+}
+
+receive() { received+="<$1>"; }
+
+forward() {
+	caught=$1
+	[ "$1" != TERM ] || cause=signal
+	if kill -0 "$relay"; then echo "$1 $pid" >&8; else kill "-$1" "$pid"; fi
+}
+
+# flush_logs: a client of NFS keeps written bytes for up to 30 s, but sends them when the size of the file is asked for.
+flush_logs() {
+	ignore_signals
+	while sleep 2 && kill -0 "$$"; do
+		for log in "/proc/$$/fd/6" "/proc/$$/fd/7" "$dir/progress"; do test -s "$log"; done
+	done
+} 2>/dev/null
+
+# become_script: restores the job's variables, some of which may have the names of the wrapper's.
+become_script() {
+	trap - INT QUIT # a shell ignores them in background processes
+	exec <&5 >&6 2>&7 5<&- 6>&- 7>&- 8>&-
+	umask "$job_umask"
+
+	# With --export=NONE, the variables that sbatch was given are missing. Otherwise the node may have changed them.
+	[ "${CONSORT_JOB:-}" = "$job" ] || consort_variables+=("${consort_submitted[@]}")
+	while IFS= read -r -d '' consort_variable; do
+		export "${consort_variable?}"
+	done <"/proc/$$/environ" 2>/dev/null
+	export "${consort_variables[@]}" "SLURM_TASK_PID=$BASHPID"
+	exec -- "${consort_command[@]}"
+}
+
+# await_script: a signal ends wait early. Bash remembers the status of a process, so asking again does no harm.
+await_script() {
+	caught=yes
+	while [ -n "$caught" ]; do
+		caught=
+		wait "$pid"
+		status=$?
+	done
+}
+
+begin
+physical_workdir=$(pwd -P)
+if [ ! . -ef "$workdir" ]; then # Slurm has used /tmp instead
+	report_end 126 workdir
+	exit 126
+fi
+note_logs start
+announce started
+prepare_report
+
+# Slurm records the session of the process that submits a job; see leftjobs.go.
+read -r _ _ _ _ _ session _ <"/proc/$$/stat"
+echo "$session $(uname -n)" >>"$dir/sessions"
+
+flush_logs 5<&- 6>&- 7>&- &
+flusher=$!
+coproc { relay_signals; }
+relay=$!
+exec 8>&"${COPROC[1]}"
+read -r _ <&"${COPROC[0]}"
+
+on_signals forward
+(become_script) &
+pid=$!
+await_script
+
+ignore_signals
+disown -a
+kill -KILL "$relay" "$flusher"
+note_logs end
+export LC_ALL SLURM_OVERLAP=1 # steps that the script has left behind must not block the sync
+[ -z "${SLURM_HET_SIZE:-}" ] || [ -n "$in_place" ] || [ "$(stat -f -c %T "$dir")" != nfs ] || create "$dir/unasked"
+report_end "$status"
+exit "$status"

@@ -1,0 +1,88 @@
+# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh and jobscript.bash: writes the files started and exit
+
+# The process number is valid only until the next boot of the machine, so the boot's id is stored with it.
+boot=-
+[ ! -r /proc/sys/kernel/random/boot_id ] || read -r boot </proc/sys/kernel/random/boot_id
+
+# announce EVENT: makes the agent look into the folder; see news.go. Without this, it does so some seconds later.
+announce() { command : >"$news/$job.$epoch.$1"; } 2>/dev/null
+
+# refresh: on NFS, only opening a folder shows at once what other machines have changed in it.
+refresh() { command : <"$dir"; } 2>/dev/null
+
+# until_written COMMAND...: repeats a command that writes to the folder, because the disk or the quota may be full for a
+# while. Meanwhile the folder has the sticky bit, a sign for the agent that needs no room.
+until_written() {
+	tries=0
+	until "$@"; do
+		tries=$((tries + 1))
+		[ "$tries" -lt 600 ] && [ -w "$dir" ] || exit 74 # without the folder, waiting is useless
+		[ "$tries" != 1 ] || [ ! -e "$dir/room" ] || { rm -f "$dir/room" && continue; }
+		[ "$tries" != 3 ] || { chmod +t "$dir" && announce full; }
+		sleep 1
+	done
+	[ "$tries" -lt 3 ] || chmod -t "$dir"
+}
+
+# is_whole FILE: whether the last line is "done". NFS can accept a write and refuse it when the file is closed, and a
+# shell does not notice that.
+is_whole() {
+	last=
+	while read -r line; do last=$line; done <"$1"
+	[ "$last" = 'done' ]
+}
+
+# claim_start: with noclobber, only one process can create the file. A second one ends here, without starting the code.
+claim_start() {
+	set -C
+	command : >"$dir/started" && set +C && return
+	set +C
+	refresh
+	[ ! -e "$dir/started" ] && [ ! -L "$dir/started" ] && [ -d "$dir" ] || exit 75
+	return 1
+}
+
+write_started() {
+	printf 'consort-started 1\njob %s\nepoch %s\nid %s\nhost %s\npid %s\nboot %s\ndone\n' \
+		"$job" "$epoch" "$id" "$host" "$$" "$boot" >"$dir/started" && is_whole "$dir/started"
+}
+
+prepare_report() {
+	# A code can use up the quota itself, and its files are removed only after its end is known. So keep room for that.
+	printf '%16384s' '' 2>/dev/null >"$dir/room"
+
+	# For the provenance. Arm processors have only the number of their part.
+	while read -r line && [ -n "$line" ]; do
+		case $line in
+		'model name'*) printf %s "${line#*:}" >"$dir/processor" && break ;;
+		'CPU part'*) printf %s "Arm${line#*:}" >"$dir/processor" && break ;;
+		esac
+	done 2>/dev/null </proc/cpuinfo
+}
+
+# write_exit STATUS PROBLEM: writes how the code ended. The times of the files started and exit are those of its start
+# and end, which saves two processes for the command date.
+write_exit() {
+	{
+		printf 'consort-exit 1\njob %s\nepoch %s\nid %s\nhost %s\n' "$job" "$epoch" "$id" "$host" &&
+			printf 'pid %s\nboot %s\n' "$$" "$boot" &&
+			printf 'status %s\nerror %s\ncause %s\n' "$1" "$2" "$cause" &&
+			times &&
+			echo done
+	} >"$dir/exit.new" && is_whole "$dir/exit.new"
+}
+
+# report_end STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk
+# before the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
+report_end() {
+	! has_new_refusals || until_written create "$dir/refusals"
+	use_probes
+	until_written write_exit "$1" "${2:--}"
+	sync_outputs || until_written write_exit "$1" sync
+	"$sync" "$dir" "$dir"/* 2>/dev/null
+	# An empty file refers to exit.new, and needs no process. But the code may have made one, or used up the quota.
+	if [ -e "$dir/exit" ] || [ -L "$dir/exit" ] || ! command : 2>/dev/null >"$dir/exit"; then
+		mv -f "$dir/exit.new" "$dir/exit" || exit 74
+	fi
+	announce exit
+}
