@@ -88,6 +88,7 @@ func TestAfterSweepFollowsRetries(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.complete(paired[1])
 		w.waitReason(paired[0], "waits for the same row of sweep nights to complete")
+		w.WantWords(w.GetAs(coordtest.Alice, "/api/v1/sweeps/second").Text(), "waits for the same row")
 		w.fail(rows[1])
 		w.waitError(all, "only 1 of 2 rows", "consort sweep retry nights")
 		for _, job := range []string{ofRow, last, paired[0]} {

@@ -42,10 +42,13 @@ func withChains(t *testing.T, test func(*chainWorld)) {
 	coordtest.FakeTime(t, func(t *testing.T) { test(newChainWorld(t)) })
 }
 
-func newChainWorld(t *testing.T) *chainWorld {
+func newChainWorld(t *testing.T, changes ...func(*coordinator.Config)) *chainWorld {
 	withMerge := func(c *coordinator.Config) {
 		files := fstest.MapFS{"merge/definition.toml": {Data: []byte(mergeDefinition)}}
 		c.Definitions = append(c.Definitions, definitions.Folder{Name: "chains", FS: files})
+		for _, change := range changes {
+			change(c)
+		}
 	}
 	return &chainWorld{coordtest.NewWorld(t, coordtest.InMemory, withMerge), map[string]*coordtest.Attempt{}}
 }

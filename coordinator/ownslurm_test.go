@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -76,7 +77,8 @@ func (w *chainWorld) storeInPlace(round int) (ref, version string) {
 }
 
 func TestSlurmAloneLimitsItsJob(t *testing.T) {
-	withChains(t, func(w *chainWorld) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newChainWorld(t, func(c *coordinator.Config) { c.SilenceLimits.Silence = time.Minute })
 		w.useOwnSlurm()
 		ref, _ := w.storeInPlace(0)
 		job := w.submit(ref, "EXECUTIONDURATION", "60")
@@ -86,7 +88,7 @@ func TestSlurmAloneLimitsItsJob(t *testing.T) {
 		requeued := siteapi.AttemptInfo{Job: job, Epoch: a.Epoch, RunSeconds: 100_000}
 		w.Site.Poll(1, 0, requeued)
 		w.WantPhase(job, "EXECUTING")
-		time.Sleep(73 * time.Hour)
+		time.Sleep(20 * time.Minute)
 		w.WantPhase(job, "EXECUTING")
 
 		w.WantWords(w.refused(http.StatusBadRequest, "strict", "data", "consort:"+job+"/files"), "runs in place", "--after")

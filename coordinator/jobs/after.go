@@ -59,7 +59,7 @@ func (s *Service) checkAfter(ctx context.Context, p auth.Principal, r Request) (
 	}
 
 	for _, d := range after.Targets() {
-		if err := s.findRow(d, r.Row); err != nil {
+		if err := s.findRow(d, r); err != nil {
 			return nil, err
 		}
 	}
@@ -173,14 +173,15 @@ func (s *Service) findSweepOrRow(v *state.View, p auth.Principal, target string)
 	return nil, nil
 }
 
-// findRow completes a dependency on one row. ownRow is the row of the job that waits, or "".
-func (s *Service) findRow(d *command.Dependency, ownRow string) error {
+// findRow completes a dependency of a request on one row.
+func (s *Service) findRow(d *command.Dependency, r Request) error {
 	name := d.Row
 	if d.Kind == setting.AfterSameRow {
-		if ownRow == "" || d.Row != "" || !ids.ValidSweep(d.Source) {
+		isSingleJob := r.Row == "" && !r.isTrial
+		if isSingleJob || d.Row != "" || !ids.ValidSweep(d.Source) {
 			return invalidAfter("aftercorr lets the rows of one sweep wait for the rows of another sweep; use afterok")
 		}
-		name = ownRow
+		name = r.Row
 	}
 	if name == "" {
 		return nil

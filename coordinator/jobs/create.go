@@ -56,6 +56,8 @@ type Request struct {
 	For string
 	// UploadsByHash is set if the user has only named the uploads, and may not have the right to read them.
 	UploadsByHash bool `json:"-"`
+
+	isTrial bool // it is only checked, and may stand for the rows of a sweep
 }
 
 // CreateRequest asks for a new job.
@@ -144,6 +146,7 @@ func (s *Service) Check(
 	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Definition(published.Record.Name)); err != nil {
 		return nil, err
 	}
+	r.isTrial = true
 	checked, err := s.check(ctx, p, published.Definition, r, complete)
 	if err == nil {
 		err = s.checkSigned(ctx, published, r, checked)

@@ -162,6 +162,9 @@ func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 			view.Reason = split.waitsFor()
 		}
 	}
+	if view.Reason == "" {
+		view.Reason = s.awaitedByRows(p, sheet)
+	}
 	if view.Reason == "" && r.WithoutJob() > 0 {
 		view.Reason = s.whyRowsWait(r, sources)
 	}

@@ -179,6 +179,8 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 		switch {
 		case userapi.IsNotFound(err):
 			return errNoScripts
+		case err != nil && lacksAfter(err):
+			return errNoAfter
 		case err != nil:
 			return err
 		case r.flags.dryRun && r.output == jsonFormat:
