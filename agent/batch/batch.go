@@ -71,6 +71,8 @@ type Spec struct {
 	// OwnBatchJob forbids packing, and an array of an IDSharer. The code takes its batch job for its own, as an MPI
 	// launcher does, or a script that names its scratch folder after the id.
 	OwnBatchJob bool `json:",omitempty"`
+	// NoArray forbids any array, because the code may send signals to the id of its batch job.
+	NoArray bool `json:",omitempty"`
 	// NoLane forbids running side by side with others in a runner. The job would not be repeated if that went wrong.
 	NoLane bool `json:",omitempty"`
 	// JobScript replaces resources, limits and placement for Slurm. It needs OwnBatchJob.

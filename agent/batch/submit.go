@@ -54,7 +54,8 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 
 	s := &submission{job: j, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
 	_, sharesID := t.arraySystem.(IDSharer)
-	s.alone = t.arraySystem == nil || !canShare || sharesID && j.spec.OwnBatchJob
+	needsOwnID := j.spec.NoArray || sharesID && j.spec.OwnBatchJob
+	s.alone = t.arraySystem == nil || !canShare || needsOwnID
 	t.mu.Lock()
 	j.ref.Submitted = s.arrived
 	t.bursts.arrive(s, t.submits)

@@ -15,6 +15,11 @@ for name in $(awk 'BEGIN { for (name in ENVIRON) if (name ~ /^[A-Za-z_][A-Za-z0-
 		;;
 	esac
 done
+# In a lane, and in one member of an array, SLURM_JOB_ID names other attempts too. With this filter, scancel spares them,
+# and reports that no job matches. A code in which the agent has found scancel does not run here.
+if [ -n "${SLURM_CONSORT_LANE:-}" ] || [ "${SLURM_JOB_ID:-}" = "${SLURM_ARRAY_JOB_ID:--}" ]; then
+	set -- "$@" SCANCEL_NAME="consort-$job-$epoch" SCANCEL_VERBOSE=true
+fi
 # Open MPI would move the tasks of all lanes to the first cores of the node.
 [ -z "${CONSORT_LANE:-}" ] ||
 	set -- "$@" OMPI_MCA_hwloc_base_binding_policy=none PRTE_MCA_hwloc_default_binding_policy=none

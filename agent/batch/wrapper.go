@@ -242,7 +242,7 @@ func (p Program) script(dir string) string {
 		"@START@", p.newSession()+"env -i --"+environment+` "$mark" "$@"`+quoteAll(p.command()),
 		"@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
-		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
+		"@LAUNCHER@", p.launcherScript()+p.ownStepsScript(), "@SRUN@", quote(p.Srun),
 		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(), "@PROBES@", ProbesScript,
 	).WriteString(&text, wrapperText)
 	return text.String()

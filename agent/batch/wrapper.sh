@@ -58,6 +58,7 @@ create "$stderr" || { [ -w "${stderr%/*}" ] && until_written create "$stderr"; }
 # signal_group SIGNAL: the code leads a process group of its own, if there is the command setsid.
 signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }
 end_code() { signal_group "$1"; }
+await_steps() { :; }
 
 @REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
@@ -75,6 +76,7 @@ for process in $notifier; do kill "$process" 2>/dev/null; done
 
 in_time=yes
 [ ! -e "$dir/limit" ] || in_time=
+[ -n "$in_time" ] || await_steps
 if has_leftovers; then
 	command : >"$dir/leftovers"
 	end_leftovers "$dir/leftovers"

@@ -276,8 +276,10 @@ func abortedStep(s *laneSite) {
 }
 
 func stepOverLimit(s *laneSite) {
-	s.limit = 4 * time.Second
-	s.besideStep(longStep, batch.OverRunLimit, func(batchtest.Tracked) {})
+	s.limit = 8 * time.Second
+	const saves = `trap "sleep 1; echo saved; exit" TERM; `
+	script := "meet start; scancel $SLURM_JOB_ID; srun ./task '" + saves + "(" + runsLong + ") & wait'"
+	s.besideStep(script, batch.OverRunLimit, func(j batchtest.Tracked) { j.Output("saved") })
 }
 
 // TestCgroups2 runs Slurm 26.05 with control groups of version 2, as root and as an ordinary account.

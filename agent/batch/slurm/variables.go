@@ -15,6 +15,7 @@ var Variables = batch.Variables{
 	},
 	Hidden: []string{
 		"SLURM_EXPORT_ENV", "SLURM_GET_USER_ENV", "SLURM_TIME_FORMAT", "SLURM_BITSTR_LEN", "SLURM_ARRAY_*",
-		"SLURM_JWT", // a secret that the commands may have
+		"SLURM_OPEN_MODE", // from the agent's own option of sbatch
+		"SLURM_JWT",       // a secret that the commands may have
 	},
 }
