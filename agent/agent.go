@@ -208,6 +208,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 	rt.Batch, rt.Submitted, a.policy.batchProblem = a.batch, a.policy.refusals.submitted, a.batch.Problem
+	rt.RestartProblem = a.cfg.RestartProblem
 	rt.Environments.Batch = a.batch
 	a.openSuspects()
 	return opened.closeAll, nil

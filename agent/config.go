@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -46,6 +47,9 @@ type Config struct {
 	IgnoreReads bool   // do not observe which files scripts read
 
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
+
+	// RestartProblem returns why the agent of a personal site would not be restarted as arranged, or "". It may be nil.
+	RestartProblem func(ctx context.Context, maxAge time.Duration) string
 }
 
 // Batch selects the batch system, and how much of it Consort uses.

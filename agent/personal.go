@@ -67,3 +67,10 @@ func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.Fi
 	}
 	return inplace.Answer(ctx, a.cfg.Site, q)
 }
+
+func (a *Agent) restartProblem(ctx context.Context, maxAge time.Duration) string {
+	if a.cfg.RestartProblem == nil {
+		return ""
+	}
+	return a.cfg.RestartProblem(ctx, maxAge)
+}

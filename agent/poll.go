@@ -36,13 +36,18 @@ const lastPollTimeout = 2 * time.Second
 // sendLastPoll reports that the agent stops, so that the coordinators lease no more jobs to this site. They do not
 // notice that the poll which they hold has ended.
 func (a *Agent) sendLastPoll(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastPollTimeout)
-	defer cancel()
+	ctx = context.WithoutCancel(ctx)
 	last := a.pollRequest(a.offer())
 	last.Drain, last.Problem, last.Wait = true, siteapi.AgentStopped, 0
 	if problem := a.workProblem(); problem != "" { // a new agent cannot start either
 		last.Problem = problem + ", and " + last.Problem
 	}
+	if problem := a.restartProblem(ctx, 0); problem != "" {
+		last.Problem = problem + ", and " + last.Problem
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lastPollTimeout)
+	defer cancel()
 	if _, err := a.client.Poll(ctx, last); err != nil {
 		a.logger.Debug("cannot report to the coordinators that the agent stops", "error", err)
 	}

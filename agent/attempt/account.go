@@ -41,7 +41,14 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 			site.Variables["PYTHONNOUSERSITE"] = "1" // ~/.local would come before its packages
 		}
 		used = append(used, "its owner's home folder and login environment")
+		if e.Warning != "" {
+			a.notef("%s", e.Warning)
+		}
 	}
+	if own.Results != "" {
+		a.noteUmask(ctx, own, site.Setup.HasAccount())
+	}
+	a.noteRestartProblem(ctx)
 	for _, name := range own.Modules {
 		used = append(used, "the module "+name)
 	}
@@ -56,6 +63,15 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 	slices.Sort(used)
 	a.noteListAs(siteapi.NoteUsedSite, ownTopic, used, "")
 	return a.checkResultFolder(own)
+}
+
+func (a *Attempt) noteRestartProblem(ctx context.Context) {
+	if a.rt.RestartProblem == nil {
+		return
+	}
+	if problem := a.rt.RestartProblem(ctx, time.Minute); problem != "" {
+		a.notef("%s; repair that with: consort site connect %s", problem, ids.ShortSite(a.rt.Site))
+	}
 }
 
 var ownTopic = strings.TrimSuffix(ids.OwnNote, ": ")
@@ -114,7 +130,7 @@ func (a *Attempt) classOfSite() definition.Class {
 
 func (a *Attempt) resultFolder(own *definition.ScriptSite) *inplace.Folder {
 	here := definition.ScriptSite{Results: a.withHome(own.Results)}
-	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(a.lease.Row)), Job: a.lease.Job}
+	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(a.lease.Row)), Job: a.lease.Job, Modes: a.outputModes(nil)}
 	if a.lease.Row != "" {
 		to.Sweep = a.lease.Sweep
 	}
@@ -133,13 +149,13 @@ func (a *Attempt) checkResultFolder(own *definition.ScriptSite) error {
 
 // leaveAtSite puts outputs into the folder that their owner has chosen. It returns those that are still to be sent: the
 // values for the table of a sweep or, if the folder takes no more, all of them.
-func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all []sentFile) []sentFile {
+func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, given script.Folder, all []sentFile) []sentFile {
 	if d.OwnSite().Results == "" {
 		return all
 	}
 	to := a.resultFolder(d.OwnSite())
-	outputs := to.Delivery(ctx, a.outputsToLeave(d.Script.Directory, all))
-	report, err := outputs.Run(ctx)
+	to.Modes = a.outputModes(given)
+	outputs, report, err := to.Deliver(ctx, a.outputsToLeave(d.Script.Directory, all))
 	a.noteDelivery(outputs, report)
 	if err != nil {
 		if ctx.Err() == nil {
@@ -153,8 +169,9 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, all
 func (a *Attempt) outputsToLeave(directory string, all []sentFile) (outputs []inplace.Output) {
 	for _, f := range all {
 		o := inplace.Output{Name: script.ResultPathWithin(directory, f.Path), Size: f.Size}
-		if !filelist.IsFolder(f.Path) {
-			o.Original = filepath.Join(a.work(), f.localPath())
+		o.Original = filepath.Join(a.work(), f.localPath())
+		o.IsDir = filelist.IsFolder(f.Path)
+		if !o.IsDir {
 			o.Modified = time.Unix(0, f.ModifiedNs)
 		} else if script.IsFrame(directory, f.Path) {
 			continue

@@ -19,6 +19,7 @@ import (
 const (
 	maxSearchedInput  = 1 << 20 // bytes
 	maxSearchedInputs = 20      // of one role
+	maxSearchedFiles  = 500     // of a script
 )
 
 // needsOwnBatchJob reports whether sharing a batch job could change the result of the code, or delay it past a downtime.
@@ -99,9 +100,8 @@ func (a *Attempt) signInRequest(given definition.ArgvContext, site *Permission) 
 
 // signInFolder searches the files of a script, any of which can be code. What is too much to search is a sign.
 func (a *Attempt) signInFolder(folder script.Folder) string {
-	const maxFiles = 500
 	for i, f := range folder {
-		if i == maxFiles || f.Executable && f.Size > maxSearchedInput {
+		if i == maxSearchedFiles || f.Executable && f.Size > maxSearchedInput {
 			return "a large folder or program"
 		}
 		if sign := sharing.SignInProgram(a.readSmallInput(script.ResultPath("", f.Path))); sign != "" {

@@ -227,6 +227,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
+	noArray := ownBatchJob && a.maySignalItself(bundle, in.folder)
 
 	err = a.markFiles(ctx, bundle, argv, &permission, earlierReads)
 	if ctx.Err() != nil {
@@ -251,6 +252,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Isolate = a.isolates(bundle.Definition)
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.OwnBatchJob, d.IsBound, d.Facts.SiteFiles = ownBatchJob, own.Name != "", siteFiles
+		d.NoArray = noArray
 		d.Facts.Staged, d.InputTime, d.Restored = staged, inputTime, restored
 		d.Linked, d.Image = in.linked, permission.Setup.Image()
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly

@@ -32,6 +32,9 @@ type Pusher interface {
 
 // Runtime is what all attempts of an agent share. Every field without a default is required.
 type Runtime struct {
+	// RestartProblem is as in agent.Config.
+	RestartProblem func(ctx context.Context, maxAge time.Duration) string
+
 	Dir          string // absolute path of the work folder, which has the attempts' folders
 	WorkFolderID string // id of the work folder, see EnsureWorkFolderID
 	Site         string

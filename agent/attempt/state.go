@@ -34,6 +34,9 @@ type entryData struct {
 	Isolate       bool            `json:"isolate,omitempty"`       // see batch.Spec
 	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
 	OwnBatchJob   bool            `json:"ownBatchJob,omitempty"`   // see batch.Spec
+	NoArray       bool            `json:"noArray,omitempty"`       // see batch.Spec
+	Umask         string          `json:"umask,omitempty"`         // of the owner's login, in octal
+	JobHasUmask   bool            `json:"jobHasUmask,omitempty"`   // the job starts with it
 	Failure       *Failure        `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time

@@ -203,7 +203,7 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
 		Isolate: a.data.Isolate, JobScript: a.data.Slurm.jobScript(),
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
-		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir,
+		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir, NoArray: a.data.NoArray,
 		NoLane: !slices.Contains(a.lease.RetryClasses, definition.ClassPreempted), // see checkLane
 	}
 }

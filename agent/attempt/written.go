@@ -50,7 +50,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	all = withoutGivenEmpty(all, unchanged)
 	a.countPassedOn(b, all)
 	a.noteNamesOfNest(all)
-	all = a.leaveAtSite(ctx, d, all)
+	all = a.leaveAtSite(ctx, d, folder, all)
 	if d.Reproduction == nil {
 		all = a.withHomeArchive(ctx, all)
 	}

@@ -21,21 +21,27 @@ import (
 type Folder struct {
 	Dir, Job string
 	Sweep    string // of a row, whose folder belongs to its job alone
+	Modes    *Modes
 }
 
 // Output is a file or an empty directory of a job.
 type Output struct {
 	Name     string // below the Folder
-	Original string // absolute; empty for a directory
+	Original string // absolute
+	IsDir    bool
 	Size     int64
 	Modified time.Time
 }
 
 // Check makes the folder, and fails if the job could not leave anything there.
 func (f *Folder) Check() error {
+	made := newDirs{}
+	made.add(f.Dir, "")
 	if err := os.MkdirAll(f.Dir, 0o777); err != nil {
 		return err
 	}
+	made.apply(f.Modes)
+
 	if err := unix.Access(f.Dir, unix.W_OK); err != nil {
 		return err
 	}
@@ -68,9 +74,25 @@ func (f *Folder) Begin() (isDelivered bool, _ error) {
 // Finish implements delivery.Row.
 func (f *Folder) Finish() error { return f.mark(f.Job) }
 
-// Delivery returns the delivery of outputs into the folder. The originals stay, so that an agent can repeat it after a
-// restart.
-func (f *Folder) Delivery(ctx context.Context, outputs []Output) *delivery.Delivery {
+// Deliver puts outputs into the folder. The originals stay, so that an agent can repeat it after a restart.
+func (f *Folder) Deliver(ctx context.Context, outputs []Output) (*delivery.Delivery, delivery.Report, error) {
+	d := f.delivery(ctx, outputs)
+	made := newDirs{}
+	made.add(filepath.Dir(d.BackupDir()), "")
+	for _, o := range outputs {
+		if path := filepath.Join(f.Dir, o.Name); o.IsDir {
+			made.add(path, o.Original)
+		} else {
+			made.add(filepath.Dir(path), filepath.Dir(o.Original))
+		}
+	}
+
+	report, err := d.Run(ctx)
+	made.apply(f.Modes)
+	return d, report, err
+}
+
+func (f *Folder) delivery(ctx context.Context, outputs []Output) *delivery.Delivery {
 	d := &delivery.Delivery{Job: f.Job, Dir: f.Dir, Durable: true}
 	if f.Sweep != "" {
 		d.Row = f
@@ -79,7 +101,7 @@ func (f *Folder) Delivery(ctx context.Context, outputs []Output) *delivery.Deliv
 	originals := map[*delivery.File]string{}
 	for _, o := range outputs {
 		path := filepath.Join(f.Dir, o.Name)
-		if o.Original == "" {
+		if o.IsDir {
 			d.Folders = append(d.Folders, path)
 			continue
 		}
@@ -97,6 +119,7 @@ func (f *Folder) Delivery(ctx context.Context, outputs []Output) *delivery.Deliv
 			if err := stage(originals[file], file.Staged); err != nil {
 				return err
 			}
+			f.Modes.apply(file.Staged, originals[file])
 		}
 		return nil
 	}
@@ -130,6 +153,9 @@ func stage(original, staged string) error {
 
 // mayLink reports whether a file has the group that it would get in a folder, and is not private to its job.
 func mayLink(file, dir string) bool {
+	if hasDefaultACL(dir) { // only a new file inherits it
+		return false
+	}
 	var a, b unix.Stat_t
 	return unix.Lstat(file, &a) == nil && unix.Stat(dir, &b) == nil && a.Gid == b.Gid && a.Mode&0o040 != 0
 }

@@ -5,6 +5,7 @@ package login
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -31,6 +32,8 @@ type Environment struct {
 
 	FunctionVariables []string // Functions as bash exports them, as NAME=value
 	Limits            []string // all that Slurm can pass on, such as "-s 8192"
+
+	Warning string // for the owner, if the interactive login has failed
 }
 
 const (
@@ -54,10 +57,9 @@ func Read(ctx context.Context, isInteractive bool) (e *Environment, err error) {
 		return last.Environment, nil
 	}
 	if isInteractive {
-		e, err = ask(ctx, "-i")
-	}
-	if e == nil { // some logins start tmux in an interactive shell
-		e, err = ask(ctx)
+		e, err = askInteractive(ctx)
+	} else {
+		e, err = ask(ctx, nil)
 	}
 	if err == nil {
 		last.Environment, last.read, last.isInteractive = e, time.Now(), isInteractive
@@ -85,8 +87,8 @@ const (
 		`/usr/bin/env -0; printf "\0consort\0"; exec pkill -P $CONSORT_LOGIN'`
 )
 
-func ask(ctx context.Context, options ...string) (*Environment, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func ask(ctx context.Context, variables []string, options ...string) (*Environment, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
 	shell := cmp.Or(os.Getenv("SHELL"), "/bin/bash")
 	cmd := exec.CommandContext(ctx, shell, slices.Concat([]string{"-l"}, options, []string{"-c", command})...)
@@ -97,13 +99,15 @@ func ask(ctx context.Context, options ...string) (*Environment, error) {
 	var out, messages strings.Builder
 	cmd.Stdin = strings.NewReader(command + "\n") // also for a shell that the login starts in its place
 	cmd.Stdout, cmd.Stderr, cmd.Dir, cmd.Env = &out, &messages, os.Getenv("HOME"), beforeLogin(shell)
+	cmd.Env = append(cmd.Env, variables...)
 	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setsid: true}, 5*time.Second
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	err := cmd.Run()
 
 	parts := strings.Split(out.String(), mark)
 	if len(parts) != 3 {
-		return nil, fmt.Errorf("the login of %s does not reach a prompt (%v): %.300q", shell, err, messages.String())
+		err = cmp.Or(context.Cause(ctx), err, errors.New("a start-up file ends the shell"))
+		return nil, fmt.Errorf("the login of %s does not reach a prompt (%w): %q", shell, err, lastWords(messages.String()))
 	}
 	return parse(strings.Split(parts[1], "\x00")), nil
 }
@@ -122,8 +126,9 @@ func beforeLogin(shell string) []string {
 
 var (
 	// ofSession matches the variables that are wrong in another process or on another machine.
-	ofSession = regexp.MustCompile(`^(_|(OLD)?PWD|SHLVL|TERM|DISPLAY|HOST(NAME)?|PS\d|XDG_RUNTIME_DIR|(SSH|DBUS)_\w+)$`)
-	function  = regexp.MustCompile(`^BASH_FUNC_([\w.:-]+)(%%|\(\))$`)
+	ofSession = regexp.MustCompile(
+		`^(_|(OLD)?PWD|SHLVL|TERM|TMUX|STY|ZELLIJ|DISPLAY|HOST(NAME)?|PS\d|XDG_RUNTIME_DIR|(SSH|DBUS)_\w+)$`)
+	function = regexp.MustCompile(`^BASH_FUNC_([\w.:-]+)(%%|\(\))$`)
 )
 
 func parse(fields []string) *Environment {

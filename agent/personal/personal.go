@@ -3,7 +3,7 @@
 // All its files are in one folder that the login nodes share, except for the large ones; see Setup.
 //
 //   - setup.go: enrolment and checks; place.go: batch system, account and folders; rule.go: the owner's rule
-//   - claim.go: which process is the agent; run.go: its start and its end; restart.go: services that start it again
+//   - claim.go: which process is the agent; run.go: its start and its end; restart.go, scrontab.go: its restart
 package personal
 
 import (

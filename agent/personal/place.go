@@ -24,6 +24,8 @@ import (
 type Place struct {
 	Batch, Work             string
 	Account, Partition, QOS string
+	Constraint              string
+	DropsConstraint         bool // the stored one is removed
 
 	In  io.Reader
 	Out io.Writer
@@ -60,23 +62,32 @@ func (p *Place) findBatch() error {
 func (p *Place) askSlurm(ctx context.Context) (err error) {
 	p.Account, p.QOS = cmp.Or(p.Account, os.Getenv("SBATCH_ACCOUNT")), cmp.Or(p.QOS, os.Getenv("SBATCH_QOS"))
 	p.Partition = cmp.Or(p.Partition, os.Getenv("SBATCH_PARTITION"))
-	words := func(name string, args ...string) []string {
-		out, _ := output(ctx, "", name, args...) // the trial job shows what is missing then
-		return slices.Compact(slices.Sorted(strings.FieldsSeq(out)))
-	}
+	p.Constraint = cmp.Or(p.Constraint, os.Getenv("SBATCH_CONSTRAINT"))
 
-	accounts := words("sacctmgr", "-nP", "show", "associations", "user="+strings.Join(words("id", "-un"), ""),
-		"cluster="+slurmCluster(ctx), "format=account")
+	accounts := associations(ctx, "account")
 	if p.Account == "" && len(accounts) == 1 {
 		p.Account = accounts[0] // some centres want it named
 	} else if p.Account == "" && len(accounts) > 1 {
 		p.Account, err = p.choose("Which account pays for your jobs?", "--account NAME", accounts)
 	}
-	partitions := words("sinfo", "--noheader", "--format=%P")
+	partitions := words(ctx, "sinfo", "--noheader", "--format=%P")
 	if err == nil && p.Partition == "" && len(partitions) > 0 && !strings.Contains(strings.Join(partitions, ""), "*") {
 		p.Partition, err = p.choose("In which partition do your jobs usually run?", "--partition NAME", partitions)
 	}
 	return err
+}
+
+// words returns the different words that a command prints.
+func words(ctx context.Context, name string, args ...string) []string {
+	out, _ := output(ctx, "", name, args...) // Slurm's answer to a job shows what is missing then
+	return slices.Compact(slices.Sorted(strings.FieldsSeq(out)))
+}
+
+// associations returns the values of a field in the user's associations.
+func associations(ctx context.Context, field string, filters ...string) []string {
+	user := strings.Join(words(ctx, "id", "-un"), "")
+	args := []string{"-nP", "show", "associations", "user=" + user, "cluster=" + slurmCluster(ctx), "format=" + field}
+	return words(ctx, "sacctmgr", append(args, filters...)...)
 }
 
 var clusterName = regexp.MustCompile(`(?m)^ClusterName *= *(\S+)|\z`)

@@ -8,11 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
-	"consort/shared/shellword"
 	"consort/shared/userapi"
 )
 
@@ -28,13 +26,16 @@ func (s *setup) arrangeRestart(ctx context.Context) (text string, err error) {
 	how := cmp.Or(s.Restart, s.setting(restartFile))
 	if how == "" && lingers(ctx) {
 		how = byService
-	} else if table, noTable := readTable(ctx); how == "" && noTable == nil && !cronJob.MatchString(table) && cronPlace(ctx) != "" {
+	} else if how == "" && suitsCron(ctx) {
 		how = byScrontab // elsewhere, the agent would take a compute node
 	}
 	switch how {
 	case byService:
 		text, err = "A user service of systemd restarts it; for that, loginctl enable-linger is on.", s.addService(ctx)
 	case byScrontab:
+		if s.isCronDisabled(ctx) {
+			fmt.Fprintf(s.Out, "Warning: %s. Enabling it again.\n", cronDisabled)
+		}
 		text, err = "Your scrontab restarts it within 15 minutes.", s.changeTable(ctx, s.Out, s.cronEntry(ctx))
 	}
 	if err == nil && how != s.setting(restartFile) {
@@ -128,53 +129,4 @@ func (f Folder) endRestart(ctx context.Context, out io.Writer) {
 	if err != nil {
 		fmt.Fprintf(out, "Warning: %s may still try to start the agent: %v\n", f.setting(restartFile), err)
 	}
-}
-
-var forCron = regexp.MustCompile(`(?m)^s?cron(tab)?$`)
-
-// cronPlace returns the option for the partition or QoS that the centre has for scrontab, or "".
-func cronPlace(ctx context.Context) string {
-	if names, _ := output(ctx, "", "sacctmgr", "-nP", "show", "qos", "format=name"); forCron.MatchString(names) {
-		return "--qos=" + forCron.FindString(names)
-	}
-	if names, _ := output(ctx, "", "sinfo", "--all", "--noheader", "--format=%R"); forCron.MatchString(names) {
-		return "--partition=" + forCron.FindString(names)
-	}
-	return ""
-}
-
-// cronEntry starts a job that ends at once if the agent runs, and else is the agent until its time is over.
-func (s *setup) cronEntry(ctx context.Context) (text string) {
-	place := cmp.Or(cronPlace(ctx), "--partition="+s.Partition)
-	for _, option := range []string{"--job-name=agent-of-" + s.Site, "--output=/dev/null", "--account=" + s.Account, place} {
-		if !strings.HasSuffix(option, "=") {
-			text += "#SCRON " + option + "\n"
-		}
-	}
-	return text + "*/15 * * * * " +
-		shellword.Join([]string{"env", "SHELL=" + os.Getenv("SHELL"), s.program(), "personal", "run"}) + "\n"
-}
-
-func readTable(ctx context.Context) (string, error) {
-	table, err := output(ctx, "", "scrontab", "-l")
-	if strings.HasPrefix(table, "no crontab for") {
-		return "", nil
-	}
-	return table + "\n", err
-}
-
-var cronJob = regexp.MustCompile(`(?m)^\s*[\d*@]`)
-
-// changeTable replaces the site's entry. It leaves an unchanged table alone, because Slurm submits all entries anew.
-func (f Folder) changeTable(ctx context.Context, out io.Writer, entry string) error {
-	before, err := readTable(ctx)
-	if table := withBlock(before, f.name(), entry); err == nil && strings.TrimSpace(table) == "" && before != "" {
-		_, err = output(ctx, "", "scrontab", "-r")
-	} else if err == nil && table != before {
-		if cronJob.MatchString(withBlock(before, f.name(), "")) {
-			fmt.Fprintln(out, "Warning: Slurm submits all entries of your scrontab anew, so one that runs now can start again.")
-		}
-		_, err = output(ctx, table, "scrontab", "-")
-	}
-	return err
 }

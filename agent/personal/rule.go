@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,6 +70,10 @@ func (p *Place) AllowKey(ctx context.Context, site agent.Config, key string) err
 	}
 	p.Account, p.Partition, p.QOS = cmp.Or(p.Account, rule.Account), cmp.Or(p.Partition, rule.Partition), cmp.Or(p.QOS, rule.QOS)
 	rule.Account, rule.Partition, rule.QOS = p.Account, p.Partition, p.QOS
+	if p.Constraint != "" && site.Batch.System != "slurm" {
+		return fmt.Errorf("--constraint needs Slurm, and the batch system is %s", site.Batch.System)
+	}
+	p.setConstraint(&rule)
 
 	lines, err := allow.Text(rule)
 	before, readErr := os.ReadFile(site.Policy)
@@ -78,4 +83,28 @@ func (p *Place) AllowKey(ctx context.Context, site agent.Config, key string) err
 		return err
 	}
 	return atomicfile.Write(site.Policy, text, 0o600)
+}
+
+const constraintOption = "--constraint="
+
+func isConstraint(option string) bool { return strings.HasPrefix(option, constraintOption) }
+
+// Constraints returns the options of a rule that set a constraint.
+func Constraints(rule policy.Rule) []string {
+	return slices.DeleteFunc(slices.Clone(rule.Options), func(option string) bool { return !isConstraint(option) })
+}
+
+// setConstraint stores p's constraint in a rule, or takes the rule's if p has none.
+func (p *Place) setConstraint(rule *policy.Rule) {
+	if p.Constraint == "" && !p.DropsConstraint {
+		for _, option := range Constraints(*rule) {
+			p.Constraint = strings.TrimPrefix(option, constraintOption)
+		}
+		return
+	}
+
+	rule.Options = slices.DeleteFunc(rule.Options, isConstraint)
+	if p.Constraint != "" {
+		rule.Options = append(rule.Options, constraintOption+p.Constraint)
+	}
 }

@@ -50,6 +50,7 @@ func (f Folder) Run(ctx context.Context, version string) error {
 		defer interrupt.SurviveHangup(logger)()
 		cfg, err := agent.LoadConfig(f.config())
 		cfg.Version, cfg.Logger = version, logger
+		cfg.RestartProblem = (&cronWatch{folder: f}).problem
 		if err == nil {
 			err = login.Adopt(ctx)
 		}

@@ -42,6 +42,9 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 	if err := login.Adopt(ctx); err != nil {
 		return err
 	}
+	if e, err := login.Read(ctx, true); err == nil && e.Warning != "" {
+		fmt.Fprintln(o.Out, "Warning:", e.Warning)
+	}
 	if err := f.checkCluster(ctx); err != nil {
 		return err
 	}
@@ -163,10 +166,13 @@ func (s *setup) prepareFolders(ctx context.Context, large string) error {
 // examine runs the doctor, unless a job has been accepted in the same place before. It fails if none can run.
 func (s *setup) examine(ctx context.Context) error {
 	place := fmt.Sprintf("%q %q %q", s.Account, s.Partition, s.QOS)
+	if s.Constraint != "" {
+		place += fmt.Sprintf(" %q", s.Constraint)
+	}
 	if s.setting(checkedFile) == place {
 		return nil
 	}
-	for _, name := range []string{"SBATCH_ACCOUNT", "SBATCH_PARTITION", "SBATCH_QOS"} {
+	for _, name := range []string{"SBATCH_ACCOUNT", "SBATCH_PARTITION", "SBATCH_QOS", "SBATCH_CONSTRAINT"} {
 		_ = os.Unsetenv(name) // the rule has them
 	}
 	fmt.Fprintln(s.Out, "Checking the site with a trial job.")
@@ -181,7 +187,7 @@ func (s *setup) examine(ctx context.Context) error {
 		if !r.OK && r.Check == "work folder" {
 			return errors.New("disconnect the site, and connect it with --work and a folder that the compute nodes see")
 		} else if !r.OK && r.Check == "trial job" {
-			return errors.New("no job can run like this; repeat the command with --account, --partition or --qos")
+			return errors.New("no job can run like this; repeat the command with --account, --partition, --qos or --constraint")
 		}
 	}
 	if err := ctx.Err(); err != nil {

@@ -51,6 +51,7 @@ this program. "consort site connect" runs these commands for you.`,
 		if err := os.Unsetenv(tokenVariable); err != nil {
 			return err
 		}
+		o.DropsConstraint = o.Constraint == "" && cmd.Flags().Changed("constraint")
 		return f.Setup(cmd.Context(), o)
 	}).Flags()
 	flags.StringVar(&o.Server, "server", "", "base `URL` of a coordinator; the token is in $"+tokenVariable)
@@ -59,6 +60,7 @@ this program. "consort site connect" runs these commands for you.`,
 	flags.BoolVar(&o.IsUpgraded, "upgraded", false, "end the agent that runs")
 	for name, value := range map[string]*string{
 		"batch": &o.Batch, "work": &o.Work, "account": &o.Account, "partition": &o.Partition, "qos": &o.QOS, "restart": &o.Restart,
+		"constraint": &o.Constraint,
 	} {
 		flags.StringVar(value, name, "", `as for "consort site connect"`)
 	}
@@ -77,5 +79,8 @@ func placeLikeScripts(ctx context.Context, site agent.Config, rule *policy.Rule)
 
 	rule.Account, rule.Partition = cmp.Or(rule.Account, own.Account), cmp.Or(rule.Partition, own.Partition)
 	rule.QOS = cmp.Or(rule.QOS, own.QOS)
+	if len(personal.Constraints(*rule)) == 0 {
+		rule.Options = append(rule.Options, personal.Constraints(own)...)
+	}
 	return login.Adopt(ctx)
 }

@@ -1,0 +1,36 @@
+package attempt
+
+import (
+	"slices"
+
+	"consort/shared/definition"
+	"consort/shared/lazyregexp"
+	"consort/shared/script"
+)
+
+var controlsJob = lazyregexp.New(`scancel|scontrol\W+(requeue|update|suspend|u?hold)`)
+
+// maySignalItself reports whether a job must stay out of arrays. In Slurm, the id of one member names the whole array,
+// and scancel can ignore the ids of the others. batch/variables.sh guards against the calls that are not found here.
+func (a *Attempt) maySignalItself(b *definition.Bundle, folder script.Folder) bool {
+	if b.Definition.JobScript() != nil {
+		return true
+	}
+
+	for _, f := range b.Files {
+		if data, err := f.Bytes(); err != nil || controlsJob.Match(data) {
+			return true
+		}
+	}
+	for _, p := range a.lease.Parameters {
+		if slices.ContainsFunc(p.Values, controlsJob.MatchString) {
+			return true
+		}
+	}
+	for _, f := range folder[:min(len(folder), maxSearchedFiles)] {
+		if controlsJob.Match(a.readSmallInput(script.ResultPath("", f.Path))) {
+			return true
+		}
+	}
+	return false
+}
