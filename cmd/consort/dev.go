@@ -92,6 +92,7 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 	flags.StringVar(&f.place.Account, "account", "", "with --batch: `name` of the account that pays for jobs")
 	flags.StringVar(&f.place.Partition, "partition", "", "with --batch: `name` of the usual partition")
 	flags.StringVar(&f.place.QOS, "qos", "", "with --batch: `name` of the usual quality of service")
+	flags.StringVar(&f.place.Constraint, "constraint", "", "with --batch: `features` that nodes must have by default")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd
 }

@@ -34,7 +34,7 @@ const tokenFile = "token"
 func (f *serverFlags) prepareForBatch(cmd *cobra.Command) (err error) {
 	if f.place.Batch == "" {
 		if f.place != (personal.Place{}) {
-			return errors.New("--work, --account, --partition and --qos need --batch")
+			return errors.New("--work, --account, --partition, --qos and --constraint need --batch")
 		}
 		return nil
 	}

@@ -175,7 +175,9 @@ func allowPublished(path string, definitions []userapi.DefinitionSummary) error 
 		return err
 	}
 	own, _ := personal.OwnRule(path) // the agent reports an error
-	placement, _ := toml.Marshal(policy.Rule{Account: own.Account, Partition: own.Partition, QOS: own.QOS})
+	placement, _ := toml.Marshal(policy.Rule{
+		Account: own.Account, Partition: own.Partition, QOS: own.QOS, Options: personal.Constraints(own),
+	})
 	before := len(text)
 	if !bytes.Contains(text, []byte("[packages]")) {
 		text = append(text, policy.UsualPackages(filepath.Join(filepath.Dir(path), "packages")).Text()...)

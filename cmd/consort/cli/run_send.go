@@ -203,9 +203,10 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 	for _, s := range r.account.Sites {
 		lacksKey := func(a userapi.SiteAnswer) bool { return a.Site == s.Name && a.Rule == "policy" }
 		if isDown(s) {
-			lines = append(lines, "  "+s.Name+": it is offline"+userapi.RestartAdvice(s.Name))
+			lines = append(lines, "  "+s.Name+": it is offline"+whyDown(s)+userapi.RestartAdvice(s.Name))
 		} else if slices.ContainsFunc(answers.Sites, lacksKey) {
-			lines = append(lines, "Give "+s.Name+" the key of this machine with: consort site connect USER@HOST")
+			lines = append(lines, "Give "+s.Name+" the key of this machine with: consort site connect USER@HOST",
+				"On the cluster itself, leave out USER@HOST.")
 		}
 	}
 	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" && !ids.IsPersonal(s.Site) }) {

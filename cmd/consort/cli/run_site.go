@@ -152,7 +152,7 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 		for _, s := range sites {
 			matters := s.Name == r.account.Name || r.account.Name == "" && *cmp.Or(s.Running, new(int)) > 0
 			if isDown(s) && matters && !said[s.Name] {
-				r.notify("Warning: %s is offline. Its jobs continue or wait%s", s.Name, userapi.RestartAdvice(s.Name))
+				r.notify("Warning: %s is offline%s. Its jobs continue or wait%s", s.Name, whyDown(s), userapi.RestartAdvice(s.Name))
 			}
 			said[s.Name] = isDown(s) && matters
 		}

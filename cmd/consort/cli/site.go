@@ -76,7 +76,7 @@ func (a *App) printSiteProblems(sites []userapi.Site) error {
 func siteProblems(s userapi.Site) (all []string) {
 	switch {
 	case s.Owner != "" && isDown(s):
-		all = append(all, " of "+s.Owner+" is offline"+userapi.RestartAdvice(s.Name))
+		all = append(all, " of "+s.Owner+" is offline"+whyDown(s)+userapi.RestartAdvice(s.Name))
 	case s.Problem != "":
 		all = append(all, " accepts no jobs: "+s.Problem)
 	case s.Closed != "":

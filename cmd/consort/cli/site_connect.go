@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -31,26 +32,28 @@ type siteConnect struct {
 
 // setupFlags are passed to "consort-agent personal setup".
 var setupFlags = map[string]string{
-	"account":   "`name` of the account that pays for jobs",
-	"partition": "`name` of the usual partition",
-	"qos":       "`name` of the usual quality of service",
-	"batch":     "batch `system`, such as slurm, or local for a workstation (default: the one in your PATH)",
-	"work":      "`path` for jobs and packages, which the compute nodes see (default: $SCRATCH, $WORK or your home)",
-	"restart":   "`how` the agent is restarted: systemd, scrontab or none (default: what the centre allows)",
+	"account":    "`name` of the account that pays for jobs",
+	"partition":  "`name` of the usual partition",
+	"qos":        "`name` of the usual quality of service",
+	"constraint": "`features` that nodes must have by default, as for sbatch; empty: none",
+	"batch":      "batch `system`, such as slurm, or local for a workstation (default: the one in your PATH)",
+	"work":       "`path` for jobs and packages, which the compute nodes see (default: $SCRATCH, $WORK or your home)",
+	"restart":    "`how` the agent is restarted: systemd, scrontab or none (default: what the centre allows)",
 }
 
 func (a *App) siteConnectCommand() *cobra.Command {
 	o := new(siteConnect)
-	cmd := a.ownSiteCommand(&o.ownSite, command("connect USER@HOST", "Make your account at a cluster a site of your own",
+	cmd := a.ownSiteCommand(&o.ownSite, command("connect [USER@HOST]", "Make your account at a cluster a site of your own",
 		`Log in once with your own ssh, and set up an agent under your account. Only your jobs run there: your scripts, and the
-codes of "consort site allow". The cluster must reach the server; it needs no administrator.
+codes of "consort site allow". The cluster must reach the server; it needs no administrator. On the cluster itself,
+leave out USER@HOST: that connects the account on this machine, without ssh.
 
 Repeat the command to start an agent that has ended, to change the account or the partition, or to add the key of
 another machine. The name of the site is enough then. It never starts a second agent.
 
 The agent comes from the server, which you thereby trust, or from --agent. Only --upgrade replaces it.`,
 		"  consort site connect ada@login.tycho.example.org\n  consort site connect tycho --upgrade --agent ./consort-agent",
-		argumentCount(1, 1), nil), o.connect)
+		argumentCount(0, 1), nil), o.connect)
 	flags := cmd.Flags()
 	flags.StringVar(&o.shortName, "name", "", "`name` of the site (default: from the host)")
 	flags.StringVar(&o.agentFile, "agent", "", "`file` with consort-agent for the cluster, in place of the server's")
@@ -80,6 +83,9 @@ func nameOfHost(destination string) string {
 }
 
 func (o *siteConnect) connect(ctx context.Context, args []string) error {
+	if len(args) == 0 && runtime.GOOS != "linux" {
+		return usageError(o.cmd, "name the cluster as USER@HOST; this machine cannot be a site, which needs Linux")
+	}
 	if o.shortName != "" {
 		if o.name = ids.PersonalSite(o.owner, o.shortName); len(o.shortName) < 2 || !ids.ValidSite(o.name) {
 			return usageError(o.cmd, "--name must have 2 to %d small letters, digits and single hyphens", ids.MaxPersonalName)
@@ -89,13 +95,16 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 		return &advice{errors.New("this server has no personal sites"),
 			"An operator turns them on with: consort site personal --limit 3"}
 	}
-	if err := o.logIn(ctx, args[0]); err != nil {
+	if err := o.logIn(ctx, strings.Join(args, "")); err != nil {
 		return err
 	}
-	o.name = cmp.Or(o.name, ids.PersonalSite(o.owner, nameOfHost(o.destination)))
+	o.name = cmp.Or(o.name, ids.PersonalSite(o.owner, o.defaultName()))
 	if o.hasAgents && !slices.Contains(o.installed, o.name) && !o.upgrade && o.agentFile == "" { // a server can feign that
 		return &advice{errors.New("this account has an agent, but for another site, user or server"),
 			"For a further site, add --upgrade. " + trustsServer + "; --agent FILE does not."}
+	}
+	if err := o.checkAgentFlags(); err != nil {
+		return err
 	}
 	token, err := o.invite(ctx)
 	if err != nil {
@@ -117,11 +126,35 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 	if err != nil {
 		return &advice{err, "The same command continues. To remove what it has made: consort site disconnect " + ids.ShortSite(o.name)}
 	}
-	o.notify("Run a script there with: consort run --site %s SCRIPT", ids.ShortSite(o.name))
+	if o.checkLogout(ctx) {
+		o.notify("Run a script there with: consort run --site %s SCRIPT", ids.ShortSite(o.name))
+	}
 	if o.output == jsonFormat {
 		return o.printJSON(map[string]string{"site": o.name})
 	}
 	return nil
+}
+
+// defaultName prefers Slurm's name for the local cluster, because a node often calls itself just "login1".
+func (o *siteConnect) defaultName() string {
+	if !o.isLocal {
+		return nameOfHost(o.destination)
+	}
+	cluster, _ := o.shell.Run(`scontrol show config 2>/dev/null </dev/null | sed -n 's/^ClusterName *= *//p'`, nil) // or none
+	return nameOfHost(cluster + "." + o.destination)
+}
+
+// checkAgentFlags fails if the installed agent is too old for the command.
+func (o *siteConnect) checkAgentFlags() error {
+	keepsAgent := slices.Contains(o.installed, o.name) && !o.upgrade
+	if !keepsAgent || !o.cmd.Flags().Changed("constraint") {
+		return nil
+	}
+	help, err := o.shell.Run(o.agentLine("personal", "setup", "--help")+" </dev/null", nil)
+	if err == nil && !strings.Contains(help, "--constraint") {
+		return &advice{errors.New("the site's agent is too old for --constraint"), "Add --upgrade."}
+	}
+	return err
 }
 
 // invite returns a token, or "" if the site is enrolled.

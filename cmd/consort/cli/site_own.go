@@ -36,6 +36,7 @@ type ownSite struct {
 	sites       []userapi.Site
 	name        string // the whole one
 	destination string // for ssh
+	isLocal     bool   // the site is this account, so no ssh is needed
 	shell       *remote.Shell
 	installed   []string // the user's sites that have a program in this home folder
 	hasAgents   bool     // of any site
@@ -89,25 +90,52 @@ func (o *ownSite) noteFile(site string) string {
 }
 
 func (o *ownSite) saveNote() error {
-	text, _ := json.Marshal(append([]string{o.destination}, o.sshOptions...)) // they are texts
+	note := append([]string{o.destination}, o.sshOptions...)
+	if o.isLocal {
+		note = []string{""}
+	}
+	text, _ := json.Marshal(note) // they are texts
 	if err := os.MkdirAll(filepath.Dir(o.noteFile(o.name)), 0o700); err != nil {
 		return err
 	}
 	return atomicfile.Write(o.noteFile(o.name), text, 0o600)
 }
 
-// logIn takes the name of a site or a destination. Unless name is set, it sets it to the site that is there.
-func (o *ownSite) logIn(ctx context.Context, target string) (err error) {
+// openShell uses ssh, unless target is empty or names a site of this account that was not connected from here by ssh.
+// Clusters can share a home folder, so such a site may be at another one.
+func (o *ownSite) openShell(ctx context.Context, target string) (err error) {
 	var note []string
 	named := ids.PersonalSite(o.owner, strings.TrimSuffix(target, ids.PersonalSite(o.owner, "")))
 	if text, _ := os.ReadFile(o.noteFile(named)); json.Unmarshal(text, &note) == nil && len(note) > 0 {
-		if o.name, target = cmp.Or(o.name, named), note[0]; o.sshOptions == nil {
+		o.name = cmp.Or(o.name, named)
+		target = note[0]
+		if o.sshOptions == nil {
 			o.sshOptions = note[1:]
 		}
+	} else if _, err := os.Stat(o.localSiteFile(o.federation, named, agentName)); err == nil {
+		o.name = cmp.Or(o.name, named)
+		target = ""
 	}
-	o.destination = target
-	if o.shell, err = remote.Open(ctx, target, o.sshOptions, o.Err); err != nil {
+
+	o.isLocal = target == ""
+	if o.isLocal {
+		o.destination, _ = os.Hostname() // only for names and messages
+		o.shell, err = remote.OpenLocal(ctx, o.Getenv, o.Err)
+	} else {
+		o.destination = target
+		o.shell, err = remote.Open(ctx, target, o.sshOptions, o.Err)
+	}
+	if err != nil {
 		return &advice{err, "Name the cluster as you would for ssh, such as USER@HOST."}
+	}
+	return nil
+}
+
+// logIn takes the name of a site, a destination, or "" for this machine. Unless name is set, it sets it to the site that
+// is there.
+func (o *ownSite) logIn(ctx context.Context, target string) error {
+	if err := o.openShell(ctx, target); err != nil {
+		return err
 	}
 	found, err := o.shell.Run(`for f in "$HOME"/.consort/*/*/consort-agent; do [ ! -e "$f" ] || echo "$f"; done`, nil)
 	for line := range strings.SplitSeq(found, "\n") {
@@ -144,7 +172,7 @@ const agentName = "consort-agent"
 func (a *App) siteAllowCommand() *cobra.Command {
 	o := new(ownSite)
 	cmd := a.ownSiteCommand(o, command("allow SITE CODE [OPTION...]", "Allow a published code at your own site",
-		`Log in to your site with ssh, and run "consort-agent allow" there, with all that follows SITE. It shows the code,
+		`Run "consort-agent allow" at your site, if necessary by ssh, with all that follows SITE. It shows the code,
 and asks. The code then runs under your account at the cluster.`,
 		"  consort site allow tycho periodogram\n  consort site allow tycho fold@1.2 --partition gpu --yes",
 		argumentCount(2, -1), nil), func(ctx context.Context, args []string) error {
@@ -162,7 +190,7 @@ and asks. The code then runs under your account at the cluster.`,
 func (a *App) siteDisconnectCommand() *cobra.Command {
 	o := new(ownSite)
 	return a.ownSiteCommand(o, command("disconnect NAME", "Remove your own site",
-		`Log in with ssh, end the agent, and remove its service, its folders and the site. The results on the server stay, and
+		`End the agent, if necessary by ssh, and remove its service, its folders and the site. Results on the server stay, and
 so do the files that your scripts have written elsewhere. If you cannot log in any more, use "consort site revoke".`,
 		"  consort site disconnect tycho", argumentCount(1, 1), nil), o.disconnect)
 }

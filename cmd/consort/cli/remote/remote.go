@@ -25,7 +25,7 @@ type Shell struct {
 	System string // as "uname -sm" prints it
 	Home   string
 
-	ssh  *exec.Cmd
+	ssh  *exec.Cmd // or a local shell
 	in   io.WriteCloser
 	out  *bufio.Reader
 	mark string // begins the line after the output of a command
@@ -33,11 +33,41 @@ type Shell struct {
 
 // Open logs in. ssh asks for passwords at the terminal, and writes its messages and banners to messages.
 func Open(ctx context.Context, destination string, options []string, messages io.Writer) (*Shell, error) {
-	s := &Shell{mark: "consort-" + rand.Text()}
+	s := newShell()
 	// The login shell can be csh or fish, which read this line like sh.
-	start := `/bin/sh -c 'printf "\n` + s.mark + ` 0\n"; while read -r line; do eval "$line"; done'`
+	start := "/bin/sh -c '" + s.loop() + "'"
 	s.ssh = exec.CommandContext(ctx, "ssh", slices.Concat(options, []string{"-T", "-x", "-a", "-e", "none",
 		"-o", "RemoteCommand=none", "--", destination, start})...)
+	return s.start("ssh "+destination, messages)
+}
+
+// ofLogin are the variables that a local shell inherits. An agent must not keep the others, such as tokens or the id of a job.
+var ofLogin = strings.Fields(`HOME USER LOGNAME SHELL PATH XDG_RUNTIME_DIR DBUS_SESSION_BUS_ADDRESS SLURM_CONF SLURM_CONF_SERVER
+	SSL_CERT_FILE SSL_CERT_DIR http_proxy https_proxy no_proxy HTTP_PROXY HTTPS_PROXY NO_PROXY`)
+
+// OpenLocal starts a shell on this machine, without ssh.
+func OpenLocal(ctx context.Context, getenv func(string) string, messages io.Writer) (*Shell, error) {
+	s := newShell()
+	s.ssh = exec.CommandContext(ctx, "/bin/sh", "-c", s.loop())
+	s.ssh.Dir = getenv("HOME")
+	if s.ssh.Dir == "" {
+		return nil, errors.New("HOME is not set")
+	}
+	for _, name := range ofLogin {
+		if value := getenv(name); value != "" {
+			s.ssh.Env = append(s.ssh.Env, name+"="+value)
+		}
+	}
+	return s.start("sh", messages)
+}
+
+func newShell() *Shell { return &Shell{mark: "consort-" + rand.Text()} }
+
+func (s *Shell) loop() string {
+	return `printf "\n` + s.mark + ` 0\n"; while read -r line; do eval "$line"; done`
+}
+
+func (s *Shell) start(name string, messages io.Writer) (*Shell, error) {
 	s.ssh.Stderr, s.ssh.WaitDelay = messages, time.Second
 	out, outErr := s.ssh.StdoutPipe()
 	in, inErr := s.ssh.StdinPipe()
@@ -55,7 +85,7 @@ func Open(ctx context.Context, destination string, options []string, messages io
 	}
 	if s.System, s.Home, _ = strings.Cut(text, "\n"); err != nil {
 		s.Close()
-		return nil, fmt.Errorf("ssh %s: %w", destination, err)
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return s, nil
 }
