@@ -43,6 +43,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/client"
 	"consort/agent/environment"
+	"consort/agent/inplace"
 	"consort/agent/journal"
 	"consort/agent/kept"
 	"consort/agent/staging"
@@ -201,6 +202,8 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	if a.cfg.IsPersonal() {
 		rt.Kept = kept.New()
 	}
+	rt.Numbers = &inplace.Numbers{Path: state("in-place")}
+	opened = append(opened, rt.Numbers.Close)
 
 	// After openWorkFolder, because it reads the attempts' folders.
 	a.rt = rt

@@ -61,9 +61,11 @@ func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.Fi
 	isSigned := userkey.OfQuestion(a.cfg.Cluster, a.cfg.Site, q.Content()).IsSigned(q.Key, q.Signature)
 	switch {
 	case !a.cfg.IsPersonal() || !isSigned || !a.policy.trustsKey(q.Key):
-		return siteapi.FileAnswer{ID: q.ID, Problem: "its policy lacks the key of this machine; add it with: consort site connect"}
+		return siteapi.FileAnswer{ID: q.ID, Problem: siteapi.UnsignedQuestion}
 	case time.Since(q.Time).Abs() > questionLife:
 		return siteapi.FileAnswer{ID: q.ID, Problem: "its clock and that of this machine differ by more than an hour"}
+	case q.Directory+q.Script != "":
+		return a.rt.Numbers.Answer(a.cfg.Site, q)
 	}
 	return inplace.Answer(ctx, a.cfg.Site, q)
 }

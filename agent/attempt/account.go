@@ -45,10 +45,13 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 			a.notef("%s", e.Warning)
 		}
 	}
-	if own.Results != "" {
+	if own.Results != "" || own.InPlace != nil {
 		a.noteUmask(ctx, own, site.Setup.HasAccount())
 	}
 	a.noteRestartProblem(ctx)
+	if own.InPlace != nil {
+		used = append(used, "the directory "+a.startDir(d)+", whose files were not observed")
+	}
 	for _, name := range own.Modules {
 		used = append(used, "the module "+name)
 	}
@@ -62,7 +65,7 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 	}
 	slices.Sort(used)
 	a.noteListAs(siteapi.NoteUsedSite, ownTopic, used, "")
-	return a.checkResultFolder(own)
+	return a.checkResultFolder(d)
 }
 
 func (a *Attempt) noteRestartProblem(ctx context.Context) {
@@ -128,21 +131,25 @@ func (a *Attempt) classOfSite() definition.Class {
 	return definition.ClassSiteTransient
 }
 
-func (a *Attempt) resultFolder(own *definition.ScriptSite) *inplace.Folder {
-	here := definition.ScriptSite{Results: a.withHome(own.Results)}
-	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(a.lease.Row)), Job: a.lease.Job, Modes: a.outputModes(nil)}
-	if a.lease.Row != "" {
+func (a *Attempt) resultFolder(d *definition.Definition) *inplace.Folder {
+	here := definition.ScriptSite{Results: a.withHome(d.OwnSite().Results)}
+	row := a.lease.Row
+	if d.IsArray() {
+		row = ""
+	}
+	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(row)), Job: a.lease.Job, Modes: a.outputModes(nil)}
+	if row != "" {
 		to.Sweep = a.lease.Sweep
 	}
 	return to
 }
 
-func (a *Attempt) checkResultFolder(own *definition.ScriptSite) error {
-	if own.Results == "" {
+func (a *Attempt) checkResultFolder(d *definition.Definition) error {
+	if d.OwnSite().Results == "" {
 		return nil
 	}
-	if err := a.resultFolder(own).Check(); err != nil {
-		return failf(definition.ClassSiteConfig, "%s cannot get the outputs: %v", a.resultFolder(own).Dir, err)
+	if err := a.resultFolder(d).Check(); err != nil {
+		return failf(definition.ClassSiteConfig, "%s cannot get the outputs: %v", a.resultFolder(d).Dir, err)
 	}
 	return nil
 }
@@ -153,9 +160,12 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, giv
 	if d.OwnSite().Results == "" {
 		return all
 	}
-	to := a.resultFolder(d.OwnSite())
+	to := a.resultFolder(d)
 	to.Modes = a.outputModes(given)
 	outputs, report, err := to.Deliver(ctx, a.outputsToLeave(d.Script.Directory, all))
+	if d.IsArray() { // the other files belong to the other tasks
+		delete(report, delivery.Leftover)
+	}
 	a.noteDelivery(outputs, report)
 	if err != nil {
 		if ctx.Err() == nil {

@@ -146,6 +146,9 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 
 // saveEnd saves how the job ended.
 func (a *Attempt) saveEnd(end batch.Record) error {
+	if err := a.noteCompleted(end); err != nil {
+		return err
+	}
 	a.deleteSecrets()
 	a.auditEnd(end)
 	err := a.save(journal.Ended, a.rt.Journal.PutUnsynced, a.ending(end))

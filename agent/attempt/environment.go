@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,6 +90,9 @@ func (a *Attempt) environment(
 			site.Placement.AsWritten && (strings.HasSuffix(name, "_THREADS") || name == "CONSORT_CORES" || name == "CONSORT_MEMORY_MB")
 	})
 	maps.Copy(env, site.Variables)
+	if d.OwnSite().InPlace != nil {
+		env["CONSORT_VALUES"] = filepath.Join(a.work(), valuesFile)
+	}
 	if job := a.jobForCode(d); job.HadDefaultSeed {
 		env[definition.HashSeedVariable] = job.HashSeed()
 	}

@@ -35,6 +35,9 @@ func (a *Attempt) findInterrupted(d *definition.Definition) *interrupted {
 	if d.Script == nil || d.Reproduction != nil || !ids.IsPersonal(a.rt.Site) {
 		return nil
 	}
+	if d.OwnSite().InPlace != nil {
+		return nil
+	}
 	for epoch := a.lease.Epoch - 1; epoch > 0; epoch-- {
 		ref := siteapi.AttemptRef{Job: a.lease.Job, Epoch: epoch}
 		dir := folder(filepath.Join(a.rt.Dir, dirName(ref)))

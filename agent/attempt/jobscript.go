@@ -24,17 +24,20 @@ func (a *Attempt) scriptCommand(shell string, d *definition.Definition, argv []s
 	if d.Script == nil {
 		return argv
 	}
-	start := filepath.Join(scriptNest(d.Script), d.Script.Directory)
+	start := "./" + filepath.Join(scriptNest(d.Script), d.Script.Directory) // a container has another path to it
+	if d.OwnSite().InPlace != nil {
+		start = a.startDir(d)
+	}
 	run := exportVariables(d.Script) + `exec "$@"`
 	if b := d.JobScript(); b != nil {
-		line := `consort_meta=${PWD%/*}/meta && cd "./$1" && export SLURM_SUBMIT_DIR="$PWD" SLURM_JOB_NAME="$2" && shift 2 && ` +
+		line := `consort_meta=${PWD%/*}/meta && cd "$1" && export SLURM_SUBMIT_DIR="$PWD" SLURM_JOB_NAME="$2" && shift 2 && ` +
 			linkLog(b.Error, stderrFile, b, argv) + linkLog(b.Output, stdoutFile, b, argv) + run
 		if b.Output != "" && cmp.Or(b.Error, b.Output) == b.Output {
 			line += " 2>&1"
 		}
 		return slices.Concat([]string{shell, "-c", line, "consort", start, b.JobName}, argv)
 	}
-	return slices.Concat([]string{shell, "-c", `cd "./$1" && shift && ` + run, "consort", start}, argv)
+	return slices.Concat([]string{shell, "-c", `cd "$1" && shift && ` + run, "consort", start}, argv)
 }
 
 // ownArguments completes the paths in the command of a script that is bound to this site.
@@ -44,6 +47,9 @@ func (a *Attempt) ownArguments(d *definition.Definition, argv []string) error {
 	}
 	for i := range argv {
 		argv[i] = a.withHome(argv[i])
+	}
+	if d.OwnSite().InPlace != nil {
+		return nil
 	}
 	for i, word := range argv {
 		info, err := os.Stat(word)
@@ -55,7 +61,7 @@ func (a *Attempt) ownArguments(d *definition.Definition, argv []string) error {
 		}
 		if err == nil && filepath.IsAbs(word) && info.Size() < maxSearchedInput {
 			if text, _ := os.ReadFile(word); bytes.Contains(append([]byte("\n"), text...), []byte("\n#SBATCH")) {
-				return failf(definition.ClassDefinition, "%s has #SBATCH lines, which are read only from a file on your machine", word)
+				return failf(definition.ClassDefinition, "%s has #SBATCH lines, which are read only if it runs in place; add --chdir, or use consort sbatch", word)
 			}
 		}
 		break // that was the script
@@ -99,6 +105,9 @@ func (a *Attempt) copyLogs(d *definition.Definition) {
 }
 
 func (a *Attempt) folderOfLog(d *definition.Definition, name string) (*os.Root, error) {
+	if d.OwnSite().InPlace != nil && !filepath.IsAbs(name) {
+		name = a.startDir(d) + "/" + name
+	}
 	if filepath.IsAbs(name) && d.OwnSite().Name != "" {
 		return os.OpenRoot(filepath.Dir(name))
 	}

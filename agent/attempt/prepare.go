@@ -189,6 +189,10 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.planPart(bundle.Definition, &permission); err != nil {
 		return nil, err
 	}
+	start, err := a.prepareInPlace(bundle.Definition, in.paths)
+	if err != nil {
+		return nil, err
+	}
 	values.Inputs = in.paths
 	permission.Setup.Mount(in.dataFolders)
 	if bundle.Definition.Reproduction != nil { // its owner's other jobs trust what is in the cache
@@ -246,6 +250,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	return func(d *entryData) {
 		d.IsEstimated = bundle.Definition.IsLeftToSlurm()
 		d.Facts.Files = files
+		d.Start = start
 		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
@@ -333,6 +338,9 @@ func (a *Attempt) writeJobFiles(
 	}
 
 	if err := a.ownArguments(d, argv); err != nil {
+		return nil, nil, err
+	}
+	if err := a.spoolScript(bundle, argv); err != nil {
 		return nil, nil, err
 	}
 

@@ -38,7 +38,7 @@ func (a *Attempt) markFiles(
 	ctx context.Context, b *definition.Bundle, argv []string, site *Permission, earlier *observe.Report,
 ) error {
 	s := b.Definition.Script
-	if s == nil || a.rt.IgnoreReads {
+	if s == nil || a.rt.IgnoreReads || b.Definition.OwnSite().InPlace != nil {
 		return nil
 	}
 	given, err := script.FolderOf(b)

@@ -169,6 +169,9 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
+	if err := a.freeNumber(); err != nil {
+		return err
+	}
 	failpoint.Here("agent-recall-before-return")
 	request := siteapi.ReturnRequest{Reason: a.recallReason()}
 	if a.data.MoveReason != "" {

@@ -12,6 +12,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/client"
 	"consort/agent/environment"
+	"consort/agent/inplace"
 	"consort/agent/journal"
 	"consort/agent/kept"
 	"consort/agent/login"
@@ -59,6 +60,7 @@ type Runtime struct {
 	Cache       *staging.Cache
 	Stays       *stay.Store
 	Kept        *kept.Folders // nil at a shared site
+	Numbers     *inplace.Numbers
 	Downloader  *staging.Downloader
 	Fragments   *FragmentChain
 	Definitions *Definitions

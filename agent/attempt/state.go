@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
+	"consort/agent/inplace"
 	"consort/agent/journal"
 	"consort/agent/software"
 	"consort/agent/stay"
@@ -54,6 +55,7 @@ type entryData struct {
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
 	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
 	Slurm         *slurmJob         `json:"slurm,omitempty"`
+	Start         *inplace.Start    `json:"start,omitempty"` // of a job that runs in place
 	Recall        recallState       `json:"recall,omitempty"`
 	MoveReason    string            `json:"moveReason,omitempty"` // empty: the recall is no move
 	Ready         time.Time         `json:"ready,omitzero"`       // when the wait for the start began

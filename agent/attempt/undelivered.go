@@ -20,7 +20,7 @@ import (
 // initialFiles returns siteapi.Facts.Files for an attempt that is prepared.
 func (a *Attempt) initialFiles(d *definition.Definition) *siteapi.AttemptFiles {
 	switch {
-	case ids.IsPersonal(a.rt.Site):
+	case ids.IsPersonal(a.rt.Site) && d.OwnSite().InPlace == nil:
 		return &siteapi.AttemptFiles{KeptIn: a.work()}
 	case d.Script != nil:
 		return new(siteapi.AttemptFiles)

@@ -44,6 +44,12 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 		return nil, nil, context.Cause(ctx)
 	}
 
+	if d.OwnSite().InPlace != nil {
+		a.collectValues(d)
+		for _, f := range folder { // the job's directory can have hard links to them
+			unchanged = append(unchanged, f.Path)
+		}
+	}
 	if all, missing, err = a.matchOutputs(d, unchanged...); err != nil {
 		return nil, nil, err
 	}

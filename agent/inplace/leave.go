@@ -74,9 +74,11 @@ func (f *Folder) Begin() (isDelivered bool, _ error) {
 // Finish implements delivery.Row.
 func (f *Folder) Finish() error { return f.mark(f.Job) }
 
-// Deliver puts outputs into the folder. The originals stay, so that an agent can repeat it after a restart.
-func (f *Folder) Deliver(ctx context.Context, outputs []Output) (*delivery.Delivery, delivery.Report, error) {
+// Deliver puts outputs into the folder. The originals stay, so that an agent can repeat it after a restart. For
+// others, see delivery.Delivery.
+func (f *Folder) Deliver(ctx context.Context, outputs []Output, others ...string) (*delivery.Delivery, delivery.Report, error) {
 	d := f.delivery(ctx, outputs)
+	d.Others = others
 	made := newDirs{}
 	made.add(filepath.Dir(d.BackupDir()), "")
 	for _, o := range outputs {

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"fmt"
+	"path"
 	"strings"
 
 	"consort/coordinator/attempts"
@@ -48,6 +49,23 @@ func (s *Service) KeptIn(p auth.Principal, j *Job, a *state.Attempt) string {
 		return ""
 	}
 	return files.GetKeptIn()
+}
+
+// Directory returns where the script of an attempt works at a personal site, or "". A copy is removed after the end.
+func (s *Service) Directory(p auth.Principal, j *Job, a *state.Attempt) string {
+	d := j.Definition
+	if d == nil || d.Script == nil || !s.hasOwnFiles(p, j) {
+		return ""
+	}
+	if place := d.OwnSite().InPlace; place != nil {
+		return strings.TrimPrefix(place.Directory, a.Site+":")
+	}
+
+	copied := a.GetFacts().GetFiles().GetKeptIn()
+	if copied == "" || a.ClosedUs != 0 {
+		return ""
+	}
+	return path.Join(copied, d.Script.Directory)
 }
 
 // Removed returns the bitmap of what the script of an attempt has removed, or nil.

@@ -26,7 +26,7 @@ type InPlace struct {
 	// unless it has completed or still runs.
 	Store  string `toml:"store" json:"store"`
 	Number string `toml:"number" json:"number"`
-	Round  int    `toml:"round,omitempty" json:"round,omitempty"`
+	Round  int    `toml:"round" json:"round,omitempty"`
 
 	Receipt *Receipt `toml:"receipt,omitempty" json:"receipt,omitempty"` // if the client has read the script at the site
 }

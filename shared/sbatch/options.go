@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 )
 
@@ -138,4 +139,14 @@ func IsFileOf(pattern, name string) bool {
 	})
 	is, _ := regexp.MatchString("^"+form+"$", name)
 	return is
+}
+
+var exportItem = lazyregexp.New(`(?:"[^"]*"|'[^']*'|[^,])+`)
+
+// ExportItems splits the value of --export at the commas outside quotes.
+func ExportItems(list string) (items []string) {
+	for _, m := range exportItem.FindAllStringSubmatch(list, -1) {
+		items = append(items, m[0])
+	}
+	return items
 }

@@ -71,3 +71,6 @@ type FileAnswer struct {
 	Script []byte `json:"script,omitempty"` // its first MiB; empty if there is no such file
 	Proof  string `json:"proof,omitempty"`  // see definition.Receipt
 }
+
+// UnsignedQuestion is a FileAnswer.Problem. Older agents also give it for a question with fields that they do not know.
+const UnsignedQuestion = "its policy lacks the key of this machine; add it with: consort site connect"

@@ -285,6 +285,8 @@ type Attempt struct {
 	// CollectsAll is set if the site also collects what a script writes above its working directory and in its home
 	// directory, and returns a changed Zarr store or casacore table as a whole.
 	CollectsAll bool `json:"collectsAll,omitempty"`
+	// Directory is where a script works at a personal site, while that directory exists. Only the job's owner sees it.
+	Directory string `json:"directory,omitempty"`
 	// KeptIn is the directory at a personal site that has undelivered files of this attempt. Only the job's owner sees it.
 	KeptIn string `json:"keptIn,omitempty"`
 	// Removed is a bitmap of the files and directories that a script has received and removed, by which "consort run"

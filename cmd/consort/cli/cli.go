@@ -81,7 +81,7 @@ func (a *App) Root() *cobra.Command {
 
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
 	addGroup(root, "use", "Run jobs and use their results:",
-		a.scriptCommand(), a.projectStatusCommand(), a.jobCommand(), a.sweepCommand(), a.provCommand(),
+		a.newScriptRun().cmd, a.sbatchCommand(), a.projectStatusCommand(), a.jobCommand(), a.sweepCommand(), a.provCommand(),
 		a.crateCommand(), a.reproduceCommand(),
 		a.uploadCommand(), a.usageCommand())
 	addGroup(root, "codes", "Find codes and sites, and publish your own code:",

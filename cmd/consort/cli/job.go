@@ -245,6 +245,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"after", strings.Join(j.After, ", ")},
 		{"only at", strings.Join(j.Sites, ", ")},
 		{"not at", strings.Join(j.AvoidSites, ", ")},
+		{"directory", lastAttempt(j).Directory},
 		{"results of", j.ReusedFrom},
 		{"former id", j.FormerID},
 		{"former batch job", j.FormerBatchID},

@@ -51,6 +51,10 @@ type scriptRun struct {
 	record      *history.Record
 	earlierRows *history.Step // the last delivery of the sweep, or nil
 
+	sbatchWords      []string
+	isSbatch         bool // the command is "consort sbatch"
+	hasSaidDirectory bool
+
 	abortOnExit bool
 	tie         *tie // set with abortOnExit
 }
@@ -72,12 +76,13 @@ With --name and --each or --rows, it is a sweep: {NAME} in an argument is the va
 command again does what is missing. After an edit, it needs --replace or --only-failed.
 
 At a site of your own ("consort site connect"), a script without packages gets your login environment. An argument
-SITE:/path is used in place, also as a pattern in --each; -d SITE:/path leaves the files there. #SBATCH lines are obeyed.
+SITE:/path is used in place, also as a pattern in --each; -d SITE:/path leaves the files there. With --chdir, the job
+runs in a directory there, and nothing is copied. #SBATCH lines are obeyed; see also "consort sbatch".
 
 The exit status is that of the script, or 128 + n after signal n; of a sweep, that of the first row that failed. It is
 125 if the script did not run to its end, whatever the cause.`
 
-func (a *App) scriptCommand() *cobra.Command {
+func (a *App) newScriptRun() *scriptRun {
 	r := &scriptRun{scriptServer: scriptServer{App: a}}
 	r.cmd = command("run [OPTIONS] SCRIPT [ARGUMENT...]", "Run your own script at a site", runHelp,
 		`  consort run fit.py --steps 1000 data.fits
@@ -91,7 +96,7 @@ func (a *App) scriptCommand() *cobra.Command {
 	r.cmd.DisableFlagsInUseLine = true
 	r.cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return r.withStatus(usageError(cmd, "%v", err)) })
 	r.addFlags()
-	return r.cmd
+	return r
 }
 
 func (r *scriptRun) addFlags() {
@@ -110,7 +115,7 @@ func (r *scriptRun) addFlags() {
 	flags.BoolVarP(&r.yes, "yes", "y", false, "send large files without asking")
 	flags.BoolVar(&r.resend, "resend", false, "send all files, after the server has lost some")
 	flags.BoolVar(&r.detach, "detach", false, "print the id, and do not wait")
-	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` of this machine, and fetch its files")
+	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` or array of this machine, and fetch its files")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only say what would be sent, and which sites could run it")
 	flags.BoolVar(&f.reuse, "reuse", false, "use the results of a completed job that did the same, if there is one")
 	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second command with the same key creates no second job")
@@ -124,6 +129,7 @@ func (r *scriptRun) addFlags() {
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a resource as job submit does, `resource_NAME=VALUE`")
 	addSettingFlags(r.cmd)
 	r.addSiteFlags()
+	r.addSlurmFlags()
 	r.addVariableFlags()
 
 	flags.StringVar(&asked.Sweep, "name", "", "`name` of the sweep")
@@ -146,6 +152,8 @@ func (r *scriptRun) withStatus(err error) error {
 	status, isOfScript := errors.AsType[scriptStatus](err)
 	if r.reportError(err) == exitOK {
 		return nil
+	} else if !isOfScript && r.isSbatch {
+		status = 1
 	} else if !isOfScript {
 		status = exitNotRun
 	}
@@ -155,22 +163,33 @@ func (r *scriptRun) withStatus(err error) error {
 func (r *scriptRun) checkFlags() error {
 	f, varies := &r.flags, len(r.flags.each) > 0 || r.flags.rows != ""
 	f.replace = f.replace || r.again
-	switch limits := readLimitFlags(r.cmd); {
+	switch {
 	case (len(r.asked.Words) == 0) == (r.attach == ""):
 		return usageError(r.cmd, "give a script with its arguments, or --attach JOB")
 	case r.abortOnExit && r.detach:
 		return usageError(r.cmd, "--abort-on-exit and --detach cannot be used together")
 	case f.replace && r.onlyFailed:
 		return usageError(r.cmd, "--replace and --only-failed cannot be used together")
-	case !varies && (r.asked.Sweep != "" || f.replace || r.onlyFailed || f.columns != nil || limits != userapi.SweepLimits{}):
-		return usageError(r.cmd, "these options are for a sweep: add --each NAME=VALUES or --rows FILE; a job has a --label")
-	case !varies:
-		return nil
 	case r.asked.Sweep != "" && !ids.ValidSweepName(r.asked.Sweep):
 		return usageError(r.cmd, "--name %s", ids.SweepNameRule)
+	case r.attach != "":
+		return r.checkSingleJob()
+	case !varies:
+		return nil
 	}
 	f.name = r.asked.Sweep
 	return f.check(r.cmd)
+}
+
+// checkSingleJob refuses the options of a sweep if nothing varies. It is not for an array.
+func (r *scriptRun) checkSingleJob() error {
+	f := &r.flags
+	repeats := f.replace || r.onlyFailed
+	describesSweep := r.asked.Sweep != "" || f.columns != nil || readLimitFlags(r.cmd) != userapi.SweepLimits{}
+	if len(f.each) == 0 && f.rows == "" && (repeats || describesSweep) {
+		return usageError(r.cmd, "these options are for a sweep: add --each NAME=VALUES or --rows FILE; a job has a --label")
+	}
+	return nil
 }
 
 func (r *scriptRun) run(ctx context.Context) (err error) {
@@ -236,6 +255,9 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	if err := r.readSiteFlags(); err != nil {
 		return err
 	}
+	if err := r.readSlurmFlags(ctx); err != nil {
+		return err
+	}
 	asked := &r.asked
 	asked.Key = r.key.Public()
 	asked.Notef = once(r.notify)
@@ -253,7 +275,8 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 			asked.Secret = append(asked.Secret, info)
 		}
 	}
-	if in := statOf(r.In); in != nil && r.flags.rows != "-" && (in.Size() > 0 || in.Mode().Type() == fs.ModeNamedPipe) {
+	readsInput := r.flags.rows == "-" || r.isSbatch
+	if in := statOf(r.In); in != nil && !readsInput && (in.Size() > 0 || in.Mode().Type() == fs.ModeNamedPipe) {
 		r.notify("Warning: the script gets no standard input. For a file, write: consort run sh -c 'COMMAND < FILE'")
 	}
 	for i, word := range asked.Words {
@@ -269,6 +292,9 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 		return err
 	}
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
+		return err
+	}
+	if err := r.applySlurmOptions(); err != nil {
 		return err
 	}
 	r.applyScript()

@@ -94,6 +94,10 @@ func (r *scriptRun) fitOlder(what string) error {
 		return nil
 	}
 	r.unsealFor(what)
+	if r.account.Slurm != nil {
+		r.insist("Warning: %s needs an upgrade. Until then, the time limit, the signals and the environment of a job script "+
+			"differ from those under sbatch.", what)
+	}
 	leftOut, err := r.script.FitOlderSite()
 	warning := "Warning: " + what + " needs an upgrade, so these parts of the project are uploaded only with --with"
 	return r.beginAgain(warning, leftOut, err)

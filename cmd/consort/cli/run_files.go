@@ -91,7 +91,12 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 		return err
 	}
 
-	report, withheld, err := f.origin.Deliver(ctx, dir, f.asked.Sweep, outputs)
+	folderOf := f.asked.Sweep
+	if f.origin.IsArray {
+		folderOf = ""
+		outputs.Task = job.Row
+	}
+	report, withheld, err := f.origin.Deliver(ctx, dir, folderOf, outputs)
 	for outcome, paths := range report {
 		for _, p := range paths {
 			f.say(topicOf(outcome), p)

@@ -126,6 +126,9 @@ func (r *scriptRun) references() map[string]string {
 // recordJob saves the step of a submitted job. --key can find a job that has its step already.
 func (r *scriptRun) recordJob(id string) {
 	origin := &r.script.Origin
+	if origin.InPlace != "" {
+		return
+	}
 	if known := r.record.Step(id); known != nil || !ids.ValidJob(id) { // status prints the id in commands
 		origin.Step = known
 		return
@@ -165,6 +168,9 @@ func (r *scriptRun) resumeStep(job *userapi.Job, origin *ownscript.Origin) {
 // recordSweep saves the step of a submitted sweep. It replaces an earlier step that was never delivered.
 func (r *scriptRun) recordSweep(change *userapi.SweepChange) {
 	step := r.script.Origin.Step
+	if step == nil {
+		return
+	}
 	step.Name = ids.NewKey()
 	step.ID = change.Sweep.ID
 	_, step.Version, _ = strings.Cut(r.job.Definition, "@") // the sweep keeps its version if no row runs again

@@ -64,6 +64,9 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if err != nil {
 		return adviseAttaching(err, made.ID)
 	}
+	if r.isSbatch {
+		return r.finishSbatchJob(ctx, job)
+	}
 	if !r.detach {
 		return r.finishJob(ctx, job, &r.script.Origin)
 	}
@@ -80,6 +83,9 @@ func (r *scriptRun) printID(id string, whole any) error {
 }
 
 func (r *scriptRun) grantText(j *userapi.Job) string {
+	if r.account.AsWritten && (j.RunLimitSeconds == 0 || j.RunLimitSeconds == ownscript.LongestRun) {
+		return "what its #SBATCH lines ask for"
+	}
 	if r.account.AsWritten {
 		return "what its #SBATCH lines ask for, and a run limit of " + secondsText(float64(j.RunLimitSeconds))
 	}
@@ -122,17 +128,48 @@ func (r *scriptRun) saveOrigin(job string, origin *ownscript.Origin) error {
 	return atomicfile.Write(r.originFile(job), text, 0o600)
 }
 
+// readOrigin returns what saveOrigin has saved for a job or a sweep, or nil.
+func (r *scriptRun) readOrigin(id string) *ownscript.Origin {
+	origin := new(ownscript.Origin)
+	if text, err := os.ReadFile(r.originFile(id)); err != nil || json.Unmarshal(text, origin) != nil {
+		return nil
+	}
+	return origin
+}
+
 func (r *scriptRun) attachTo(ctx context.Context) error {
 	job, err := r.findJob(ctx, r.c, r.attach)
 	if err != nil {
-		return err
+		s, sweepErr := r.c.Sweep(ctx, r.attach)
+		if sweepErr != nil {
+			return err
+		}
+		return r.attachToArray(ctx, s)
 	}
-	var origin ownscript.Origin
-	if text, err := os.ReadFile(r.originFile(job.ID)); err != nil || json.Unmarshal(text, &origin) != nil {
+
+	origin := r.readOrigin(job.ID)
+	if origin == nil {
 		return &advice{fmt.Errorf("job %s is no single script of this machine whose files are still to be fetched", job.ID),
 			"Get its files with: consort job results get " + job.ID + " -d FOLDER"}
 	}
+	if err := r.redirect(origin); err != nil {
+		return err
+	}
+	if origin.InPlace == "" {
+		r.resumeStep(job, origin)
+	}
+	r.tie.set(tied{Job: job.ID})
+	return r.finishJob(ctx, job, origin)
+}
+
+// redirect applies the options of an --attach to a saved origin.
+func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
 	r.account.AsWritten = origin.AsWritten
+	if origin.InPlace != "" {
+		r.notify("Its files stay in %s.", origin.InPlace)
+		return nil
+	}
+
 	origin.OnlyAsked = origin.IsDelivered && r.asked.Fetch != nil && r.asked.Results == ""
 	origin.Fetch = append(origin.Fetch, r.asked.Fetch...)
 	if r.asked.Results != "" {
@@ -143,13 +180,12 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := origin.OpenProducts(filepath.Dir(r.loginsFile())); err != nil {
 		r.notify("Warning: %v", err)
 	}
-	r.resumeStep(job, &origin)
-	r.tie.set(tied{Job: job.ID})
 	r.notify("Its files go to %s.", cmp.Or(origin.AtSite, origin.Results))
-	return r.finishJob(ctx, job, &origin)
+	return nil
 }
 
 // finishJob follows a job, fetches its files, and returns its status.
@@ -175,6 +211,8 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 		for _, note := range r.warningsOf(job, siteapi.NoteRemoved) {
 			r.insist("Warning: %s", note)
 		}
+	}
+	if err == nil && origin.InPlace == "" {
 		err = back.fetch(ctx, job, origin.Results)
 	}
 	if err == nil {
@@ -254,6 +292,9 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
 			if r.output == jsonFormat {
 				to = r.Err
 			}
+			if r.isSbatch { // the logs are in files
+				to = io.Discard
+			}
 			f := logFlags{follow: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
 			out, closeOut := forLog(to)
 			logs.Go(func() error {
@@ -266,12 +307,19 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
 		}
 	})
 
+	sayDirectory := sync.OnceFunc(func() {
+		if r.account.AsWritten {
+			running, _ := r.c.Job(ctx, job.ID) // the wait reports an error
+			r.sayDirectory(running)
+		}
+	})
 	shown, begun := "", time.Now()
 	doc, err := r.c.Wait(ctx, job.Ref(), userapi.WaitOptions{Every: 2 * time.Second, Update: func(doc *uws.Job) {
 		info, line := cmp.Or(doc.Info, new(uws.JobInfo)), shown
 		if doc.Phase != uws.Queued && info.Site != "" {
 			line = fmt.Sprintf("Job %s runs at %s, with %s.", job.ID, info.Site, r.grantText(job))
 			defer startLogs()
+			defer sayDirectory()
 		} else if doc.Phase == uws.Queued && time.Since(begun) > time.Second {
 			line = fmt.Sprintf("Job %s waits: %s", job.ID, cmp.Or(info.Reason, "it is queued"))
 		}

@@ -115,7 +115,7 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if r.account.Results != "" {
+			if r.account.Results != "" && r.script.Array == nil {
 				mark := r.account.FolderOf(job.Row) + "/" + definition.RowMark
 				used[mark] = append(used[mark], siteUse{row: &row, isMark: true})
 			}

@@ -17,15 +17,24 @@ import (
 )
 
 // finishRows waits for a sweep, fetches the files of its rows, and returns their status.
-func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange) error {
-	const again = "The same command does what is missing."
+func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange, origin *ownscript.Origin) error {
 	name := r.asked.Sweep
+	again := "The same command does what is missing."
+	retry := again + " After a correction, add --only-failed."
+	fetching := "repeat the command with:"
+	if origin.IsArray {
+		again = "Wait for its tasks and get their files with: consort run --attach " + name
+		retry = fmt.Sprintf("Run the failed tasks again with: consort sweep retry %s\n"+
+			"After an edit, repeat your command with: --name %[1]s --only-failed", name)
+		fetching = "run: consort run --attach " + name
+	}
+
 	last, err := r.waitForSweep(ctx, r.c, name, 0)
 	if ctx.Err() != nil {
 		var stop func()
 		ctx, stop, err = r.offerAbort(ctx, "sweep "+name, func(ctx context.Context) error { return r.c.AbortSweep(ctx, name) })
 		defer stop()
-	} else if last != nil && last.DefinitionVersion != change.Sweep.DefinitionVersion {
+	} else if last != nil && last.DefinitionVersion != change.Sweep.DefinitionVersion && origin.InPlace == "" {
 		r.tie.set(tied{})
 		return fmt.Errorf("another command has changed the script of the sweep %s meanwhile, so nothing was fetched", name)
 	} else if last != nil && last.HasEnded() {
@@ -33,20 +42,23 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 		r.tie.set(tied{})
 	}
 	var ends []error
-	back := &scriptFiles{scriptRun: r, origin: &r.script.Origin, said: map[fileTopic][]string{}}
+	back := &scriptFiles{scriptRun: r, origin: origin, said: map[fileTopic][]string{}}
 	if err == nil {
 		err = back.findOwnRows(ctx, change)
 	}
 	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
-	if err == nil {
+	if err == nil && origin.Step != nil {
 		back.noteSweep()
+	}
+	if origin.IsArray && (r.attach == "" || r.asked.Results == "") {
+		r.rememberArray(change.Sweep.ID, origin)
 	}
 	back.finish(ctx)
 	if len(back.withheld) > 0 {
-		r.insist("The server keeps the other files until their jobs expire. To download them, repeat the command with: %s",
-			ownscript.FetchOptions(back.withheld))
+		r.insist("The server keeps the other files until their jobs expire. To download them, %s %s",
+			fetching, ownscript.FetchOptions(back.withheld))
 	}
 	if err == nil && r.output == jsonFormat {
 		err = r.printJSON(change)
@@ -65,7 +77,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange)
 			first = exitNotRun
 		}
 	}
-	lines := append(failureLines(change.Sweep, name), again+" After a correction, add --only-failed.")
+	lines := append(failureLines(change.Sweep, name), retry)
 	return &advice{fmt.Errorf("not all rows of %s have completed%w", name, first), strings.Join(lines, "\n")}
 }
 
@@ -77,6 +89,9 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 			return nil, err
 		}
 		rows = append(rows, row)
+	}
+	if f.origin.IsArray || f.origin.InPlace != "" {
+		return f.fetchTasks(ctx, rows)
 	}
 	if err := os.MkdirAll(f.origin.Results, 0o777); err != nil {
 		return nil, err

@@ -32,6 +32,9 @@ func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if r.script.Batch != nil && r.account.Slurm == nil && r.job.Settings.RunLimit == nil {
+		r.asked.Notef("Warning: the script has no #SBATCH --time, so it gets one hour, and not the default of its partition.")
+	}
 	return r.seal(ctx)
 }
 
@@ -42,6 +45,9 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 	requests, err := r.script.Requests(b.Definition)
 	if err != nil {
 		return err
+	}
+	if r.account.InPlace != nil && r.asked.Sweep != "" && !r.flags.dryRun {
+		r.rememberRows(b.Digest, requests)
 	}
 	r.holder = cmp.Or(r.holder, userapi.FolderPrefix+filelist.Hash([]byte(r.job.Key + b.Digest))[:16])
 	if err := r.sendFolder(ctx); err != nil || r.flags.dryRun {
@@ -132,6 +138,9 @@ func (r *scriptRun) explainUpload(ctx context.Context, err error, files filelist
 
 // announce says which of all files are sent, the largest first, and asks if that is much.
 func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) error {
+	if all == 0 && r.account.InPlace != nil {
+		return nil
+	}
 	if len(files) == 0 {
 		r.notify("Nothing to send: the server has all files.")
 		return nil

@@ -62,13 +62,28 @@ func (r *scriptRun) askSite(ctx context.Context, q siteapi.FileQuestion) (*sitea
 	if err != nil {
 		return nil, err
 	}
-	q.ID, q.Time, q.Key = ids.NewKey(), time.Now(), r.key.Public()
+	q.ID = cmp.Or(q.ID, ids.NewKey())
+	q.Time = time.Now()
+	q.Key = r.key.Public()
 	q.Signature = r.key.Sign(userkey.OfQuestion(server.ClusterID, r.account.Name, q.Content()))
 	answer, err := r.c.AskSite(ctx, r.account.Name, q)
+	isForPlace := q.Directory+q.Script != ""
+	if isForPlace && (isLastingRefusal(err) || err == nil && answer.Problem == siteapi.UnsignedQuestion) {
+		return nil, r.explainOldSite(ctx)
+	}
 	if err == nil && (answer.Problem != "" || len(answer.Files) != len(q.Paths)) {
 		err = fmt.Errorf("the files at %s: %s", r.account.Name, answer.Problem)
 	}
 	return answer, err
+}
+
+// explainOldSite is for a question about a place that was not understood. A question that all versions know shows why.
+func (r *scriptRun) explainOldSite(ctx context.Context) error {
+	if _, err := r.askSite(ctx, siteapi.FileQuestion{}); err != nil {
+		return err
+	}
+	return fmt.Errorf("the server or the agent of %s is too old to run a job in place; upgrade the agent with: "+
+		"consort site connect --upgrade %[1]s", ids.ShortSite(r.account.Name))
 }
 
 func (r *scriptRun) readSiteFlags() (err error) {
@@ -113,8 +128,6 @@ func (r *scriptRun) applyScript() {
 	}
 	if s.RunLimit > 0 {
 		settings.RunLimit = cmp.Or(settings.RunLimit, &s.RunLimit)
-	} else if settings.RunLimit == nil {
-		r.notify("Warning: the script has no #SBATCH --time, so it gets one hour, and not the default of its partition.")
 	}
 	if s.Label != "" && r.asked.Sweep == "" {
 		settings.Label = cmp.Or(settings.Label, &s.Label)

@@ -10,6 +10,9 @@ import (
 // storeSources tells the server where the files of the stored script come from.
 func (r *scriptRun) storeSources(ctx context.Context) error {
 	r.job.Sources = ""
+	if r.account.InPlace != nil { // the project of this machine has no part in the job
+		return nil
+	}
 	r.record = r.openHistory(r.script.Origin.Here, r.script.Places()...)
 	sources := r.script.Sources(ctx, r.record)
 	r.prepareStep(ctx)

@@ -105,11 +105,7 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	case old.Definition != ids.ScriptName(old.Owner, r.script.Name()):
 		return false, fmt.Errorf("the sweep %s runs %s; choose another name, or delete it first", old.Name, ids.ShortName(old.Definition))
 	}
-	var earlier *definition.Bundle
-	published, err := r.c.Definition(ctx, old.Definition+"@"+old.DefinitionVersion)
-	if err == nil {
-		earlier, err = r.c.Bundle(ctx, published)
-	}
+	earlier, err := storedBundle(ctx, r.c, old)
 	if err != nil {
 		return false, err
 	}
@@ -120,6 +116,13 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	r.script.IsEarlierOwn = r.signedSweeps().read(r.versionOf(earlier.Digest)) != ""
 	r.script.Rows.KeepTypes(earlier.Definition)
 	changed, err := r.makeNextVersion(ctx, earlier, folder)
+	hasFailed := old.Counts.Ended() > old.Counts.Completed
+	if err == nil && r.project.Bundle.Digest == earlier.Digest && r.account.InPlace != nil && hasFailed {
+		r.flags.replace = false
+		r.onlyFailed = true
+		r.script.NextVersion(earlier, true)
+		return false, r.makeProject(ctx)
+	}
 	if err != nil || r.project.Bundle.Digest == earlier.Digest || r.flags.replace || r.onlyFailed {
 		return err == nil && r.project.Bundle.Digest == earlier.Digest, err
 	}
@@ -164,6 +167,7 @@ func (r *scriptRun) makeNextVersion(ctx context.Context, earlier *definition.Bun
 		}
 	}
 
+	r.script.NextVersion(earlier, r.onlyFailed)
 	if err := r.script.Renew(); err != nil {
 		return nil, err
 	}
@@ -198,7 +202,7 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 func (r *scriptRun) runSweep(ctx context.Context) error {
 	isKnown, err := r.compareWithSweep(ctx)
 	var outdated []string
-	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); isKnown || isRefined {
+	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); (isKnown || isRefined) && r.account.InPlace == nil {
 		outdated, err = r.outdatedRows(ctx)
 	}
 	if err == nil && (!isKnown || r.flags.dryRun) { // to fetch results needs no site
@@ -233,11 +237,24 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if r.flags.replace && !r.again && change.Jobs() == 0 {
 		r.notify("No change was found. To run the rows anyway, add --again.")
 	}
-	if r.sayGrant(change); r.detach {
-		r.notify("Get its files with the same command without --detach.")
-		return r.printID(change.Sweep.ID, change)
+	origin := &r.script.Origin
+	if origin.IsArray {
+		r.rememberArray(change.Sweep.ID, origin)
 	}
-	return r.finishRows(ctx, change)
+	if r.isSbatch {
+		return r.finishSbatchArray(ctx, change)
+	}
+
+	r.sayGrant(change)
+	switch {
+	case !r.detach:
+		return r.finishRows(ctx, change, origin)
+	case origin.IsArray:
+		r.notify("Wait for its tasks and get their files with: consort run --attach %s", r.asked.Sweep)
+	default:
+		r.notify("Get its files with the same command without --detach.")
+	}
+	return r.printID(change.Sweep.ID, change)
 }
 
 func (r *scriptRun) sayGrant(change *userapi.SweepChange) {

@@ -394,6 +394,12 @@ and the table shows the version of each row.`,
 			if err != nil {
 				return err
 			}
+			if version == "" {
+				version, err = a.retryInPlace(ctx, c, args[0])
+			}
+			if err != nil {
+				return err
+			}
 			change, err := c.RetrySweep(ctx, args[0], userapi.RetrySweep{
 				Where: where, Values: fieldValues(s.Fields), Settings: userapi.SettingTexts(settings), Version: version,
 				SweepLimits: readLimitFlags(cmd),

@@ -15,6 +15,7 @@ import (
 func (h *Handlers) addOwnFiles(c *fiber.Ctx, view *userapi.Job, j *jobs.Job, attempts []*state.Attempt) {
 	p := request.Principal(c)
 	for i, a := range attempts {
+		view.Attempts[i].Directory = h.Jobs.Directory(p, j, a)
 		view.Attempts[i].KeptIn = h.Jobs.KeptIn(p, j, a)
 		view.Attempts[i].Removed = h.Jobs.Removed(p, j, a)
 		view.Attempts[i].Unobserved = a.GetFacts().GetFiles().GetUnobserved()

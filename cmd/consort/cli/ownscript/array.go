@@ -42,7 +42,7 @@ func (s *Script) readArray(context.Context) error {
 	id := strconv.Itoa(leastArrayID + rand.IntN(9*leastArrayID))
 	name := cmp.Or(s.job.find("job-name"), new(sbatch.Option)).Value
 	s.Array = &array
-	s.Sweep = cmp.Or(s.Sweep, script.Name(cmp.Or(name, s.job.name, s.Words[0]))+"-"+id)
+	s.Sweep = cmp.Or(s.Sweep, script.Name(cmp.Or(name, s.JobName, s.job.name, s.Words[0]))+"-"+id)
 	s.Origin.IsArray = true
 
 	maps.Copy(s.variables, array.Variables())

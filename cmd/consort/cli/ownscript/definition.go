@@ -36,14 +36,14 @@ duration = { default = "%s", max = "366d" }
 resources.scratch = { default = "1 GiB", min = "0 B", max = "1024 TiB" }
 `
 
-// longestRun is that maximum, in seconds.
-const longestRun = 366 * 24 * 3600
+// LongestRun is that maximum, in seconds.
+const LongestRun = 366 * 24 * 3600
 
 func (s *Script) defaultDuration() string {
 	if s.Account.Slurm == nil {
 		return "1h"
 	}
-	return fmt.Sprint(cmp.Or(s.RunLimit, longestRun), "s")
+	return fmt.Sprint(cmp.Or(s.RunLimit, LongestRun), "s")
 }
 
 const openLimits = `resources.nodes = { default = 1, max = 100000 }

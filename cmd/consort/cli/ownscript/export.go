@@ -16,7 +16,6 @@ import (
 // This file obeys --export. ALL means the environment of a login at the site, because the server stores what a job gets.
 
 var (
-	exportItem = lazyregexp.New(`(?:"[^"]*"|'[^']*'|[^,])+`)
 	exportMode = lazyregexp.New(`^(?i:ALL|NONE|NIL)$`)
 	// ofSession matches the variables of a terminal, a desktop or a batch job. No job misses them.
 	ofSession = lazyregexp.New(`^(_.*|HOME|USER(NAME)?|LOGNAME|SHELL|(OLD)?PWD|SHLVL|HOST(NAME)?|MAIL|LANG(UAGE)?|PS\d|STY|` +
@@ -35,11 +34,11 @@ func (s *Script) readExports(context.Context) error {
 	o := cmp.Or(s.job.find("export"), &sbatch.Option{Value: "ALL"})
 	var items []string
 	isNamed := map[string]bool{}
-	for _, m := range exportItem.FindAllStringSubmatch(o.Value, -1) {
-		name, _, hasValue := strings.Cut(m[0], "=")
+	for _, item := range sbatch.ExportItems(o.Value) {
+		name, _, hasValue := strings.Cut(item, "=")
 		isNamed[name] = true
 		if hasValue || exportMode.MatchString(name) || s.job.isFromSite && o.Line > 0 {
-			items = append(items, m[0])
+			items = append(items, item)
 		} else {
 			items = append(items, s.exportOwn(name))
 		}
@@ -123,8 +122,8 @@ func readsVariable(text []byte, name string) bool {
 
 // translateExport obeys --export where no sbatch gets it.
 func (s *Script) translateExport(list string) (why string) {
-	for _, m := range exportItem.FindAllStringSubmatch(list, -1) {
-		name, value, hasValue := strings.Cut(m[0], "=")
+	for _, item := range sbatch.ExportItems(list) {
+		name, value, hasValue := strings.Cut(item, "=")
 		if !hasValue {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/sbatch"
 	"consort/shared/siteapi"
 )
 
@@ -23,6 +24,24 @@ import (
 func (s *Script) isAtSite() bool {
 	names := s.Account.candidates()
 	return len(names) == 1 && slices.Contains(s.Account.Here, names[0])
+}
+
+// SiteHere returns the site of this machine, or "" if there is none or the command is for another site.
+func (a *Account) SiteHere(options []sbatch.Option) (string, error) {
+	for _, o := range options {
+		if o.Name != "chdir" {
+			continue
+		}
+		if _, err := a.MustBePath(o.Value); err != nil {
+			return "", err
+		}
+	}
+
+	names := slices.DeleteFunc(a.candidates(), func(name string) bool { return !slices.Contains(a.Here, name) })
+	if len(names) > 1 {
+		return "", fmt.Errorf("several of your sites share this home directory; choose with --site among %s", Some(names))
+	}
+	return strings.Join(names, ""), nil
 }
 
 // chosenDirectories returns the directory of the site in which the job starts, and the one from which it is submitted.
@@ -66,7 +85,7 @@ func (s *Script) readSiteScript() error {
 		return err
 	}
 	typed := s.Words[0]
-	if s.isFile(typed) && s.isNamedByWith(s.relative(typed)) {
+	if s.JobName != "" || s.isFile(typed) && s.isNamedByWith(s.relative(typed)) {
 		return nil
 	}
 
@@ -127,8 +146,10 @@ func (s *Script) askForPlace(start, submit string) error {
 	switch {
 	case s.Results != "" || a.Results != "" || s.Fetch != nil:
 		return errors.New("a job that runs in place leaves its files where it writes them, so it takes neither -d nor --fetch")
-	case slices.ContainsFunc(s.Rows.columns, func(c *column) bool { return c.kind == ofFiles }):
-		return fmt.Errorf("the rows of a job that runs in place get no files of this machine; write %s:/path", a.Name)
+	case slices.ContainsFunc(s.Rows.columns, func(c *column) bool { return c.kind == ofFiles || c.kind == ofResults }):
+		return fmt.Errorf("the rows of a job that runs in place take only values and paths of the site, such as %s:/path", a.Name)
+	case s.Image != "":
+		return errors.New("a job that runs in place takes no --image; start the container in the script")
 	case s.Rows.template(start) != escape(start):
 		return errors.New("--chdir takes no {NAME}; pass the directory as an argument, and use cd in the script")
 	}

@@ -42,7 +42,7 @@ func (s *Script) obeyDirectives() error {
 		a.ScriptSite = s.givenSite
 		a.AsWritten = a.Name != "" && a.hasSlurm(a.Name)
 		s.Resources = maps.Clone(s.givenResources)
-		s.Batch = &definition.ScriptBatch{JobName: path.Base(cmp.Or(s.main, j.name, s.Words[0]))}
+		s.Batch = &definition.ScriptBatch{JobName: path.Base(cmp.Or(s.JobName, s.main, j.name, s.Words[0]))}
 		s.runsOnce = false
 	}
 

@@ -64,6 +64,7 @@ type Command struct {
 	Sbatch         []sbatch.Option          // of the command line
 	IsJobScript    bool                     // even without #SBATCH lines
 	Text           []byte                   // of a script that is no file
+	JobName        string                   // the default, for a command without a script
 	SubmitDir      string                   // SITE:/path if the job runs in place by default
 	Environ        []string                 // the user's variables, as NAME=VALUE
 	LoginVariables func() map[string]string // of a new login on this machine; it and its result may be nil

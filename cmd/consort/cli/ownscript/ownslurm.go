@@ -57,7 +57,7 @@ func (s *Script) leaveToSlurm() error {
 
 // describeRequest copies into Consort's own fields what lists, pages and reproductions need to know.
 func (s *Script) describeRequest(options map[string]sbatch.Option) {
-	s.RunLimit = min(sbatch.Seconds(options["time"].Value), longestRun)
+	s.RunLimit = min(sbatch.Seconds(options["time"].Value), LongestRun)
 	s.Label = options["job-name"].Value
 	s.Batch.JobName = cmp.Or(s.Label, s.Batch.JobName)
 

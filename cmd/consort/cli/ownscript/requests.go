@@ -3,11 +3,13 @@ package ownscript
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"consort/shared/config"
@@ -104,6 +106,9 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 			values = append(values, siteapi.Parameter{Name: name, Secret: true})
 		}
 		all = append(all, script.Request(d, values, inputs))
+	}
+	if s.Account.InPlace != nil && len(slices.Compact(slices.Sorted(slices.Values(all)))) < len(all) {
+		return nil, errors.New("several rows have the same arguments, and a request runs in place only once; add a column that differs")
 	}
 	return all, nil
 }

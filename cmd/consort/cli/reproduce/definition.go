@@ -20,6 +20,12 @@ type table = map[string]any
 // whatOfSite returns what a script has used of its owner's site, apart from the choice of nodes.
 func whatOfSite(d *definition.Definition) string {
 	s := d.OwnSite()
+	if s.InPlace != nil {
+		return s.InPlace.Directory
+	}
+	if s.Spooled != "" {
+		return "its sbatch"
+	}
 	return strings.TrimSpace(strings.Join(slices.Concat(s.Modules, s.Paths, []string{s.Conda, s.Results}), " "))
 }
 
@@ -47,6 +53,8 @@ func ownBundle(b *rocrate.Source, r definition.Reproduction, folder script.Folde
 	if s := d.Script; s != nil {
 		own := *s
 		own.Key, own.Site = r.Key, nil
+		own.Batch = batchOf(d)
+		addExports(doc, d)
 		own.Seal = nil // the files of a crate are public
 		if d.IsSealed() || !slices.Equal(folder, b.Folder) {
 			own.Named = namedIn(folder, s.Named)

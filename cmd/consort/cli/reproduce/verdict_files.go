@@ -77,7 +77,7 @@ func byName(j *userapi.JobRecord, d *definition.Definition) map[string]userapi.R
 }
 
 func logPattern(d *definition.Definition, file string) string {
-	if b := d.JobScript(); b != nil {
+	if b := batchOf(d); b != nil {
 		for _, pattern := range []string{b.Output, b.Error} {
 			if strings.Contains(pattern, "%") && sbatch.IsFileOf(path.Join(d.Script.Directory, pattern), file) {
 				return pattern

@@ -1,0 +1,157 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/agent/batch"
+	"consort/agent/inplace"
+	"consort/agent/journal"
+	"consort/shared/definition"
+	"consort/shared/script"
+	"consort/shared/siteapi"
+)
+
+// This file has the jobs that run in a directory of their owner; see definition.InPlace. The attempt's own working
+// directory only holds the files of --with, the results of other jobs, and the returned values.
+
+const valuesFile = "values.json"
+
+// prepareInPlace returns the claim that the attempt needs before its submit, or nil. It touches nothing of the owner.
+func (a *Attempt) prepareInPlace(d *definition.Definition, inputs map[string][]string) (*inplace.Start, error) {
+	place := d.OwnSite().InPlace
+	if place == nil {
+		return nil, nil
+	}
+	if err := inplace.CheckDirectory(a.startDir(d)); err != nil {
+		return nil, failf(definition.ClassUser, "site %s: %v", a.rt.Site, err)
+	}
+
+	for _, paths := range inputs {
+		for i := range paths {
+			paths[i] = filepath.Join(a.work(), paths[i])
+		}
+	}
+	a.dropReads("the job ran in place")
+	if a.data.Start != nil {
+		return a.data.Start, nil
+	}
+	return inplace.NewStart(place, script.Request(d, a.lease.Parameters, a.lease.Inputs), a.Ref()), nil
+}
+
+// claimPlace uses up the job's one-time number, and then puts the files of --with into its directory.
+func (a *Attempt) claimPlace(ctx context.Context) error {
+	if a.data.Start == nil {
+		return nil
+	}
+	b, err := a.loadDefinition(ctx)
+	if err != nil {
+		return err
+	}
+
+	place := b.Definition.OwnSite().InPlace
+	err = a.rt.Numbers.Claim(place, *a.data.Start, a.mayStillRun)
+	if errors.Is(err, inplace.ErrRefused) {
+		return failf(definition.ClassDefinition, "site %s: %v. To run it again, submit it from the command line", a.rt.Site, err)
+	}
+	if err != nil {
+		return err
+	}
+
+	files, err := script.FolderOf(b)
+	if err != nil || len(files) == 0 {
+		return err
+	}
+	list, err := files.List()
+	if err != nil {
+		return err
+	}
+	return a.rt.Numbers.PutOnce(place, list.Hash(), func() error { return a.putEdits(ctx, b.Definition, files) })
+}
+
+func (a *Attempt) mayStillRun(other siteapi.AttemptRef) bool {
+	entry, isKnown := a.rt.Journal.Get(other.Job, other.Epoch)
+	return isKnown && !slices.Contains([]journal.Stage{journal.Failed, journal.Committed, journal.Closed}, entry.Stage)
+}
+
+func (a *Attempt) putEdits(ctx context.Context, d *definition.Definition, files script.Folder) error {
+	to := &inplace.Folder{Dir: filepath.Clean(a.startDir(d)), Job: a.lease.Job, Modes: a.outputModes(files)}
+	backups, err := to.PutEdits(ctx, a.work(), files)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return failf(definition.ClassUser, "the job has not started, because a file of --with cannot be put in place: %v", err)
+	}
+	if _, err := os.Stat(backups); err == nil {
+		a.notef("--with has replaced files; their previous versions are in %s", backups)
+	}
+	return nil
+}
+
+// noteCompleted must come before the end of a job is saved.
+func (a *Attempt) noteCompleted(end batch.Record) error {
+	if a.data.Start == nil || !end.Succeeded() {
+		return nil
+	}
+	return a.rt.Numbers.Complete(*a.data.Start)
+}
+
+// freeNumber ends a recall.
+func (a *Attempt) freeNumber() error {
+	if a.data.Start == nil {
+		return nil
+	}
+	return a.rt.Numbers.Free(*a.data.Start)
+}
+
+// collectValues copies the values that a job has written in place, unless it has used $CONSORT_VALUES.
+func (a *Attempt) collectValues(d *definition.Definition) {
+	const most = 16 << 20
+	from := filepath.Join(a.startDir(d), valuesFile)
+	to := filepath.Join(a.work(), valuesFile)
+	_ = inplace.CheckDirectory(from) // shows a new file on NFS
+	info, errValues := os.Stat(from)
+	started, errStarted := os.Stat(a.dir.metaFile(batch.StartedFile))
+	_, errOwn := os.Stat(to)
+
+	switch {
+	case errValues != nil || errStarted != nil || errOwn == nil:
+	case !info.Mode().IsRegular() || info.ModTime().Before(started.ModTime()):
+	case a.lease.Row != "":
+		a.notef("%s is not in the table, because all rows share that file; write the values to the file $CONSORT_VALUES", from)
+	case info.Size() > most || info.ModTime().After(a.facts().Ended.Add(writtenGap)):
+		a.notef("%s is not returned, because it is too large or has changed since the end of the job", from)
+	default:
+		if err := copyWithTime(from, to, info); err != nil {
+			a.notef("%s is not returned: %v", from, err)
+		}
+	}
+}
+
+// spoolScript writes a job script that only the definition has, and puts its path into the command.
+func (a *Attempt) spoolScript(b *definition.Bundle, argv []string) error {
+	name := b.Definition.OwnSite().Spooled
+	if name == "" {
+		return nil
+	}
+	i := slices.Index(argv, name)
+	if i < 0 || b.File(name) == nil {
+		return failf(definition.ClassDefinition, "the definition lacks its job script %s", name)
+	}
+
+	text, err := b.File(name).Bytes()
+	if err != nil {
+		return err
+	}
+	argv[i] = a.dir.ownFile("script/" + filepath.Base(name))
+	_ = a.dir.remove(argv[i]) // of an earlier preparation; the next line reports what matters
+	if err := a.dir.writeNew(argv[i], text, 0o700); err != nil {
+		return preparationFailure(err)
+	}
+	return nil
+}

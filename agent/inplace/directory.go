@@ -1,0 +1,99 @@
+package inplace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"consort/shared/definition"
+	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/script"
+	"consort/shared/siteapi"
+)
+
+// This file is about the directory in which a job runs; see definition.InPlace.
+
+// CheckDirectory fails if no job can start in a directory. Slurm would start such a job in /tmp.
+func CheckDirectory(dir string) error {
+	_, _ = currentInfo(filepath.Dir(dir)) // NFS also remembers that a file is absent
+	if !filepath.IsAbs(dir) || !isFolder(dir) {
+		return fmt.Errorf("there is no directory %s", dir)
+	}
+	if err := unix.Access(dir, unix.X_OK); err != nil {
+		return fmt.Errorf("the directory %s: %w", dir, err)
+	}
+	return nil
+}
+
+// Answer answers a question about a Directory or a Script, whose signature has been checked.
+func (n *Numbers) Answer(site string, q siteapi.FileQuestion) siteapi.FileAnswer {
+	a := siteapi.FileAnswer{ID: q.ID}
+	var err error
+	if q.Script != "" {
+		a.Script, err = readScript(WithHome(site, q.Script))
+	} else {
+		err = CheckDirectory(WithHome(site, q.Directory))
+	}
+
+	if err == nil {
+		err = n.locked(func() error {
+			a.Store = n.id()
+			a.Proof = n.proof(definition.Receipt{Question: q.ID, Path: q.Script, SHA256: filelist.Hash(a.Script)})
+			return nil
+		})
+	}
+	if err != nil {
+		return siteapi.FileAnswer{ID: q.ID, Problem: err.Error()}
+	}
+	return a
+}
+
+func readScript(p string) ([]byte, error) {
+	const most = 1 << 20
+	_, _ = currentInfo(filepath.Dir(p))
+	info, err := currentInfo(p)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+		return nil, nil
+	}
+
+	f, err := os.Open(p)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, most))
+}
+
+// PutEdits delivers the files of --with from a directory, and returns the directory for the files that they replace. A
+// file that is there already keeps its time, so that make sees no change.
+func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder) (backups string, _ error) {
+	var edits []Output
+	var same []string
+	for _, file := range files {
+		target := filepath.Join(f.Dir, file.Path)
+		info, err := os.Lstat(target)
+		switch {
+		case filelist.IsFolder(file.Path):
+			edits = append(edits, Output{Name: file.Path, Original: filepath.Join(from, file.Path), IsDir: true})
+		case delivery.Hash(ctx, target) == file.SHA256:
+			same = append(same, target)
+		case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o200 == 0):
+			return "", fmt.Errorf("%s is a link, a directory or read-only", target)
+		default:
+			edits = append(edits, Output{Name: file.Path, Original: filepath.Join(from, file.Path), Size: file.Size})
+		}
+	}
+
+	d, report, err := f.Deliver(ctx, edits, same...)
+	if beside := report[delivery.BesideProtected]; beside != nil {
+		return "", fmt.Errorf("something else has the name for %s", beside[0])
+	}
+	return d.BackupDir(), err
+}

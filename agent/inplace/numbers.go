@@ -1,0 +1,187 @@
+package inplace
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+
+	"consort/agent/journal/wal"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/siteapi"
+)
+
+// Numbers is the store of the one-time numbers with which jobs have started in place. Real scripts begin by removing
+// their old outputs, so a coordinator must not be able to repeat a signed request.
+//
+// The store is one file, and its id follows from its first line. So no entry can be lost without the id, and the agent
+// refuses all requests for another id. The file is opened at its first use: other jobs run even if it is damaged.
+type Numbers struct {
+	Path string
+
+	mu     sync.Mutex
+	log    *wal.Log
+	secret string
+	used   map[string]use
+}
+
+// Start is the claim of one attempt to the number of its row.
+type Start struct {
+	Row     string             `json:"row"` // a hash of the number and the request
+	Round   int                `json:"round"`
+	Attempt siteapi.AttemptRef `json:"attempt,omitzero"`
+	Token   string             `json:"token,omitempty"` // random, because a coordinator can send the same attempt again
+}
+
+// use is a line of the store. The last line of a row counts.
+type use struct {
+	Start
+	HasCompleted bool `json:"completed,omitempty"`
+}
+
+// NewStart returns a claim for a job with the hash of script.Request.
+func NewStart(place *definition.InPlace, request string, attempt siteapi.AttemptRef) *Start {
+	return &Start{Row: shortHash(place.Number + " " + request), Round: place.Round, Attempt: attempt, Token: rand.Text()}
+}
+
+func shortHash(text string) string { return filelist.Hash([]byte(text))[:32] }
+
+// ErrRefused means that a request must never start.
+var ErrRefused = errors.New("a job starts in place only once")
+
+// locked calls do with the open store.
+func (n *Numbers) locked(do func() error) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err := n.open(); err != nil {
+		return fmt.Errorf("the record of the jobs that have run in place: %v", err)
+	}
+	return do()
+}
+
+func (n *Numbers) open() (err error) {
+	if n.log != nil {
+		return nil
+	}
+
+	n.secret = ""
+	n.used = map[string]use{}
+	n.log, _, err = wal.Open(n.Path, n.apply)
+	if errors.Is(err, wal.ErrCorrupt) || errors.Is(err, wal.ErrNotALog) {
+		return fmt.Errorf("%w; remove that file, and submit the waiting jobs again", err)
+	}
+	if err != nil || n.secret != "" {
+		return err
+	}
+	return n.write([]byte(rand.Text()))
+}
+
+func (n *Numbers) apply(line []byte) error {
+	if n.secret == "" {
+		n.secret = string(line)
+		return nil
+	}
+	var u use
+	err := json.Unmarshal(line, &u)
+	n.used[u.Row] = u
+	return err
+}
+
+// write returns when a line is on disk. After an error, only the file knows whether the line counts.
+func (n *Numbers) write(line []byte) error {
+	err := n.log.Append(line)
+	if err == nil {
+		err = n.log.Sync()
+	}
+	if err != nil {
+		_ = n.log.Close() // the first error is the cause
+		n.log = nil
+		return fmt.Errorf("write %s: %v", n.Path, err)
+	}
+	return n.apply(line)
+}
+
+func (n *Numbers) record(u use) error {
+	line, _ := json.Marshal(u) // it has only texts and numbers
+	return n.write(line)
+}
+
+// Close closes the file.
+func (n *Numbers) Close() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	log := n.log
+	n.log = nil
+	if log == nil {
+		return nil
+	}
+	return log.Close()
+}
+
+func (n *Numbers) id() string { return shortHash(n.secret) }
+
+func (n *Numbers) proof(r definition.Receipt) string {
+	mac := hmac.New(sha256.New, []byte(n.secret))
+	fmt.Fprintf(mac, "%x %x %x", r.Question, r.Path, r.SHA256)
+	return fmt.Sprintf("%x", mac.Sum(nil))
+}
+
+// Claim uses up the number of a row, or returns ErrRefused. An attempt can repeat its own claim. After any other error,
+// the caller tries again. mayRun reports whether the code of an attempt can still be running.
+func (n *Numbers) Claim(place *definition.InPlace, s Start, mayRun func(siteapi.AttemptRef) bool) error {
+	return n.locked(func() error {
+		earlier, isUsed := n.used[s.Row]
+		switch r := place.Receipt; {
+		case place.Store != n.id():
+			return fmt.Errorf("%w, and the site has lost its record of such jobs since this one was submitted", ErrRefused)
+		case r != nil && !hmac.Equal([]byte(r.Proof), []byte(n.proof(*r))):
+			return fmt.Errorf("%w, and only with the site's own text of %s; the client has got another text", ErrRefused, r.Path)
+		case !isUsed:
+		case earlier.HasCompleted:
+			return fmt.Errorf("%w, and this request has completed as job %s", ErrRefused, earlier.Attempt.Job)
+		case earlier.Token == s.Token:
+			return nil
+		case earlier.Round >= s.Round:
+			return fmt.Errorf("%w, and this request has been used", ErrRefused)
+		case earlier.Attempt != s.Attempt && mayRun(earlier.Attempt):
+			return fmt.Errorf("job %s of the same row has not ended yet", earlier.Attempt.Job)
+		}
+		return n.record(use{Start: s})
+	})
+}
+
+// Complete records that the code has succeeded. No later round starts that row.
+func (n *Numbers) Complete(s Start) error { return n.replace(s, use{Start: s, HasCompleted: true}) }
+
+// Free gives the number back. The code must not have started, and must not be able to start.
+func (n *Numbers) Free(s Start) error {
+	return n.replace(s, use{Start: Start{Row: s.Row, Round: s.Round - 1}})
+}
+
+func (n *Numbers) replace(s Start, next use) error {
+	return n.locked(func() error {
+		if own := n.used[s.Row]; own.Token != s.Token || own.HasCompleted {
+			return nil
+		}
+		return n.record(next)
+	})
+}
+
+// PutOnce calls put unless an earlier row of the sweep has put the files with this hash into its directory. Running rows
+// may have changed them since.
+func (n *Numbers) PutOnce(place *definition.InPlace, files string, put func() error) error {
+	return n.locked(func() error {
+		own := Start{Row: shortHash(place.Number), Round: place.Round, Token: files}
+		if done := n.used[own.Row]; done.Token == files || done.Round > own.Round {
+			return nil
+		}
+		if err := put(); err != nil {
+			return err
+		}
+		return n.record(use{Start: own})
+	})
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package cli
+
+import "context"
+
+// loginVariables returns nil, because no agent runs on this system.
+func loginVariables(context.Context) map[string]string { return nil }

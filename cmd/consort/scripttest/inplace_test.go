@@ -1,0 +1,75 @@
+package scripttest
+
+import "testing"
+
+func TestRunInPlace(t *testing.T) {
+	u := atOwnDev(t)
+	u.ok(`mkdir ~/sim; cd ~/sim; echo old >par; echo big >snapshot
+		printf '#!/bin/sh\ncat par; basename $PWD; echo run >>runs; echo {\\"n\\": 7} >values.json\n' >go.sh`)
+	const there = "consort run --chdir local:~/sim "
+
+	u.ok("echo new >par; "+there+"go.sh par; ls", "old\nsim", "add --with: par", "!Sending", "!runs\n", "!values.json")
+	u.ok(there+"--with par -o json go.sh", "new\nsim", "previous versions", "the job ran in place", "values.json", `"directory": "~/sim"`)
+	u.ok("cd ~/sim; cat .consort-replaced/*/par runs snapshot", "old\nrun\nrun\nbig")
+	u.ok(`cd ~/sim; touch -d 2020-01-01 par; cd -; `+there+"--with par true; date -r ~/sim/par +%Y", "2020", "!previous")
+
+	// The script of the site has its #SBATCH lines, and a job script of this machine is not put there.
+	u.ok(`printf '#!/bin/sh\n#SBATCH -t 3 -o %%x.log\necho theirs $1\n' >~/sim/job
+		consort sbatch -W local:~/sim/job 1; cat ~/sim/job.log`, "Submitted batch job j", "theirs 1")
+	u.ok("sed s/theirs/mine/ ~/sim/job >job; "+there+"job 2; cat ~/sim/job", "run limit of 3", "mine 2", "echo theirs")
+
+	// The results of another job stay outside the directory.
+	u.ok(`j=$(consort run --detach sh -c 'echo made >m'); `+there+`cat consort:$j/files/m; ls ~/sim`, "made", "!consort-inputs")
+
+	u.want(125, "consort run --chdir local:~/none true", "there is no directory")
+	u.want(125, there+"-d out true", "neither -d nor --fetch")
+	u.want(125, "echo true >own.sh; "+there+"own.sh", "--with own.sh")
+	u.want(125, "touch ../above; "+there+"--with ../above true", "below the current directory")
+	u.want(125, "ln -s snapshot ~/sim/link; echo x >link; "+there+"--with link true", "is a link")
+	u.want(125, "consort run -d afterok:1 true", "--after")
+}
+
+func TestArrayInPlace(t *testing.T) {
+	u := atOwnDev(t)
+	u.ok(`cat >job <<'END'
+#!/bin/sh -e
+#SBATCH -t 3 --mem=100 --array=1-5:2%1
+echo $SLURM_ARRAY_TASK_ID >>runs
+[ $SLURM_ARRAY_TASK_ID != 3 -o -e fixed ]
+echo "{\"square\": $((SLURM_ARRAY_TASK_ID * SLURM_ARRAY_TASK_ID))}" >$CONSORT_VALUES
+END`)
+	runs := func(want string) { u.Helper(); u.ok("echo runs $(cat runs).", "runs "+want+".") }
+
+	u.want(1, "consort sbatch --name a --wait job", "consort sweep retry a", "!Sending")
+	runs("1 3 5")
+	u.ok("consort sweep retry a; ! consort run --attach a; ! consort sbatch --name a --wait job")
+	runs("1 3 5 3 3")
+	u.ok("sed -i s/fixed/job/ job; consort sbatch --name a --only-failed -W job; consort sweep table a", "25", "9")
+	u.ok(`consort sbatch --name a -W job; [ $(ls slurm-*_?.out | cut -d_ -f1 | uniq | wc -l) = 1 ]`)
+	runs("1 3 5 3 3 3")
+
+	u.ok(`rm runs; a=$(consort sbatch --parsable --name a --again job)
+		consort sbatch -W -t 1 -d afterok:$a --wrap 'echo last >>runs'`)
+	runs("1 3 5 last")
+	u.ok(`printf '#!/bin/sh\necho $A $B $C.' | A=1 C=3 consort sbatch -Wt1 -o log --export=ALL,A,B=2; cat log`, "1 2 .", "shell: C")
+}
+
+func TestArrayInCopies(t *testing.T) {
+	u := atDev(t)
+	u.ok(`mkdir out; cat >job <<'END'
+#!/bin/sh -e
+#SBATCH -t 3 --mem=100 -o logs/%A_%2a.out
+echo $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT, seed ${SEED:-1}
+[ $SLURM_ARRAY_TASK_ID = 1 ]
+echo done >out/$SLURM_ARRAY_TASK_ID
+END`)
+	u.ok("SEED=2 consort sbatch --parsable -a 1-2 job >~/id", "--export=ALL,SEED", "consort run --attach job-")
+	u.want(1, "consort run --attach $(cat ~/id)", "--only-failed")
+	u.ok("cat logs/$(cut -d- -f2 ~/id)_0?.out; ls out", "1 of 2, seed 1\n2 of 2, seed 1\n1")
+
+	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!Warning")
+	u.ok("cat logs/*; ls out; consort status", "seed 1\n2 of 2, seed 1\nagain\n1\n2", "up to date")
+	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "only with --chdir: all", "1\n2")
+	u.want(1, "consort sbatch --array 1-x job", "--array=1-x: expected task numbers")
+	u.want(1, "consort sbatch --signal USR1 job", "only your own site")
+}
