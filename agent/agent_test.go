@@ -35,7 +35,13 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
+	return newWorldOf(t, agenttest.Site)
+}
+
+func newWorldOf(t *testing.T, site string) *world {
+	t.Helper()
 	w := &world{t: t, c: agenttest.New(t), dir: t.TempDir()}
+	w.c.Site = site
 	done, err := Enrol(t.Context(),
 		EnrolConfig{Server: w.c.URL, Token: agenttest.Token, Dir: w.dir, Batch: Batch{Slots: 4, Cores: 4}})
 	if err != nil {

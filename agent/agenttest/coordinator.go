@@ -99,6 +99,7 @@ const (
 
 // Coordinator is a running coordinator.
 type Coordinator struct {
+	Site string // a test can change it before the enrolment
 	URL  string
 	SFTP siteapi.SFTP
 
@@ -122,7 +123,7 @@ func New(t testing.TB) *Coordinator {
 	t.Helper()
 	c := &Coordinator{
 		t: t, dir: t.TempDir(), changed: make(chan struct{}), jobs: map[siteapi.AttemptRef]*Job{},
-		contents: map[string][]byte{}, fragments: map[uint64][]byte{},
+		contents: map[string][]byte{}, fragments: map[uint64][]byte{}, Site: Site,
 	}
 	server := httptest.NewServer(c.handler())
 	c.URL, c.server = server.URL, server
@@ -389,7 +390,7 @@ func (c *Coordinator) enrol(w http.ResponseWriter, r *http.Request) {
 	}
 	c.Trust(req.PublicKey)
 	answer(w, siteapi.Enrolment{
-		Protocol: siteapi.Protocol, Site: Site, ClusterID: Cluster, SFTP: []siteapi.SFTP{c.SFTP}, Time: time.Now().UTC(),
+		Protocol: siteapi.Protocol, Site: c.Site, ClusterID: Cluster, SFTP: []siteapi.SFTP{c.SFTP}, Time: time.Now().UTC(),
 	})
 }
 
@@ -402,7 +403,7 @@ func (c *Coordinator) authenticated(next http.HandlerFunc) http.HandlerFunc {
 			defer c.mu.Unlock()
 			return c.key, nil
 		})
-		if err != nil || site != Site {
+		if err != nil || site != c.Site {
 			refuse(w, http.StatusForbidden, siteapi.CodeRevoked, fmt.Sprint(err))
 			return
 		}

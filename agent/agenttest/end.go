@@ -114,7 +114,7 @@ func (c *Coordinator) checkFragment(f *siteapi.Fragment, ref siteapi.AttemptRef)
 	if err != nil {
 		return nil, err
 	}
-	if p.Job != ref.Job || p.Epoch != ref.Epoch || p.Site != Site || p.ClusterID != Cluster {
+	if p.Job != ref.Job || p.Epoch != ref.Epoch || p.Site != c.Site || p.ClusterID != Cluster {
 		return nil, fmt.Errorf("the fragment is about %s %d", p.Job, p.Epoch)
 	}
 	for _, l := range p.Facts.Logs {
