@@ -43,7 +43,7 @@ func newWorldOf(t *testing.T, site string) *world {
 	w := &world{t: t, c: agenttest.New(t), dir: t.TempDir()}
 	w.c.Site = site
 	done, err := Enrol(t.Context(),
-		EnrolConfig{Server: w.c.URL, Token: agenttest.Token, Dir: w.dir, Batch: Batch{Slots: 4, Cores: 4}})
+		EnrolConfig{Server: w.c.URL, Token: agenttest.Token, Dir: w.dir, Site: site, Batch: Batch{Slots: 4, Cores: 4}})
 	if err != nil {
 		t.Fatal(err)
 	}

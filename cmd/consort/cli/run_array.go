@@ -54,8 +54,8 @@ func (r *scriptRun) attachToArray(ctx context.Context, s *userapi.Sweep) error {
 	return r.finishRows(ctx, &userapi.SweepChange{Sweep: s}, origin)
 }
 
-var contested = warningTopic("each task had its own copy of the project, and several have written the same file; their " +
-	"versions are next to it. Tasks share files only with --chdir")
+var contested = warningTopic("tasks share files only with --chdir. Several tasks have written their own versions of " +
+	"these files, and all versions are kept")
 
 // fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {

@@ -9,7 +9,7 @@ func TestRunInPlace(t *testing.T) {
 	const there = "consort run --chdir local:~/sim "
 
 	u.ok("echo new >par; "+there+"go.sh par; ls", "old\nsim", "add --with: par", "!Sending", "!runs\n", "!values.json")
-	u.ok(there+"--with par -o json go.sh", "new\nsim", "previous versions", "the job ran in place", "values.json", `"directory": "~/sim"`)
+	u.ok(there+"--with par -o json go.sh", "new\nsim", "previous versions", "the job ran in place", `"value": 7`, `"directory": "~/sim"`)
 	u.ok("cd ~/sim; cat .consort-replaced/*/par runs snapshot", "old\nrun\nrun\nbig")
 	u.ok(`cd ~/sim; touch -d 2020-01-01 par; cd -; `+there+"--with par true; date -r ~/sim/par +%Y", "2020", "!previous")
 
@@ -67,9 +67,9 @@ END`)
 	u.want(1, "consort run --attach $(cat ~/id)", "--only-failed")
 	u.ok("cat logs/$(cut -d- -f2 ~/id)_0?.out; ls out", "1 of 2, seed 1\n2 of 2, seed 1\n1")
 
-	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!Warning")
-	u.ok("cat logs/*; ls out; consort status", "seed 1\n2 of 2, seed 1\nagain\n1\n2", "up to date")
-	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "only with --chdir: all", "1\n2")
+	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!have changed here")
+	u.ok("cat logs/*; ls out; consort status", "seed 1\n2 of 2, seed 1\nagain\n1\n2", "job has changed")
+	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "versions are kept: all", "1\n2")
 	u.want(1, "consort sbatch --array 1-x job", "--array=1-x: expected task numbers")
 	u.want(1, "consort sbatch --signal USR1 job", "only your own site")
 }

@@ -235,7 +235,8 @@ func (s *Script) readCommandInPlace(context.Context) error {
 
 func (s *Script) noteUnsent(typed string) {
 	isSpooled := s.job.isSpooled && typed == s.job.name
-	if s.isAtSite() || isSpooled || filepath.IsAbs(typed) {
+	isHere := s.isAtSite() && (s.SubmitDir != "" || s.inPlace.Directory == s.Origin.Here)
+	if isHere || isSpooled || filepath.IsAbs(typed) {
 		return
 	}
 	if s.isFile(typed) && !s.isNamedByWith(s.relative(typed)) {
