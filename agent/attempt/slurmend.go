@@ -5,12 +5,14 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
 
@@ -47,10 +49,37 @@ func (a *Attempt) noteLeftJobs(ctx context.Context) {
 	slices.Sort(ids)
 	a.noteList("Consort does not follow the Slurm jobs that the script has submitted", slices.Compact(ids), "")
 	if usesCopy {
+		shared := *a.slurmJob()
+		shared.SharesCopy = true
+		a.setSlurmJob(&shared)
 		a.leaveBehind()
 		a.notef("these jobs work in the job's copy, so their files stay at the site, in %s; "+
-			"use --chdir to run such a script in a directory of the cluster", a.slurmJob().Script.StartDir)
+			"use --chdir to run such a script in a directory of the cluster", shared.Script.StartDir)
 	}
+}
+
+func (a *Attempt) sharesCopy() bool {
+	job := a.slurmJob()
+	return job != nil && job.SharesCopy
+}
+
+// withoutLaterFiles leaves out what such jobs have written since the end of the script. It may be half written.
+func (a *Attempt) withoutLaterFiles(all []sentFile) (own []sentFile) {
+	if !a.sharesCopy() {
+		return all
+	}
+
+	ended := a.facts().Ended.UnixNano()
+	var later []string
+	for _, f := range all {
+		if f.ModifiedNs > ended && !filelist.IsFolder(f.Path) {
+			later = append(later, strconv.Quote(f.Path))
+		} else {
+			own = append(own, f)
+		}
+	}
+	a.noteList("not delivered, because these files have changed since the end of the script", later, "")
+	return own
 }
 
 // failureOfSlurm returns the Failure of a slurmJob if it differs from that of other jobs, or nil.

@@ -24,6 +24,8 @@ type slurmJob struct {
 	Script batch.JobScript `json:"script"`
 	Logs   []string        `json:"logs,omitempty"`  // patterns of --output and --error, absolute
 	Input  string          `json:"input,omitempty"` // likewise
+
+	SharesCopy bool `json:"sharesCopy,omitempty"` // a job that the script has submitted works in its copy
 }
 
 // jobScript returns batch.Spec.JobScript. s may be nil.

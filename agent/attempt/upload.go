@@ -295,6 +295,8 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int
 
 	pushed, err := a.rt.Pusher.Push(ctx, up)
 	switch {
+	case errors.Is(err, staging.ErrChanged) && a.sharesCopy():
+		a.foundOutputs = nil // the step is repeated without that file
 	case errors.Is(err, staging.ErrChanged):
 		return nil, failf(definition.ClassDefinition, "an output changed after the code had ended: %v", err)
 	case err != nil && ctx.Err() != nil:

@@ -54,6 +54,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 		return nil, nil, err
 	}
 	all = withoutGivenEmpty(all, unchanged)
+	all = a.withoutLaterFiles(all)
 	a.countPassedOn(b, all)
 	a.noteNamesOfNest(all)
 	all = a.leaveAtSite(ctx, d, folder, all)

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154 # jobscript.go adds the first line, the values and the shared parts
+# shellcheck shell=bash disable=SC2034,SC2154,SC2329 # jobscript.go adds the first line, the values and the shared parts
 # Runs a job script as Slurm would, and writes its start and its end to the attempt's folder.
 # Because of the option -p, bash has read neither BASH_ENV nor the functions of the login. It still passes them on.
 set +p

@@ -68,7 +68,7 @@ write_exit() {
 			printf 'pid %s\nboot %s\n' "$$" "$boot" &&
 			printf 'status %s\nerror %s\ncause %s\n' "$1" "$2" "$cause" &&
 			times &&
-			echo done
+			echo 'done'
 	} >"$dir/exit.new" && is_whole "$dir/exit.new"
 }
 

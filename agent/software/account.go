@@ -2,6 +2,8 @@ package software
 
 import (
 	"os"
+	"slices"
+	"strings"
 
 	"consort/agent/login"
 	"consort/shared/definition"
@@ -13,7 +15,7 @@ func (s *Setup) UseAccount(e *login.Environment, own *definition.ScriptSite) {
 	if own.Slurm == nil { // otherwise sbatch passes the login on
 		steps = loginSteps(e, own)
 	}
-	if own.Slurm == nil || len(own.Modules) > 0 {
+	if own.Slurm == nil || len(own.Modules) > 0 || cannotExportModule(e) {
 		steps = append(steps, "offer", s.modulesInit)
 	}
 	for _, name := range own.Modules {
@@ -31,6 +33,12 @@ func (s *Setup) UseAccount(e *login.Environment, own *definition.ScriptSite) {
 		steps = append(steps, condaSteps(prefix)...)
 	}
 	s.account = steps
+}
+
+// cannotExportModule reports whether the login shell keeps its command module from scripts, as csh and zsh do.
+func cannotExportModule(e *login.Environment) bool {
+	isModule := func(f string) bool { return strings.HasPrefix(f, "module ") }
+	return !strings.HasSuffix(e.Variables["SHELL"], "bash") && !slices.ContainsFunc(e.Functions, isModule)
 }
 
 func loginSteps(e *login.Environment, own *definition.ScriptSite) []string {

@@ -37,7 +37,7 @@ func TestJobScripts(t *testing.T) {
 	for name, test := range map[string]func(*scriptSite){
 		"environment": sameEnvironment, "signals": sameSignals, "priorities": optionPriorities, "refusals": scriptRefusals,
 		"requeue": requeuedScript, "lost-answer": lostScript, "hetjob": heterogeneousScript, "resubmit": resubmittedScript,
-		"limit": scriptAtLimit,
+		"limit": scriptAtLimit, "warning": warnedScript,
 	} {
 		all.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -267,4 +267,11 @@ func scriptAtLimit(s *scriptSite) {
 	for _, want := range []string{"DUE TO TIME LIMIT", "task saved", "script saved"} {
 		s.wantLog(spec, want)
 	}
+}
+
+func warnedScript(s *scriptSite) {
+	script := s.submit(s.spec("trap 'exit 5' USR1; sleep 600 & wait", "#SBATCH -t 5 --signal=B:USR1@260"))
+	step := s.submit(s.spec(`srun bash -c "trap 'exit 6' INT; sleep 600 & wait"`, "#SBATCH -t 5 --signal=INT@260"))
+	s.end(script, batch.Exited, 5)
+	s.end(step, batch.Exited, 6)
 }

@@ -78,7 +78,9 @@ func TestOwnCluster(t *testing.T) {
 	u.want(1, connect+"login1.tycho.example --name other", "add --upgrade", "!Copying")
 
 	t.Run("scripts", func(t *testing.T) {
-		for name, step := range map[string]func(u, ada *user){"fit": fitWithPackages, "sbatch": c.jobScripts, "sweep": sweepInPlace} {
+		for name, step := range map[string]func(u, ada *user){
+			"fit": fitWithPackages, "sbatch": c.jobScripts, "sweep": sweepInPlace, "logs": slurmOpensLogs,
+		} {
 			t.Run(name, func(t *testing.T) {
 				u, ada := *c.laptop, *c.ada
 				u.T, ada.T = t, t
@@ -88,6 +90,7 @@ func TestOwnCluster(t *testing.T) {
 	})
 
 	c.survivesNodeFailure(u, c.ada)
+	requeueWithoutJournal(u, c.ada)
 
 	// The laptop goes offline, and the agent is killed, while a job runs.
 	c.ada.ok("mkfifo ~/go")
