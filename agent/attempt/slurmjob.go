@@ -93,6 +93,8 @@ func splitSlurmVariables(d *definition.Definition, env []string) (submitted, onN
 			onNode = append(onNode, v)
 		case isDefined, name == "PYTHONNOUSERSITE" && d.Packages != nil:
 			submitted = append(submitted, v)
+		case name == "MODULEPATH" && len(d.OwnSite().Modules) > 0: // --module must work with --export=NONE
+			submitted = append(submitted, v)
 		}
 	}
 	return submitted, onNode

@@ -56,7 +56,7 @@ func newCluster(t *testing.T) *cluster {
 }
 
 const (
-	stopAgents = `for f in ~/.consort/*/*.*; do [ ! -e $f ] || { tail -20 $f/agent.log; $f/consort-agent personal stop; }; done`
+	stopAgents = `for f in ~/.consort/*/*.*; do [ ! -e $f/agent.log ] || { tail -20 $f/agent.log; $f/consort-agent personal stop; }; done`
 	agentPID   = `$(sed -n 's/.*"pid": \([0-9]*\).*/\1/p' ~/.consort/*/*/state/status.json)`
 )
 

@@ -10,7 +10,7 @@ func slurmOpensLogs(u, ada *user) {
 	u.ok(jobIn("extras", `#SBATCH --export=NONE -N2 -n1 -o logs/%x.out -e ../extras.err
 		echo "$SEED ${#KEY} $PYTHONPATH ${TZ-}${PYTHONHASHSEED-}${PYTHONUNBUFFERED-}$(squeue -hj $SLURM_JOB_ID -o %l)"`)+
 		"KEY=abc consort run --env SEED=42 --secret KEY --module quadrature --duration 7m job.slurm; test -s logs/job.slurm.out",
-		"42 3 "+ada.home+"/lib 7:00", "1 processes on 2 nodes")
+		"42 3 /", "/lib 7:00", "1 processes on 2 nodes")
 
 	u.ok(jobIn("no-log", "#SBATCH -o /missing/log")+"! consort run job.slurm", "Slurm could not open the log /missing/log")
 
