@@ -44,15 +44,16 @@ func newCluster(t *testing.T) *cluster {
 		c.Dir, testenv.RepositoryPath("."))
 
 	node := coordtest.New(t, func(cfg *coordinator.Config) { cfg.AgentProgram = programs.Agent })
-	as := func(account, group, home string, env ...string) *user {
-		env = append(env, "HOME="+home, "USER="+account, "LC_ALL=C.UTF-8", "PATH="+c.Dir+"/programs:/usr/local/bin:/usr/bin:/bin")
-		return &user{t, home, env, []string{"setpriv", "--reuid=" + account, "--regid=" + group, "--clear-groups"}}
-	}
-	c.laptop = as("nobody", "nogroup", c.Dir+"/laptop", append(testenv.ChannelVariables(c.Dir+"/laptop/.cache"),
+	c.laptop = c.account(t, "nobody", "nogroup", c.Dir+"/laptop", append(testenv.ChannelVariables(c.Dir+"/laptop/.cache"),
 		"CONSORT_SERVER="+node.URL, "CONSORT_TOKEN="+coordtest.Alice)...)
-	c.ada = as(sitetest.Account, sitetest.Account, c.Dir+"/home", "SLURM_CONF="+c.ConfFile)
+	c.ada = c.account(t, sitetest.Account, sitetest.Account, c.Dir+"/home", "SLURM_CONF="+c.ConfFile)
 	t.Cleanup(func() { t.Log(c.Run("sh", "-c", `HOME=$0; `+stopAgents, c.ada.home)) })
 	return c
+}
+
+func (c *cluster) account(t *testing.T, account, group, home string, env ...string) *user {
+	env = append(env, "HOME="+home, "USER="+account, "LC_ALL=C.UTF-8", "PATH="+c.Dir+"/programs:/usr/local/bin:/usr/bin:/bin")
+	return &user{t, home, env, []string{"setpriv", "--reuid=" + account, "--regid=" + group, "--clear-groups"}}
 }
 
 const (

@@ -1,0 +1,143 @@
+package scripttest
+
+import (
+	"flag"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"consort/agent/batch/sitetest"
+	"consort/shared/testenv"
+)
+
+var soak = flag.Bool("soak", false, "submit each habit in all ways, wait for time limits, and also use NFS")
+
+const ownSitePage = "docs/users/own-site.md"
+
+// differences are all that may differ from sbatch.
+var differences = []struct {
+	runs, facts string // regular expressions; a run is HABIT/WAY
+	inManual    string
+}{
+	{"", `^request (Priority|Scheduler)=`, ""},
+}
+
+func TestDifferencesAreInManual(t *testing.T) {
+	page, err := os.ReadFile(testenv.RepositoryPath(ownSitePage))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "## Differences from sbatch\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	section = strings.Join(strings.Fields(section), " ")
+
+	for _, d := range differences {
+		if !strings.Contains(section, d.inManual) {
+			t.Errorf("want %q among the differences in %s", d.inManual, ownSitePage)
+		}
+	}
+}
+
+func needHabitCluster(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedRoot(t, "for sshd and two accounts")
+	testenv.Need(t, "sshd", "tcsh", "modulecmd", "/usr/bin/python3")
+}
+
+// TestHabits runs job scripts with sbatch and with Consort. Without -soak, the scripts take turns in the ways.
+func TestHabits(t *testing.T) {
+	needHabitCluster(t)
+	t.Parallel()
+	c := newHabitCluster(t, nil)
+
+	var running sync.WaitGroup // t.Parallel would allow too few at a time
+	for i, h := range readHabits(t, "*") {
+		ways := h.ways()
+		if !*soak {
+			ways = []string{ways[i%len(ways)]}
+		}
+		if *soak || h.comment("slow") == "" {
+			running.Go(func() { c.compareHabit(t, h, ways) })
+		}
+	}
+	running.Wait()
+}
+
+func TestHabitsOnNFS(t *testing.T) {
+	if !*soak {
+		t.Skip("only with -soak")
+	}
+	needHabitCluster(t)
+	testenv.Build{Failpoints: true}.Programs(t)
+
+	// Slurm's own jobs see a stop file only when the cache has expired, so this one is short.
+	sitetest.OnSharedFS(t, []string{"OPTIONS=vers=4.2,actimeo=10"}, func(t *testing.T, nfs *sitetest.SharedFS) {
+		c := newHabitCluster(t, nfs)
+		for name, way := range map[string]string{"stop-file": onCluster, "requeue": withChdir, "array-range": inCopy} {
+			c.compareHabit(t, readHabits(t, name)[0], []string{way})
+		}
+		t.Run("edit", c.followsEditedRun)
+	})
+}
+
+// followsEditedRun replaces a file that the node has just read, and sees the new text in the log while the job runs.
+func (c *cluster) followsEditedRun(t *testing.T) {
+	ada := c.ada.in(t)
+	laptop := c.laptop.in(t)
+	ada.ok(`mkdir ~/edit; cd ~/edit; echo omega=0.2 >params; srun cat params
+		printf '%s\n' '#!/bin/sh' '#SBATCH -t 9' 'cat params' 'until [ -e stop ]; do sleep 1; done' >job`)
+	job := laptop.ok("echo omega=0.3 >params; consort sbatch --parsable --chdir tycho:~/edit --with params job 2>~/said")
+	laptop.until("consort job logs " + job + " | grep -q omega")
+
+	ada.ok("cd ~/edit; touch stop; cat .consort-replaced/*/params", "omega=0.2")
+	laptop.ok("consort run --attach "+job, "omega=0.3")
+}
+
+func (c *cluster) compareHabit(t *testing.T, h habit, ways []string) {
+	t.Run(h.name, func(t *testing.T) {
+		want := c.runHabit(t, h, withSbatch)
+		all := strings.Join(want, "\n")
+		for _, text := range []string{h.comment("want"), "request JobId=ID", "variable SLURM_JOB_ID=ID"} {
+			if text == "" || !strings.Contains(all, text) {
+				t.Fatalf("want %q among the facts of sbatch:\n%s", text, all)
+			}
+		}
+
+		for _, way := range ways {
+			t.Run(way, func(t *testing.T) { compareFacts(t, h.name+"/"+way, c.runHabit(t, h, way), want) })
+		}
+	})
+}
+
+func compareFacts(t *testing.T, run string, got, want []string) {
+	surplus := map[string]int{}
+	for _, fact := range got {
+		surplus[fact]++
+	}
+	for _, fact := range want {
+		surplus[fact]--
+	}
+
+	for _, fact := range slices.Sorted(maps.Keys(surplus)) {
+		switch {
+		case surplus[fact] == 0, mayDiffer(run, fact):
+		case surplus[fact] > 0:
+			t.Errorf("%s: only with Consort: %s", run, fact)
+		default:
+			t.Errorf("%s: only with sbatch: %s", run, fact)
+		}
+	}
+}
+
+func mayDiffer(run, fact string) bool {
+	for _, d := range differences {
+		if regexp.MustCompile(d.runs).MatchString(run) && regexp.MustCompile(d.facts).MatchString(fact) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,5 @@
+#!/bin/bash
+# submit: submit --wait job 'two words' '' '{x}' -n '$HOME'
+# want: <two words><><{x}><-n><$HOME>
+record
+printf '<%s>' "$@"

@@ -1,0 +1,4 @@
+#!/bin/bash
+#SBATCH --account=script
+# want: Account=radio
+record

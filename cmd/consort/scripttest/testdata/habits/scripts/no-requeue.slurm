@@ -1,0 +1,4 @@
+#!/bin/bash
+#SBATCH --no-requeue
+# want: Requeue=0
+record

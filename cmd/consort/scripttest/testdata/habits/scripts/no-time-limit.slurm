@@ -1,0 +1,4 @@
+#!/bin/bash
+#SBATCH --time=0
+# want: TimeLimit=UNLIMITED
+record

@@ -1,0 +1,8 @@
+#!/bin/bash
+#SBATCH -t 3 --signal=B:USR1@120
+# slow: Slurm looks at time limits twice a minute
+# want: "saved\n"
+trap 'echo saved; exit' USR1
+record
+sleep 170 &
+wait

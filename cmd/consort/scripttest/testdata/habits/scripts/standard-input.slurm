@@ -1,0 +1,5 @@
+#!/bin/bash
+#SBATCH -t 6
+# submit: submit --wait <job
+# want: JobName=sbatch
+record

@@ -1,0 +1,6 @@
+#!/usr/bin/tcsh
+#SBATCH -t 5
+# want: "42\n"
+record
+@ n = 6 * 7
+echo $n

@@ -1,0 +1,8 @@
+#!/bin/bash
+#SBATCH -t 1 -n 2
+# slow: the shortest limit is a minute
+# want: ck1: "saved\n"
+record
+trap : TERM
+srun bash -c 'trap "echo saved >ck$SLURM_PROCID; exit" TERM; while :; do sleep 1; done' 2>/dev/null
+exit 1
