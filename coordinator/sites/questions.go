@@ -18,6 +18,8 @@ const (
 	questionGap    = 3 * time.Second  // after which a question is repeated, because the answer to a poll can be lost
 	answerWithin   = 50 * time.Second // proxies end silent requests after a minute
 	deliveryWithin = 10 * time.Second
+	turnWithin     = 30 * time.Second
+	turnGap        = 100 * time.Millisecond
 )
 
 // Questions has what owners ask their personal sites. They wait in the leader's memory, and go with the polls.
@@ -51,12 +53,14 @@ func NewQuestions(r *replica.Replica, hub *watch.Hub) *Questions {
 
 func (qs *Questions) askAsLeader(ctx context.Context, m atSite[siteapi.FileQuestion]) (siteapi.FileAnswer, error) {
 	q, begun := &question{FileQuestion: m.Message, answer: make(chan siteapi.FileAnswer, 1)}, time.Now()
-	if !qs.add(m.Site, q) {
+	if !qs.awaitTurn(ctx, m.Site, q) {
 		return siteapi.FileAnswer{Problem: "too many questions wait for it; try again"}, nil
 	}
 	defer qs.remove(m.Site, q)
+
+	added := time.Now()
 	for time.Since(begun) < answerWithin {
-		if last := qs.announce(m.Site, q); time.Since(cmp.Or(last, begun)) > deliveryWithin {
+		if last := qs.announce(m.Site, q); time.Since(cmp.Or(last, added)) > deliveryWithin {
 			return siteapi.FileAnswer{Problem: "it does not answer" + userapi.RestartAdvice(m.Site)}, nil
 		}
 		select {
@@ -68,6 +72,21 @@ func (qs *Questions) askAsLeader(ctx context.Context, m atSite[siteapi.FileQuest
 		}
 	}
 	return siteapi.FileAnswer{Problem: "it needs too long to look at these files"}, nil
+}
+
+// awaitTurn adds a question as soon as there is room. Workflow tools submit many jobs at the same moment.
+func (qs *Questions) awaitTurn(ctx context.Context, site string, q *question) bool {
+	ctx, cancel := context.WithTimeout(ctx, turnWithin)
+	defer cancel()
+
+	for !qs.add(site, q) {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(turnGap):
+		}
+	}
+	return true
 }
 
 func (qs *Questions) add(site string, q *question) bool {
