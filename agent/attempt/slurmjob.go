@@ -77,10 +77,12 @@ func (a *Attempt) writeSlurmJob(
 		Args: args, Env: onNode, Srun: a.rt.Wrapper.Srun,
 		JobScript: &batch.ScriptProgram{
 			Header: job.Script.Header, StartDir: job.Script.StartDir, IsInPlace: d.OwnSite().InPlace != nil,
-			Submitted: submitted,
+			Submitted: slices.DeleteFunc(submitted, isOptionOfSbatch),
 		},
 	})
 }
+
+func isOptionOfSbatch(variable string) bool { return strings.HasPrefix(variable, "SBATCH_") }
 
 // splitSlurmVariables drops Consort's defaults and the variables of the login. It returns the variables that sbatch
 // gets, and those that only the script gets.
