@@ -7,7 +7,7 @@ SOAKTIME ?= 30m
 
 # Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated.
 SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar lanes warnings faults)
-SOAKS += $(addprefix soak-,history memory ways moves nfs reads sites)
+SOAKS += $(addprefix soak-,history memory ways moves nfs reads habits sites)
 SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -trimpath -vet off -v -timeout 3h
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
 .PHONY: soak $(SOAKS)
@@ -53,5 +53,7 @@ soak-nfs:
 	$(SOAKWORLD) -run NFS
 soak-reads:
 	$(SOAK) -run TestReads ./cmd/consort/scripttest -reads-seed $(SEED) -reads-projects 10
+soak-habits:
+	$(SOAK) -run TestHabits ./cmd/consort/scripttest -soak
 soak-sites:
 	$(SOAKWORLD) -run 'TestSlurms|TestCutUpload|TestRebound'

@@ -90,7 +90,7 @@ func (c *cluster) runHabit(t *testing.T, h habit, way string) []string {
 
 	lines := fmt.Sprintf(`cd %s; CLUSTER=%s; submit() { %s "$@"; }; %s; echo "status: $?"`,
 		dir, strings.TrimSuffix(c.For(t).NodePrefix(), "n"), command, cmp.Or(h.comment("submit"), "submit --wait job"))
-	shell := "bash -c "
+	shell := "umask 027; bash -c " // as at the cluster
 	if submitter == ada {
 		shell = "LOGNAME=$USER bash -lc "
 	}

@@ -23,7 +23,15 @@ var differences = []struct {
 	runs, facts string // regular expressions; a run is HABIT/WAY
 	inManual    string
 }{
-	{"", `^request (Priority|Scheduler)=`, ""},
+	{"", `^variable CONSORT_`, "begin with `CONSORT_`"},
+	{"", `^variable (OLDPWD|SHLVL)=`, "`OLDPWD` and `SHLVL`"},
+	{"", `^variable SLURM_SUBMIT_HOST=`, "`SLURM_SUBMIT_HOST`"},
+	{"", `^request Command=`, "`Command`"},
+	{"^login-shell/", `^variable BASH_FUNC__module_raw`, "`slurm_script`"}, // Modules looks at the name of the process
+	{"^standard-input/", `^variable SLURM_JOB_NAME=sbatch `, "`SLURM_JOB_NAME`"},
+	{"^array-", `^request Array`, "a Slurm job of its own"},
+	{"^array-step/", `^request Std(Out|Err)=`, "a Slurm job of its own"}, // scontrol does not fill in %3a
+	{"^after", `^variable SLURM_JOB_DEPENDENCY=`, "`SLURM_JOB_DEPENDENCY`"},
 }
 
 func TestDifferencesAreInManual(t *testing.T) {
@@ -55,6 +63,9 @@ func TestHabits(t *testing.T) {
 	c := newHabitCluster(t, nil)
 
 	var running sync.WaitGroup // t.Parallel would allow too few at a time
+	running.Go(func() {
+		t.Run("manual", func(t *testing.T) { c.laptop.in(t).followPage(ownSitePage) })
+	})
 	for i, h := range readHabits(t, "*") {
 		ways := h.ways()
 		if !*soak {
@@ -99,6 +110,15 @@ func (c *cluster) followsEditedRun(t *testing.T) {
 
 func (c *cluster) compareHabit(t *testing.T, h habit, ways []string) {
 	t.Run(h.name, func(t *testing.T) {
+		got := make([][]string, len(ways))
+		var running sync.WaitGroup
+		defer running.Wait()
+		running.Go(func() {
+			for i, way := range ways {
+				t.Run(way, func(t *testing.T) { got[i] = c.runHabit(t, h, way) })
+			}
+		})
+
 		want := c.runHabit(t, h, withSbatch)
 		all := strings.Join(want, "\n")
 		for _, text := range []string{h.comment("want"), "request JobId=ID", "variable SLURM_JOB_ID=ID"} {
@@ -107,8 +127,11 @@ func (c *cluster) compareHabit(t *testing.T, h habit, ways []string) {
 			}
 		}
 
-		for _, way := range ways {
-			t.Run(way, func(t *testing.T) { compareFacts(t, h.name+"/"+way, c.runHabit(t, h, way), want) })
+		running.Wait()
+		for i, way := range ways {
+			if got[i] != nil { // otherwise the subtest has failed, or was not selected
+				compareFacts(t, h.name+"/"+way, got[i], want)
+			}
 		}
 	})
 }

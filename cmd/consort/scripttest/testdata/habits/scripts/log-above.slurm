@@ -1,6 +1,6 @@
 #!/bin/bash
 #SBATCH -o ../log/a.out
-# prepare: mkdir ../log
+# prepare: git init -q ..; mkdir ../log
 # want: log/a.out: "above\n"
 record
 echo above

@@ -1,4 +1,4 @@
-#!/usr/bin/tcsh
+#!/usr/bin/tcsh -f
 #SBATCH -t 5
 # want: "42\n"
 record
