@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"consort/agent/agenttest"
 	"consort/agent/batch"
@@ -123,6 +124,37 @@ func TestCoordinatorCannotRepeatJobInPlace(t *testing.T) {
 	w.lose("in-place")
 	w.start()
 	w.expect("a request for a lost store", w.signed("1", second), "has lost its record", "011")
+}
+
+func TestRestoredNumbers(t *testing.T) {
+	w := newOwnWorld(t, "tycho.ada", newUserKey(t))
+	if err := os.Chtimes(w.state("in-place"), time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	w.start()
+	w.expect("a request for a restored store", w.signed("0", "round = 0"), "has lost its record", "")
+}
+
+// TestClaimNeedsItsFolder: the agent stops during a submit, and all traces of the batch job are gone at its next start.
+func TestClaimNeedsItsFolder(t *testing.T) {
+	w := newOwnWorld(t, "tycho.ada", newUserKey(t))
+	var submits atomic.Int32
+	w.observeSubmits(func(ctx context.Context, _ batch.System, _ batch.Spec) batch.Result {
+		submits.Add(1)
+		<-ctx.Done()
+		return batch.Result{Err: batch.ErrAmbiguous}
+	})
+	ref := w.c.Queue(w.signed("0", "round = 0"))
+	stop := w.start()
+	w.c.Wait(ref, "the submit", func(agenttest.Job) bool { return submits.Load() > 0 })
+	stop()
+	w.lose(filepath.Join("attempts", folder(ref)))
+
+	w.start()
+	j := w.c.Wait(ref, "its end", func(j agenttest.Job) bool { return j.EndReported || submits.Load() > 1 })
+	if !strings.Contains(j.Message, "only once") {
+		t.Errorf("after %d submits, the message is %q; want one submit and a refusal", submits.Load(), j.Message)
+	}
 }
 
 func TestRecallFreesNumber(t *testing.T) {

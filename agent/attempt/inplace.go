@@ -36,10 +36,14 @@ func (a *Attempt) prepareInPlace(d *definition.Definition, inputs map[string][]s
 		}
 	}
 	a.dropReads("the job ran in place")
-	if a.data.Start != nil {
+
+	// An earlier claim holds only along with the attempt's folder, whose files would show a start.
+	_, err := os.Stat(a.dir.ownFile(attemptFile))
+	if a.data.Start != nil && err == nil {
 		return a.data.Start, nil
 	}
-	return inplace.NewStart(place, script.Request(d, a.lease.Parameters, a.lease.Inputs), a.Ref()), nil
+	values := slices.DeleteFunc(slices.Clone(a.lease.Parameters), func(p siteapi.Parameter) bool { return p.Secret })
+	return inplace.NewStart(place, script.Request(d, values, nil), a.Ref()), nil
 }
 
 // claimPlace uses up the job's one-time number, and then puts the files of --with into its directory.
@@ -55,7 +59,8 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	place := b.Definition.OwnSite().InPlace
 	err = a.rt.Numbers.Claim(place, *a.data.Start, a.mayStillRun)
 	if errors.Is(err, inplace.ErrRefused) {
-		return failf(definition.ClassDefinition, "site %s: %v. To run it again, submit it from the command line", a.rt.Site, err)
+		return failf(definition.ClassDefinition, "site %s: %v. Look at its files before you repeat your command; "+
+			"a sweep needs --again for rows that have completed", a.rt.Site, err)
 	}
 	if err != nil {
 		return err
@@ -65,31 +70,12 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	list, err := files.List()
-	if err != nil {
-		return err
-	}
-	return a.rt.Numbers.PutOnce(place, list.Hash(), func() error { return a.putEdits(ctx, b.Definition, files) })
+	return a.rt.Numbers.PutOnce(place, func() error { return a.putEdits(ctx, b.Definition, files) })
 }
 
 func (a *Attempt) mayStillRun(other siteapi.AttemptRef) bool {
 	entry, isKnown := a.rt.Journal.Get(other.Job, other.Epoch)
 	return isKnown && !slices.Contains([]journal.Stage{journal.Failed, journal.Committed, journal.Closed}, entry.Stage)
-}
-
-func (a *Attempt) putEdits(ctx context.Context, d *definition.Definition, files script.Folder) error {
-	to := &inplace.Folder{Dir: filepath.Clean(a.startDir(d)), Job: a.lease.Job, Modes: a.outputModes(files)}
-	backups, err := to.PutEdits(ctx, a.work(), files)
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	if err != nil {
-		return failf(definition.ClassUser, "the job has not started, because a file of --with cannot be put in place: %v", err)
-	}
-	if _, err := os.Stat(backups); err == nil {
-		a.notef("--with has replaced files; their previous versions are in %s", backups)
-	}
-	return nil
 }
 
 // noteCompleted must come before the end of a job is saved.

@@ -151,6 +151,9 @@ func (a *Attempt) returnLease(ctx context.Context) error {
 		lost.Elsewhere = true
 		return lost
 	}
+	if ids.IsPersonal(a.rt.Site) && a.rt.Numbers.HasClaim(a.Ref()) {
+		return failf(definition.ClassLost, "site %s has lost track of the job, which may have run; look at its directory", a.rt.Site)
+	}
 	answer, err := a.rt.Client.Return(ctx, a.Ref(),
 		siteapi.ReturnRequest{Reason: "the code never started at site " + a.rt.Site})
 	if err != nil {

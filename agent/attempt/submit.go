@@ -63,13 +63,13 @@ func (a *Attempt) expectSubmit() (done func()) {
 
 // submitNew submits a new job. While the batch system takes none, the user sees why.
 func (a *Attempt) submitNew(ctx context.Context) error {
-	if err := a.claimPlace(ctx); err != nil {
-		return err
-	}
 	if err := a.copyEntry(); isDiskFull(err) {
 		return err // the step is repeated
 	} else if err != nil {
 		return preparationFailure(err)
+	}
+	if err := a.claimPlace(ctx); err != nil {
+		return err
 	}
 
 	reports := a.startReports(ctx)

@@ -46,6 +46,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 
 	if d.OwnSite().InPlace != nil {
 		a.collectValues(d)
+		a.noteChangedEdits(ctx)
 		for _, f := range folder { // the job's directory can have hard links to them
 			unchanged = append(unchanged, f.Path)
 		}

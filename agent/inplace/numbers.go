@@ -7,7 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"consort/agent/journal/wal"
 	"consort/shared/definition"
@@ -68,6 +72,12 @@ func (n *Numbers) open() (err error) {
 		return nil
 	}
 
+	if isRestored(n.Path) {
+		if err := os.Remove(n.Path); err != nil {
+			return err
+		}
+	}
+
 	n.secret = ""
 	n.used = map[string]use{}
 	n.log, _, err = wal.Open(n.Path, n.apply)
@@ -78,6 +88,12 @@ func (n *Numbers) open() (err error) {
 		return err
 	}
 	return n.write([]byte(rand.Text()))
+}
+
+// isRestored reports whether a file has got its modification time from a backup or a copy. It may lack entries then.
+func isRestored(path string) bool {
+	var s unix.Stat_t
+	return unix.Stat(path, &s) == nil && time.Duration(s.Ctim.Nano()-s.Mtim.Nano()) > 2*time.Second
 }
 
 func (n *Numbers) apply(line []byte) error {
@@ -154,6 +170,17 @@ func (n *Numbers) Claim(place *definition.InPlace, s Start, mayRun func(siteapi.
 	})
 }
 
+// HasClaim reports whether an attempt has used a number.
+func (n *Numbers) HasClaim(attempt siteapi.AttemptRef) (found bool) {
+	_ = n.locked(func() error { // without the store, nothing starts in place anyway
+		for _, u := range n.used {
+			found = found || u.Attempt == attempt
+		}
+		return nil
+	})
+	return found
+}
+
 // Complete records that the code has succeeded. No later round starts that row.
 func (n *Numbers) Complete(s Start) error { return n.replace(s, use{Start: s, HasCompleted: true}) }
 
@@ -171,12 +198,12 @@ func (n *Numbers) replace(s Start, next use) error {
 	})
 }
 
-// PutOnce calls put unless an earlier row of the sweep has put the files with this hash into its directory. Running rows
+// PutOnce calls put unless an earlier row of the sweep has put the files into its directory. Running rows
 // may have changed them since.
-func (n *Numbers) PutOnce(place *definition.InPlace, files string, put func() error) error {
+func (n *Numbers) PutOnce(place *definition.InPlace, put func() error) error {
 	return n.locked(func() error {
-		own := Start{Row: shortHash(place.Number), Round: place.Round, Token: files}
-		if done := n.used[own.Row]; done.Token == files || done.Round > own.Round {
+		own := Start{Row: shortHash(place.Number), Round: place.FilesRound}
+		if done, isDone := n.used[own.Row]; isDone && done.Round >= own.Round {
 			return nil
 		}
 		if err := put(); err != nil {

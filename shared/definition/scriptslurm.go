@@ -28,6 +28,10 @@ type InPlace struct {
 	Number string `toml:"number" json:"number"`
 	Round  int    `toml:"round" json:"round,omitempty"`
 
+	// The files are put into Directory once for each FilesRound. A retry that names no files leaves it as it is.
+	FilesRound int      `toml:"files_round,omitempty" json:"files_round,omitempty"`
+	Private    []string `toml:"private,omitempty" json:"private,omitempty"` // the files that only their owner may read
+
 	Receipt *Receipt `toml:"receipt,omitempty" json:"receipt,omitempty"` // if the client has read the script at the site
 }
 

@@ -99,6 +99,9 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	old, err := r.c.Sweep(ctx, r.asked.Sweep)
 	switch {
 	case userapi.IsNotFound(err):
+		if err := r.checkRestart(nil); err != nil {
+			return false, err
+		}
 		return false, r.makeProject(ctx)
 	case err != nil:
 		return false, err
@@ -106,6 +109,9 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 		return false, fmt.Errorf("the sweep %s runs %s; choose another name, or delete it first", old.Name, ids.ShortName(old.Definition))
 	}
 	earlier, err := storedBundle(ctx, r.c, old)
+	if err == nil {
+		err = r.checkRestart(earlier)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -231,6 +237,9 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	}
 	r.tie.set(tied{Sweep: change.Sweep.ID})
 	r.signedSweeps().write(r.versionOf(r.project.Bundle.Digest), change.Sweep.ID)
+	if place := r.account.InPlace; place != nil {
+		r.sweepNumbers().write(r.numberSubject(), place.Number)
+	}
 	r.recordSweep(change)
 	r.warnAll(change.Notes)
 	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))

@@ -87,3 +87,34 @@ func nextRound(b *definition.Bundle) (*definition.Bundle, error) {
 	files[definition.MainFile] = bytes.Replace(text, fmt.Appendf(nil, line, round), fmt.Appendf(nil, line, round+1), 1)
 	return definition.FromFiles(files)
 }
+
+// sweepNumbers has the one-time numbers of the sweeps in place, by numberSubject.
+func (r *scriptRun) sweepNumbers() memory {
+	return memory{filepath.Join(r.asked.StateDir, "sweep-numbers"), 400 * 24 * time.Hour}
+}
+
+func (r *scriptRun) numberSubject() string {
+	return fmt.Sprintln(r.asked.Sweep, r.account.Name, r.account.InPlace.Directory)
+}
+
+// checkRestart keeps a command that continues a sweep from starting all its rows anew, which would overwrite their
+// files. stored is nil if the server has no such sweep.
+func (r *scriptRun) checkRestart(stored *definition.Bundle) error {
+	sharesFiles := r.account.InPlace != nil || r.script.Array != nil
+	if stored == nil && r.onlyFailed && sharesFiles {
+		return fmt.Errorf(`there is no sweep %s whose failed rows could run again; "consort sweep ls" lists the names`, r.asked.Sweep)
+	}
+	if r.account.InPlace == nil || r.flags.replace {
+		return nil
+	}
+
+	number := ""
+	if stored != nil && stored.Definition.OwnSite().InPlace != nil {
+		number = stored.Definition.OwnSite().InPlace.Number
+	}
+	if signed := r.sweepNumbers().read(r.numberSubject()); signed != "" && signed != number {
+		return fmt.Errorf("this machine has run a sweep %s in %s, but the server no longer has it; to run all rows, add --again",
+			r.asked.Sweep, r.script.Origin.InPlace)
+	}
+	return nil
+}

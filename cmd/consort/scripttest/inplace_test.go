@@ -21,6 +21,10 @@ func TestRunInPlace(t *testing.T) {
 	// The results of another job stay outside the directory.
 	u.ok(`j=$(consort run --detach sh -c 'echo made >m'); `+there+`cat consort:$j/files/m; ls ~/sim`, "made", "!consort-inputs")
 
+	u.ok(`printf '#!/bin/sh\n#SBATCH -t 1 -o /dev/null --chdir=/.\npwd >~/seen' >~/sim/top; consort sbatch -W local:~/sim/top; cat ~/seen`,
+		"\n/\n", "!Sending")
+	u.ok("echo key >mine; chmod 600 mine; "+there+"--with mine sh -c 'stat -c %a mine; echo >mine'", "\n600", "have changed at the site")
+
 	u.want(125, "consort run --chdir local:~/none true", "there is no directory")
 	u.want(125, there+"-d out true", "neither -d nor --fetch")
 	u.want(125, "echo true >own.sh; "+there+"own.sh", "--with own.sh")
@@ -51,6 +55,12 @@ END`)
 	u.ok(`rm runs; a=$(consort sbatch --parsable --name a --again job)
 		consort sbatch -W -t 1 -d afterok:$a --wrap 'echo last >>runs'`)
 	runs("1 3 5 last")
+	u.want(1, "consort sbatch --name typo --only-failed job", "there is no sweep typo")
+	u.want(1, "consort sweep rm a; consort sbatch --name a job", "add --again")
+
+	// Only a command that names a file puts it there again.
+	const edit = "! consort run --name b --array 1 --chdir local:~/b --with par sh -c 'cat par >>read; false'"
+	u.ok("mkdir ~/b; echo A >par; "+edit+"; echo B >~/b/par; ! consort sweep retry b --wait; "+edit+"; cat ~/b/read", "A\nB\nA")
 	u.ok(`printf '#!/bin/sh\necho $A $B $C.' | A=1 C=3 consort sbatch -Wt1 -o log --export=ALL,A,B=2; cat log`, "1 2 .", "shell: C")
 }
 

@@ -71,9 +71,9 @@ func (s *Script) chosenDirectories() (start, submit string, err error) {
 		err = a.Bind(o.String())
 	}
 	if start == "" && submit != "" {
-		start = submit + "/" + o.Value
+		start = submit + strings.TrimSuffix("/"+o.Value, "/.")
 	}
-	return strings.TrimSuffix(start, "/."), cmp.Or(submit, start), err
+	return start, cmp.Or(submit, start), err
 }
 
 // readSiteScript replaces the script's text if the job runs the site's file. As with sbatch, a job script that exists
@@ -127,7 +127,7 @@ func (s *Script) readPlace(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if start != "" {
+	if start != "" || s.job.isFromSite { // only a job in place has the receipt for such a text
 		return s.askForPlace(start, submit)
 	}
 
@@ -184,6 +184,7 @@ func (s *Script) keepNumber() {
 
 	own.Number = stored.Number
 	own.Round = stored.Round
+	own.FilesRound = stored.FilesRound
 	if s.IsEarlierOwn && own.Receipt.IsForSameText(stored.Receipt) {
 		own.Receipt = stored.Receipt
 	}
@@ -199,6 +200,7 @@ func (s *Script) NextVersion(stored *definition.Bundle, onlyFailed bool) {
 	case onlyFailed:
 		s.keepNumber()
 		own.Round++
+		own.FilesRound = own.Round
 	default:
 		*own = s.inPlace
 	}
@@ -311,7 +313,7 @@ func (s *Script) spool(context.Context) error {
 	return nil
 }
 
-// checkEdits refuses files of --with that would land outside the job's directory.
+// checkEdits refuses files of --with that would land outside the job's directory, and notes the private ones.
 func (s *Script) checkEdits(context.Context) error {
 	for _, p := range s.Origin.Named {
 		if levelsUp(p) > 0 {
@@ -319,5 +321,13 @@ func (s *Script) checkEdits(context.Context) error {
 				p, s.Origin.InPlace)
 		}
 	}
+
+	for p, f := range s.files {
+		if f.info.Mode()&0o077 == 0 {
+			s.inPlace.Private = append(s.inPlace.Private, p)
+		}
+	}
+	slices.Sort(s.inPlace.Private)
+	s.Account.InPlace.Private = s.inPlace.Private
 	return nil
 }
