@@ -32,11 +32,15 @@ func (p *policyFile) placeScript(own *definition.ScriptSite, where *batch.Placem
 	return p.checkPlacement(*where)
 }
 
-// trustsKey reports whether a rule allows the scripts of a key.
-func (p *policyFile) trustsKey(key string) bool {
-	return slices.ContainsFunc(p.summary().accepts, func(r siteapi.AcceptRule) bool {
-		return r.Definition == siteapi.Scripts && slices.Contains(r.Keys, key)
-	})
+// placementOfKey returns the placement of the first rule that allows the scripts of a key, and whether there is one.
+func (p *policyFile) placementOfKey(key string) (_ batch.Placement, isTrusted bool) {
+	rules := p.summary()
+	for i, r := range rules.accepts {
+		if r.Definition == siteapi.Scripts && slices.Contains(r.Keys, key) {
+			return rules.placements[i], true
+		}
+	}
+	return batch.Placement{}, false
 }
 
 // questionLife is how long a coordinator could repeat a question. It also covers the clock of the owner's machine.
@@ -59,11 +63,14 @@ func (a *Agent) answerQuestion(ctx context.Context, q siteapi.FileQuestion) {
 
 func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.FileAnswer {
 	isSigned := userkey.OfQuestion(a.cfg.Cluster, a.cfg.Site, q.Content()).IsSigned(q.Key, q.Signature)
+	_, isTrusted := a.policy.placementOfKey(q.Key)
 	switch {
-	case !a.cfg.IsPersonal() || !isSigned || !a.policy.trustsKey(q.Key):
+	case !a.cfg.IsPersonal() || !isSigned || !isTrusted:
 		return siteapi.FileAnswer{ID: q.ID, Problem: siteapi.UnsignedQuestion}
 	case time.Since(q.Time).Abs() > questionLife:
 		return siteapi.FileAnswer{ID: q.ID, Problem: "its clock and that of this machine differ by more than an hour"}
+	case q.Trial != nil:
+		return a.trySlurm(ctx, q)
 	case q.Directory+q.Script != "":
 		return a.rt.Numbers.Answer(a.cfg.Site, q)
 	}

@@ -70,7 +70,11 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	return a.rt.Numbers.PutOnce(place, func() error { return a.putEdits(ctx, b.Definition, files) })
+	err = a.rt.Numbers.PutOnce(ctx, place, a.data.Edits.SHA256, func() error { return a.putEdits(ctx, b.Definition, files) })
+	if errors.Is(err, inplace.ErrReplaced) {
+		return failf(definition.ClassUser, "%v. When that job has ended, repeat this sweep's command with --name and --only-failed", err)
+	}
+	return err
 }
 
 func (a *Attempt) mayStillRun(other siteapi.AttemptRef) bool {

@@ -31,6 +31,7 @@ func (a *Attempt) exitMessage(status int, d *definition.Definition) string {
 	} else {
 		exit.IsMPI = d.Run.Launcher != ""
 		exit.ErrorFile = a.dir.readStart(errorFile, 2*maxMessage)
+		exit.IsMerged = a.dir.errorLog() == stdoutFile
 		exit.Stderr = a.dir.readEnd(a.dir.errorLog(), a.dir.launchOffset(), maxSearched)
 	}
 	return a.general(exit.Message())

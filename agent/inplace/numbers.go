@@ -1,6 +1,7 @@
 package inplace
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -15,6 +16,7 @@ import (
 
 	"consort/agent/journal/wal"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
@@ -44,7 +46,8 @@ type Start struct {
 // use is a line of the store. The last line of a row counts.
 type use struct {
 	Start
-	HasCompleted bool `json:"completed,omitempty"`
+	HasCompleted bool   `json:"completed,omitempty"`
+	Put          string `json:"put,omitempty"` // if Row stands for a path: the SHA-256 of the file that --with has put there
 }
 
 // NewStart returns a claim for a job with the hash of script.Request.
@@ -198,17 +201,39 @@ func (n *Numbers) replace(s Start, next use) error {
 	})
 }
 
-// PutOnce calls put unless an earlier row of the sweep has put the files into its directory. Running rows
-// may have changed them since.
-func (n *Numbers) PutOnce(place *definition.InPlace, put func() error) error {
+// ErrReplaced means that a row would read the file of another submission.
+var ErrReplaced = errors.New("the --with of another job has replaced a file of this sweep")
+
+// PutOnce calls put unless an earlier row of the sweep has put the files into its directory. Running rows and their owner
+// may have changed them since. watched has the SHA-256 of some of these files, by their absolute paths.
+func (n *Numbers) PutOnce(ctx context.Context, place *definition.InPlace, watched map[string]string, put func() error) error {
 	return n.locked(func() error {
 		own := Start{Row: shortHash(place.Number), Round: place.FilesRound}
-		if done, isDone := n.used[own.Row]; isDone && done.Round >= own.Round {
+		done, isDone := n.used[own.Row]
+		switch {
+		case isDone && done.Round > own.Round:
 			return nil
+		case isDone && done.Round == own.Round:
+			return n.checkReplaced(ctx, watched)
 		}
+
 		if err := put(); err != nil {
 			return err
 		}
+		for path, sum := range watched {
+			if err := n.record(use{Start: Start{Row: shortHash(path)}, Put: sum}); err != nil {
+				return err
+			}
+		}
 		return n.record(use{Start: own})
 	})
+}
+
+func (n *Numbers) checkReplaced(ctx context.Context, watched map[string]string) error {
+	for path, sum := range watched {
+		if last := n.used[shortHash(path)].Put; last != "" && last != sum && delivery.Hash(ctx, path) == last {
+			return fmt.Errorf("%w: %s", ErrReplaced, path)
+		}
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/meter"
+	"consort/shared/setting"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 	"consort/shared/uws"
@@ -225,6 +226,7 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 				unnamedReplaced++
 			}
 			r.Changes = keepResources(r.Changes)
+			r.Settings = m.keepSettings(r.Settings)
 			m.start(r, origin)
 		case runsAgain:
 			m.change.Again++
@@ -290,6 +292,15 @@ func (m *merger) fetchesInput(r *planRow) bool {
 		}
 	}
 	return false
+}
+
+// keepSettings returns what a row keeps of its retries in a new version. A job script gets the time that it now asks for.
+func (m *merger) keepSettings(settings map[string][]string) map[string][]string {
+	if m.definition.IsLeftToSlurm() {
+		settings = maps.Clone(settings)
+		delete(settings, setting.RunLimitField)
+	}
+	return settings
 }
 
 func keepResources(changes map[string][]string) map[string][]string {

@@ -2,6 +2,7 @@ package sbatch
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -11,8 +12,9 @@ import (
 var slurmJob = lazyregexp.New(`^\d+(_(\d+|\*))?(\+\d+)?$`)
 
 // SplitDependency separates the value of --dependency. Slurm waits for its own job ids and for "singleton". The other
-// conditions are for Consort: each has the form KIND:TARGET, or joins such alternatives with "?".
-func SplitDependency(text string) (forSlurm string, forConsort []string, _ error) {
+// conditions are for Consort: each has the form KIND:TARGET, or joins such alternatives with "?". sweepOf returns the
+// sweep for the id of an array, or "".
+func SplitDependency(text string, sweepOf func(id string) string) (forSlurm string, forConsort []string, _ error) {
 	var ofSlurm []string
 	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '?' }) {
 		kind, targets, hasKind := strings.Cut(item, ":")
@@ -30,10 +32,14 @@ func SplitDependency(text string) (forSlurm string, forConsort []string, _ error
 			return "", nil, errors.New("the id of a job is missing")
 		}
 		for _, target := range all {
+			target, err := resolveArray(target, sweepOf)
+			if err != nil {
+				return "", nil, err
+			}
 			if slurmJob.MatchString(target) {
 				ofSlurm = append(ofSlurm, kind+":"+target)
 			} else {
-				forConsort = append(forConsort, strings.ToLower(kind)+":"+target)
+				forConsort = append(forConsort, strings.ToLower(kind)+":"+strings.TrimSuffix(target, "_*"))
 			}
 		}
 	}
@@ -47,4 +53,18 @@ func SplitDependency(text string) (forSlurm string, forConsort []string, _ error
 		return "", nil, errors.New(`with "?", name only jobs of Consort or only jobs of Slurm, and use no ","`)
 	}
 	return "", []string{strings.Join(forConsort, "?")}, nil
+}
+
+// foreignNumber matches the digits of Consort's ids. Slurm would not wait for a job that it does not know.
+var foreignNumber = lazyregexp.New(`^(0\d+|\d{10,})([_+].*)?$`)
+
+func resolveArray(target string, sweepOf func(id string) string) (string, error) {
+	m := foreignNumber.FindStringSubmatch(target)
+	if m == nil {
+		return target, nil
+	}
+	if sweep := sweepOf(m[1]); sweep != "" {
+		return sweep + m[2], nil
+	}
+	return "", fmt.Errorf("%s is no job of this cluster; use the whole id that consort sbatch has printed", m[1])
 }

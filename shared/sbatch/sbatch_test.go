@@ -92,15 +92,18 @@ func TestTaskOptions(t *testing.T) {
 }
 
 func TestSplitDependency(t *testing.T) {
+	sweepOf := func(id string) string { return map[string]string{"1234567890": "scan"}[id] }
 	for text, want := range map[string]string{
-		"afterok:12_3?after:4+5": "afterok:12_3?after:4+5[]",
-		"afterok:a:12,singleton": "afterok:12,singleton[afterok:a]",
-		"a":                      "[afterany:a]",
-		"afterok:a?afternotok:b": "[afterok:a?afternotok:b]",
-		"afterok:a?afterok:12":   "name only jobs of",
-		"afterok:":               "missing",
+		"afterok:12_3?after:4+5":   "afterok:12_3?after:4+5[]",
+		"afterok:a:12,singleton":   "afterok:12,singleton[afterok:a]",
+		"a":                        "[afterany:a]",
+		"afterok:a?afternotok:b":   "[afterok:a?afternotok:b]",
+		"afterok:a?afterok:12":     "name only jobs of",
+		"afterok:1234567890_2:a_*": "[afterok:scan_2 afterok:a]",
+		"afterok:0174":             "use the whole id",
+		"afterok:":                 "missing",
 	} {
-		if got := fmt.Sprint(SplitDependency(text)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(SplitDependency(text, sweepOf)); !strings.Contains(got, want) {
 			t.Errorf("--dependency=%s gives %s, want %s", text, got, want)
 		}
 	}

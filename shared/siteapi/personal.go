@@ -41,14 +41,22 @@ const MaxFileAnswer = 12 << 20
 
 // FileQuestion asks a personal site about its files. It answers only if a key for scripts has signed the question.
 type FileQuestion struct {
-	ID        string    `json:"id"`
-	Time      time.Time `json:"time"`                // a site refuses old questions
-	Patterns  []string  `json:"patterns,omitempty"`  // to expand, as a shell does; absolute, or below "~"
-	Paths     []string  `json:"paths,omitempty"`     // to describe
-	Directory string    `json:"directory,omitempty"` // in which a job is to run; it must exist
-	Script    string    `json:"script,omitempty"`    // the path of a script that such a job is to run
-	Key       string    `json:"key"`
-	Signature string    `json:"signature"`
+	ID        string      `json:"id"`
+	Time      time.Time   `json:"time"`                // a site refuses old questions
+	Patterns  []string    `json:"patterns,omitempty"`  // to expand, as a shell does; absolute, or below "~"
+	Paths     []string    `json:"paths,omitempty"`     // to describe
+	Directory string      `json:"directory,omitempty"` // in which a job is to run; it must exist
+	Script    string      `json:"script,omitempty"`    // the path of a script that such a job is to run
+	Trial     *SlurmTrial `json:"trial,omitempty"`
+	Key       string      `json:"key"`
+	Signature string      `json:"signature"`
+}
+
+// SlurmTrial is a request for sbatch --test-only; see definition.ScriptSlurm.
+type SlurmTrial struct {
+	Header    []string `json:"header,omitempty"`
+	Arguments []string `json:"arguments,omitempty"`
+	Variables []string `json:"variables,omitempty"` // SBATCH_*, as NAME=VALUE
 }
 
 // Content returns what is signed.
@@ -56,6 +64,9 @@ func (q FileQuestion) Content() string {
 	content := fmt.Sprintf("%x %d %x %x", q.ID, q.Time.Unix(), q.Patterns, q.Paths)
 	if q.Directory+q.Script != "" {
 		content += fmt.Sprintf(" %x %x", q.Directory, q.Script)
+	}
+	if q.Trial != nil {
+		content += fmt.Sprintf(" trial %q", *q.Trial)
 	}
 	return content
 }
@@ -70,6 +81,9 @@ type FileAnswer struct {
 	Store  string `json:"store,omitempty"`  // see definition.InPlace
 	Script []byte `json:"script,omitempty"` // its first MiB; empty if there is no such file
 	Proof  string `json:"proof,omitempty"`  // see definition.Receipt
+
+	Verdict string `json:"verdict,omitempty"` // what sbatch says about a Trial
+	Refused bool   `json:"refused,omitempty"`
 }
 
 // UnsignedQuestion is a FileAnswer.Problem. Older agents also give it for a question with fields that they do not know.

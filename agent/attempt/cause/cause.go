@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 	"consort/shared/terminal"
 )
@@ -24,6 +25,7 @@ type Exit struct {
 	IsMPI     bool   // a launcher may have ended tasks because another one had failed
 	ErrorFile []byte // the start of $CONSORT_ERROR_FILE
 	Stderr    []byte // the end of standard error
+	IsMerged  bool   // Stderr also has standard output
 }
 
 // Message returns the cause of a failure in one line.
@@ -34,7 +36,7 @@ func (e Exit) Message() string {
 		signal = log.signal
 	}
 
-	words, said := cmp.Or(exception(log.own), last(log.own)), terminal.Text(e.ErrorFile)
+	words, said := cmp.Or(exception(log.own), e.lastWords(log.own)), terminal.Text(e.ErrorFile)
 	if signal != 0 {
 		return e.ofSignal(signal, log, said, words)
 	}
@@ -50,6 +52,23 @@ func (e Exit) Message() string {
 		message += " (then a process was ended by signal " + unix.SignalName(log.stopped) + ")"
 	}
 	return message
+}
+
+var complaint = lazyregexp.New(`(?i)error|fatal|fail|abort|cannot|can't|could not|unable|not found|no such|denied|invalid|` +
+	`missing|exception|unbound|usage:|exceeded|no space|^STOP `)
+
+// lastWords returns the line that explains a failure, or "". Ordinary output would make equal failures look different.
+func (e Exit) lastWords(lines []string) string {
+	const searched = 5
+	if !e.IsMerged {
+		return last(lines)
+	}
+	for _, line := range slices.Backward(lines[max(0, len(lines)-searched):]) {
+		if complaint.MatchString(line) {
+			return strings.TrimSpace(line)
+		}
+	}
+	return ""
 }
 
 // ofSignal is Message for a code that a signal may have ended. said is from its error file, words from its log.

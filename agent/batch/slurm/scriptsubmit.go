@@ -39,12 +39,19 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 		return "", "", program.Reject(err)
 	}
 
-	args := append(s.inCluster(scriptArguments(script)), spec.Wrapper)
+	command := []string{spec.Wrapper}
 	if l.signalsAllProcesses() {
-		args = append(args, relayDelay)
+		command = append(command, relayDelay)
 	}
+	a := s.runAsOwner(ctx, script, command...)
+	return answeredID(a), a.Message, scriptError(a, script.Sweep != "")
+}
+
+// runAsOwner calls sbatch as after a login. command is the path of a script with its arguments.
+func (s *System) runAsOwner(ctx context.Context, script *batch.JobScript, command ...string) program.Answer {
+	args := append(s.inCluster(scriptArguments(script)), command...)
 	ofAgent, _ := exec.LookPath("sbatch") // the shell reports a missing command
-	a := s.runner.Run(ctx, program.Command{
+	return s.runner.Run(ctx, program.Command{
 		Name: "sbatch", Args: args, IsSubmit: true, StopAt: "retrying",
 		Starter: []string{
 			"/bin/bash", "-p", "-c", asAfterLogin, "sbatch", script.Umask, strings.Join(script.Limits, "\n"),
@@ -52,8 +59,6 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 		},
 		Dir: script.SubmitDir, OnlyEnv: slices.Concat(s.siteEnv, script.Env, []string{"PWD=" + script.SubmitDir}),
 	})
-
-	return answeredID(a), a.Message, scriptError(a, script.Sweep != "")
 }
 
 // wrongOption matches messages that quote the user's words, which must not be mistaken for an outage.

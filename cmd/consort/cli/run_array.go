@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/userapi"
@@ -13,6 +14,11 @@ import (
 )
 
 // This file is for the sweeps whose rows have no folders: arrays, and sweeps that run in place.
+
+// arrayNames has the names of sweeps, by the ids that their tasks see.
+func (a *App) arrayNames() memory {
+	return memory{filepath.Join(a.stateDir(), "array-names"), 400 * 24 * time.Hour}
+}
 
 // rememberArray saves what --attach needs. The files of an earlier command with that name stay known.
 func (r *scriptRun) rememberArray(id string, origin *ownscript.Origin) {

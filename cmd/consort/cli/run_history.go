@@ -78,7 +78,7 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 		step.Main = origin.Main
 	}
 	if origin.AtSite != "" {
-		step.AtSite = r.account.Name + ":" + origin.AtSite
+		step.AtSite = r.account.Name + ":" + strings.TrimPrefix(origin.AtSite, r.account.Name+":")
 	}
 	if len(r.account.Paths) > 0 {
 		step.UsesSite = r.account.Name

@@ -5,4 +5,4 @@ package cli
 import "context"
 
 // loginVariables returns nil, because no agent runs on this system.
-func loginVariables(context.Context) map[string]string { return nil }
+func (*scriptRun) loginVariables(context.Context) map[string]string { return nil }

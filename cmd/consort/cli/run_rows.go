@@ -73,7 +73,10 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 
 	first, _ := errors.AsType[scriptStatus](cmp.Or(ends...))
 	for _, end := range ends {
-		if _, isOfScript := errors.AsType[scriptStatus](end); end != nil && !isOfScript {
+		status, isOfScript := errors.AsType[scriptStatus](end)
+		if r.isSbatch { // it ends with the highest status
+			first = max(1, first, status)
+		} else if end != nil && !isOfScript {
 			first = exitNotRun
 		}
 	}

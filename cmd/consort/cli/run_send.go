@@ -40,6 +40,9 @@ func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 
 // send stores and signs the script, and calls submit while the server holds the files of its rows.
 func (r *scriptRun) send(ctx context.Context, submit func() error) error {
+	if err := r.trySlurm(ctx); err != nil {
+		return err
+	}
 	r.script.ReportProducts()
 	b := r.project.Bundle
 	requests, err := r.script.Requests(b.Definition)
@@ -190,6 +193,8 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 			return errNoScripts
 		case err != nil && lacksAfter(err):
 			return errNoAfter
+		case r.script.Array != nil && r.script.IsForOlderSite && isTooNewForServer(err):
+			return fmt.Errorf("the server is too old for arrays; ask its operator for an upgrade (%w)", err)
 		case err != nil:
 			return err
 		case r.flags.dryRun && r.output == jsonFormat:
@@ -221,9 +226,14 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" && !ids.IsPersonal(s.Site) }) {
 		lines = append(lines, "The administrator of a site allows your scripts with: "+r.allowCommand(ctx))
 	}
+	for _, s := range answers.Sites {
+		if needsNewerAgent(s) && ids.IsPersonal(s.Site) {
+			lines = append(lines, "Upgrade its agent with: consort site connect --upgrade "+ids.ShortSite(s.Site))
+		}
+	}
 	text := strings.Join(append(lines, answers.Advice...), "\n")
 	isBuiltForOthers := func(s userapi.SiteAnswer) bool { return strings.HasPrefix(s.Needs, siteapi.FeaturePlatform("")) }
-	if slices.ContainsFunc(answers.Sites, isBuiltForOthers) {
+	if slices.ContainsFunc(answers.Sites, isBuiltForOthers) || r.isSbatch {
 		return &advice{noSiteError(answers), text + "\nNothing was sent."}
 	} else if !r.detach {
 		return &advice{noSiteError(answers), text + "\nNothing was sent. With --detach, the job waits until a site accepts it."}

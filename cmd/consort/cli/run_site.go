@@ -67,7 +67,7 @@ func (r *scriptRun) askSite(ctx context.Context, q siteapi.FileQuestion) (*sitea
 	q.Key = r.key.Public()
 	q.Signature = r.key.Sign(userkey.OfQuestion(server.ClusterID, r.account.Name, q.Content()))
 	answer, err := r.c.AskSite(ctx, r.account.Name, q)
-	isForPlace := q.Directory+q.Script != ""
+	isForPlace := q.Directory+q.Script != "" && q.Trial == nil
 	if isForPlace && (isLastingRefusal(err) || err == nil && answer.Problem == siteapi.UnsignedQuestion) {
 		return nil, r.explainOldSite(ctx)
 	}

@@ -8,8 +8,10 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/retry"
@@ -49,8 +51,9 @@ func (r *scriptRun) readSlurmFlags(ctx context.Context) error {
 	}
 	r.asked.Sbatch = options
 	r.asked.IsJobScript = r.cmd.Flags().Changed("sbatch")
+	r.asked.SweepOfArray = r.arrayNames().read
 	r.asked.Environ = os.Environ()
-	r.asked.LoginVariables = func() map[string]string { return loginVariables(ctx) }
+	r.asked.LoginVariables = func() map[string]string { return r.loginVariables(ctx) }
 	return r.chooseSubmitDir(ctx)
 }
 
@@ -78,8 +81,29 @@ func (r *scriptRun) applySlurmOptions() error {
 	if r.asked.Sweep == "" && (r.flags.replace || r.onlyFailed) {
 		return usageError(r.cmd, `say which array is to run again with --name NAME; "consort sweep ls" lists the names`)
 	}
-	must(flags.Set("name", s.Sweep))
-	r.options = r.typedOptions()
+	if r.asked.Sweep == "" {
+		r.asked.Sweep = s.Sweep
+		r.options = append(r.options, history.Option{Name: "name", Value: s.Sweep})
+	}
+	return nil
+}
+
+// trySlurm lets the site's sbatch judge a request that it will get much later, or never.
+func (r *scriptRun) trySlurm(ctx context.Context) error {
+	isDeferred := r.flags.dryRun || r.job.Settings.After != nil
+	if r.account.Slurm == nil || !isDeferred || slices.ContainsFunc(r.account.Sites, r.isAwaited) {
+		return nil
+	}
+
+	answer, err := r.askSite(ctx, r.script.SlurmTrial())
+	switch {
+	case err != nil:
+		r.asked.Warnf("Warning: sbatch could not check the options: %v", err)
+	case answer.Refused:
+		return errors.New("sbatch: " + answer.Verdict)
+	case r.flags.dryRun || strings.Contains(answer.Verdict, "failure"):
+		r.asked.Warnf("sbatch --test-only: %s", answer.Verdict)
+	}
 	return nil
 }
 
@@ -127,10 +151,20 @@ func (r *scriptRun) sayDirectory(job *userapi.Job) {
 	}
 	r.hasSaidDirectory = true
 	where := safeLine(ids.ShortSite(a.Site) + ":" + a.Directory)
-	if a.BatchSystem == "slurm" && a.BatchID != "" {
+	if job.Row != "" {
+		r.notify("Task %s works in %s", safeLine(job.Row), where)
+	} else if a.BatchSystem == "slurm" && a.BatchID != "" {
 		r.notify("Slurm job %s works in %s", safeLine(a.BatchID), where)
 	} else {
 		r.notify("The job works in %s", where)
+	}
+}
+
+// sayAccepted reports the result of awaitSlurm. A command that waits prints the warnings at the end.
+func (r *scriptRun) sayAccepted(job *userapi.Job) {
+	r.sayDirectory(job)
+	if job != nil && !r.script.Switches["wait"] {
+		r.warnAll(job.Warnings())
 	}
 }
 
@@ -156,10 +190,7 @@ func (r *scriptRun) finishSbatchJob(ctx context.Context, job *userapi.Job) error
 	if err := refusalOf(taken); err != nil {
 		return err
 	}
-	r.sayDirectory(taken)
-	if taken != nil && !r.script.Switches["wait"] {
-		r.warnAll(taken.Warnings())
-	}
+	r.sayAccepted(taken)
 
 	waits, err := r.answerAsSbatch(job.ID)
 	if !waits {
@@ -179,9 +210,11 @@ func (r *scriptRun) finishSbatchArray(ctx context.Context, change *userapi.Sweep
 		return r.c.Job(ctx, row.Job)
 	}
 	if change.Jobs() == change.Sweep.Counts.Rows {
-		if err := refusalOf(r.awaitSlurm(ctx, findFirst)); err != nil {
+		first := r.awaitSlurm(ctx, findFirst)
+		if err := refusalOf(first); err != nil {
 			return errors.Join(err, r.c.AbortSweep(ctx, name))
 		}
+		r.sayAccepted(first)
 	}
 
 	waits, err := r.answerAsSbatch(name)

@@ -17,6 +17,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/packages"
+	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
@@ -133,6 +134,9 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 		return err == nil && r.project.Bundle.Digest == earlier.Digest, err
 	}
 
+	if name := r.account.Spooled; earlier.File(name) != nil && earlier.File(name).SHA256 != r.project.Bundle.File(name).SHA256 {
+		changed = append(changed, "the job script")
+	}
 	changed = append(otherChanges(earlier.Definition, r.project.Bundle.Definition), changed...)
 	if r.onlyFailed = slices.Equal(changed, []string{otherTypes}) && len(earlier.Definition.Inputs) == 0; r.onlyFailed {
 		return false, nil // whole numbers were refined, which changes nothing for the script
@@ -188,15 +192,19 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 	varying := func(d *definition.Definition) []definition.Parameter {
 		return slices.DeleteFunc(append([]definition.Parameter{}, d.Parameters...), func(p definition.Parameter) bool { return p.Secret })
 	}
+	ofSite := "what it uses at its site"
+	if a.IsLeftToSlurm() || a.OwnSite().InPlace != nil {
+		ofSite = "its options, its directory or " + ofSite
+	}
 	changed = ownscript.ChangedVariables(a, b)
 	for what, isSame := range map[string]bool{
 		"the command": a.Script.Line == b.Script.Line && reflect.DeepEqual(a.Run.Command, b.Run.Command),
 		"the packages": slices.EqualFunc(a.Lock.All(), b.Lock.All(),
 			func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
-		"the software":             reflect.DeepEqual(a.Software, b.Software),
-		"what it uses at its site": reflect.DeepEqual(a.OwnSite(), b.OwnSite()),
-		"your key":                 a.Key == b.Key,
-		otherTypes:                 reflect.DeepEqual(varying(a), varying(b)) && reflect.DeepEqual(a.Inputs, b.Inputs),
+		"the software": reflect.DeepEqual(a.Software, b.Software),
+		ofSite:         reflect.DeepEqual(a.OwnSite(), b.OwnSite()),
+		"your key":     a.Key == b.Key,
+		otherTypes:     reflect.DeepEqual(varying(a), varying(b)) && reflect.DeepEqual(a.Inputs, b.Inputs),
 	} {
 		if !isSame {
 			changed = append(changed, what)
@@ -248,6 +256,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	}
 	origin := &r.script.Origin
 	if origin.IsArray {
+		r.arrayNames().write(r.project.Bundle.Definition.Run.Environment[sbatch.ArrayIDVariable], change.Sweep.ID)
 		r.rememberArray(change.Sweep.ID, origin)
 	}
 	if r.isSbatch {

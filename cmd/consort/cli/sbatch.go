@@ -27,7 +27,7 @@ the directory of a script SITE:/path/job.slurm. Otherwise it runs in a copy of y
   --dependency=afterok:ID  takes the ids that this command prints, and those of Slurm
   --export=ALL,NAME        ALL is the environment of a new login at the cluster; only named variables are sent
   --parsable               prints only the id
-  --test-only              says what would be sent, and submits nothing
+  --test-only              asks the cluster's sbatch about the request, and submits nothing
   --wait                   waits for the job, and ends with its exit status
   --wrap=COMMAND           runs a shell command; without a script or --wrap, the script is read from standard input
 
@@ -83,6 +83,8 @@ func (r *scriptRun) readSbatchLine(args []string) error {
 		switch {
 		case name == "help" || name == "usage":
 			return pflag.ErrHelp
+		case name == "version":
+			return usageError(r.cmd, `"consort version" prints the version of Consort`)
 		case name == "wrap" && len(words) > 0:
 			return usageError(r.cmd, "give either --wrap or a script")
 		case name == "wrap":

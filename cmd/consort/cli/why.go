@@ -37,7 +37,7 @@ and of 90 %. For a job in a batch queue, the command shows how long the job has 
 				place = why.Place.Text
 			}
 			if b := why.Batch; b != nil {
-				place = "in the batch queue of " + b.Site + " for " + secondsText(float64(b.Seconds))
+				place = "in the batch queue of " + b.Site + " for " + secondsText(float64(max(1, b.Seconds)))
 			}
 			facts := [][2]string{{"job", why.ID}, {"phase", why.Phase}, {"reason", why.Reason}, {"place", place}}
 			return errors.Join(a.printFacts(facts), a.printSiteAnswers(&why.SiteAnswers, "\n"))

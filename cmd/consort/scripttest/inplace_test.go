@@ -61,6 +61,12 @@ END`)
 	// Only a command that names a file puts it there again.
 	const edit = "! consort run --name b --array 1 --chdir local:~/b --with par sh -c 'cat par >>read; false'"
 	u.ok("mkdir ~/b; echo A >par; "+edit+"; echo B >~/b/par; ! consort sweep retry b --wait; "+edit+"; cat ~/b/read", "A\nB\nA")
+	u.ok("echo C >par; consort run --chdir local:~/b --with par true; ! consort sweep retry b --wait; cat ~/b/read",
+		"of another job has replaced", "!\nC")
+	u.ok(`a=$(consort sbatch --parsable -t1 -a1 --wrap 'test -e ready')
+		! consort sbatch -Wt1 -d afterok:${a#*-} --wrap 'touch next'; [ ! -e next ]; touch ready; consort sweep retry $a`)
+	u.until("[ -e next ]")
+	u.want(3, "consort sbatch -Wt1 -a 1,3,2 --wrap 'exit $SLURM_ARRAY_TASK_ID'")
 	u.ok(`printf '#!/bin/sh\necho $A $B $C.' | A=1 C=3 consort sbatch -Wt1 -o log --export=ALL,A,B=2; cat log`, "1 2 .", "shell: C")
 }
 

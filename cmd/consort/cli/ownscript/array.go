@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"consort/shared/delivery"
+	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/sweep"
@@ -17,8 +18,17 @@ import (
 // taskColumn is the column of an array's sweep.
 const taskColumn = "task"
 
-// leastArrayID is above all of Slurm's job ids, so a command with the id of an array reaches no other job.
-const leastArrayID = 100_000_000
+// leastArrayID is far above Slurm's job ids, so a command with the id of an array reaches no other job.
+// The ids still fit into a 32-bit integer, because codes use them as seeds.
+const (
+	leastArrayID = 1_200_000_000
+	arrayIDs     = 900_000_000
+)
+
+var (
+	waitsForArray = lazyregexp.New(`(?m)^[^#\n]*\bafter[a-z]*:["']?\$\{?` + sbatch.ArrayIDVariable)
+	controlsArray = lazyregexp.New(`(?m)^[^#\n]*\b(scancel|scontrol|squeue|sacct)\b.*` + sbatch.ArrayIDVariable)
+)
 
 // readArray turns --array into the rows of a sweep. It also decides where the results go.
 func (s *Script) readArray(context.Context) error {
@@ -39,7 +49,16 @@ func (s *Script) readArray(context.Context) error {
 		return s.job.refuse(*o, err)
 	}
 
-	id := strconv.Itoa(leastArrayID + rand.IntN(9*leastArrayID))
+	if waitsForArray.Match(s.job.text) {
+		return s.job.refuse(*o, "the script makes a job depend on $"+sbatch.ArrayIDVariable+", and Slurm would not wait for "+
+			"that number. Submit that job yourself, with: consort sbatch --dependency=afterok:ID")
+	}
+	if controlsArray.Match(s.job.text) {
+		s.warnf("Warning: Slurm's commands do not know $%s. Use $SLURM_JOB_ID for one task, and consort sweep for the array.",
+			sbatch.ArrayIDVariable)
+	}
+
+	id := strconv.Itoa(leastArrayID + rand.IntN(arrayIDs))
 	name := cmp.Or(s.job.find("job-name"), new(sbatch.Option)).Value
 	s.Array = &array
 	s.Sweep = cmp.Or(s.Sweep, script.Name(cmp.Or(name, s.JobName, s.job.name, s.Words[0]))+"-"+id)

@@ -125,7 +125,7 @@ func (s *Script) readOwnOptions(context.Context) error {
 	if o == nil {
 		return nil
 	}
-	forSlurm, after, err := sbatch.SplitDependency(o.Value)
+	forSlurm, after, err := sbatch.SplitDependency(o.Value, s.SweepOfArray)
 	if err != nil {
 		return j.refuse(*o, err)
 	}

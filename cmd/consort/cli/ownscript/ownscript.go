@@ -67,6 +67,7 @@ type Command struct {
 	JobName        string                   // the default, for a command without a script
 	SubmitDir      string                   // SITE:/path if the job runs in place by default
 	Environ        []string                 // the user's variables, as NAME=VALUE
+	SweepOfArray   func(id string) string   // for an array of this machine; otherwise ""
 	LoginVariables func() map[string]string // of a new login on this machine; it and its result may be nil
 
 	StateDir     string // has the client's records; empty: none are kept

@@ -3,9 +3,11 @@ package ownscript
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"consort/shared/definition"
 	"consort/shared/sbatch"
+	"consort/shared/siteapi"
 )
 
 // hasSlurm reports whether one of the user's sites has Slurm. A site that has never said so probably does.
@@ -67,4 +69,21 @@ func (s *Script) describeRequest(options map[string]sbatch.Option) {
 	for key, value := range estimate(options) {
 		s.Resources[key] = value
 	}
+}
+
+// SlurmTrial returns the question with which the site's sbatch judges the request.
+func (s *Script) SlurmTrial() siteapi.FileQuestion {
+	a := s.Account
+	trial := &siteapi.SlurmTrial{Header: a.Slurm.Header, Arguments: slices.Clone(a.Slurm.Arguments)}
+	for name, value := range map[string]string{"partition": a.Partition, "account": a.Account, "qos": a.QOS} {
+		if value != "" {
+			trial.Arguments = append(trial.Arguments, "--"+name+"="+value)
+		}
+	}
+	for name, value := range s.variables {
+		if strings.HasPrefix(name, "SBATCH_") {
+			trial.Variables = append(trial.Variables, name+"="+value)
+		}
+	}
+	return siteapi.FileQuestion{Trial: trial, Directory: cmp.Or(s.inPlace.SubmitDir, s.inPlace.Directory)}
 }

@@ -4,9 +4,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
 	"consort/shared/sbatch"
+	"consort/shared/userapi"
 )
 
 // A reproduction can run at any site, so it does not call the sbatch of the original. This file keeps what that sbatch
@@ -60,4 +63,14 @@ func addExports(doc table, d *definition.Definition) {
 		}
 	}
 	run["environment"] = variables
+}
+
+// runLimitOf returns the limit of a job in seconds. If Slurm has chosen it, that is twice the time that the job took,
+// rounded up to whole hours.
+func runLimitOf(j *userapi.JobRecord) int64 {
+	if j.RunLimit < ownscript.LongestRun || j.Started.IsZero() {
+		return j.RunLimit
+	}
+	limit := (2 * max(0, j.Ended.Sub(j.Started))).Truncate(time.Hour) + time.Hour
+	return min(int64(limit.Seconds()), j.RunLimit)
 }

@@ -317,7 +317,7 @@ func (r *Run) request(j *userapi.JobRecord) userapi.Submission {
 			s.Fields = append(s.Fields, userapi.Field{Name: kind.Field(), Value: cmp.Or(r.Resources[kind.Field()], kind.Text(amounts))})
 		}
 	}
-	s.Settings.RunLimit = cmp.Or(r.Settings.RunLimit, &j.RunLimit)
+	s.Settings.RunLimit = cmp.Or(r.Settings.RunLimit, new(runLimitOf(j)))
 	return s
 }
 

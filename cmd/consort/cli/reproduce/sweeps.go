@@ -111,7 +111,7 @@ func fieldsOf(j *userapi.JobRecord) (key string, fields map[string]string, bytes
 			bytes += 200 * len(in.Files)
 		}
 	}
-	key, fields = fmt.Sprint(j.Code, " ", j.RunLimit), map[string]string{definition.ResourcePrefix: fmt.Sprint(j.Resources)}
+	key, fields = fmt.Sprint(j.Code, " ", runLimitOf(j)), map[string]string{definition.ResourcePrefix: fmt.Sprint(j.Resources)}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		if fields[name] = fmt.Sprintf("%q", texts[name]); len(texts[name]) != 1 || texts[name][0] == "" {
 			key += name + fields[name]
