@@ -50,6 +50,9 @@ Phases of a job:
 // findJob reads the job that the user named by its id, the beginning of its id, or its URL.
 func (a *App) findJob(ctx context.Context, c *userapi.Client, text string) (*userapi.Job, error) {
 	job, err := c.FindJob(ctx, text)
+	if m := arrayName.FindStringSubmatch(text); err != nil && m != nil {
+		return nil, &advice{err, "An array is a sweep. List the jobs of its tasks with: consort sweep table " + m[1]}
+	}
 	if userapi.IsNotFound(err) {
 		return nil, &advice{fmt.Errorf("job %s: %w", text, err), `List your jobs with: consort job ls`}
 	}

@@ -9,11 +9,15 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
 // This file is for the sweeps whose rows have no folders: arrays, and sweeps that run in place.
+
+// arrayName matches the name that an array gets by default, and the names of its tasks.
+var arrayName = lazyregexp.New(`^([a-z0-9-]+-\d{10})(_\d+)?$`)
 
 // arrayNames has the names of sweeps, by the ids that their tasks see.
 func (a *App) arrayNames() memory {

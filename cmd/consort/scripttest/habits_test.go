@@ -66,6 +66,7 @@ func TestHabits(t *testing.T) {
 	running.Go(func() {
 		t.Run("manual", func(t *testing.T) { c.laptop.in(t).followPage(ownSitePage) })
 	})
+	running.Go(func() { t.Run("refusals", c.refusesAtOnce) })
 	for i, h := range readHabits(t, "*") {
 		ways := h.ways()
 		if !*soak {
@@ -76,6 +77,21 @@ func TestHabits(t *testing.T) {
 		}
 	}
 	running.Wait()
+}
+
+// refusesAtOnce makes mistakes while a job is held in Slurm's queue.
+func (c *cluster) refusesAtOnce(t *testing.T) {
+	u := c.laptop.in(t)
+	const submit = "cd ~/held; consort sbatch --chdir tycho:~/held --wrap true "
+	c.ada.in(t).ok("mkdir ~/held")
+	held := u.ok("mkdir ~/held; echo A >~/held/par; " + submit + "--parsable --hold --with par 2>/dev/null")
+	u.until("consort job get -o json " + held + " | grep -q batchId")
+
+	u.ok(submit+"--test-only", "to start at")
+	u.want(1, submit+"--test-only -p none", "nvalid partition")
+	u.want(1, submit+"-p none -d afterok:"+held, "nvalid partition", "!Submitted")
+	u.want(1, "echo B >~/held/par; "+submit+"--wait --with par", "needs its own version")
+	u.ok("consort job abort " + held)
 }
 
 func TestHabitsOnNFS(t *testing.T) {

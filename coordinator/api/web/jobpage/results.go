@@ -40,6 +40,7 @@ type jobResults struct {
 	Notes       []string
 	Files       []resultView
 	DownloadURL string // of all files
+	InPlace     string // the directory at its site in which the job has left its files
 	Size        string
 }
 
@@ -126,6 +127,10 @@ func (v *jobView) makeResults(ctx context.Context, d *jobData, hasLog bool) (*jo
 	}
 
 	r := &jobResults{Title: "Results", Incomplete: d.Incomplete, DownloadURL: v.path("jobs", d.Id, "results.zip")}
+	if own := d.Definition.OwnSite(); own.InPlace != nil {
+		r.InPlace = own.Name + ":" + strings.TrimPrefix(own.InPlace.Directory, own.Name+":")
+		r.DownloadURL = ""
+	}
 	var total int64
 	for i, o := range d.Results.Outputs {
 		r.Files = append(r.Files, *v.resultView(ctx, until, d, o, i < maxPreviews || o.Id == v.options.Show))
