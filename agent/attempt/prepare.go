@@ -140,6 +140,9 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.checkDefinitionLimits(bundle.Definition); err != nil {
 		return nil, err
 	}
+	if bundle.Definition.IsLeftToSlurm() {
+		a.shrinkSlot()
+	}
 	a.rt.Batch.LearnCapacity(ctx) // after a restart, a lease can be there before the first answer
 	permission, err := a.rt.Allow(bundle.Definition, &a.lease)
 	if errors.Is(err, ErrUndecided) {
@@ -249,7 +252,6 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	files := a.initialFiles(bundle.Definition)
 	edits := a.describeEdits(bundle.Definition, in.folder)
 	return func(d *entryData) {
-		d.IsEstimated = bundle.Definition.IsLeftToSlurm()
 		d.Facts.Files = files
 		d.Start = start
 		d.Edits = edits

@@ -99,6 +99,15 @@ func (a *Attempt) Slot() Slot {
 	}
 }
 
+// shrinkSlot stops counting the estimated resources of a job script, which must wait in Slurm's queue and not here.
+func (a *Attempt) shrinkSlot() {
+	a.mu.Lock()
+	a.data.IsEstimated = true
+	a.mu.Unlock()
+
+	a.rt.SlotFreed()
+}
+
 // releaseSlot lets other attempts use the slot until the inputs are complete.
 func (a *Attempt) releaseSlot() {
 	a.mu.Lock()

@@ -77,6 +77,14 @@ func TestHabits(t *testing.T) {
 		}
 	}
 	running.Wait()
+	t.Run("large jobs", c.queuesLargeJobs)
+}
+
+// queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.
+func (c *cluster) queuesLargeJobs(t *testing.T) {
+	ada := c.ada.in(t)
+	ada.ok("for i in 1 2; do consort sbatch --hold -J large -p low -N 2 -n 128 --wrap true; done")
+	ada.until("[ $(squeue -h -n large | wc -l) = 2 ]")
 }
 
 // refusesAtOnce makes mistakes while a job is held in Slurm's queue.
