@@ -14,6 +14,7 @@ import (
 	"consort/agent/jobfile"
 	"consort/agent/software"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 )
 
 // This file prepares a job script that its owner's Slurm runs as sbatch would. See DESIGN.md in package batch.
@@ -69,6 +70,7 @@ func (a *Attempt) writeSlurmJob(
 		Arguments: request.Arguments, Overrides: a.slurmOverrides(d),
 		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.lease.Job}),
 		Umask: site.Login.Umask, Limits: site.Login.Limits,
+		IsDeferred: a.lease.Sweep != "" || time.Since(a.lease.Created) > siteapi.SbatchPatience,
 	}}
 	job.findFiles()
 	a.setSlurmJob(job)

@@ -17,13 +17,14 @@ type JobScript struct {
 	StartDir string `json:"startDir"`
 	Sweep    string `json:"sweep,omitempty"` // of which the job is a row
 
-	SubmitDir string   `json:"-"`
-	Header    []string `json:"-"` // lines such as "#SBATCH --ntasks=2"
-	Arguments []string `json:"-"` // of sbatch
-	Overrides []string `json:"-"` // options that override Arguments
-	Env       []string `json:"-"` // all variables of sbatch, as NAME=value
-	Umask     string   `json:"-"`
-	Limits    []string `json:"-"` // soft limits of sbatch, each an option of ulimit and a value: "-s 8192"
+	SubmitDir  string   `json:"-"`
+	Header     []string `json:"-"` // lines such as "#SBATCH --ntasks=2"
+	Arguments  []string `json:"-"` // of sbatch
+	Overrides  []string `json:"-"` // options that override Arguments
+	Env        []string `json:"-"` // all variables of sbatch, as NAME=value
+	Umask      string   `json:"-"`
+	Limits     []string `json:"-"` // soft limits of sbatch, each an option of ulimit and a value: "-s 8192"
+	IsDeferred bool     `json:"-"` // its owner no longer waits for the answer of sbatch
 }
 
 // ScriptProgram is what a Program has in addition if it is a JobScript. Of the Program, the wrapper then uses Job, Epoch,

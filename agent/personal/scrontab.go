@@ -83,7 +83,7 @@ func (s *setup) cronEntry(ctx context.Context) (text string) {
 		}
 	}
 	return text + "*/15 * * * * " +
-		shellword.Join([]string{"env", "SHELL=" + os.Getenv("SHELL"), s.program(), "personal", "run"}) + "\n"
+		shellword.Join([]string{"exec", "env", "SHELL=" + os.Getenv("SHELL"), s.program(), "personal", "run"}) + "\n"
 }
 
 // suitsCron reports whether the centre has a place for scrontab, and the user has no entries that a change would restart.

@@ -44,7 +44,7 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 		command = append(command, relayDelay)
 	}
 	a := s.runAsOwner(ctx, script, command...)
-	return answeredID(a), a.Message, scriptError(a, script.Sweep != "")
+	return answeredID(a), a.Message, scriptError(a, script.IsDeferred)
 }
 
 // runAsOwner calls sbatch as after a login. command is the path of a script with its arguments.
@@ -64,14 +64,14 @@ func (s *System) runAsOwner(ctx context.Context, script *batch.JobScript, comman
 // wrongOption matches messages that quote the user's words, which must not be mistaken for an outage.
 var wrongOption = lazyregexp.New(`unrecognized option|Invalid directive|sbatch --help`)
 
-// scriptError is submitError for a job script. Only the rows of a sweep wait while Slurm refuses jobs, as it does at a
+// scriptError is submitError for a job script. Only deferred jobs wait while Slurm refuses jobs, as it does at a
 // limit on submitted jobs.
-func scriptError(a program.Answer, isRow bool) error {
+func scriptError(a program.Answer, isDeferred bool) error {
 	err := submitError(a)
 	if err == nil || !a.IsComplete {
 		return err
 	}
-	if errors.Is(err, batch.ErrBusy) && !isRow || wrongOption.MatchString(a.Message) {
+	if errors.Is(err, batch.ErrBusy) && !isDeferred || wrongOption.MatchString(a.Message) {
 		return program.Reject(fmt.Errorf("sbatch: %s", cmp.Or(a.Message, program.OneLine("sbatch", a.Out))))
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"consort/shared/lazyregexp"
 	"consort/shared/retry"
 	"consort/shared/sbatch"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -107,15 +108,13 @@ func (r *scriptRun) trySlurm(ctx context.Context) error {
 	return nil
 }
 
-// submitPatience is how long "consort sbatch" waits for the answer of the site's sbatch. That usually takes a second.
-const submitPatience = 5 * time.Second
-
 // awaitSlurm returns the job that find returns, once Slurm has taken or refused it. It returns nil if that takes long.
 func (r *scriptRun) awaitSlurm(ctx context.Context, find func() (*userapi.Job, error)) *userapi.Job {
 	if r.account.Slurm == nil || r.job.Settings.After != nil || slices.ContainsFunc(r.account.Sites, r.isAwaited) {
 		return nil
 	}
-	for end := time.Now().Add(submitPatience); time.Now().Before(end); {
+	reason := ""
+	for end := time.Now().Add(siteapi.SbatchPatience); time.Now().Before(end); {
 		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return nil
 		}
@@ -123,8 +122,11 @@ func (r *scriptRun) awaitSlurm(ctx context.Context, find func() (*userapi.Job, e
 		if err == nil && (lastAttempt(job).BatchID != "" || uws.Phase(job.Phase).Final()) {
 			return job
 		}
+		if err == nil && job.Reason != "" {
+			reason = " (" + job.Reason + ")"
+		}
 	}
-	r.notify("Slurm has not answered yet. If it refuses the request, the job fails with its message.")
+	r.notify("Slurm has not accepted the job yet%s. The job waits, and fails if Slurm refuses it for good.", reason)
 	return nil
 }
 
