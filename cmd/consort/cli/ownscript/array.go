@@ -26,8 +26,9 @@ const (
 )
 
 var (
-	waitsForArray = lazyregexp.New(`(?m)^[^#\n]*\bafter[a-z]*:["']?\$\{?` + sbatch.ArrayIDVariable)
-	controlsArray = lazyregexp.New(`(?m)^[^#\n]*\b(scancel|scontrol|squeue|sacct)\b.*` + sbatch.ArrayIDVariable)
+	waitsForArray   = lazyregexp.New(`(?m)^[^#\n]*\bafter[a-z]*:["']?\$\{?` + sbatch.ArrayIDVariable)
+	mailsEachOrNone = lazyregexp.New(`(?i)ARRAY_TASKS|NONE`)
+	controlsArray   = lazyregexp.New(`(?m)^[^#\n]*\b(scancel|scontrol|squeue|sacct)\b.*` + sbatch.ArrayIDVariable)
 )
 
 // readArray turns --array into the rows of a sweep. It also decides where the results go.
@@ -56,6 +57,10 @@ func (s *Script) readArray(context.Context) error {
 	if controlsArray.Match(s.job.text) {
 		s.warnf("Warning: Slurm's commands do not know $%s. Use $SLURM_JOB_ID for one task, and consort sweep for the array.",
 			sbatch.ArrayIDVariable)
+	}
+
+	if mail := s.job.find("mail-type"); mail != nil && !mailsEachOrNone.MatchString(mail.Value) {
+		s.Notef("Warning: Slurm sends mail only about the last task. For one mail about the whole array, add --notify mail.")
 	}
 
 	id := strconv.Itoa(leastArrayID + rand.IntN(arrayIDs))
