@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154,SC2329 # jobscript.go adds the first line, the values and the shared parts
 # Runs a job script as Slurm would, and writes its start and its end to the attempt's folder.
 # Because of the option -p, bash has read neither BASH_ENV nor the functions of the login. It still passes them on.
-set +p
+set +p +o posix
 
 relay_delay=${1:-} # see relay_signals
 job_umask=$(umask)
@@ -14,6 +14,7 @@ host=${SLURM_JOB_NODELIST:-}
 [ -n "$host" ] && [ "${#host}" -le 255 ] || host=$SLURMD_NODENAME
 cause=-
 pid=
+early_signals=
 
 # The script's input and logs move to other descriptors, so that the logs get no message of this shell.
 exec 5<&0 6>&1 7>&2 </dev/null >/dev/null
@@ -87,9 +88,14 @@ relay_signals() {
 receive() { received+="<$1>"; }
 
 forward() {
-	caught=$1
 	[ "$1" != TERM ] || cause=signal
-	if kill -0 "$relay"; then echo "$1 $pid" >&8; else kill "-$1" "$pid"; fi
+	if [ -z "$pid" ]; then
+		early_signals+=" $1"
+	elif kill -0 "$relay"; then
+		echo "$1 $pid" >&8
+	else
+		kill "-$1" "$pid"
+	fi
 }
 
 # flush_logs: a client of NFS keeps written bytes for up to 30 s, but sends them when the size of the file is asked for.
@@ -103,7 +109,7 @@ flush_logs() {
 # become_script: restores the job's variables, some of which may have the names of the wrapper's.
 become_script() {
 	trap - INT QUIT # a shell ignores them in background processes
-	exec <&5 >&6 2>&7 5<&- 6>&- 7>&- 8>&-
+	exec <&5 >&6 2>&7 5<&- 6>&- 7>&- 8>&- 9<&-
 	umask "$job_umask"
 
 	# With --export=NONE, the variables that sbatch was given are missing. Otherwise the node may have changed them.
@@ -115,14 +121,23 @@ become_script() {
 	exec -- "${consort_command[@]}"
 }
 
-# await_script: a signal ends wait early. Bash remembers the status of a process, so asking again does no harm.
+# tick: prints ten lines a second, without starting processes. The wrapper cannot use read -t, which takes over ALRM.
+tick() {
+	ignore_signals
+	exec 2>/dev/null 5<&- 6>&- 7>&-
+	exec <> <(:) || return
+	while echo; do read -r -t 0.1 _; done
+}
+
+# await_script: must not block in wait. There bash jumps out of its signal handler, and loses a second signal that
+# arrives at the same time. The ticks also run a trap that became due just before read.
 await_script() {
-	caught=yes
-	while [ -n "$caught" ]; do
-		caught=
-		wait "$pid"
-		status=$?
-	done
+	while kill -0 "$pid"; do
+		read -r -u 9 _ || sleep 0.1
+	done 2>/dev/null
+	ignore_signals
+	wait "$pid"
+	status=$?
 }
 
 begin
@@ -141,6 +156,8 @@ echo "$session $(uname -n)" >>"$dir/sessions"
 
 flush_logs 5<&- 6>&- 7>&- &
 flusher=$!
+exec 9< <(tick)
+ticker=$!
 coproc { relay_signals; }
 relay=$!
 exec 8>&"${COPROC[1]}"
@@ -149,11 +166,11 @@ read -r _ <&"${COPROC[0]}"
 on_signals forward
 (become_script) &
 pid=$!
+for early in $early_signals; do forward "$early"; done
 await_script
 
-ignore_signals
 disown -a
-kill -KILL "$relay" "$flusher"
+kill -KILL "$relay" "$flusher" "$ticker"
 note_logs end
 export LC_ALL SLURM_OVERLAP=1 # steps that the script has left behind must not block the sync
 [ -z "${SLURM_HET_SIZE:-}" ] || [ -n "$in_place" ] || [ "$(stat -f -c %T "$dir")" != nfs ] || create "$dir/unasked"
