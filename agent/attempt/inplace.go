@@ -70,9 +70,12 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	if err != nil || len(files) == 0 {
 		return err
 	}
-	err = a.rt.Numbers.PutOnce(ctx, place, a.data.Edits.SHA256, func() error { return a.putEdits(ctx, b.Definition, files) })
-	if errors.Is(err, inplace.ErrReplaced) {
-		return failf(definition.ClassUser, "%v. When that job has ended, repeat this sweep's command with --name and --only-failed", err)
+	err = a.rt.Numbers.PutOnce(ctx, place, inplace.Edits{
+		SHA256: a.editSums(b.Definition, files), Waiting: a.waitingInPlace,
+		Put: func() error { return a.putEdits(ctx, b.Definition, files) },
+	})
+	if errors.Is(err, inplace.ErrConflict) {
+		return failf(definition.ClassUser, "%v", err)
 	}
 	return err
 }

@@ -250,11 +250,9 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	}
 	hidden := a.hiddenPackages(&permission)
 	files := a.initialFiles(bundle.Definition)
-	edits := a.describeEdits(bundle.Definition, in.folder)
 	return func(d *entryData) {
 		d.Facts.Files = files
 		d.Start = start
-		d.Edits = edits
 		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom

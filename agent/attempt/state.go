@@ -56,7 +56,6 @@ type entryData struct {
 	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
 	Slurm         *slurmJob         `json:"slurm,omitempty"`
 	Start         *inplace.Start    `json:"start,omitempty"` // of a job that runs in place
-	Edits         *edits            `json:"edits,omitempty"` // likewise
 	Recall        recallState       `json:"recall,omitempty"`
 	MoveReason    string            `json:"moveReason,omitempty"` // empty: the recall is no move
 	Ready         time.Time         `json:"ready,omitzero"`       // when the wait for the start began

@@ -46,7 +46,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 
 	if d.OwnSite().InPlace != nil {
 		a.collectValues(d)
-		a.noteChangedEdits(ctx)
+		a.noteChangedEdits(ctx, d, folder)
 		for _, f := range folder { // the job's directory can have hard links to them
 			unchanged = append(unchanged, f.Path)
 		}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -73,7 +74,7 @@ func readScript(p string) ([]byte, error) {
 
 // PutEdits delivers the files of --with from a directory, and returns the directory for the files that they replace. A
 // file that is there already keeps its time, so that make sees no change.
-func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder) (backups string, _ error) {
+func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder, private []string) (backups string, _ error) {
 	var edits []Output
 	var same []string
 	for _, file := range files {
@@ -91,9 +92,38 @@ func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder)
 		}
 	}
 
+	if err := f.adaptModes(files, private); err != nil {
+		return "", err
+	}
 	d, report, err := f.Deliver(ctx, edits, same...)
 	if beside := report[delivery.BesideProtected]; beside != nil {
 		return "", fmt.Errorf("something else has the name for %s", beside[0])
 	}
 	return d.BackupDir(), err
+}
+
+// adaptModes makes the existing files private or executable if their new versions are. A replaced file keeps its mode.
+func (f *Folder) adaptModes(files script.Folder, private []string) error {
+	for _, file := range files {
+		target := filepath.Join(f.Dir, file.Path)
+		info, err := os.Lstat(target)
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+
+		mode := info.Mode()
+		if _, isPrivate := slices.BinarySearch(private, file.Path); isPrivate {
+			mode &^= 0o077
+		}
+		if file.Executable {
+			mode |= 0o100
+		}
+		if mode == info.Mode() {
+			continue
+		}
+		if err := os.Chmod(target, mode); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package inplace
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -16,7 +15,6 @@ import (
 
 	"consort/agent/journal/wal"
 	"consort/shared/definition"
-	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
@@ -37,6 +35,7 @@ type Numbers struct {
 
 // Start is the claim of one attempt to the number of its row.
 type Start struct {
+	Number  string             `json:"number,omitempty"`
 	Row     string             `json:"row"` // a hash of the number and the request
 	Round   int                `json:"round"`
 	Attempt siteapi.AttemptRef `json:"attempt,omitzero"`
@@ -52,7 +51,9 @@ type use struct {
 
 // NewStart returns a claim for a job with the hash of script.Request.
 func NewStart(place *definition.InPlace, request string, attempt siteapi.AttemptRef) *Start {
-	return &Start{Row: shortHash(place.Number + " " + request), Round: place.Round, Attempt: attempt, Token: rand.Text()}
+	return &Start{
+		Number: place.Number, Row: shortHash(place.Number + " " + request), Round: place.Round, Attempt: attempt, Token: rand.Text(),
+	}
 }
 
 func shortHash(text string) string { return filelist.Hash([]byte(text))[:32] }
@@ -110,9 +111,9 @@ func (n *Numbers) apply(line []byte) error {
 	return err
 }
 
-// write returns when a line is on disk. After an error, only the file knows whether the line counts.
-func (n *Numbers) write(line []byte) error {
-	err := n.log.Append(line)
+// write returns when lines are on disk. After an error, only the file knows which of them count.
+func (n *Numbers) write(lines ...[]byte) error {
+	err := n.log.Append(lines...)
 	if err == nil {
 		err = n.log.Sync()
 	}
@@ -121,12 +122,19 @@ func (n *Numbers) write(line []byte) error {
 		n.log = nil
 		return fmt.Errorf("write %s: %v", n.Path, err)
 	}
-	return n.apply(line)
+	for _, line := range lines {
+		err = errors.Join(err, n.apply(line))
+	}
+	return err
 }
 
-func (n *Numbers) record(u use) error {
-	line, _ := json.Marshal(u) // it has only texts and numbers
-	return n.write(line)
+func (n *Numbers) record(uses ...use) error {
+	var lines [][]byte
+	for _, u := range uses {
+		line, _ := json.Marshal(u) // it has only texts and numbers
+		lines = append(lines, line)
+	}
+	return n.write(lines...)
 }
 
 // Close closes the file.
@@ -156,7 +164,8 @@ func (n *Numbers) Claim(place *definition.InPlace, s Start, mayRun func(siteapi.
 		earlier, isUsed := n.used[s.Row]
 		switch r := place.Receipt; {
 		case place.Store != n.id():
-			return fmt.Errorf("%w, and the site has lost its record of such jobs since this one was submitted", ErrRefused)
+			return fmt.Errorf("%w, and the site has lost its record of such jobs since this one was submitted, as after a "+
+				"restore or a chmod of its state", ErrRefused)
 		case r != nil && !hmac.Equal([]byte(r.Proof), []byte(n.proof(*r))):
 			return fmt.Errorf("%w, and only with the site's own text of %s; the client has got another text", ErrRefused, r.Path)
 		case !isUsed:
@@ -199,41 +208,4 @@ func (n *Numbers) replace(s Start, next use) error {
 		}
 		return n.record(next)
 	})
-}
-
-// ErrReplaced means that a row would read the file of another submission.
-var ErrReplaced = errors.New("the --with of another job has replaced a file of this sweep")
-
-// PutOnce calls put unless an earlier row of the sweep has put the files into its directory. Running rows and their owner
-// may have changed them since. watched has the SHA-256 of some of these files, by their absolute paths.
-func (n *Numbers) PutOnce(ctx context.Context, place *definition.InPlace, watched map[string]string, put func() error) error {
-	return n.locked(func() error {
-		own := Start{Row: shortHash(place.Number), Round: place.FilesRound}
-		done, isDone := n.used[own.Row]
-		switch {
-		case isDone && done.Round > own.Round:
-			return nil
-		case isDone && done.Round == own.Round:
-			return n.checkReplaced(ctx, watched)
-		}
-
-		if err := put(); err != nil {
-			return err
-		}
-		for path, sum := range watched {
-			if err := n.record(use{Start: Start{Row: shortHash(path)}, Put: sum}); err != nil {
-				return err
-			}
-		}
-		return n.record(use{Start: own})
-	})
-}
-
-func (n *Numbers) checkReplaced(ctx context.Context, watched map[string]string) error {
-	for path, sum := range watched {
-		if last := n.used[shortHash(path)].Put; last != "" && last != sum && delivery.Hash(ctx, path) == last {
-			return fmt.Errorf("%w: %s", ErrReplaced, path)
-		}
-	}
-	return nil
 }

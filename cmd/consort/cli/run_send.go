@@ -50,7 +50,7 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) error {
 		return err
 	}
 	if r.account.InPlace != nil && r.asked.Sweep != "" && !r.flags.dryRun {
-		r.rememberRows(b.Digest, requests)
+		r.rememberRows(r.account.InPlace.Number, requests)
 	}
 	r.holder = cmp.Or(r.holder, userapi.FolderPrefix+filelist.Hash([]byte(r.job.Key + b.Digest))[:16])
 	if err := r.sendFolder(ctx); err != nil || r.flags.dryRun {

@@ -17,16 +17,16 @@ import (
 
 // A site starts each row of a sweep in place once. So a retry needs the user's key: it signs the next round.
 
-// signedRows has the hashes of the requests that this machine has signed, by versionOf.
+// signedRows has the hashes of the requests that this machine has signed, by the one-time number of their sweep.
 func (a *App) signedRows() memory {
 	return memory{filepath.Join(a.stateDir(), "signed-rows"), 400 * 24 * time.Hour}
 }
 
 // rememberRows adds requests to signedRows.
-func (r *scriptRun) rememberRows(digest string, requests []string) {
-	known := strings.Fields(r.signedRows().read(r.versionOf(digest)))
+func (r *scriptRun) rememberRows(number string, requests []string) {
+	known := strings.Fields(r.signedRows().read(number))
 	all := slices.Compact(slices.Sorted(slices.Values(append(known, requests...))))
-	r.signedRows().write(r.versionOf(digest), strings.Join(all, "\n"))
+	r.signedRows().write(number, strings.Join(all, "\n"))
 }
 
 // storedBundle returns the version of a script that a sweep runs.
@@ -55,8 +55,9 @@ func (a *App) retryInPlace(ctx context.Context, c *userapi.Client, name string) 
 		r.asked.Sweep = s.Name
 	}
 	r.asked.StateDir = a.stateDir()
-	requests := strings.Fields(a.signedRows().read(r.versionOf(stored.Digest)))
-	if len(requests) == 0 || len(stored.Definition.Script.Secrets) > 0 {
+	requests := strings.Fields(a.signedRows().read(stored.Definition.OwnSite().InPlace.Number))
+	isOwn := r.signedSweeps().read(r.versionOf(stored.Digest)) != ""
+	if !isOwn || len(requests) == 0 || len(stored.Definition.Script.Secrets) > 0 {
 		return "", fmt.Errorf("the sweep runs in place, and has secrets or was submitted on another machine; to run its "+
 			"failed rows again, repeat its command with: --name %s --only-failed", r.asked.Sweep)
 	}
@@ -73,7 +74,6 @@ func (a *App) retryInPlace(ctx context.Context, c *userapi.Client, name string) 
 	if err != nil {
 		return "", err
 	}
-	r.rememberRows(next.Digest, requests)
 	r.signedSweeps().write(r.versionOf(next.Digest), s.ID)
 	return ref, r.Sign(ctx, ref, next.Digest, requests)
 }
@@ -94,7 +94,7 @@ func (r *scriptRun) sweepNumbers() memory {
 }
 
 func (r *scriptRun) numberSubject() string {
-	return fmt.Sprintln(r.asked.Sweep, r.account.Name, r.account.InPlace.Directory)
+	return fmt.Sprintln(r.asked.Sweep, r.account.Name)
 }
 
 // checkRestart keeps a command that continues a sweep from starting all its rows anew, which would overwrite their
@@ -113,8 +113,8 @@ func (r *scriptRun) checkRestart(stored *definition.Bundle) error {
 		number = stored.Definition.OwnSite().InPlace.Number
 	}
 	if signed := r.sweepNumbers().read(r.numberSubject()); signed != "" && signed != number {
-		return fmt.Errorf("this machine has run a sweep %s in %s, but the server no longer has it; to run all rows, add --again",
-			r.asked.Sweep, r.script.Origin.InPlace)
+		return fmt.Errorf("this machine has run a sweep %s in place at %s, but the server no longer has it; to run all rows, add --again",
+			r.asked.Sweep, r.account.Name)
 	}
 	return nil
 }

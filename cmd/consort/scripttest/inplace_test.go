@@ -23,7 +23,7 @@ func TestRunInPlace(t *testing.T) {
 
 	u.ok(`printf '#!/bin/sh\n#SBATCH -t 1 -o /dev/null --chdir=/.\npwd >~/seen' >~/sim/top; consort sbatch -W local:~/sim/top; cat ~/seen`,
 		"\n/\n", "!Sending")
-	u.ok("echo key >mine; chmod 600 mine; "+there+"--with mine sh -c 'stat -c %a mine; echo >mine'", "\n600", "have changed at the site")
+	u.ok("echo key >mine; install -m 644 /dev/null ~/sim/mine; chmod 700 mine; "+there+"--with mine sh -c 'stat -c %a mine; echo >mine'", "\n700", "have changed at the site")
 
 	u.want(125, "consort run --chdir local:~/none true", "there is no directory")
 	u.want(125, there+"-d out true", "neither -d nor --fetch")
@@ -61,11 +61,15 @@ END`)
 	// Only a command that names a file puts it there again.
 	const edit = "! consort run --name b --array 1 --chdir local:~/b --with par sh -c 'cat par >>read; false'"
 	u.ok("mkdir ~/b; echo A >par; "+edit+"; echo B >~/b/par; ! consort sweep retry b --wait; "+edit+"; cat ~/b/read", "A\nB\nA")
-	u.ok("echo C >par; consort run --chdir local:~/b --with par true; ! consort sweep retry b --wait; cat ~/b/read",
+	u.ok("(echo C; seq 200000) >par; consort run --chdir local:~/b --with par true; ! consort sweep retry b --wait; cat ~/b/read",
 		"of another job has replaced", "!\nC")
 	u.ok(`a=$(consort sbatch --parsable -t1 -a1 --wrap 'test -e ready')
 		! consort sbatch -Wt1 -d afterok:${a#*-} --wrap 'touch next'; [ ! -e next ]; touch ready; consort sweep retry $a`)
 	u.until("[ -e next ]")
+	u.ok(`! consort sbatch -Wt1 --name c -a1,2 --wrap 'ls mended'; touch mended
+		! consort sbatch -Wt1 --name c -a1 --only-failed --wrap 'ls mended'; consort sweep retry c --wait`)
+	u.want(1, "consort sbatch -a1 --wrap 'sbatch -d afterok:$SLURM_ARRAY_JOB_ID next'", "would not wait")
+	u.want(1, "consort sbatch --name 2024 job", "needs a letter")
 	u.want(3, "consort sbatch -Wt1 -a 1,3,2 --wrap 'exit $SLURM_ARRAY_TASK_ID'")
 	u.ok(`printf '#!/bin/sh\necho $A $B $C.' | A=1 C=3 consort sbatch -Wt1 -o log --export=ALL,A,B=2; cat log`, "1 2 .", "shell: C")
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 
 	"consort/shared/delivery"
 	"consort/shared/lazyregexp"
@@ -26,9 +27,10 @@ const (
 )
 
 var (
-	waitsForArray   = lazyregexp.New(`(?m)^[^#\n]*\bafter[a-z]*:["']?\$\{?` + sbatch.ArrayIDVariable)
+	waitsForArray   = lazyregexp.New(`\bafter[a-z]*:["']?\$\{?` + sbatch.ArrayIDVariable)
+	notForSlurm     = lazyregexp.New(`(?m)^\s*(#|echo\b[^;&|\n]*$|.*\bconsort\s).*`)
 	mailsEachOrNone = lazyregexp.New(`(?i)ARRAY_TASKS|NONE`)
-	controlsArray   = lazyregexp.New(`(?m)^[^#\n]*\b(scancel|scontrol|squeue|sacct)\b.*` + sbatch.ArrayIDVariable)
+	callsSlurm      = lazyregexp.New(`\b(sbatch|scancel|scontrol|squeue|sacct)\b`)
 )
 
 // readArray turns --array into the rows of a sweep. It also decides where the results go.
@@ -50,15 +52,9 @@ func (s *Script) readArray(context.Context) error {
 		return s.job.refuse(*o, err)
 	}
 
-	if waitsForArray.Match(s.job.text) {
-		return s.job.refuse(*o, "the script makes a job depend on $"+sbatch.ArrayIDVariable+", and Slurm would not wait for "+
-			"that number. Submit that job yourself, with: consort sbatch --dependency=afterok:ID")
+	if err := s.checkArrayID(*o); err != nil {
+		return err
 	}
-	if controlsArray.Match(s.job.text) {
-		s.warnf("Warning: Slurm's commands do not know $%s. Use $SLURM_JOB_ID for one task, and consort sweep for the array.",
-			sbatch.ArrayIDVariable)
-	}
-
 	if mail := s.job.find("mail-type"); mail != nil && !mailsEachOrNone.MatchString(mail.Value) {
 		s.Notef("Warning: Slurm sends mail only about the last task. For one mail about the whole array, add --notify mail.")
 	}
@@ -79,6 +75,24 @@ func (s *Script) readArray(context.Context) error {
 	}
 	s.Rows.Each = []userapi.Each{{Name: taskColumn, Values: tasks.cells}}
 	return s.Rows.addAxis(len(tasks.cells), tasks)
+}
+
+// checkArrayID looks for ways in which the id of an array would be taken for one of Slurm.
+func (s *Script) checkArrayID(o sbatch.Option) error {
+	if s.Sweep != "" && strings.Trim(s.Sweep, "0123456789_+") == "" {
+		return s.job.refuse(o, "its --name needs a letter, because a dependency would take a number for a job of Slurm")
+	}
+
+	text := notForSlurm.ReplaceAllString(string(s.job.text)+"\n"+strings.Join(s.Words, "\n"), "")
+	if waitsForArray.MatchString(text) {
+		return s.job.refuse(o, "the script makes a job depend on $"+sbatch.ArrayIDVariable+", and Slurm would not wait for "+
+			"that number. Submit that job yourself, with: consort sbatch --dependency=afterok:ID")
+	}
+	if strings.Contains(text, sbatch.ArrayIDVariable) && callsSlurm.MatchString(text) {
+		s.warnf("Warning: Slurm's commands do not know $%s, so a dependency on that number does not wait. "+
+			"Use $SLURM_JOB_ID for one task, and Consort's commands for the array.", sbatch.ArrayIDVariable)
+	}
+	return nil
 }
 
 // keepArrayID gives an array the id of its stored sweep.

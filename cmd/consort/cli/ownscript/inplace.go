@@ -261,6 +261,8 @@ func (s *Script) beginCommandInPlace() error {
 	}
 
 	switch {
+	case s.isFile(typed) && !j.isFromSite:
+		return fmt.Errorf("%s is empty", typed)
 	case s.isFile(typed):
 		return fmt.Errorf("%s has no file %s; put yours there with --with %[2]s", s.Origin.InPlace, typed)
 	case !programName.MatchString(typed):
@@ -322,8 +324,9 @@ func (s *Script) checkEdits(context.Context) error {
 		}
 	}
 
-	for p, f := range s.files {
-		if f.info.Mode()&0o077 == 0 {
+	isClosed := func(p string) bool { return s.files[p] != nil && s.files[p].info.Mode()&0o077 == 0 }
+	for p := range s.files {
+		if slices.ContainsFunc(slices.Collect(withFolders(p)), isClosed) {
 			s.inPlace.Private = append(s.inPlace.Private, p)
 		}
 	}
