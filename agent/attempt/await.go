@@ -77,6 +77,9 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 			return a.submitAgain()
 		}
 		a.noteRequeue()
+		if seen.State == batch.Suspended && a.slurmJob() != nil {
+			a.keepEarlierLogs()
+		}
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}
@@ -183,5 +186,8 @@ func (a *Attempt) addUsage(ctx context.Context) {
 	complete := *usage
 	complete.MaxRSSBytes = max(usage.MaxRSSBytes, measured.MaxRSSBytes)
 	complete.CPUSeconds = max(usage.CPUSeconds, measured.CPUSeconds)
+	if measured.Ran > 0 {
+		complete.WallSeconds = measured.Ran.Seconds()
+	}
 	a.data.Facts.Usage = &complete
 }

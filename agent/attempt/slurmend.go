@@ -22,6 +22,7 @@ func (a *Attempt) noteSlurmEnd(ctx context.Context, end batch.Record) {
 		return
 	}
 	a.copySlurmLogs(end)
+	a.allowRerun()
 	a.noteRequeue()
 	a.noteLeftJobs(ctx)
 }

@@ -79,7 +79,7 @@ func (a *Attempt) writeSlurmJob(
 		Args: args, Env: onNode, Srun: a.rt.Wrapper.Srun,
 		JobScript: &batch.ScriptProgram{
 			Header: job.Script.Header, StartDir: job.Script.StartDir, IsInPlace: d.OwnSite().InPlace != nil,
-			Submitted: slices.DeleteFunc(submitted, isOptionOfSbatch),
+			Submitted: slices.DeleteFunc(submitted, isOptionOfSbatch), RerunFiles: a.rerunFiles(d, argv, env),
 		},
 	})
 }

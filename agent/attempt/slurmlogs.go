@@ -57,7 +57,7 @@ func (dir folder) openSlurmLog(name string, endsWithScript bool) (*os.File, *io.
 	if end < place.Start { // the script has emptied the file
 		place.Start = 0
 	}
-	return f, io.NewSectionReader(f, place.Start, end-place.Start), nil
+	return f, dir.withEarlierLog(name, place.LostRuns, io.NewSectionReader(f, place.Start, end-place.Start)), nil
 }
 
 // copySlurmLogs copies the logs of an ended job. If Slurm has ended it, Slurm's explanation can follow the script's end.
@@ -71,14 +71,17 @@ func (a *Attempt) copySlurmLogs(end batch.Record) {
 	}
 }
 
-// copySlurmLog leaves a hole in the middle of a long log, which is not sent anyway.
 func (dir folder) copySlurmLog(name string, endsWithScript bool) error {
 	from, log, err := dir.openSlurmLog(name, endsWithScript)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
+	return dir.writeLog(name, log)
+}
 
+// writeLog leaves a hole in the middle of a long log, which is not sent anyway.
+func (dir folder) writeLog(name string, log *io.SectionReader) error {
 	to, err := os.OpenFile(dir.metaFile(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o600)
 	if err != nil {
 		return err

@@ -154,7 +154,9 @@ func addRecord(f *siteapi.Facts, end batch.Record) {
 		f.ExitCode = &code
 	}
 	f.Usage = &siteapi.Usage{CPUSeconds: end.CPUSeconds, MaxRSSBytes: end.MaxRSSBytes, NodeMemoryBytes: end.NodeMemoryBytes}
-	if !f.Started.IsZero() {
+	if end.Ran > 0 {
+		f.Usage.WallSeconds = end.Ran.Seconds()
+	} else if !f.Started.IsZero() {
 		f.Usage.WallSeconds = max(0, f.Ended.Sub(f.Started).Seconds())
 	}
 }

@@ -207,6 +207,7 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Isolate: a.data.Isolate, JobScript: a.data.Slurm.jobScript(),
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
 		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir, NoArray: a.data.NoArray,
+		Row:    batch.Row{Sweep: a.lease.Sweep, Name: a.lease.Row, Created: a.lease.Created},
 		NoLane: !slices.Contains(a.lease.RetryClasses, definition.ClassPreempted), // see checkLane
 	}
 }

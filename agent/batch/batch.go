@@ -77,6 +77,7 @@ type Spec struct {
 	NoLane bool `json:",omitempty"`
 	// JobScript replaces resources, limits and placement for Slurm. It needs OwnBatchJob.
 	JobScript *JobScript `json:",omitempty"`
+	Row       Row        `json:"-"`
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit
@@ -228,6 +229,7 @@ type Record struct {
 	NodeMemoryBytes int64 `json:",omitempty"` // peak memory of all processes on the first node; 0: not known
 
 	TimeLimit time.Duration `json:",omitempty"` // as in Status, for a JobScript
+	Ran       time.Duration `json:",omitempty"` // of a requeued JobScript: all its runs, without the waits between them
 }
 
 // Succeeded reports whether the code ended by itself with exit code 0.

@@ -23,6 +23,7 @@ type bursts struct {
 type expectation struct {
 	kind  kind      // without the placement, which the preparation finds
 	until time.Time // how long others wait for it
+	row   Row
 }
 
 // arrivals are jobs of one kind that were ready shortly after each other.
@@ -40,7 +41,7 @@ func (t *Tracker) Expect(spec Spec) (done func()) {
 	expect := func(limit time.Duration) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.bursts.expected[spec.Name] = expectation{spec.kind().anywhere(), time.Now().Add(limit)}
+		t.bursts.expected[spec.Name] = expectation{spec.kind().anywhere(), time.Now().Add(limit), spec.Row}
 		wake(t.submitWanted)
 	}
 	expect(maxBurstWait)

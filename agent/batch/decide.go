@@ -35,8 +35,10 @@ type evidence struct {
 	suspended bool     // the queue has listed it as suspended
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
-	isScript   bool // see decideScript
-	waitsAgain bool // replaces requeued for such a job, until its next start
+	isScript      bool // see decideScript
+	waitsAgain    bool // replaces requeued for such a job, until its next start
+	hasMemoryKill bool // see memoryKillFile
+	earlier       earlierRuns
 
 	withdrawn  bool // see Job.Withdraw
 	neverLeft  bool // it was withdrawn before the batch system or a runner got it

@@ -122,6 +122,12 @@ func (t *Tracker) readFiles(j *Job) {
 	if exit != nil && !t.direct {
 		samples = ReadSamples(j.spec.Dir)
 	}
+	var earlier earlierRuns
+	hasMemoryKill := false
+	if j.spec.JobScript != nil {
+		earlier = readEarlierRuns(j.spec.Dir)
+		hasMemoryKill = exit != nil && hasFile(j.spec.Dir, memoryKillFile)
+	}
 
 	t.mu.Lock()
 	j.filesRead = begun
@@ -134,6 +140,8 @@ func (t *Tracker) readFiles(j *Job) {
 	}
 	if j.evidence.isScript {
 		j.noteScriptExit(exit)
+		j.evidence.earlier = earlier
+		j.evidence.hasMemoryKill = hasMemoryKill
 	} else if exit != nil {
 		note(&j.exitSince, true)
 		j.evidence.exit, j.samples = exit, samples

@@ -3,6 +3,7 @@ package batch
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 const (
@@ -10,6 +11,8 @@ const (
 	endQueries = 4
 	// fewJobs is up to how many followed jobs the rows of a sweep cause such queries, too.
 	fewJobs = 10
+	// rowQueryGap is the shortest time from any query to one that the rows share if there are more jobs.
+	rowQueryGap = 2 * time.Second
 )
 
 // decideScript comes before the table of decide for a JobScript. Slurm can requeue such a job after its wrapper has
@@ -20,6 +23,7 @@ const (
 //	its files were not read since        | ending
 //	Slurm has ended it                   | ended for Slurm's reason
 //	the accounting may still know more   | ending
+//	Slurm is silent about an OOM kill    | out of memory
 //	otherwise                            | not decided here
 func (e evidence) decideScript() (v Verdict, isDecided bool) {
 	v = e.alive()
@@ -42,6 +46,10 @@ func (e evidence) decideScript() (v Verdict, isDecided bool) {
 		return e.endedBySlurm(cause, reason), true
 	}
 	awaitsAccounting := cause == "" && !e.noAccounting && e.goneFor < 3*e.queryGap
+	isOutOfMemory := e.hasMemoryKill && e.exit.Cause == Exited && !e.cancelled
+	if cause == "" && !awaitsAccounting && isOutOfMemory {
+		return e.endedBySlurm(OutOfMemory, ""), true
+	}
 	return v, awaitsAccounting && e.exit != nil
 }
 
@@ -63,6 +71,9 @@ func (j *Job) noteScriptExit(exit *Exit) {
 	if isNew && (j.spec.JobScript.Sweep == "" || len(j.tracker.jobs) <= fewJobs) {
 		j.earlyQueries = endQueries
 		wake(j.tracker.queryWanted)
+	} else if isNew {
+		j.tracker.rowQueries = min(j.tracker.rowQueries+1, endQueries)
+		wake(j.tracker.queryWanted)
 	}
 	j.evidence.exit = exit
 	note(&j.exitSince, exit != nil)
@@ -72,6 +83,22 @@ func (j *Job) noteScriptExit(exit *Exit) {
 func (j *Job) awaitsFinalEnd() bool {
 	e := &j.evidence
 	return e.isScript && e.exit != nil && !e.waitsAgain && j.goneSince.IsZero()
+}
+
+// needsRowQuery reports whether ended rows wait for the queue, and have not used up their shared queries.
+func (t *Tracker) needsRowQuery() bool {
+	return len(t.all(func(j *Job) bool { return t.rowQueries > 0 && j.awaitsFinalEnd() })) > 0
+}
+
+// claimRowQuery is needsRowQuery, and counts the query.
+func (t *Tracker) claimRowQuery() bool {
+	if !t.needsRowQuery() {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.rowQueries--
+	return true
 }
 
 // findByID finds a job script whose command is not its wrapper, because the centre's sbatch submits a copy. The

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"strconv"
 	"testing"
 	"time"
 )
@@ -18,6 +19,8 @@ func TestEndOfJobScript(t *testing.T) {
 		"not listed":          {evidence{exit: done, goneFor: time.Second}, ""},
 		"in the accounting":   {evidence{exit: done, goneFor: time.Second, record: Record{Ended: true, Cause: OutOfMemory}}, OutOfMemory},
 		"without accounting":  {evidence{exit: done, goneFor: time.Second, noAccounting: true}, Exited},
+		"forgotten OOM kill":  {evidence{exit: done, goneFor: time.Minute, hasMemoryKill: true}, OutOfMemory},
+		"tolerated OOM kill":  {evidence{exit: done, goneFor: time.Minute, hasMemoryKill: true, status: Status{Cause: Exited}}, Exited},
 		"silent accounting":   {evidence{exit: done, goneFor: time.Minute}, Exited},
 	} {
 		e := c.evidence
@@ -29,5 +32,47 @@ func TestEndOfJobScript(t *testing.T) {
 		if got := decide(e).Record.Cause; got != c.want {
 			t.Errorf("%s: the cause is %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func scriptRow(number int) Spec {
+	name := strconv.Itoa(number)
+	return Spec{Name: name, JobScript: &JobScript{Sweep: "s"}, Row: Row{Sweep: "s", Name: name}}
+}
+
+func TestEndedRowsShareQueries(t *testing.T) {
+	for ends, want := range map[int]int{0: 0, 1: 1, 20: endQueries} {
+		tracker := NewTracker(TrackerConfig{})
+		for i := range 30 {
+			job := tracker.Follow(scriptRow(i), Ref{}, nil)
+			if i >= 30-ends {
+				job.noteScriptExit(&Exit{})
+			}
+		}
+		got := 0
+		for tracker.claimRowQuery() {
+			got++
+		}
+		if got != want {
+			t.Errorf("%d ends cause %d queries, want %d", ends, got, want)
+		}
+	}
+}
+
+func TestRowsAreSubmittedInOrder(t *testing.T) {
+	tracker := NewTracker(TrackerConfig{})
+	tracker.bursts.expected["11"] = expectation{until: time.Now().Add(time.Hour), row: scriptRow(11).Row}
+	for _, i := range []int{10, 12, 1, 9} {
+		job := tracker.Follow(scriptRow(i), Ref{}, nil)
+		tracker.submits = append(tracker.submits, &submission{job: job, alone: true, arrived: time.Now()})
+	}
+
+	next, _, _ := tracker.nextSubmits()
+	got := ""
+	for _, s := range next {
+		got += " " + s.job.spec.Name
+	}
+	if want := " 1 9 10"; got != want {
+		t.Errorf("while row 11 is prepared, the next rows are%s, want%s", got, want)
 	}
 }

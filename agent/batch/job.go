@@ -311,9 +311,12 @@ func (j *Job) setID(id string) {
 }
 
 // recordWait returns how long after its end a job waits for what the accounting has about it: a tenth of its running
-// time, at most 30 s. A job of less than a minute does not wait. The caller holds mu.
+// time, at most 30 s. A job of less than a minute does not wait, unless its wrapper lacks figures. The caller holds mu.
 func (j *Job) recordWait() time.Duration {
 	r := j.verdict.Record
+	if r.Ended && j.evidence.isPartlyMeasured() {
+		return scriptRecordWait
+	}
 	if !r.Ended || j.isPacked() || r.Start.IsZero() || r.End.Sub(r.Start) < time.Minute {
 		return 0
 	}
@@ -387,6 +390,9 @@ func (j *Job) addUsage(r *Record) {
 	j.samples.judgeKill(r, j.spec.Resources.MemoryBytes)
 	if j.evidence.parallel || j.samples.HasSteps { // the wrapper does not see all processes
 		r.CPUSeconds = j.evidence.record.CPUSeconds
+	}
+	if !j.evidence.earlier.lastStart.IsZero() {
+		j.evidence.addEarlierRuns(r)
 	}
 	if r.Cause == OutOfMemory && !j.evidence.isScript { // the kill came between two samples
 		r.NodeMemoryBytes = max(r.NodeMemoryBytes, j.spec.Resources.MemoryBytes)

@@ -15,10 +15,12 @@ host=${SLURM_JOB_NODELIST:-}
 cause=-
 pid=
 early_signals=
+grep='grep'
+stderr=/proc/$$/fd/7
 
 # The script's input and logs move to other descriptors, so that the logs get no message of this shell.
-exec 5<&0 6>&1 7>&2 </dev/null >/dev/null
-exec 2>>"$dir/batch.log" || exec 2>/dev/null
+exec 5<&0 6>&1 7>&2 </dev/null >/dev/null 2>&1
+exec 2>>"$dir/batch.log"
 
 # @PARTS@
 nodes=${SLURM_JOB_NUM_NODES_HET_GROUP_0:-$nodes}
@@ -37,16 +39,50 @@ note_logs() {
 	note_log "stderr-$1" 7
 }
 
+# has_ended_before: whether the agent has seen the end of this very batch job. Each rerun keeps its list from expiring.
+has_ended_before() {
+	local list
+	command : <"${rerun_dir%/*}"
+	list=$(grep -lsxF "$job $epoch $id" "${rerun_dir%/*}"/*.list | tail -n 1)
+	[ -n "$list" ] && touch "$list"
+}
+
+# rerun: becomes the script, without the attempt's folder; see rerun.go.
+rerun() {
+	exec 2>&7
+	cd "$workdir" && mkdir -p "$rerun_dir/work" && touch "$rerun_dir" || exit 74
+	for i in "${!consort_rerun_paths[@]}"; do
+		file=${consort_rerun_paths[i]}
+		mkdir -p "${file%/*}" && printf %s "${consort_rerun_texts[i]}" >"$file" && chmod u+x "$file" || exit 74
+	done
+
+	echo "consort: the job had ended, so Consort does not follow this run. For the earlier log: consort job logs $job" >&7
+	consort_variables=("${consort_rerun_variables[@]}")
+	consort_command=("${consort_rerun_command[@]}")
+	become_script
+}
+
+explain_refusal() {
+	echo "consort: batch job $id cannot start the job $job: it has run already, or $dir is missing." \
+		"For the job's log: consort job logs $job" >&7
+}
+
 # begin: only the batch job that has started the script can start it again.
 begin() {
 	refresh
-	if [ "${SLURM_RESTART_COUNT:-0}" != 0 ] && grep -qsx "id $id" "$dir/started"; then
-		rm -f "$dir/exit" "$dir/exit.new" "$dir/stdout-end" "$dir/stderr-end"
-		create "$dir/requeued"
+	restart=${SLURM_RESTART_COUNT:-0}
+	if [ "$restart" != 0 ] && [ -n "$rerun_dir" ] && has_ended_before; then
+		rerun
+	elif [ "$restart" != 0 ] && grep -qsx "id $id" "$dir/started"; then
+		mv -f "$dir/exit.new" "$dir/exit-before-$restart" 2>/dev/null # see scriptruns.go
+		rm -f "$dir/exit" "$dir/exit.new" "$dir/stdout-end" "$dir/stderr-end" "$dir/memory"
+		create "$dir/restart-$restart"
+		echo "$restart" >>"$dir/requeued"
+		! step_was_killed || stderr= # the message is from an earlier run
 		return
 	fi
 
-	trap 'echo "consort: batch job $id cannot start the job $job: it has run already, or $dir is missing" >&7' EXIT
+	trap explain_refusal EXIT
 	until_written claim_start
 	trap - EXIT
 	until_written write_started
@@ -172,6 +208,7 @@ await_script
 disown -a
 kill -KILL "$relay" "$flusher" "$ticker"
 note_logs end
+! killed_for_memory || create "$dir/memory"
 export LC_ALL SLURM_OVERLAP=1 # steps that the script has left behind must not block the sync
 [ -z "${SLURM_HET_SIZE:-}" ] || [ -n "$in_place" ] || [ "$(stat -f -c %T "$dir")" != nfs ] || create "$dir/unasked"
 report_end "$status"

@@ -34,6 +34,8 @@ type ScriptProgram struct {
 	StartDir  string
 	IsInPlace bool     // StartDir is the user's own directory
 	Submitted []string // variables that sbatch gets along with JobVariable, and that --export must not remove
+
+	RerunFiles []RerunFile // nil: the script cannot run without the attempt's folder
 }
 
 //go:embed jobscript.bash
@@ -41,6 +43,9 @@ var jobScriptText string
 
 // requeuedFile exists if Slurm has started a job script again.
 const requeuedFile = "requeued"
+
+// memoryKillFile exists if a process of a job script was killed for its use of memory.
+const memoryKillFile = "memory"
 
 // WasRequeued reports whether the job script in an attempt's folder has started more than once.
 func WasRequeued(dir string) bool { return hasFile(dir, requeuedFile) }
@@ -61,11 +66,15 @@ func (p Program) jobScriptWrapper(dir string) string {
 	} {
 		lines = append(lines, v[0]+"="+quote(v[1]))
 	}
+	variables := append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch)
+	parts := markersText + nodesText + killsText + memoryText + p.outputsScript() + ProbesScript
+	lines = append(lines, p.rerunValues(dir, variables)...)
 	lines = append(lines,
+		nameMark+ids.BatchName(p.Job, p.Epoch),
 		bashArray("consort_submitted", s.Submitted),
-		bashArray("consort_variables", append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch)),
+		bashArray("consort_variables", variables),
 		bashArray("consort_command", p.Args),
-		strings.Replace(jobScriptText, "# @PARTS@", markersText+nodesText+p.outputsScript()+ProbesScript, 1),
+		strings.Replace(jobScriptText, "# @PARTS@", parts, 1),
 	)
 	return strings.Join(lines, "\n") + wrapperEnd
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh and mpitask.sh
+# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh, jobscript.bash and mpitask.sh
 
 # count_memory_kills PROCESS: sets kills to how many processes the kernel has killed in the control group of a process,
 # because the group used too much memory. Slurm gives each step of a job a group. Its path has the job's id, or from

@@ -24,6 +24,8 @@ type OtherJob struct {
 type OtherLister interface {
 	// OtherJobs returns a list that is not older than the last answer of Queue.
 	OtherJobs(ctx context.Context) ([]OtherJob, error)
+	// ScriptOf returns the script that the batch system has stored for a job.
+	ScriptOf(ctx context.Context, id string) (string, error)
 }
 
 // WorksIn reports whether the job's working directory is dir, or below.

@@ -13,17 +13,21 @@ import (
 type LogPlace struct {
 	Path       string // empty: the job has not started, or its log is no file
 	Start, End int64  // End is negative until the script has ended
+	Runs       int    // starts of the script
+	LostRuns   int    // those before Slurm last emptied or changed the file
 }
 
 // ReadLogPlace returns where the stream "stdout" or "stderr" of the job script in an attempt's folder is.
 func ReadLogPlace(dir, stream string) LogPlace {
 	place := LogPlace{End: -1}
 	for _, run := range readLogNotes(dir, stream+"-start") {
-		isAppended := run.path == place.Path && run.size >= place.Start
+		isAppended := run.path == place.Path && run.size > place.Start
 		if !isAppended {
 			place.Path = run.path
 			place.Start = run.size
+			place.LostRuns = place.Runs
 		}
+		place.Runs++
 	}
 	for _, end := range readLogNotes(dir, stream+"-end") {
 		place.Path = end.path // scripts move their logs

@@ -80,8 +80,9 @@ func (t *Tracker) byJob(list []Status) map[string][]Status {
 		if s, found := byID[j.ref.ID]; found {
 			byName[name] = append(byName[name], s)
 		}
-		if j.evidence.isScript && j.ref.ID != "" && byName[name] == nil {
-			byName[name] = j.findByID(list)
+		hasID := func(s Status) bool { return s.ID == j.ref.ID }
+		if j.evidence.isScript && j.ref.ID != "" && !slices.ContainsFunc(byName[name], hasID) {
+			byName[name] = append(byName[name], j.findByID(list)...)
 		}
 	}
 	return byName

@@ -33,6 +33,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 	}
 
 	early := pacer{gap: earlyGap}
+	rows := pacer{gap: rowQueryGap}
 	answers := true
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -46,10 +47,12 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		}
 
 		isEarly := early.isDue() && t.claimEarlyQuery()
-		if isEarly || queue.isDue() && t.hasWork() {
+		isForRows := rows.isDue() && t.claimRowQuery()
+		if isEarly || isForRows || queue.isDue() && t.hasWork() {
 			begun := time.Now()
 			err := t.queryQueue(ctx)
 			queue.done(begun, err)
+			rows.done(begun, err)
 			if isEarly {
 				early.done(begun, err)
 			}
@@ -76,7 +79,12 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 				cancels.done(begun, err)
 			}
 		}
-		timer.Reset(t.nextForCancels(t.nextQuery(queue), cancels, early))
+
+		pause := t.nextQuery(queue)
+		if t.needsRowQuery() {
+			pause = min(pause, time.Until(rows.next))
+		}
+		timer.Reset(t.nextForCancels(pause, cancels, early))
 	}
 }
 
@@ -152,6 +160,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 		t.doubtIDs(func(*Job) bool { return true })
 		return err
 	}
+	t.nameCopies(ctx, list)
 	byName := t.byJob(list)
 	t.addPacked(list, byName)
 	t.compareRunners(ctx, list, begun)
@@ -271,7 +280,7 @@ func (j *Job) noteLive(listed []Status, real int) {
 
 		isSurplus := isOver || e.started.hasID() || e.mustEnd()
 		if i == real { // a wrapper that has written the file exit ends by itself, unless it is in the queue again
-			isSurplus = isOver && (e.exit == nil || s.State.waits())
+			isSurplus = isOver && (e.exit == nil || s.State.waits()) && !j.mayRerun()
 		}
 		if isSurplus && s.State != Ending {
 			j.surplus = append(j.surplus, s.Ref)
@@ -377,6 +386,7 @@ func (j *Job) noteRecord(r Record) {
 	j.evidence.record = r
 	if end := &j.verdict.Record; end.Ended && !j.isPacked() {
 		end.MaxRSSBytes, end.CPUSeconds = max(end.MaxRSSBytes, r.MaxRSSBytes), max(end.CPUSeconds, r.CPUSeconds)
+		end.Ran = cmp.Or(r.Ran, end.Ran)
 		j.hasRecord = true
 	}
 }

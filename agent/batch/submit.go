@@ -143,8 +143,9 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 	var ready []*submission
 	left = busyPause
 	forPartners := t.bursts.waits(t.submits)
+	firstRows := t.bursts.firstExpected()
 	for _, s := range t.submits {
-		wait := time.Until(t.busy[s.kind.placement].until)
+		wait := max(time.Until(t.busy[s.kind.placement].until), s.waitForRow(firstRows))
 		if !s.alone {
 			wait = max(wait, forPartners[s.kind])
 		}
@@ -158,6 +159,9 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 		return nil, false, left
 	}
 
+	if ready[0].isScriptRow() { // then all are of its sweep
+		slices.SortFunc(ready, func(a, b *submission) int { return a.job.spec.Row.compare(b.job.spec.Row) })
+	}
 	next, isArray = t.group(ready)
 	for _, s := range next {
 		s.job.submitted, s.job.submitting = true, true

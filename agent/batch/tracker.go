@@ -70,6 +70,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - idle.go: which nodes are idle
 //   - withdraw.go: end a recalled job quickly
 //   - followscript.go: job scripts, whose end only Slurm knows; leftjobs.go: the jobs that they have submitted
+//   - scriptcopies.go, scriptruns.go, roworder.go: their lost submits, their requeues, and their order in a sweep
 //   - pacer.go: the pauses between calls
 //
 // A System that is a Notifier knows all about its jobs at any time, and answers at once. So it is asked directly, and
@@ -89,12 +90,16 @@ type Tracker struct {
 	runnersWanted chan struct{} // a value makes sendRunners work now
 	tooLongToPack sync.Once     // logs that
 
+	copies map[string]scriptCopy // by batch id; only watchQueue uses it
+
 	mu       sync.Mutex
 	jobs     map[string]*Job      // by name
 	submits  []*submission        // in the order of their arrival
 	busy     map[string]busyState // by placement; missing: it takes jobs
 	room     room
 	capacity Capacity
+
+	rowQueries int // how many early queries the ends of rows can still cause
 
 	idle       idleState
 	idleWanted chan struct{} // a value makes watchIdle check whether a query is due
@@ -132,6 +137,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
+		copies:   map[string]scriptCopy{},
 		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
 	}
 	if direct || cfg.Work == "" {

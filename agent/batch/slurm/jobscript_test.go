@@ -37,7 +37,7 @@ func TestJobScripts(t *testing.T) {
 	for name, test := range map[string]func(*scriptSite){
 		"environment": sameEnvironment, "signals": sameSignals, "priorities": optionPriorities, "refusals": scriptRefusals,
 		"requeue": requeuedScript, "lost-answer": lostScript, "hetjob": heterogeneousScript, "resubmit": resubmittedScript,
-		"limit": scriptAtLimit, "warning": warnedScript,
+		"limit": scriptAtLimit, "warning": warnedScript, "lost-copy": lostCopy, "killed": killedScript,
 	} {
 		all.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -214,7 +214,7 @@ func requeuedScript(s *scriptSite) {
 
 	s.cluster.Run("scontrol", "update", "JobId="+job.Ref().ID, "StartTime=now+2")
 	s.end(job, batch.Exited, 3)
-	want := batch.LogPlace{Path: spec.JobScript.StartDir + "/log", Start: 4, End: int64(len(logOf(spec)))}
+	want := batch.LogPlace{Path: spec.JobScript.StartDir + "/log", Runs: 2, Start: 4, End: int64(len(logOf(spec)))}
 	if got := batch.ReadLogPlace(spec.Dir, "stdout"); got != want || !batch.WasRequeued(spec.Dir) {
 		s.Errorf("the log is at %+v, want %+v and a sign of the requeue", got, want)
 	}
@@ -236,6 +236,30 @@ func lostScript(s *scriptSite) {
 	}
 	s.cluster.Run("scontrol", "release", lost.ID)
 	s.end(job, batch.Exited, 200)
+}
+
+// lostCopy submits a copy of the wrapper, as the sbatch of some centres does.
+func lostCopy(s *scriptSite) {
+	spec := s.spec("", "#SBATCH --hold")
+	dir := spec.JobScript.StartDir
+	s.cluster.Run("cp", spec.Wrapper, dir+"/copy")
+	s.cluster.Run("sbatch", "-D", dir, dir+"/job.sh")
+	lost := s.cluster.Run("sbatch", "--parsable", "-D", dir, dir+"/copy")
+
+	job := s.follow(spec)
+	if found, err := job.Find(s.Context()); !found || job.Ref().ID != lost {
+		s.Fatalf("Find returns %+v and %v, want the job %s", job.Ref(), err, lost)
+	}
+	s.cluster.Run("scontrol", "release", lost)
+	s.end(job, batch.Exited, 0)
+}
+
+func killedScript(s *scriptSite) {
+	job := s.submit(s.spec("scancel -f -s KILL $SLURM_JOB_ID; sleep 600"))
+	testenv.WaitFor(s, "the end of the job", func() bool { return job.Verdict().Record.Ended })
+	if r := job.Record(s.Context()); r.CPUSeconds == 0 {
+		s.Errorf("the killed job has used %+v, want the CPU time of the accounting", r)
+	}
 }
 
 func heterogeneousScript(s *scriptSite) {

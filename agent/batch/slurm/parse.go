@@ -201,6 +201,10 @@ func checkHistory(out string) error {
 type entry struct {
 	name   string
 	record batch.Record
+
+	// The record of a run that was requeued lacks these.
+	end time.Time
+	cpu time.Duration
 }
 
 // parseHistory returns the jobs in the output of sacct. After the line of a job follow those of its steps, which have
@@ -215,7 +219,8 @@ func parseHistory(out string) []entry {
 		id, _, isStep := strings.Cut(f[0], ".")
 		switch {
 		case !isStep && idPattern.MatchString(id):
-			list = append(list, entry{f[9], parseRecord(f)})
+			cpu, _ := parseDuration(f[6])
+			list = append(list, entry{f[9], parseRecord(f), parseTime(f[4]), cpu})
 		case isStep && len(list) > 0 && list[len(list)-1].record.ID == id:
 			last := &list[len(list)-1].record
 			last.MaxRSSBytes = max(last.MaxRSSBytes, parseSize(f[7]))

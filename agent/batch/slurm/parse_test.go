@@ -266,3 +266,15 @@ func TestLimitOfUser(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordOfRequeuedScript(t *testing.T) {
+	list := parseHistory(`7|REQUEUED|0:0|100|110|n1|00:08||None|a
+7.batch|CANCELLED|0:15|100|110|n1|00:08|900||batch
+7|COMPLETED|0:0|500|505|n1|00:03||None|a
+7.batch|COMPLETED|0:0|500|505|n1|00:03|200||batch
+`)
+	r, _ := findScriptRecord(list, batch.Ref{ID: "7"})
+	if r.Ran.Seconds() != 15 || r.CPUSeconds != 11 || r.MaxRSSBytes != 900 {
+		t.Errorf("the record is %+v, want 15 s of wall time, 11 s of CPU time and 900 bytes", r)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"consort/agent/batch"
 )
@@ -90,14 +91,32 @@ func parseOrigins(out string) map[string]batch.OtherJob {
 	return origins
 }
 
-// findScriptRecord returns the last run of a job script. An older job can have had the same id.
+// ScriptOf implements batch.OtherLister.
+func (s *System) ScriptOf(ctx context.Context, id string) (string, error) {
+	return s.query(ctx, "scontrol", "write", "batch_script", id, "-")
+}
+
+// findScriptRecord returns the last run of a job script, with the resources of all runs. An older job can have had the
+// same id.
 func findScriptRecord(list []entry, ref batch.Ref) (last batch.Record, isFound bool) {
+	var ran time.Duration
 	for _, e := range list {
 		id, isLeader := leaderID(e.record.ID)
-		isOlder := !e.record.End.IsZero() && e.record.End.Before(ref.Submitted.Add(-clockMargin))
-		if id == ref.ID && isLeader && !isOlder {
-			last = e.record
-			last.ID = id
+		isOlder := !e.end.IsZero() && e.end.Before(ref.Submitted.Add(-clockMargin))
+		if id != ref.ID || !isLeader || isOlder {
+			continue
+		}
+		if !e.record.Start.IsZero() && !e.end.IsZero() {
+			ran += e.end.Sub(e.record.Start)
+		}
+
+		before := last
+		last = e.record
+		last.ID = id
+		last.CPUSeconds = before.CPUSeconds + e.cpu.Seconds()
+		last.MaxRSSBytes = max(before.MaxRSSBytes, last.MaxRSSBytes)
+		if before.ID != "" {
+			last.Ran = ran
 		}
 	}
 	return last, last.ID != ""

@@ -80,7 +80,7 @@ func TestOwnCluster(t *testing.T) {
 
 	t.Run("scripts", func(t *testing.T) {
 		for name, step := range map[string]func(u, ada *user){
-			"fit": fitWithPackages, "sbatch": c.jobScripts, "sweep": sweepInPlace, "logs": slurmOpensLogs,
+			"fit": fitWithPackages, "sbatch": c.jobScripts, "sweep": sweepInPlace, "logs": slurmOpensLogs, "late": requeueAfterEnd,
 		} {
 			t.Run(name, func(t *testing.T) {
 				u, ada := *c.laptop, *c.ada

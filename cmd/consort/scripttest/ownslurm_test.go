@@ -32,7 +32,7 @@ func slurmOpensLogs(u, ada *user) {
 // requeueWithoutJournal kills the agent, and deletes its journal, while a requeued job waits.
 func requeueWithoutJournal(u, ada *user) {
 	job := u.ok(jobIn("requeue", `#SBATCH --requeue -J twice
-		echo run >>runs; trap '' TERM; [ "$SLURM_RESTART_COUNT" ] || scontrol requeue $SLURM_JOB_ID`) +
+		echo run ${SLURM_RESTART_COUNT-0} | tee -a runs; trap '' TERM; [ "$SLURM_RESTART_COUNT" ] || scontrol requeue $SLURM_JOB_ID`) +
 		"consort run -q --detach job.slurm 2>/dev/null")
 	u.until("consort job get " + job + " | grep -q 'Slurm has requeued'")
 	ada.ok("kill -KILL " + agentPID + "; rm -r ~/.consort/*/*/state/journal")
@@ -40,4 +40,14 @@ func requeueWithoutJournal(u, ada *user) {
 	ada.until("grep -q 'missing in the journal' ~/.consort/*/*/agent.log")
 	ada.ok("scontrol update JobId=$(squeue -hn twice -o %i) StartTime=now")
 	u.ok("cd requeue; consort run --attach "+job+"; wc -l runs", "2 runs", "started the script again")
+	u.ok("consort job logs "+job, "run 0\n", "run 1") // Slurm has emptied its file in between
+}
+
+func requeueAfterEnd(u, ada *user) {
+	ada.ok("mkdir ~/late")
+	u.ok(jobIn("late", "#SBATCH --requeue -J late -o log\necho run ${SLURM_RESTART_COUNT-0}") +
+		"consort sbatch --wait --chdir tycho:" + ada.home + "/late <job.slurm")
+	ada.until(`! test -e "$(squeue -t all -hn late -o %o | cut -d' ' -f1)"`)
+	ada.ok("id=$(squeue -t all -hn late -o %i); scontrol requeue $id; scontrol update JobId=$id StartTime=now+2")
+	ada.until("grep -q 'run 1' ~/late/log")
 }
