@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -167,6 +168,7 @@ func TestLimitOnSubmittedJobs(t *testing.T) {
 			s.change("1", func(s *Status) { s.State = Running })
 			go func() { _ = second.Submit(w.Context(), func(string) {}) }()
 			time.Sleep(15 * time.Second)
+			synctest.Wait() // for what the tracker does at this very moment
 
 			before := s.count("submit")
 			if c.hasExit {
