@@ -70,7 +70,7 @@ func (a *Attempt) writeSlurmJob(
 		Arguments: request.Arguments, Overrides: a.slurmOverrides(d),
 		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.lease.Job}),
 		Umask: site.Login.Umask, Limits: site.Login.Limits,
-		IsDeferred: a.lease.Sweep != "" || time.Since(a.lease.Created) > siteapi.SbatchPatience,
+		IsDeferred: a.lease.Deferred || a.lease.Sweep != "" || time.Since(a.lease.Created) > siteapi.SbatchPatience,
 	}}
 	job.findFiles()
 	a.setSlurmJob(job)

@@ -235,6 +235,9 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	}
 	isRequeued := e.status.State.waits() && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
 	e.requeued = e.requeued || isRequeued && !e.isScript
+	if isRequeued && e.isScript && !e.waitsAgain { // a script can answer a cancel by requeueing itself
+		j.cancelAt = time.Time{}
+	}
 	e.waitsAgain = isRequeued && e.isScript
 	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
 		e.status.State = Queued

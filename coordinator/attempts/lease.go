@@ -108,6 +108,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	l.MaxFiles, l.MaxBytes, l.Resources = MaxFiles, MaxBytes, shape.Resources(spec.ResourcesWith(a.RaisedMemory))
 	if ids.IsPersonal(a.Site) {
 		l.Row, l.Sweep = j.Row, j.Sweep
+		l.Deferred = len(spec.After.GetAll()) > 0
 	}
 	if ids.IsPersonal(a.Site) || ids.IsScript(d.Name) {
 		l.TakesFiles = s.cfg.State.Level() >= command.LevelFourthRelease

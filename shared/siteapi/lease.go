@@ -52,6 +52,8 @@ type Lease struct {
 
 	Row   string `json:"row,omitempty"`   // its name in a sweep; only for personal sites
 	Sweep string `json:"sweep,omitempty"` // the id of that sweep
+	// Deferred is set at a personal site for a job that has waited for other jobs.
+	Deferred bool `json:"deferred,omitempty"`
 
 	// TakesFiles is set for scripts and at personal sites, if the coordinators store Facts.Files.
 	TakesFiles bool `json:"takesFiles,omitempty"`
