@@ -1,4 +1,5 @@
 #!/bin/bash
+# shellcheck disable=SC2012 # the habit under test
 #SBATCH -t 5
 # submit: submit --wait job 1; submit --wait job 2
 # want: "chk_10\n"
