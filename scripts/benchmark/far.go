@@ -40,8 +40,7 @@ func measureFar(ctx context.Context, b *bench) error {
 				return err
 			}
 			for i, t := range far {
-				b.table.add(row{ms(roundTrip) + ", " + t.what, seconds(t.took), seconds(near[i].took) + " without delay",
-					fmt.Sprintf("%+.0f round trips", float64(t.took-near[i].took)/float64(roundTrip))})
+				b.table.addRoundTrips(ms(roundTrip)+", "+t.what, t.took, near[i].took, roundTrip)
 			}
 			return errors.Join(f.largeFile(ctx, b, ms(roundTrip)), f.smallBesideLarge(ctx, b, ms(roundTrip)))
 		})

@@ -30,7 +30,7 @@ type section struct {
 	run         func(context.Context, *bench) error
 }
 
-// isSelectedBy reports whether a name is the section's own, or the part before its slash.
+// isSelectedBy reports whether a name is the section's own, or the part before a slash.
 func (s section) isSelectedBy(name string) bool { return strings.HasPrefix(s.name+"/", name+"/") }
 
 var sections = []section{
@@ -48,7 +48,16 @@ var sections = []section{
 	{"federation/wait", "the starts of 32 packed rows when each batch job waits 30 s", measureOneWait},
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},
-	{"script", "consort run of an edited script, compared with the script itself", measureScript},
+	{"script/python", "consort run of an edited script, compared with the script itself", measureScript},
+	{"script/cold", "bytes to a new site for a sweep of 20 rows, compared with rsync", measureColdSweeps},
+	{"script/edit/small", "an edit next to one small file, compared with rsync, ssh and cp",
+		measureEdits(scriptData{files: 1, size: 10_000}, scriptData{files: 1, size: 10_000})},
+	{"script/edit/large", "an edit next to 2 GB, compared with rsync, ssh and cp",
+		measureEdits(scriptData{files: 1, size: 50e6}, scriptData{files: 1, size: 2e9})},
+	{"script/edit/many", "an edit next to 10,000 files, compared with rsync, ssh and cp",
+		measureEdits(scriptData{files: 500, size: 10_000}, scriptData{files: 10_000, size: 10_000})},
+	{"script/rows", "bytes that a site reads and writes for 200 rows, with and without clones", measureRowCopies},
+	{"script/get", "round trips of sweep results get for 200 rows, compared with rsync", measureRowDownloads},
 	{"reads", "consort run with and without observed reads, and with ten times the files or rows", measureObservation},
 	{"study", "the record and the crate of a job that has gathered 10,000 rows, compared with 1,000", measureStudy},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
@@ -88,6 +97,10 @@ func run() error {
 		return measureInGuest(os.Args[2])
 	}
 
+	if len(os.Args) > 2 && os.Args[1] == reaperCommand {
+		return runAsReaper(os.Args[2:])
+	}
+
 	b := &bench{}
 	var root string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
@@ -96,9 +109,9 @@ func run() error {
 		"`directory` for the data, on the disk to measure (default: the temporary directory)")
 	flags.BoolVar(&b.quick, "quick", false, "measure for a shorter time, with at most 100,000 jobs")
 	flags.Usage = func() {
-		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [SECTION…]\n\nsections, all by default:")
+		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [--bin DIR] [SECTION…]\n\nsections, all by default:")
 		for _, s := range sections {
-			fmt.Fprintf(flags.Output(), "  %-16s %s\n", s.name, s.about)
+			fmt.Fprintf(flags.Output(), "  %-17s %s\n", s.name, s.about)
 		}
 	}
 	wanted, err := parse(flags, os.Args[1:])

@@ -51,7 +51,10 @@ func uploadWithOpenSSH(ctx context.Context, b *bench, files string) (time.Durati
 }
 
 // sshServer is an OpenSSH server on this machine.
-type sshServer struct{ login, port, key string }
+type sshServer struct {
+	login, port, key string
+	pid              int
+}
 
 // options are for ssh and sftp. They choose the same cipher as Consort, which is faster than the default of OpenSSH.
 func (s *sshServer) options() []string {
@@ -86,7 +89,8 @@ func startSSHD(ctx context.Context, dir string) (_ *sshServer, stop func(), err 
 		return nil, nil, err
 	}
 	config := fmt.Sprintf("ListenAddress 127.0.0.1\nPort %s\nHostKey %s\nAuthorizedKeysFile %s\nPidFile none\nStrictModes no\n"+
-		"UsePAM no\nPasswordAuthentication no\nPermitRootLogin prohibit-password\nSubsystem sftp internal-sftp\n", port, at("host"), at("user.pub"))
+		"UsePAM no\nPasswordAuthentication no\nPermitRootLogin prohibit-password\nSubsystem sftp internal-sftp\n"+
+		"SetEnv HOME=%s\n", port, at("host"), at("user.pub"), dir) // without the time for the user's .bashrc
 	if err := os.WriteFile(at("sshd_config"), []byte(config), 0o600); err != nil {
 		return nil, nil, err
 	}
@@ -102,7 +106,7 @@ func startSSHD(ctx context.Context, dir string) (_ *sshServer, stop func(), err 
 		stop()
 		return nil, nil, fmt.Errorf("start sshd: %w", err)
 	}
-	return &sshServer{me.Username + "@127.0.0.1", port, at("user")}, stop, nil
+	return &sshServer{me.Username + "@127.0.0.1", port, at("user"), server.Process.Pid}, stop, nil
 }
 
 func freePort() (string, error) {

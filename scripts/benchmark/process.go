@@ -92,8 +92,10 @@ func (p *process) memory() int64 {
 
 // cpu returns the CPU time of the program, and of the processes that it started and that have ended. On a shared
 // machine, CPU time varies less than elapsed time.
-func (p *process) cpu() (own, children time.Duration) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+func (p *process) cpu() (own, children time.Duration) { return cpuOf(p.cmd.Process.Pid) }
+
+func cpuOf(pid int) (own, children time.Duration) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	_, rest, _ := strings.Cut(string(text), ") ") // the fields after the program's name
 	fields := strings.Fields(rest)
 	if len(fields) < 15 {

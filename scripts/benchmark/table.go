@@ -35,6 +35,12 @@ func addMultiple[T int64 | time.Duration](t *table, figure string, got, other T,
 	t.addWithCeiling(figure, show(got), show(other), float64(got)/float64(other))
 }
 
+// addRoundTrips adds the times of some work with and without a delay, and their difference in round trips.
+func (t *table) addRoundTrips(figure string, far, near, roundTrip time.Duration) {
+	t.add(row{figure, seconds(far), seconds(near) + " without delay",
+		fmt.Sprintf("%+.0f round trips", float64(far-near)/float64(roundTrip))})
+}
+
 // print writes the table in Markdown, with aligned columns.
 func (t *table) print(w io.Writer) {
 	cells := [][]string{{"figure", "measured", "ceiling", "ratio"}}
@@ -67,6 +73,18 @@ func rate(perSecond float64) string { return fmt.Sprintf("%.0f/s", perSecond) }
 func mibs(perSecond float64) string { return fmt.Sprintf("%.0f MiB/s", perSecond/(1<<20)) }
 
 func mib(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }
+
+// decimalBytes formats a size with three digits.
+func decimalBytes(bytes int64) string {
+	size := float64(bytes)
+	for _, unit := range []string{"B", "kB", "MB"} {
+		if size < 999.5 {
+			return fmt.Sprintf("%.3g %s", size, unit)
+		}
+		size /= 1000
+	}
+	return fmt.Sprintf("%.3g GB", size)
+}
 
 // ms formats a duration in milliseconds, with three digits, or a long one in seconds.
 func ms(d time.Duration) string {

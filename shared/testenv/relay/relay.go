@@ -22,9 +22,10 @@ const (
 
 // Line carries the connections of any number of addresses.
 type Line struct {
-	roundTrip time.Duration
-	bandwidth int64 // bytes a second in each direction
+	roundTrip atomic.Int64 // a time.Duration
+	bandwidth int64        // bytes a second in each direction
 	accepted  atomic.Int64
+	carried   [2]atomic.Int64 // bytes in each direction
 	wg        sync.WaitGroup
 
 	mu        sync.Mutex
@@ -36,10 +37,19 @@ type Line struct {
 
 // New returns a line with a bandwidth in bytes a second.
 func New(roundTrip time.Duration, bandwidth int64) *Line {
-	l := &Line{roundTrip: roundTrip, bandwidth: bandwidth}
+	l := &Line{bandwidth: bandwidth}
+	l.SetRoundTrip(roundTrip)
 	l.Restore()
 	return l
 }
+
+// SetRoundTrip changes the delay, also for open connections.
+func (l *Line) SetRoundTrip(d time.Duration) { l.roundTrip.Store(int64(d)) }
+
+func (l *Line) delay() time.Duration { return time.Duration(l.roundTrip.Load()) }
+
+// Bytes returns how many bytes the line has carried to its targets, and back.
+func (l *Line) Bytes() (sent, received int64) { return l.carried[0].Load(), l.carried[1].Load() }
 
 // Cut closes all connections, and the new ones until Restore.
 func (l *Line) Cut() {
@@ -89,7 +99,7 @@ func (l *Line) serve(near net.Conn, target string) {
 	ctx, cancel := context.WithCancel(l.up)
 	l.mu.Unlock()
 	defer cancel()
-	_ = retry.Sleep(ctx, l.roundTrip) // the handshake of TCP
+	_ = retry.Sleep(ctx, l.delay()) // the handshake of TCP
 	far, err := new(net.Dialer).DialContext(ctx, "tcp", target)
 	if err != nil {
 		return
@@ -119,8 +129,9 @@ func (l *Line) read(ctx context.Context, from net.Conn, direction int, packets c
 		if err != nil || room.Acquire(ctx, int64(n)) != nil {
 			return
 		}
+		l.carried[direction].Add(int64(n))
 		select {
-		case packets <- packet{bytes.Clone(buffer[:n]), l.enqueue(direction, n).Add(l.roundTrip / 2)}:
+		case packets <- packet{bytes.Clone(buffer[:n]), l.enqueue(direction, n).Add(l.delay() / 2)}:
 		case <-ctx.Done():
 			return
 		}
@@ -145,6 +156,6 @@ func (l *Line) deliver(ctx context.Context, to net.Conn, packets <-chan packet, 
 		if err != nil {
 			return
 		}
-		time.AfterFunc(l.roundTrip/2, func() { room.Release(int64(n)) })
+		time.AfterFunc(l.delay()/2, func() { room.Release(int64(n)) })
 	}
 }
