@@ -93,8 +93,8 @@ func run() error {
 		return receivePlain()
 	}
 
-	if len(os.Args) == 3 && os.Args[1] == guestCommand {
-		return measureInGuest(os.Args[2])
+	if len(os.Args) == 4 && os.Args[1] == guestCommand {
+		return measureInGuest(os.Args[2], os.Args[3] == "quick")
 	}
 
 	if len(os.Args) > 2 && os.Args[1] == reaperCommand {

@@ -48,7 +48,8 @@ func measureNFS(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 
-	out, err := exec.CommandContext(ctx, "scripts/sites/sharedfs-on", guest, "login", self, guestCommand, b.bin).Output()
+	out, err := exec.CommandContext(ctx, "scripts/sites/sharedfs-on", guest, "login", self, guestCommand, b.bin,
+		choose(b.quick, "quick", "full")).Output()
 	for line := range strings.Lines(string(out)) {
 		if c := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); len(c) == 4 {
 			b.table.add(row{c[0], c[1], c[2], c[3]})
@@ -69,22 +70,23 @@ type nfsFigures struct {
 	idle, running, job nfsRequests // in a minute, in a minute with one job, and for each packed job
 }
 
-// nfsRequests counts the requests of both clients to the file server.
-type nfsRequests struct{ login, node int }
-
-func (r nfsRequests) String() string {
-	return fmt.Sprintf("%d by the agent, %d by the node", r.login, r.node)
+func (f nfsFigures) rate() string {
+	return fmt.Sprintf("%s, %d batch jobs", seconds(f.packed), f.batchJobs)
 }
 
-func measureInGuest(bin string) error {
-	ctx, b := context.Background(), &bench{bin: bin, dir: "/mnt/local"}
+const (
+	nfsEndFigure = "NFS: end of the code → COMPLETED"
+	nfsLogFigure = "NFS: a line of the log → its reader"
+)
+
+var nfsRateFigure = fmt.Sprintf("NFS: %d packed jobs of %v on %d cores", nfsJobs, nfsJobTime, nfsCores)
+
+// measureInGuest prints the rows. A quick run leaves out the comparison with the local disk.
+func measureInGuest(bin string, quick bool) error {
+	ctx, b := context.Background(), &bench{bin: bin, dir: "/mnt/local", quick: quick}
 	cluster := shortCluster{slurmCluster: slurmCluster{"/mnt/local/slurm"}, bench: b}
 	_, err := cluster.run(ctx, "/run/sharedfs", "on", "node", "env", "ACCT=0", "NODES=1", "OMIT=JobAcctGatherFrequency",
 		fmt.Sprint("CPUS=", nfsCores), "scripts/sites/slurm-up", cluster.state)
-	if err != nil {
-		return err
-	}
-	local, err := cluster.measureWorkFolder(ctx, "/mnt/export/local")
 	if err != nil {
 		return err
 	}
@@ -94,15 +96,22 @@ func measureInGuest(bin string) error {
 	}
 
 	t := &b.table
-	delay := func(figure string, nfs, local times) {
-		t.add(row{figure: figure, value: nfs.showLongest(), ceiling: local.showLongest()})
+	if quick {
+		t.addFigure(nfsEndFigure, nfs.end.showLongest())
+		t.addFigure(nfsLogFigure, nfs.log.showLongest())
+		t.addFigure(nfsRateFigure, nfs.rate())
+	} else {
+		local, err := cluster.measureWorkFolder(ctx, "/mnt/export/local")
+		if err != nil {
+			return err
+		}
+		t.add(row{nfsEndFigure + "; against the local disk", nfs.end.showLongest(), local.end.showLongest(), ""})
+		t.add(row{nfsLogFigure, nfs.log.showLongest(), local.log.showLongest(), ""})
+		t.addWithCeiling(nfsRateFigure, nfs.rate(), local.rate(), local.packed.Seconds()/nfs.packed.Seconds())
 	}
-	rate := func(f nfsFigures) string { return fmt.Sprintf("%s, %d batch jobs", seconds(f.packed), f.batchJobs) }
-	delay("NFS: end of the code → COMPLETED; against the local disk", nfs.end, local.end)
-	delay("NFS: a line of the log → its reader", nfs.log, local.log)
-	t.addWithCeiling(fmt.Sprintf("NFS: %d packed jobs of %v on %d cores", nfsJobs, nfsJobTime, nfsCores),
-		rate(nfs), rate(local), local.packed.Seconds()/nfs.packed.Seconds())
 	t.addFigure("NFS: requests for each of these jobs", nfs.job.String())
+	t.addFigure("NFS: the agent's requests by operation", nfs.job.login.String())
+	t.addFigure("NFS: the node's requests by operation", nfs.job.node.String())
 	t.addFigure("NFS: requests in a minute with one running job", nfs.running.String())
 	t.addFigure("NFS: requests in a minute without jobs", nfs.idle.String())
 	for _, r := range t.rows {
@@ -138,17 +147,16 @@ func (c shortCluster) measureWorkFolder(ctx context.Context, work string) (f nfs
 	defer func() { err = errors.Join(err, site.stop()) }()
 
 	if strings.HasPrefix(work, "/mnt/shared/") {
-		if err := f.measureRequests(ctx, s); err != nil {
+		if err := f.measureRequests(ctx, s, choose(c.bench.quick, 10*time.Second, time.Minute)); err != nil {
 			return f, err
 		}
 	}
-	for range 5 {
-		if err := f.measureDelays(ctx, s); err != nil {
+	for range choose(c.bench.quick, 3, 5) {
+		if err := f.measureDelays(ctx, s, choose(c.bench.quick, 6*time.Second, 12*time.Second)); err != nil {
 			return f, err
 		}
 	}
-	f.job, err = countRequests(func() error { return f.measurePacked(ctx, s) })
-	f.job = nfsRequests{f.job.login / nfsJobs, f.job.node / nfsJobs}
+	f.job, err = countRequests(nfsJobs, func() error { return f.measurePacked(ctx, s) })
 	return f, err
 }
 
@@ -177,8 +185,8 @@ func sinceLine(
 	}
 }
 
-func (f *nfsFigures) measureDelays(ctx context.Context, s *server) error {
-	job, err := submitNFSJob(ctx, s, 12*time.Second)
+func (f *nfsFigures) measureDelays(ctx context.Context, s *server, jobTime time.Duration) error {
+	job, err := submitNFSJob(ctx, s, jobTime)
 	if err != nil {
 		return err
 	}
@@ -215,35 +223,19 @@ func (f *nfsFigures) measurePacked(ctx context.Context, s *server) (err error) {
 	return nil
 }
 
-// measureRequests counts the requests of an agent that has had no job yet, and in the second minute of a job.
-func (f *nfsFigures) measureRequests(ctx context.Context, s *server) (err error) {
-	minute := func() error { return retry.Sleep(ctx, time.Minute) }
+// measureRequests counts the requests of an agent that has had no job yet, and in the second period of a job.
+func (f *nfsFigures) measureRequests(ctx context.Context, s *server, period time.Duration) (err error) {
+	wait := func() error { return retry.Sleep(ctx, period) }
 	if err := retry.Sleep(ctx, 5*time.Second); err != nil { // until the agent has started
 		return err
 	}
-	if f.idle, err = countRequests(minute); err != nil {
+	if f.idle, err = countRequests(period.Minutes(), wait); err != nil {
 		return err
 	}
-	job, err := submitNFSJob(ctx, s, 125*time.Second)
-	if err := errors.Join(err, minute()); err != nil {
+	job, err := submitNFSJob(ctx, s, 2*period+5*time.Second)
+	if err := errors.Join(err, wait()); err != nil {
 		return err
 	}
-	f.running, err = countRequests(minute)
+	f.running, err = countRequests(period.Minutes(), wait)
 	return errors.Join(err, s.waitCompleted(ctx, job))
-}
-
-// countRequests returns how many requests the clients send during work, by /proc/self/mountstats.
-func countRequests(work func() error) (r nfsRequests, err error) {
-	const sum = `$1 == "device" { ours = $5 == "/mnt/shared" } ours && $1 ~ /^[A-Z_]+:$/ { n += $2 } END { print n }`
-	add := func(sign int) {
-		for side, count := range map[string]*int{"login": &r.login, "node": &r.node} {
-			out, readErr := exec.Command("/run/sharedfs", "on", side, "awk", sum, "/proc/self/mountstats").Output()
-			n, parseErr := strconv.Atoi(strings.TrimSpace(string(out)))
-			*count, err = *count+sign*n, errors.Join(err, readErr, parseErr)
-		}
-	}
-	add(-1)
-	workErr := work()
-	add(1)
-	return r, errors.Join(err, workErr)
 }
