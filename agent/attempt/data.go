@@ -65,7 +65,7 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 		err = a.unpackInput(ctx, in, f)
 	case in.def.Writable, !a.rt.Sandboxed && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
 		// Through a link, a code that updates its input would change the site's file.
-		err = a.copyInput(ctx, in, f)
+		err = a.copyInput(in, func(dst *os.File) error { return staging.CopyVerified(ctx, dst, f, in.transfer.SHA256) })
 	default:
 		in.dataFolder, in.dataFile = folder, f.Name()
 		err = jobfile.Link(string(a.dir), in.path, f.Name())

@@ -14,6 +14,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
@@ -31,7 +32,9 @@ type Definitions struct {
 	mu   sync.Mutex
 	kept map[string]*definition.Bundle // by digest
 
-	signs signs
+	signs    signs
+	folders  memo[script.Folder] // by digest
+	searched memo[findings]      // by SHA-256
 }
 
 // get returns the definition of a lease. It computes the digest from the files, so that no other code can run under

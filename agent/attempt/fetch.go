@@ -1,12 +1,10 @@
 package attempt
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"sync/atomic"
 
 	"consort/agent/client"
@@ -48,19 +46,20 @@ func prefetch(ctx context.Context, c *client.Client, cache *staging.Cache, ref s
 	if len(files) <= parallelFetches {
 		return
 	}
-	var missing []string
+	var small []string
 	for _, f := range files {
-		if f.SHA256 != "" && f.Size <= siteapi.SmallContent && !cache.Has(f.SHA256) {
-			missing = append(missing, f.SHA256)
+		if f.SHA256 != "" && f.Size <= siteapi.SmallContent {
+			small = append(small, f.SHA256)
 		}
 	}
-	slices.Sort(missing)
 
 	var fetched atomic.Int64
 	defer transfer.MeterOf(ctx).Watch(fetched.Load)()
-	_ = c.Contents(ctx, ref, slices.Compact(missing), func(f client.Content) error {
-		fetched.Add(f.Size)
-		return cache.Keep(ctx, f.SHA256, f.Size, bytes.NewReader(f.Data))
+	_ = cache.FetchMissing(ctx, small, func(missing []string) error {
+		return c.Contents(ctx, ref, missing, func(f client.Content) error {
+			fetched.Add(f.Size)
+			return cache.Put(f.Data)
+		})
 	})
 }
 

@@ -42,6 +42,11 @@ func (a *Attempt) chooseInputTime() (time.Time, error) {
 // asInputTime moves a time to the middle of its millisecond. By that, a later part recognises the time of the inputs.
 func asInputTime(t time.Time) time.Time { return t.Truncate(givenGap).Add(givenGap / 2) }
 
+// ageInFolder returns how much older than the inputs a file of a script is. Each file has a time of its own.
+func ageInFolder(folder script.Folder, i int) time.Duration {
+	return 2*writtenGap + time.Duration(len(folder)-i)*givenGap
+}
+
 // dateGivenFiles sets the times of all that is in the working directory before the code runs, and returns the time of
 // the inputs. The files of the definition are older, and configuration files newer, as a program like make expects.
 func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder, earlier *interrupted) (time.Time, error) {
@@ -66,7 +71,7 @@ func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder,
 		after[c.File] = givenGap
 	}
 	for i, f := range folder {
-		after[f.Path] = -2*writtenGap - time.Duration(len(folder)-i)*givenGap
+		after[f.Path] = -ageInFolder(folder, i)
 	}
 	return inputTime, fs.WalkDir(jobfile.FS(work), ".", func(p string, e fs.DirEntry, err error) error {
 		if err != nil || p == "." || e.Type() == fs.ModeSymlink { // a link can lead to a data folder of the site

@@ -82,7 +82,7 @@ func (a *Attempt) placeInputs(
 		})
 	}
 
-	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes()+folderBytes(bundle))
+	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes()+a.folderBytes(bundle))
 	defer stop()
 	a.prefetchInputs(ctx)
 	g, gctx := errgroup.WithContext(ctx)
@@ -158,10 +158,14 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 // placeCached gives the job a file of the cache.
 func (a *Attempt) placeCached(ctx context.Context, in *input) error {
 	in.transfer.End = now()
+	if !in.def.Unpack {
+		return placeFailure(ctx, in, a.copyInput(in, func(dst *os.File) error {
+			_, err := a.copyFile(ctx, dst, in.transfer.SHA256)
+			return err
+		}))
+	}
+
 	err := a.useFile(in.transfer.SHA256, func(src *os.File) error {
-		if !in.def.Unpack {
-			return a.copyInput(ctx, in, src)
-		}
 		if err := staging.CopyVerified(ctx, io.Discard, src, in.transfer.SHA256); err != nil {
 			return err
 		}
@@ -170,12 +174,12 @@ func (a *Attempt) placeCached(ctx context.Context, in *input) error {
 	return placeFailure(ctx, in, err)
 }
 
-func (a *Attempt) copyInput(ctx context.Context, in *input, src *os.File) error {
+func (a *Attempt) copyInput(in *input, fill func(dst *os.File) error) error {
 	dst, err := jobfile.Create(string(a.dir), in.path, 0o600)
 	if err != nil {
 		return err
 	}
-	return errors.Join(staging.CopyVerified(ctx, dst, src, in.transfer.SHA256), dst.Chmod(in.mode()), dst.Close())
+	return errors.Join(fill(dst), dst.Chmod(in.mode()), dst.Close())
 }
 
 func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) error {

@@ -28,7 +28,7 @@ func (a *Attempt) maySignalItself(b *definition.Bundle, folder script.Folder) bo
 		}
 	}
 	for _, f := range folder[:min(len(folder), maxSearchedFiles)] {
-		if controlsJob.Match(a.readSmallInput(script.ResultPath("", f.Path))) {
+		if a.searchFile(f).controlsJob {
 			return true
 		}
 	}

@@ -91,7 +91,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 			all = append(all, sentFile{ManifestFile: line, Local: []byte(cmp.Or(f.Target, f.Name))})
 		}
 	}
-	return all, missing, nil
+	return all, missing, a.syncPassedOn(all)
 }
 
 // readWork calls read with the working directory and the values of the parameters.

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"sync"
+	"strings"
 
 	"consort/agent/attempt/sharing"
 	"consort/agent/batch"
+	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/script"
 )
 
@@ -104,11 +106,34 @@ func (a *Attempt) signInFolder(folder script.Folder) string {
 		if i == maxSearchedFiles || f.Executable && f.Size > maxSearchedInput {
 			return "a large folder or program"
 		}
-		if sign := sharing.SignInProgram(a.readSmallInput(script.ResultPath("", f.Path))); sign != "" {
+		if sign := a.searchFile(f).sign; sign != "" {
 			return sign
 		}
 	}
 	return ""
+}
+
+// findings is what a file of a script says about its batch job.
+type findings struct {
+	sign        string // of package sharing
+	controlsJob bool
+}
+
+// searchFile reads a content once for all rows and all edits of a script.
+func (a *Attempt) searchFile(f script.File) findings {
+	const keptFindings = 20 * maxSearchedFiles
+	if filelist.IsFolder(f.Path) || f.Size > maxSearchedInput {
+		return findings{}
+	}
+	found, _ := a.rt.Definitions.searched.get(strings.Clone(f.SHA256), keptFindings, func() (findings, error) {
+		data := a.readSmallInput(script.ResultPath("", f.Path))
+		found := findings{sign: sharing.SignInProgram(data), controlsJob: controlsJob.Match(data)}
+		if filelist.Hash(data) != f.SHA256 { // unreadable, or changed by an interrupted attempt: only valid for this job
+			return found, staging.ErrMismatch
+		}
+		return found, nil
+	})
+	return found
 }
 
 // readSmallInput returns nothing for a large file, a folder, or a link to a data folder.
@@ -126,44 +151,25 @@ func (a *Attempt) readSmallInput(path string) []byte {
 }
 
 // signs remembers what package sharing has found in the files of definitions. The zero value is ready.
-type signs struct {
-	mu       sync.Mutex // is held during a search, so that equal jobs wait for its result
-	byDigest map[string]string
-}
+type signs struct{ byDigest memo[string] }
 
 // maxKeptSigns is how many definitions are remembered.
 const maxKeptSigns = 1000
 
-func (s *signs) of(b *definition.Bundle) (sign string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if sign, found := s.byDigest[b.Digest]; found {
-		return sign, nil
-	}
-
-	for _, f := range b.Files {
-		data, err := f.Bytes()
-		if err != nil {
-			return "", err
+func (s *signs) of(b *definition.Bundle) (string, error) {
+	return s.byDigest.get(b.Digest, maxKeptSigns, func() (string, error) {
+		for _, f := range b.Files {
+			data, err := f.Bytes()
+			if err != nil {
+				return "", err
+			}
+			if sign := sharing.SignInProgram(data); sign != "" {
+				return sign, nil
+			}
 		}
-		if sign = sharing.SignInProgram(data); sign != "" {
-			break
-		}
-	}
-	s.keep(b, sign)
-	return sign, nil
+		return "", nil
+	})
 }
 
 // add remembers a sign that is not in the files.
-func (s *signs) add(b *definition.Bundle, sign string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.keep(b, sign)
-}
-
-func (s *signs) keep(b *definition.Bundle, sign string) {
-	if s.byDigest == nil || len(s.byDigest) >= maxKeptSigns {
-		s.byDigest = map[string]string{}
-	}
-	s.byDigest[b.Digest] = sign
-}
+func (s *signs) add(b *definition.Bundle, sign string) { s.byDigest.set(b.Digest, maxKeptSigns, sign) }

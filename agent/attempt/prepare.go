@@ -78,6 +78,9 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	}
 
 	a.logger.Warn("the disk is full; trying again", "error", err)
+	if a.rt.Cache.SharesDisk(a.rt.Dir) {
+		a.rt.Cache.GiveWay()
+	}
 	select {
 	case <-a.confirmed:
 	case <-ctx.Done():
@@ -244,6 +247,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, preparationFailure(err)
 	}
 
+	fence := a.setFence(ctx, bundle.Definition, earlier)
 	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)
 	if in.packages != "" {
 		readOnly = append(readOnly, in.packages)
@@ -260,6 +264,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.OwnBatchJob, d.IsBound, d.Facts.SiteFiles = ownBatchJob, own.Name != "", siteFiles
 		d.NoArray = noArray
+		d.Fence = fence
 		d.Facts.Staged, d.InputTime, d.Restored = staged, inputTime, restored
 		d.Linked, d.Image = in.linked, permission.Setup.Image()
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly

@@ -41,7 +41,7 @@ func (a *Attempt) markFiles(
 	if s == nil || a.rt.IgnoreReads || b.Definition.OwnSite().InPlace != nil {
 		return nil
 	}
-	given, err := script.FolderOf(b)
+	given, err := a.folderOf(b)
 	if err != nil {
 		return err
 	}
@@ -113,6 +113,9 @@ func (a *Attempt) observeReads(ctx context.Context) {
 	defer a.releaseFiles()
 	switch report := a.reportOf(ctx, a.dir); {
 	case report.Reads != nil:
+		if a.hasRebooted() {
+			report.Doubt("the site's machine has restarted, and may have lost access times")
+		}
 		a.setReads(report)
 	case a.rt.IgnoreReads:
 		a.dropReads("the site has turned observation off")
@@ -221,7 +224,7 @@ func (a *Attempt) countPassedOn(b *definition.Bundle, outputs []sentFile) {
 		return
 	}
 
-	given, _ := script.FolderOf(b) // markFiles has parsed it
+	given, _ := a.folderOf(b) // markFiles has parsed it
 	index := given.Index(b.Definition.Script.Directory)
 	reads, _ := index.Reads(data.Reads)
 	for _, p := range passedOn {

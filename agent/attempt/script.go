@@ -3,6 +3,7 @@ package attempt
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,18 +21,33 @@ func isOfRow(d *definition.Definition, in *definition.Input) bool {
 	return d.Script != nil && in != nil && in.InWorkFolder()
 }
 
+// folderOf is script.FolderOf. Attempts share the result, and must not change its entries.
+func (a *Attempt) folderOf(b *definition.Bundle) (script.Folder, error) {
+	const keptFolders = 4
+	if b.Definition.Script == nil {
+		return nil, nil
+	}
+	text, err := b.File(definition.FolderFile).Bytes() // can wait for the network
+	if err != nil {
+		return nil, err
+	}
+	return a.rt.Definitions.folders.get(b.Digest, keptFolders, func() (script.Folder, error) {
+		folder, err := script.ReadFolder(b.Definition.Script, text)
+		if err != nil {
+			return nil, failf(definition.ClassDefinition, "%v", err)
+		}
+		return slices.Clip(folder), nil
+	})
+}
+
 // scriptFolder returns the folder of a script with the files of its row, and the path of each of these inputs.
 func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (script.Folder, map[string][]string, error) {
 	if b.Definition.Script == nil {
 		return nil, nil, nil
 	}
-	text, err := b.File(definition.FolderFile).Bytes()
+	folder, err := a.folderOf(b)
 	if err != nil {
 		return nil, nil, err
-	}
-	folder, err := script.ReadFolder(b.Definition.Script, text)
-	if err != nil {
-		return nil, nil, failf(definition.ClassDefinition, "%v", err)
 	}
 
 	paths, known := map[string][]string{}, map[string]bool{"": true}
@@ -59,8 +75,8 @@ func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (scrip
 }
 
 // folderBytes returns the size of a script's folder, for the progress.
-func folderBytes(b *definition.Bundle) (bytes int64) {
-	folder, _ := script.FolderOf(b) // other codes have none, and placeScript reports a malformed one
+func (a *Attempt) folderBytes(b *definition.Bundle) (bytes int64) {
+	folder, _ := a.folderOf(b) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
 		bytes += f.Size
 	}

@@ -47,6 +47,7 @@ type entryData struct {
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
 	InputTime     time.Time         `json:"inputTime,omitzero"`      // see dateGivenFiles
+	Fence         fence             `json:"fence,omitzero"`          // see setFence
 	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
 	Part          part              `json:"part,omitzero"`
 	Linked        []linkedFile      `json:"linked,omitempty"`

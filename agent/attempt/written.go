@@ -27,14 +27,16 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	}
 
 	a.copyLogs(d)
-	a.collectAbove()
 	folder, _, err := a.scriptFolder(ctx, b)
 	if err != nil {
 		return nil, nil, err
 	}
+	untouched := a.untouched(folder)
+	a.collectAbove()
+
 	var unchanged []string
 	err = a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
-		unchanged = a.unchanged(ctx, work, folder, d.Script.Directory)
+		unchanged = a.unchanged(ctx, work, folder, d.Script.Directory, untouched)
 		unchanged = append(unchanged, siteapi.ProvenanceFile, siteapi.HomePath) // they travel apart from the results
 	})
 	if err != nil {
@@ -87,7 +89,9 @@ func withoutGivenEmpty(all []sentFile, unchanged []string) []sentFile {
 
 // unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed. A dataset with any change is
 // a result as a whole: only then is it complete in another directory, and only then can its old files be told apart.
-func (a *Attempt) unchanged(ctx context.Context, found definition.WorkFolder, folder script.Folder, directory string) (paths []string) {
+func (a *Attempt) unchanged(
+	ctx context.Context, found definition.WorkFolder, folder script.Folder, directory string, untouched map[string]bool,
+) (paths []string) {
 	work := found.FS
 	a.mu.Lock()
 	placed := a.data.InputTime
@@ -95,6 +99,10 @@ func (a *Attempt) unchanged(ctx context.Context, found definition.WorkFolder, fo
 
 	var removed, removedDirs []string
 	for _, f := range folder {
+		if untouched[f.Path] {
+			paths = append(paths, f.Path)
+			continue
+		}
 		switch info, err := fs.Lstat(work, strings.TrimSuffix(f.Path, "/")); {
 		case filelist.IsFolder(f.Path):
 			paths = append(paths, f.Path)

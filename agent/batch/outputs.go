@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// FenceFile lets the wrapper skip the files that the code has not touched. With the sticky bit, the agent promises that
+// each change by the code gets a change time after the modification time of this file.
+const FenceFile = "fence"
+
 const (
 	// refusedFile has the messages about files of the code that could not be written to disk, and then the line "done".
 	refusedFile = "refused"

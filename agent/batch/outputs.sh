@@ -47,9 +47,26 @@ await_early_answer() {
 	done
 }
 
+# has_fence: whether change times show which files the code has written. A refused write may leave no time, and only
+# Linux 5.3 counts these. The find of BusyBox fails the test, and so does a clock that has gone back.
+has_fence() {
+	[ -k "$dir/fence" ] && [ ! -e "$dir/refusals" ] || return 1
+	[ ! -d /proc/fs/nfsfs ] || awk '$1 == "WRITE:" && NF < 10 { exit 1 }' /proc/self/mountstats || return 1
+	too_old=$(find "$dir/started" "$dir/exit.new" ! -cnewer "$dir/fence") && [ -z "$too_old" ]
+} 2>/dev/null
+
+# ask_this_node: sets refused. On NFS, asking for the times of a file sends its last writes, which can be refused too.
+ask_this_node() {
+	if has_fence; then
+		refused=$(fence=$dir/fence && refused_files @OWN@)
+		[ -z "$refused" ] && has_new_refusals || return 0
+	fi
+	refused=$(refused_files @OWN@)
+}
+
 # sync_outputs: writes the code's files to disk. If one is refused, it fails, and the file refused has the reason.
 sync_outputs() {
-	if [ "$nodes" -eq 1 ]; then refused=$(refused_files @OWN@); else ask_nodes; fi
+	if [ "$nodes" -eq 1 ]; then ask_this_node; else ask_nodes; fi
 	await_early_answer
 	[ -z "$refused" ] || until_written write_refused
 	[ ! -e "$dir/refused" ]

@@ -2,6 +2,7 @@
 
 sync=sync # the shell of a static BusyBox has its own sync, which ignores errors
 [ ! -x /bin/sync ] || sync=/bin/sync
+fence= # if set, only the directories are synced, and the files that have changed after this file
 
 # refused_files PATH...: writes all files below the paths to disk, and prints a line about the first one that the disk or
 # the file server has refused, now or earlier. Only the node that wrote a file knows that.
@@ -11,8 +12,9 @@ sync=sync # the shell of a static BusyBox has its own sync, which ignores errors
 refused_files() {
 	cd / || return
 	# shellcheck disable=SC2016 # the inner shell expands them
-	lines=$(find "$@" \( -type f -o -type d \) \
-		-exec /bin/sh -c '[ "$#" -lt 100 ] || "$0" -f "$1" 2>/dev/null; exec "$0" "$@"' "$sync" {} + 2>&1)
+	lines=$(find "$@" \( -type f -o -type d \) \( ${fence:+-cnewer} ${fence:+"$fence"} \
+		-exec /bin/sh -c '[ "$#" -lt 100 ] || "$0" -f "$1" 2>/dev/null; exec "$0" "$@"' "$sync" {} + \
+		-o -type d -exec "$sync" {} + \) 2>&1)
 	case $lines in
 	'') return ;;
 	*'ignoring all arguments'*) # coreutils before 8.24

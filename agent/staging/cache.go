@@ -13,11 +13,11 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"consort/shared/filestamp"
 	"consort/shared/ids"
 )
 
@@ -44,10 +44,13 @@ type CacheConfig struct {
 // Jobs get copies of the cached files. A hard link would let one job change the input of the next, because all jobs
 // run as the agent's account. On file systems that share extents (Btrfs, XFS), a copy needs no space.
 //
-// A file is verified each time it is used. So files are not synced: one that a power cut has damaged is fetched again.
+// A file is verified each time it is used, by its hash or its stamp (see CopyTo). So files are not synced: one that a
+// power cut has damaged is fetched again.
 type Cache struct {
-	cfg   CacheConfig
-	locks keyLocks
+	cfg    CacheConfig
+	locks  keyLocks
+	asked  keyLocks // see FetchMissing
+	stamps stamps
 
 	mu   sync.Mutex
 	used usage // too high if files were replaced or removed since evict counted them
@@ -111,6 +114,25 @@ func (c *Cache) Get(ctx context.Context, sha string, size int64, fetch Fetch) er
 	return c.store(c.part(sha), sha, size)
 }
 
+// FetchMissing calls fetch with the contents that the cache lacks, so that it can Put many at once. Concurrent callers
+// do not fetch the same content.
+func (c *Cache) FetchMissing(ctx context.Context, contents []string, fetch func(missing []string) error) error {
+	var missing []string
+	for _, sha := range slices.Compact(slices.Sorted(slices.Values(contents))) { // one order, so there is no deadlock
+		_, unlock, err := c.asked.lock(ctx, sha)
+		if err != nil {
+			return err
+		}
+		if c.Has(sha) {
+			unlock()
+			continue
+		}
+		defer unlock()
+		missing = append(missing, sha)
+	}
+	return fetch(missing)
+}
+
 // Has reports whether the cache has a file at the moment.
 func (c *Cache) Has(sha string) bool {
 	_, err := os.Lstat(c.file(sha))
@@ -125,14 +147,32 @@ func (c *Cache) Fetched(sha string) int64 {
 	return 0
 }
 
-// touch reports whether the cache has a file, and marks it as used.
-func (c *Cache) touch(sha string, size int64) bool {
+// redateAfter is the age at which a file that is used gets a new modification time. That changes its stamp, so the file
+// is hashed again, which also finds damage by the disk itself.
+const redateAfter = time.Hour
+
+// Find returns the size of a cached file, and marks the file as used.
+func (c *Cache) Find(sha string) (size int64, found bool) {
 	if !ids.ValidSHA256(sha) {
-		return false
+		return 0, false
 	}
 	info, err := os.Lstat(c.file(sha))
+	if err != nil || !info.Mode().IsRegular() {
+		return 0, false
+	}
+
 	now := time.Now()
-	return err == nil && info.Mode().IsRegular() && info.Size() == size && os.Chtimes(c.file(sha), now, now) == nil
+	if now.Sub(info.ModTime()).Abs() > redateAfter {
+		return info.Size(), os.Chtimes(c.file(sha), now, now) == nil
+	}
+	c.stamps.see(sha, filestamp.OfInfo(info))
+	return info.Size(), true
+}
+
+// touch is Find for a file whose size is known.
+func (c *Cache) touch(sha string, size int64) bool {
+	cached, found := c.Find(sha)
+	return found && cached == size
 }
 
 // store moves a complete file to its place.
@@ -157,21 +197,22 @@ func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err 
 	if err := write(w); err != nil {
 		return "", 0, err
 	}
+	if err := f.Close(); err != nil { // NFS reports a full quota only now
+		return "", 0, err
+	}
 	return w.sha256(), w.n, c.store(f.Name(), w.sha256(), w.n)
 }
 
 // unnamedPrefix begins the names of temporary files until their SHA-256 is known.
 const unnamedPrefix = "fresh-"
 
-// RoomForResults returns how many bytes of outputs one attempt may give to Keep. Most results are never used as inputs.
-// So they must neither replace all of the cache nor fill the disk.
-func (c *Cache) RoomForResults() int64 {
-	var disk unix.Statfs_t
-	if unix.Statfs(c.cfg.Dir, &disk) != nil {
-		return 0
-	}
-	needed := min(c.cfg.MinFree, int64(disk.Blocks)*disk.Bsize/10) // a tenth of a small disk is enough for the agent
-	return min(c.cfg.MaxBytes, int64(disk.Bavail)*disk.Bsize-2*needed) / 2
+// Put stores a small content.
+func (c *Cache) Put(data []byte) error {
+	_, _, err := c.Add(func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+	return err
 }
 
 // Keep copies a file of this site into the cache, unless it is there. It is stored by the SHA-256 that the copy has.
@@ -215,7 +256,7 @@ func (c *Cache) fetch(ctx context.Context, sha string, size int64, fetch Fetch) 
 		return resumed, fmt.Errorf("%d bytes with SHA-256 %s, want %d with %s: %w", w.n, got, size, sha, ErrMismatch)
 	}
 
-	return resumed, nil
+	return resumed, f.Close()
 }
 
 // verifier writes and hashes a file, and refuses data beyond the expected size.
@@ -260,25 +301,6 @@ func (c *Cache) Use(sha string, read func(*os.File) error) error {
 		return fmt.Errorf("delete a damaged input: %w", err)
 	}
 	return fmt.Errorf("%s was damaged: %w", sha, ErrNotCached)
-}
-
-// CopyVerified copies all of a file. It fails with ErrMismatch if the content does not have this SHA-256.
-func CopyVerified(ctx context.Context, dst io.Writer, src *os.File, sha string) error {
-	if f, ok := dst.(*os.File); ok && unix.IoctlFileClone(int(f.Fd()), int(src.Fd())) == nil {
-		dst = io.Discard // both files share their extents now
-	}
-	got, err := copyAndHash(ctx, dst, src)
-	if err == nil && got != sha {
-		return ErrMismatch
-	}
-	return err
-}
-
-// copyAndHash copies a file from its start, and returns its SHA-256.
-func copyAndHash(ctx context.Context, dst io.Writer, src *os.File) (string, error) {
-	sum := sha256.New()
-	_, err := io.Copy(io.MultiWriter(dst, sum), contextReader{ctx, io.NewSectionReader(src, 0, math.MaxInt64)})
-	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
 // contextReader reads until a context ends.

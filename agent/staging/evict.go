@@ -13,6 +13,8 @@ import (
 // maxCachedFiles limits the number of files, because many small ones use up the inodes of a disk.
 const maxCachedFiles = 50_000
 
+const filesAfterEviction = maxCachedFiles / 10 * 9
+
 // usage is how much the cache contains.
 type usage struct{ bytes, files int64 }
 
@@ -38,6 +40,7 @@ func (c *Cache) evict(keep string) error {
 	if err != nil {
 		return fmt.Errorf("list the input cache: %w", err)
 	}
+	c.stamps.retain(all)
 	c.used = usage{files: int64(len(all))}
 	for _, f := range all {
 		c.used.bytes += f.Size()
@@ -47,8 +50,9 @@ func (c *Cache) evict(keep string) error {
 	}
 
 	before := c.used
+	slices.SortStableFunc(all, func(a, b listedFile) int { return c.stamps.lastUse(a).Compare(c.stamps.lastUse(b)) })
 	for _, f := range all {
-		if c.used.bytes <= c.cfg.MaxBytes/10*9 && c.used.files <= maxCachedFiles/10*9 {
+		if c.used.bytes <= c.cfg.MaxBytes/10*9 && c.used.files <= filesAfterEviction {
 			break
 		}
 		if f.Name() == keep || strings.HasPrefix(f.Name(), unnamedPrefix) {

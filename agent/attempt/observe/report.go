@@ -22,11 +22,16 @@ type Report struct {
 // Add adds the report of an earlier attempt whose files the job has received.
 func (r *Report) Add(earlier Report) {
 	if len(earlier.Reads) != len(r.Reads) {
-		earlier.Reads = slices.Repeat(script.Reads{script.MaybeRead}, len(r.Reads))
-		earlier.Unobserved = "the job has continued an attempt whose reads are unknown"
+		r.Doubt("the job has continued an attempt whose reads are unknown")
+		return
 	}
 	r.Reads.Add(earlier.Reads)
 	r.Unobserved = cmp.Or(r.Unobserved, earlier.Unobserved)
+}
+
+// Doubt turns "not read" into "may have been read".
+func (r *Report) Doubt(reason string) {
+	r.Add(Report{Reads: slices.Repeat(script.Reads{script.MaybeRead}, len(r.Reads)), Unobserved: reason})
 }
 
 // Job is what the files do not tell about an ended job.

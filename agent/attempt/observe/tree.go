@@ -7,6 +7,8 @@ import (
 	"path"
 
 	"golang.org/x/sys/unix"
+
+	"consort/shared/filestamp"
 )
 
 // state is what the file system says about a file. Times are in nanoseconds.
@@ -85,15 +87,14 @@ func statAt(dir int, name string) (state, error) {
 	}
 
 	found := state{
-		Inode: s.Ino, Size: int64(s.Size), Accessed: nanoseconds(s.Atime), Modified: nanoseconds(s.Mtime),
-		Changed: nanoseconds(s.Ctime), isRegular: s.Mode&unix.S_IFMT == unix.S_IFREG, links: uint64(s.Nlink),
+		Inode: s.Ino, Size: int64(s.Size), Accessed: filestamp.Nanoseconds(s.Atime),
+		Modified: filestamp.Nanoseconds(s.Mtime), Changed: filestamp.Nanoseconds(s.Ctime),
+		isRegular: s.Mode&unix.S_IFMT == unix.S_IFREG, links: uint64(s.Nlink),
 	}
 	if handle, _, err := unix.NameToHandleAt(dir, name, 0); err == nil { // it has the generation of the inode
 		found.Birth = hex.EncodeToString(handle.Bytes())
 	} else if s.Mask&unix.STATX_BTIME != 0 {
-		found.Birth = fmt.Sprint(nanoseconds(s.Btime))
+		found.Birth = fmt.Sprint(filestamp.Nanoseconds(s.Btime))
 	}
 	return found, nil
 }
-
-func nanoseconds(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }

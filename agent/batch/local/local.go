@@ -125,7 +125,7 @@ func New(cfg Config) (*System, error) {
 }
 
 func (s *System) open() (err error) {
-	if s.boot, err = bootID(); err != nil {
+	if s.boot, err = batch.BootID(); err != nil {
 		return err
 	}
 

@@ -3,7 +3,6 @@ package local
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -180,14 +179,6 @@ func (st stat) signal(sig syscall.Signal) {
 	if now, err := readStat(st.pid); err == nil && now.ticks == st.ticks {
 		_ = syscall.Kill(st.pid, sig) // it may have ended meanwhile
 	}
-}
-
-func bootID() (string, error) {
-	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return "", fmt.Errorf("read the machine's boot id: %w", err)
-	}
-	return strings.TrimSpace(string(data)), nil
 }
 
 // sinceBoot returns the time since the boot, including that in which the machine was suspended. The start times of

@@ -1,0 +1,249 @@
+package attempt
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/agent/client"
+	"consort/agent/staging"
+	"consort/agent/transfer"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// parallelMembers is how many files of one folder are downloaded or copied at a time.
+const parallelMembers = 8
+
+// member is a content in a folder, with the names that have it.
+type member struct {
+	sum      string
+	names    []string
+	size     int64 // 0: not known
+	isPlaced bool
+}
+
+// folderCopy is a job's copy of a folder while it is filled. Contents go through the cache as far as they fit.
+type folderCopy struct {
+	*Attempt
+	in      *input
+	root    *os.Root
+	members map[string]*member
+	room    *staging.Room
+}
+
+// placeMembers writes the entries of a list into root, without a common part of their paths.
+func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, list filelist.List, left string) error {
+	c := &folderCopy{Attempt: a, in: in, root: root, members: map[string]*member{}, room: a.rt.Cache.RoomForFolder()}
+	if err := c.addEntries(ctx, list, left); err != nil {
+		return placeFailure(ctx, in, err)
+	}
+	if a.WaitsForDisk() && a.rt.Cache.SharesDisk(a.rt.Dir) { // there may be room for one copy, but not for two
+		c.room.Close()
+		a.rt.Cache.GiveWay(slices.Collect(maps.Keys(c.members))...)
+	}
+	if err := c.fetchSmallMembers(ctx); err != nil {
+		return placeFailure(ctx, in, err)
+	}
+
+	g, gctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelMembers)
+	for _, m := range c.members {
+		if !m.isPlaced && gctx.Err() == nil {
+			g.Go(func() error { return c.placeMember(gctx, m) })
+		}
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// addEntries creates the directories, and groups the files by content.
+func (c *folderCopy) addEntries(ctx context.Context, list filelist.List, left string) error {
+	made := "."
+	for _, e := range list {
+		name := e.Path[len(left):]
+		if dir := path.Dir(name); dir != made {
+			if err := errors.Join(c.root.MkdirAll(dir, 0o700), ctx.Err()); err != nil {
+				return err
+			}
+			made = dir
+		}
+		if filelist.IsFolder(e.Path) {
+			continue
+		}
+
+		m := c.members[e.SHA256]
+		if m == nil {
+			m = &member{sum: e.SHA256, size: e.Size}
+			c.members[e.SHA256] = m
+		}
+		m.names = append(m.names, name)
+	}
+	return nil
+}
+
+// fetchSmallMembers asks for all missing members that may be small. It places the small ones, and notes the sizes of
+// the others.
+func (c *folderCopy) fetchSmallMembers(ctx context.Context) error {
+	var missing []string
+	for sum, m := range c.members {
+		if sum == ids.EmptySHA256 || c.rt.Stays.Has(sum) {
+			continue
+		}
+		if size, found := c.rt.Cache.Find(sum); found {
+			c.room.Count(size)
+		} else if m.size <= siteapi.SmallContent {
+			missing = append(missing, sum)
+		}
+	}
+
+	return c.rt.Cache.FetchMissing(ctx, missing, func(missing []string) error {
+		return c.rt.Client.Contents(ctx, c.Ref(), missing, func(f client.Content) error { return c.receive(ctx, f) })
+	})
+}
+
+func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
+	m := c.members[f.SHA256]
+	m.size = f.Size
+	if f.Data == nil {
+		return nil
+	}
+
+	for _, name := range m.names {
+		dst, err := c.create(name)
+		if err != nil {
+			return err
+		}
+		_, err = io.MultiWriter(dst, transfer.MeterOf(ctx)).Write(f.Data)
+		if err := errors.Join(err, dst.Close()); err != nil {
+			return err
+		}
+	}
+	m.isPlaced = true
+
+	if c.room.Take(f.Size) {
+		if err := c.rt.Cache.Put(f.Data); err != nil {
+			c.bypassCache(err)
+		}
+	}
+	return nil
+}
+
+// bypassCache lets the job continue after the cache's disk has refused a file.
+func (c *folderCopy) bypassCache(cause error, partial ...string) {
+	c.room.Close()
+	c.logger.Warn("cannot keep inputs in the cache", "error", cause)
+	if isDiskFull(cause) { // the journal may be on that disk
+		c.rt.Cache.GiveWay(partial...)
+	}
+}
+
+func (c *folderCopy) create(name string) (*os.File, error) {
+	return c.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, c.in.mode())
+}
+
+func (c *folderCopy) placeMember(ctx context.Context, m *member) error {
+	for _, name := range m.names {
+		dst, err := c.create(name)
+		if err != nil {
+			return placeFailure(ctx, c.in, err)
+		}
+		if err := c.fill(ctx, dst, m); err != nil {
+			dst.Close()
+			return err
+		}
+		if err := errors.Join(dst.Close(), ctx.Err()); err != nil {
+			return placeFailure(ctx, c.in, err)
+		}
+	}
+	return nil
+}
+
+// fill writes a member's content into a new file.
+func (c *folderCopy) fill(ctx context.Context, dst *os.File, m *member) error {
+	if m.sum == ids.EmptySHA256 {
+		return nil
+	}
+
+	size, err := c.copyFile(ctx, dst, m.sum)
+	if !errors.Is(err, staging.ErrNotCached) {
+		transfer.MeterOf(ctx).Add(size)
+		return placeFailure(ctx, c.in, err)
+	}
+	if err := staging.Rewind(dst); err != nil {
+		return placeFailure(ctx, c.in, err)
+	}
+	if err := c.fetch(ctx, dst, m); err != nil {
+		return fmt.Errorf("fetch %s of input %s: %w", m.names[0], c.in.Name, err)
+	}
+	return nil
+}
+
+// fetch is fill for a content that the cache lacks, or in which it has found damage.
+func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
+	if m.size == 0 || !c.room.Take(m.size) {
+		return c.fetchPastCache(ctx, dst, m.sum, m.size)
+	}
+
+	err := fetchContent(ctx, c.rt.Client, c.rt.Cache, c.Ref(), m.sum, m.size)
+	if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk || isDiskFull(err) {
+		c.bypassCache(err, m.sum)
+		return c.fetchPastCache(ctx, dst, m.sum, m.size)
+	}
+	if err != nil {
+		return err
+	}
+
+	_, err = c.rt.Cache.CopyTo(ctx, dst, m.sum)
+	if errors.Is(err, staging.ErrNotCached) { // other jobs have needed the room
+		return c.fetchPastCache(ctx, dst, m.sum, m.size)
+	}
+	return placeFailure(ctx, c.in, err)
+}
+
+// fetchPastCache downloads a file for this job alone. Without its size, the file comes in one piece.
+func (c *folderCopy) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
+	if err := staging.Rewind(dst); err != nil {
+		return preparationFailure(err)
+	}
+
+	hash := sha256.New()
+	meter := transfer.MeterOf(ctx)
+	w := io.MultiWriter(&diskWriter{dst}, hash, meter)
+	if err := c.rt.Client.ContentInRanges(ctx, c.Ref(), sum, w, 0, size); err != nil {
+		return err
+	}
+	if hex.EncodeToString(hash.Sum(nil)) == sum {
+		return nil
+	}
+
+	if size == 0 {
+		return errors.New("the bytes that arrived have another SHA-256")
+	}
+	meter.Add(-size)
+	return c.fetchPastCache(ctx, dst, sum, 0)
+}
+
+// diskWriter turns errors of the site's disk into a Failure.
+type diskWriter struct{ io.Writer }
+
+func (w *diskWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	if err != nil {
+		err = preparationFailure(err)
+	}
+	return n, err
+}
