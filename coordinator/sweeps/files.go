@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 )
 
@@ -25,8 +26,34 @@ func (s *Service) Missing(
 	if err := s.allowNew(p, name); err != nil {
 		return nil, err
 	}
+	files, err := s.withoutOwnInputs(ctx, p, files)
+	if err != nil {
+		return nil, err
+	}
 	_, _, missing, err := s.sortFiles(ctx, p, p.Owner(), name, files)
 	return missing, err
+}
+
+// withoutOwnInputs saves sortFiles the work for the files that p has used before. After an edit, these are nearly all.
+func (s *Service) withoutOwnInputs(ctx context.Context, p auth.Principal, files []content.File) (rest []content.File, _ error) {
+	if s.cfg.Guard.Codes(p) != nil {
+		return files, nil
+	}
+	entries := make([]filelist.Entry, len(files))
+	for i, f := range files {
+		entries[i] = filelist.Entry{SHA256: f.SHA256, Size: f.Size}
+	}
+
+	err := s.view(ctx, func(v *state.View) error {
+		owned, err := v.StoredInputs(p.Owner(), entries)
+		for i, f := range files {
+			if !owned[entries[i]] {
+				rest = append(rest, f)
+			}
+		}
+		return err
+	})
+	return rest, err
 }
 
 // sortFiles finds the files that a sweep does not hold: those that its owner has elsewhere, and the missing ones. id is

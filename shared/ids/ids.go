@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"strings"
 	"time"
@@ -102,11 +101,7 @@ func ValidField(s string) bool { return fieldPattern.MatchString(s) }
 
 // ValidSHA256 reports whether s is a SHA-256 as 64 lower-case hexadecimal digits.
 func ValidSHA256(s string) bool {
-	if len(s) != 64 || strings.ToLower(s) != s {
-		return false
-	}
-	_, err := hex.DecodeString(s)
-	return err == nil
+	return len(s) == 64 && strings.TrimLeft(s, "0123456789abcdef") == ""
 }
 
 // ValidResumable reports whether s has the form of the id of a resumable upload: 32 lower-case hexadecimal digits.

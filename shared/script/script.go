@@ -31,7 +31,8 @@ type Folder []File
 func (folder Folder) Text() []byte {
 	var text bytes.Buffer
 	for _, f := range folder {
-		fmt.Fprintln(&text, f.line())
+		text.WriteString(f.line())
+		text.WriteByte('\n')
 	}
 	return text.Bytes()
 }
@@ -41,7 +42,7 @@ func (f File) line() string {
 	if f.Executable || filelist.IsFolder(f.Path) {
 		mode = "755"
 	}
-	return fmt.Sprintf("%s %d %s %s", cmp.Or(f.SHA256, "-"), f.Size, mode, f.Path)
+	return cmp.Or(f.SHA256, "-") + " " + strconv.FormatInt(f.Size, 10) + " " + mode + " " + f.Path
 }
 
 // List returns the entries by their paths. It fails if they cannot exist together.
@@ -55,7 +56,7 @@ func (folder Folder) List() (filelist.List, error) {
 
 // Contents returns one entry for each content that must be stored. That leaves out empty files.
 func (folder Folder) Contents() (all []filelist.Entry) {
-	seen := map[string]bool{}
+	seen := make(map[string]bool, len(folder))
 	for _, f := range folder {
 		if f.Size > 0 && !seen[f.SHA256] {
 			all, seen[f.SHA256] = append(all, f.Entry), true
@@ -73,6 +74,8 @@ const maxEntries = 2 * filelist.MaxFiles
 // ParseFolder reads what Text or Seal has written.
 func ParseFolder(text []byte) (folder Folder, err error) {
 	_, text = cutSalt(text)
+	const shortestFileLine = 73
+	folder = slices.Grow(folder, min(len(text)/shortestFileLine, bytes.Count(text, []byte("\n")), maxEntries))
 	for line := range strings.Lines(string(text)) {
 		f, ok := parseLine(strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 4))
 		if !ok {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -90,7 +91,7 @@ func (folder Folder) saltedLines(salt, directory string) []string {
 
 		salter.Reset()
 		salter.Write([]byte(f.Path))
-		lines[i] = fmt.Sprintf("%.16x %d %s", salter.Sum(nil), position, f.line())
+		lines[i] = hex.EncodeToString(salter.Sum(nil)[:16]) + " " + strconv.Itoa(position) + " " + f.line()
 	}
 	return lines
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"consort/shared/ids"
 	"consort/shared/retry"
 	"consort/shared/setting"
@@ -70,12 +72,21 @@ func (c *Client) SubmitSweep(ctx context.Context, s SubmitSweep) (*SweepChange, 
 
 // MissingFiles returns those of some files that must be uploaded for a sweep, which need not exist yet.
 func (c *Client) MissingFiles(ctx context.Context, sweep string, files []SweepFile) (missing []SweepFile, err error) {
-	const filesAtOnce = 5000
-	for some := range slices.Chunk(files, filesAtOnce) {
-		var answer SweepFiles
-		if err := c.postRepeatably(ctx, sweepPath(sweep)+"/missing", "", SweepFiles{some}, &answer); err != nil {
-			return nil, err
-		}
+	const filesAtOnce, requestsAtOnce = 5000, 4
+	chunks := slices.Collect(slices.Chunk(files, filesAtOnce))
+	answers := make([]SweepFiles, len(chunks))
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(requestsAtOnce)
+	for i, some := range chunks {
+		work.Go(func() error {
+			return c.postRepeatably(ctx, sweepPath(sweep)+"/missing", "", SweepFiles{some}, &answers[i])
+		})
+	}
+	if err := work.Wait(); err != nil {
+		return nil, err
+	}
+
+	for _, answer := range answers {
 		missing = append(missing, answer.Files...)
 	}
 	return missing, nil
