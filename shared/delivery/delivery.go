@@ -46,6 +46,9 @@ type Delivery struct {
 	Started time.Time
 	// Row is set if Dir belongs to one row of a sweep.
 	Row Row
+	// Remembered returns the SHA-256 of an existing file without reading it, or "". It may be nil. Its answer can only
+	// leave a file in place.
+	Remembered func(path string) string
 	// Durable makes Run return only when the names of the new files are on disk.
 	Durable bool
 	// Waiting is called if another delivery uses Dir. It may be nil.

@@ -84,6 +84,9 @@ func (r *run) isIdentical(f *File, old *existing) bool {
 		return false
 	}
 	sum := f.SHA256()
+	if sum != "" && r.Remembered != nil && sum == r.Remembered(old.path) {
+		return true
+	}
 	return sum != "" && sum == old.hash(r.ctx)
 }
 

@@ -17,6 +17,7 @@ import (
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/packages/solve"
 	"consort/shared/userapi"
@@ -37,12 +38,13 @@ type scriptRun struct {
 	attach                                  string
 	detach, yes, onlyFailed, update, resend bool
 
-	script  *ownscript.Script
-	project *solve.Project
-	job     userapi.Submission // its resources and settings
-	again   bool
-	holder  string // under which the server keeps the uploaded files
-	hasSent bool
+	script   *ownscript.Script
+	project  *solve.Project
+	job      userapi.Submission // its resources and settings
+	again    bool
+	holder   string // under which the server keeps the uploaded files
+	hasSent  bool
+	uploaded filelist.List // by the last upload
 
 	plain      *definition.Bundle // the project's bundle before it was sealed
 	staysPlain bool

@@ -39,7 +39,13 @@ func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 }
 
 // send stores and signs the script, and calls submit while the server holds the files of its rows.
-func (r *scriptRun) send(ctx context.Context, submit func() error) error {
+func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
+	defer func() {
+		if err != nil && ctx.Err() == nil && !userapi.IsTemporary(err) { // the cause may be a wrong hash
+			r.script.ForgetHashes(r.uploaded)
+		}
+	}()
+
 	if err := r.trySlurm(ctx); err != nil {
 		return err
 	}
@@ -90,6 +96,7 @@ func (r *scriptRun) sendFolder(ctx context.Context) error {
 	for _, e := range contents {
 		all = append(all, userapi.SweepFile{SHA256: e.SHA256, Size: e.Size})
 	}
+	slices.SortFunc(all, func(a, b userapi.SweepFile) int { return cmp.Compare(a.SHA256, b.SHA256) }) // as the server stores them
 	answer, err := r.c.MissingFiles(ctx, r.holder, all)
 	if err != nil {
 		return err
@@ -115,6 +122,7 @@ func (r *scriptRun) sendFolder(ctx context.Context) error {
 		return os.Open(contents[e.SHA256].Path)
 	}}
 	r.hasSent = true
+	r.uploaded = files
 	if err := r.Send(ctx, held, missing); err != nil {
 		return r.explainUpload(ctx, err, files)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/status"
@@ -57,8 +58,9 @@ func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []strin
 		return err
 	}
 
-	disk := history.OpenDisk(a.stateDir(), top)
-	defer disk.Close()
+	hashes := hashindex.Open(a.stateDir(), top)
+	defer hashes.Save()
+	disk := history.NewDisk(hashes)
 	project := status.New(record.WithoutUndone(ctx, disk, top), top, here)
 	facts, unasked := a.askAbout(ctx, project)
 	report := project.Report(ctx, disk, facts, status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows})

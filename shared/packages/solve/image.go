@@ -42,7 +42,11 @@ func (p *Project) image() (e packages.Environment, err error) {
 
 	name := notInName.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".sif"), "_")
 	pkg := packages.Package{Kind: packages.Image, Name: name, Channel: fromLocal, File: name + ".sif"}
-	pkg.SHA256, pkg.Size, err = hashFile(path)
+	hash := hashFile
+	if p.HashImage != nil {
+		hash = p.HashImage
+	}
+	pkg.SHA256, pkg.Size, err = hash(path)
 	e.Packages, e.Bytes, e.Files, p.paths[pkg.SHA256] = []packages.Package{pkg}, pkg.Size, 1, path
 	return e, err
 }

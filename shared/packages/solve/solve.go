@@ -42,6 +42,8 @@ type Project struct {
 	Extra      []string              // packages to add to the list's lock, by names that conda and pip share
 	Earlier    *definition.Bundle    // its lock is used as it is while it fits the list
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
+	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
+	HashImage func(path string) (sha256 string, size int64, err error)
 
 	// IsEarlierOwn means that this machine has signed Earlier. Otherwise its lock is used only if the cache has the same.
 	IsEarlierOwn bool

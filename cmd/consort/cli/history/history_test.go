@@ -2,7 +2,6 @@ package history
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -47,28 +46,5 @@ func TestPrune(t *testing.T) {
 	r.Prune("/p")
 	if len(r.Steps()) != 102 || r.Step("kept") == nil || r.Step("299") == nil {
 		t.Errorf("%d steps are left, want the 2 that have files and the 100 newest others", len(r.Steps()))
-	}
-}
-
-func TestLargeFileIsHashedOnce(t *testing.T) {
-	dir := t.TempDir()
-	hashAfterWriting := func(letter string, second int64) string {
-		if err := os.WriteFile(dir+"/big", []byte(strings.Repeat(letter, largeSize)), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Chtimes(dir+"/big", time.Time{}, time.Unix(second, 0)); err != nil {
-			t.Fatal(err)
-		}
-		disk := OpenDisk(dir, dir)
-		defer disk.Close()
-		return disk.Content(t.Context(), dir+"/big").SHA256
-	}
-
-	first := hashAfterWriting("a", 1)
-	if hashAfterWriting("b", 1) != first {
-		t.Error("the file was read again, although its size and time are the same")
-	}
-	if hashAfterWriting("b", 2) == first {
-		t.Error("the file was not read again, although its time has changed")
 	}
 }

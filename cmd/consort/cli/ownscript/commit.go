@@ -2,9 +2,7 @@ package ownscript
 
 import (
 	"context"
-	"errors"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +37,11 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 
 // differsFromCommit compares some paths of a repository, and the deleted files that the job would have received.
 func (s *Script) differsFromCommit(ctx context.Context, top string, paths []string) (bool, error) {
-	changed, err := listChanged(ctx, top)
+	tracked, err := listStaged(ctx, top)
+	if err != nil {
+		return false, err
+	}
+	changed, err := s.listChanged(ctx, top, tracked, paths)
 	if err != nil {
 		return false, err
 	}
@@ -51,10 +53,6 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 		}
 	}
 
-	tracked, err := listFiles(ctx, top, nil, "--cached")
-	if err != nil {
-		return false, err
-	}
 	ignored, err := listIgnored(ctx, top)
 	if err != nil {
 		return false, err
@@ -99,33 +97,11 @@ func isAmongIgnored(ignored []string, p string) bool {
 }
 
 // trackedEntry returns the file, link or submodule under which git has a path, or "".
-func trackedEntry(tracked []string, p string) string {
+func trackedEntry(tracked map[string]string, p string) string {
 	for entry := range withFolders(p) {
-		if _, isTracked := slices.BinarySearch(tracked, entry); isTracked {
+		if tracked[entry] != "" {
 			return entry
 		}
 	}
 	return ""
-}
-
-// listChanged returns the tracked paths that are edited, staged or deleted. Git neither writes its index nor starts a
-// program that its configuration names, because a directory from an archive brings its own configuration.
-func listChanged(ctx context.Context, top string) (map[string]bool, error) {
-	words := []string{"-C", top, "--no-optional-locks", "-c", "core.fsmonitor="}
-	config := exec.CommandContext(ctx, "git", "-C", top, "config", "-z", "--name-only", "--get-regexp", `^filter\.`)
-	filters, _ := config.Output() // it fails if there are none
-	for _, key := range splitAtNUL(filters) {
-		if strings.Contains(key, "=") {
-			return nil, errors.New(`the name of a filter contains "="`)
-		}
-		words = append(words, "-c", key+"=")
-	}
-
-	words = append(words, "status", "--porcelain", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=dirty")
-	out, err := exec.CommandContext(ctx, "git", words...).Output()
-	changed := map[string]bool{}
-	for _, line := range splitAtNUL(out) {
-		changed[path.Clean(line[len("XY "):])] = true
-	}
-	return changed, err
 }

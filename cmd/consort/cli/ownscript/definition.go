@@ -93,7 +93,7 @@ func SourcePath(stored string) string {
 
 // MayBeSource judges a file by its name and its size.
 func MayBeSource(f filelist.Entry) bool {
-	return f.SHA256 != "" && f.Size <= MaxSource && isCode(f.Path, nil)
+	return f.SHA256 != "" && f.Size <= MaxSource && isCode(f.Path, false)
 }
 
 // Name returns the name in the definition.
@@ -175,8 +175,8 @@ func (s *Script) document() table {
 func (s *Script) namedFiles() map[string]string {
 	named := map[string]string{}
 	for _, p := range s.given {
-		if f := s.files[p]; f != nil && f.sha256 != "" && len(named) < definition.MaxScriptFiles {
-			named[s.stored(p)] = f.sha256
+		if f := s.files[p]; f != nil && f.SHA256 != "" && len(named) < definition.MaxScriptFiles {
+			named[s.stored(p)] = f.SHA256
 		}
 	}
 	return named

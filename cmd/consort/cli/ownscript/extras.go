@@ -67,7 +67,7 @@ func (s *Script) limitExtras(context.Context) error {
 	most.Bytes = maxUnconfirmed
 	isTracked := map[*file]bool{}
 	for _, f := range s.extras {
-		isTracked[f] = f.sha256 == "" && !f.info.IsDir() // the search has read the produced files
+		isTracked[f] = f.SHA256 == "" && !f.info.IsDir() // the search has read the produced files
 	}
 	if groups := s.trim(most, func(f *file) bool { return isTracked[f] }); groups != nil {
 		s.warnf("%s: %s", TooLargeWarning, Some(groups))
@@ -84,13 +84,13 @@ func (s *Script) Trim(missing filelist.List, most Amount) ([]string, error) {
 	}
 	counts := map[*file]bool{}
 	for p, f := range s.files {
-		if s.extras[p] == nil && isMissing[f.sha256] {
+		if s.extras[p] == nil && isMissing[f.SHA256] {
 			counts[f] = true
-			delete(isMissing, f.sha256) // it is uploaded once, and in any case
+			delete(isMissing, f.SHA256) // it is uploaded once, and in any case
 		}
 	}
 
-	groups := s.trim(most, func(f *file) bool { return counts[f] || isMissing[f.sha256] })
+	groups := s.trim(most, func(f *file) bool { return counts[f] || isMissing[f.SHA256] })
 	if groups == nil {
 		return nil, nil
 	}
@@ -103,7 +103,7 @@ func (s *Script) trim(most Amount, counts func(*file) bool) (groups []string) {
 		group  string
 		isData bool
 	}
-	partOf := func(p string) part { return part{group(p), !s.files[p].info.IsDir() && !isCode(p, nil)} }
+	partOf := func(p string) part { return part{group(p), !s.files[p].info.IsDir() && !isCode(p, false)} }
 
 	room := most
 	sizes := map[part]Amount{}
@@ -176,8 +176,8 @@ func (s *Script) FitOlderSite() ([]string, error) {
 func (s *Script) Essentials() string {
 	lines := []string{s.Origin.CommandID}
 	for p, f := range s.files {
-		if !f.info.IsDir() && (s.extras[p] == nil || isCode(p, f.start)) {
-			lines = append(lines, f.sha256+p)
+		if !f.info.IsDir() && (s.extras[p] == nil || isCode(p, f.IsProgram)) {
+			lines = append(lines, f.SHA256+p)
 		}
 	}
 	slices.Sort(lines)

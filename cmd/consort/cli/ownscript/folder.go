@@ -15,6 +15,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -25,10 +26,9 @@ import (
 
 // file is a file or a folder that is sent.
 type file struct {
+	hashindex.Content
 	info     fs.FileInfo
-	sha256   string
 	resolved string // see withoutLinks
-	start    []byte // enough to recognise a program
 	isOfRow  bool   // only some rows get it
 	isNamed  bool   // by the command
 	isUnread bool   // it was absent when it was to be hashed

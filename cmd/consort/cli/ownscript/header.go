@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/shared/sbatch"
 )
 
@@ -88,7 +89,7 @@ func (s *Script) readHeader(context.Context) (err error) {
 func (s *Script) parseHeader() (err error) {
 	j := &s.job
 	j.header = sbatch.Header{}
-	if platformOf(j.text) == "" {
+	if hashindex.PlatformOf(j.text) == "" {
 		j.header, err = sbatch.Parse(string(j.text))
 	}
 	if err != nil {
@@ -101,7 +102,7 @@ func (s *Script) parseHeader() (err error) {
 	if s.IsJobScript && strings.Contains(string(j.text), "\r#SBATCH") {
 		return fmt.Errorf("%s has carriage returns as line ends; save it with the line ends of Unix", j.name)
 	}
-	if j.isJobScript && platformOf(j.text) == "" && strings.Contains(string(j.text), "\r\n") {
+	if j.isJobScript && hashindex.PlatformOf(j.text) == "" && strings.Contains(string(j.text), "\r\n") {
 		return fmt.Errorf("%s has the line ends of Windows, with which it cannot run; save it with those of Unix", j.name)
 	}
 	return nil

@@ -49,8 +49,8 @@ func (s *Script) Inputs(ctx context.Context, more ...string) *history.Inputs {
 		in.Index = append(in.Index, s.local(script.ResultPath(s.Origin.Directory, stored)))
 	}
 
-	disk := history.OpenDisk(s.StateDir, ProjectOf(s.Origin.Here))
-	defer disk.Close()
+	disk := history.NewDisk(s.Origin.hashes)
+	defer s.Origin.hashes.Save()
 	for _, p := range slices.Concat(more, s.dependencyFiles()) {
 		if content := disk.Content(ctx, s.local(p)); content.SHA256 != "" {
 			in.Files[s.local(p)] = history.Input{Content: content, Access: script.Read}
@@ -66,7 +66,8 @@ func (s *Script) Inputs(ctx context.Context, more ...string) *history.Inputs {
 		if listed[dir] == nil {
 			listed[dir] = history.Families(dir)
 		}
-		in.Present[history.Family(local)] = listed[dir][history.Family(local)]
+		family := history.Family(local)
+		in.Present[family] = listed[dir][family]
 	}
 	for _, p := range s.tooNew {
 		family := history.Family(s.local(p))
@@ -127,6 +128,9 @@ func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, resul
 // movedAway returns the received files that may have left with the old version of a dataset. The report has only the
 // paths in the backup, so the names are compared.
 func movedAway(d *delivery.Delivery, report delivery.Report) (locals []string) {
+	if len(report[delivery.MovedAway]) == 0 {
+		return nil
+	}
 	isMoved := map[string]bool{}
 	for _, backup := range report[delivery.MovedAway] {
 		isMoved[filepath.Base(backup)] = true
@@ -153,7 +157,7 @@ func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
 		if _, isNoted := o.Step.Outputs[local]; isNoted || !filepath.IsLocal(below) {
 			continue
 		}
-		if info, err := os.Stat(local); err == nil && delivery.Hash(ctx, local) == sum {
+		if info, err := os.Stat(local); err == nil && o.hashOf(ctx, local) == sum {
 			o.Step.Add(local, history.Output{Content: history.ContentOf(info, sum), Job: job})
 		}
 	}

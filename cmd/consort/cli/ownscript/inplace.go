@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -170,7 +171,7 @@ func (s *Script) askForPlace(start, submit string) error {
 	s.Origin.InPlace = ids.ShortSite(a.Name) + ":" + strings.TrimPrefix(start, a.Name+":")
 	s.Origin.ProjectLevels = 0
 	s.OnlyNamed = true
-	s.job.isSpooled = s.job.isJobScript && len(s.job.text) > 0 && platformOf(s.job.text) == ""
+	s.job.isSpooled = s.job.isJobScript && len(s.job.text) > 0 && hashindex.PlatformOf(s.job.text) == ""
 	return nil
 }
 

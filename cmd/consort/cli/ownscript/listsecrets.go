@@ -18,7 +18,7 @@ import (
 func (s *Script) warnOfKeys(context.Context) error {
 	var exposed []string
 	for p, f := range s.files {
-		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || Matches("{constraints*.txt,pip.conf,pip.ini,*condarc}", p)
+		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || isInstallerConfig(p)
 		if f.info.Size() > study.MaxSearchedFile || !namesIndexes {
 			continue
 		}
@@ -34,6 +34,18 @@ func (s *Script) warnOfKeys(context.Context) error {
 			"Move the login to ~/.netrc, or add --without FILE.", Some(exposed))
 	}
 	return nil
+}
+
+// isInstallerConfig reports whether a path has settings of pip or conda.
+func isInstallerConfig(p string) bool {
+	for name := range strings.SplitSeq(p, "/") {
+		isConstraints := strings.HasPrefix(name, "constraints") && strings.HasSuffix(name, ".txt")
+		isOfPip := name == "pip.conf" || name == "pip.ini"
+		if isConstraints || isOfPip || strings.HasSuffix(name, "condarc") {
+			return true
+		}
+	}
+	return false
 }
 
 // variablesOf returns the variables of a list, unless its file may be private.

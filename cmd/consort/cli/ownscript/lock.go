@@ -28,6 +28,7 @@ func (s *Script) follow(ctx context.Context, p plan, update *solve.Update) (*sol
 	s.listedVariables = s.variablesOf(ctx, list)
 	s.editablePaths = nil
 	own := s.newProject(p, list)
+	own.HashImage = func(local string) (string, int64, error) { return s.hashImage(ctx, local) }
 	if own.Bundle, err = s.bundle(s.packagesTable(p), nil); err != nil {
 		return nil, err
 	}

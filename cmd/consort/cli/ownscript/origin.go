@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
+	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/script"
 )
@@ -55,6 +57,7 @@ type Origin struct {
 	Step *history.Step `json:"-"` // gets the delivered files; may be nil
 
 	products *products
+	hashes   *hashindex.Index // nil after --attach
 }
 
 func (o *Origin) local(p string) string {
@@ -187,5 +190,5 @@ func (o *Origin) touchesCode(local string) bool {
 		return isModule(p) && (isSearched(path.Dir(p)) || strings.HasPrefix(path.Base(p), "__init__."))
 	}
 	start, err := readStart(local, 4)
-	return isModule(p) || err == nil && isCode(p, start)
+	return isModule(p) || err == nil && isCode(p, definition.IsProgram(start))
 }

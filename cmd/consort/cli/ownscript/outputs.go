@@ -100,11 +100,11 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 	if o.IsArray || o.OnlyNamed && dir == o.Here { // the other files belong to the other tasks or steps
 		delete(report, delivery.Leftover)
 	}
-	return report, lacking(ctx, held), err
+	return report, o.lacking(ctx, held), err
 }
 
 func (o *Origin) newDelivery(dir string, job *userapi.Job) *delivery.Delivery {
-	d := &delivery.Delivery{Job: job.ID, Dir: dir, LeftOut: map[string]bool{}}
+	d := &delivery.Delivery{Job: job.ID, Dir: dir, LeftOut: map[string]bool{}, Remembered: o.rememberedHash}
 	if n := len(job.Attempts); n > 0 {
 		d.HasWholeDatasets = job.Attempts[n-1].CollectsAll
 	}

@@ -5,6 +5,7 @@
 // path is relative to the uploaded directory, which is the highest one that the command names; see project.go.
 //
 //   - folder.go, git.go: which files are sent; arguments.go: those that arguments name; list.go: their list
+//   - hashes.go, gitchanges.go: how unchanged files stay unread
 //   - extras.go, search.go: the rest of the project; produced.go, steps.go: what earlier jobs have made
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
@@ -30,6 +31,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -125,6 +127,7 @@ type Script struct {
 	namesPythonPath bool              // Env has it
 
 	dependencies    dependencies
+	imageSHA256     string
 	listedVariables map[string]string // set by the file with the dependencies
 	editablePaths   []string          // from which Python imports the project's own packages
 
@@ -140,6 +143,7 @@ type Script struct {
 	extras   map[string]*file  // they are in files too, unless Continue has set them aside
 	loaded   []string          // modules outside the script's directory that belong to its source
 
+	realDirs map[string]realDir       // see withoutLinks
 	received map[string]history.Input // by local path; set by Sources
 	tooNew   []string                 // the stored sweep does not have these files
 
@@ -159,12 +163,16 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	}
 	s.skipped = map[string]string{}
 	s.extras = map[string]*file{}
+	s.realDirs = map[string]realDir{}
 	s.emptyMetadata = map[string]*file{}
 	s.Origin.OnlyNamed = c.OnlyNamed
 	s.Origin.IsRepeatable = c.IsRepeatable
 	s.Origin.CommandID = filelist.Hash([]byte(here + "\n" + s.Line()))[:16]
 	s.Origin.Results = s.local(s.relative(c.Results))
 	s.Origin.ProjectLevels = s.Origin.projectLevels()
+	s.Origin.hashes = hashindex.Open(c.StateDir, ProjectOf(here))
+	defer s.Origin.hashes.Save()
+
 	err = runSteps(ctx, s.checkProject, s.openProducts, s.checkImage, s.readSiteColumns,
 		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports)
 	if err != nil {

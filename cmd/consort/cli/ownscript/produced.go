@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"consort/shared/atomicfile"
+	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/filelock"
@@ -146,7 +147,7 @@ func (o *Origin) noteProducts(d *delivery.Delivery, report delivery.Report, hasC
 	}
 	for _, local := range report[delivery.Identical] { // a server could echo the user's own script, and then replace it
 		start, _ := readStart(local, 4)
-		isInPlace[local] = !isCode(local, start)
+		isInPlace[local] = !isCode(local, definition.IsProgram(start))
 	}
 
 	r := o.products
@@ -178,7 +179,7 @@ func (o *Origin) noteOutdated(ctx context.Context, job string, held []heldFile) 
 		if f.Why != whyCode {
 			continue
 		}
-		if sum := delivery.Hash(ctx, f.Local); sum != "" && sum != f.sha256 {
+		if sum := o.hashOf(ctx, f.Local); sum != "" && sum != f.sha256 {
 			o.products.added.Outdated[f.Local] = outdated{sum, job, f.Path}
 		}
 	}

@@ -4,18 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"debug/elf"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/shared/definition"
 	"consort/shared/definition/starter"
@@ -34,9 +32,8 @@ func ending(p string) string { return strings.ToLower(path.Ext(p)) }
 
 var sourceEndings = []string{".c", ".h", ".cc", ".cpp", ".f", ".f90", ".pyx", ".awk", ".m", ".pro", ".mk", ".smk"}
 
-func isCode(p string, start []byte) bool {
-	return interpreters[ending(p)] != "" || slices.Contains(sourceEndings, ending(p)) || isModule(p) || isSetup(p) ||
-		definition.IsProgram(start)
+func isCode(p string, isProgram bool) bool {
+	return interpreters[ending(p)] != "" || slices.Contains(sourceEndings, ending(p)) || isModule(p) || isSetup(p) || isProgram
 }
 
 // MaxSource is the size up to which a file is kept as source.
@@ -139,7 +136,7 @@ func (s *Script) interpreterOf(file string, text []byte) ([]string, error) {
 	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
 	words := strings.Fields(strings.TrimPrefix(line, "#!"))
 	switch {
-	case platformOf(text) != "":
+	case hashindex.PlatformOf(text) != "":
 		words = nil
 	case strings.HasPrefix(line, "#!") && len(words) > 0:
 		if s.job.isJobScript { // it was written for its cluster
@@ -213,11 +210,11 @@ func (s *Script) readSource() error {
 			return err
 		}
 	}
-	for _, p := range slices.Sorted(maps.Keys(s.files)) {
+	for _, p := range s.sortedPaths(func(p string, f *file) bool { return isCode(p, f.IsProgram) }) {
 		if s.extras[p] != nil && s.Origin.isDependencyList(p) { // it can have the password of an index
 			continue
 		}
-		if isCode(p, s.files[p].start) && s.isMentioned(p) {
+		if s.isMentioned(p) {
 			if err := s.addSource(p); err != nil {
 				return err
 			}
@@ -236,43 +233,35 @@ func (s *Script) readSource() error {
 	return nil
 }
 
+func (s *Script) sortedPaths(isWanted func(string, *file) bool) (paths []string) {
+	for p, f := range s.files {
+		if isWanted(p, f) {
+			paths = append(paths, p)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
 func (s *Script) addSource(p string) (err error) {
 	switch f := s.files[p]; {
-	case f == nil || f.info.IsDir() || f.isOfRow || platformOf(f.start) != "" || s.source[p] != nil:
+	case f == nil || f.info.IsDir() || f.isOfRow || f.Platform != "" || s.source[p] != nil:
 	case f.info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
 		s.note("The source is too large, so the provenance keeps only the SHA-256 of", p)
 	default:
-		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.sha256 {
+		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.SHA256 {
+			s.ForgetHashes(filelist.List{s.entry(p)})
 			return errChanged(p)
 		}
 	}
 	return err
 }
 
-// platformOf returns for what a compiled program is, by its first bytes. It is empty for other files.
-func platformOf(start []byte) string {
-	const machineAt = 18
-	begins := func(magic string) bool { return bytes.HasPrefix(start, []byte(magic)) }
-	switch {
-	case begins("\xcf\xfa\xed\xfe"), begins("\xce\xfa\xed\xfe"), begins("\xca\xfe\xba\xbe\x00\x00\x00\x02"):
-		return "macOS"
-	case begins("MZ") && bytes.IndexByte(start, 0) > 0:
-		return "Windows"
-	case !begins(elf.ELFMAG) || len(start) < machineAt+2:
-		return ""
-	case !slices.Contains([]elf.OSABI{elf.ELFOSABI_NONE, elf.ELFOSABI_LINUX}, elf.OSABI(start[elf.EI_OSABI])):
-		return "another Unix"
-	}
-	platforms := map[elf.Machine]string{elf.EM_X86_64: packages.X86, elf.EM_386: packages.X86, elf.EM_AARCH64: packages.ARM}
-	return cmp.Or(platforms[elf.Machine(binary.LittleEndian.Uint16(start[machineAt:]))], "another processor")
-}
-
 // checkPrograms refuses the programs of the script that no site can run, and notes the platform of the others.
 func (s *Script) checkPrograms() error {
 	s.platform = ""
-	for _, p := range slices.Sorted(maps.Keys(s.files)) {
-		switch platform := platformOf(s.files[p].start); {
-		case platform == "":
+	for _, p := range s.sortedPaths(func(_ string, f *file) bool { return f.Platform != "" }) {
+		switch platform := s.files[p].Platform; {
 		case !s.isMentioned(p), s.extras[p] != nil:
 			if platform != packages.X86 {
 				s.note("Warning: built for "+platform, p)

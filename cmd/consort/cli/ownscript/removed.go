@@ -27,12 +27,17 @@ func (o *Origin) removedBy(job *userapi.Job, dir string) (paths []string) {
 		return nil
 	}
 
+	removed := job.Attempts[len(job.Attempts)-1].Removed
+	if len(removed) == 0 {
+		return nil
+	}
+
 	byStored := map[string]string{}
 	for p := range o.Sent {
 		byStored[o.stored(p)] = p
 	}
 	index := script.NewIndex(o.Directory, slices.Collect(maps.Keys(byStored)))
-	for _, stored := range index.Paths(job.Attempts[len(job.Attempts)-1].Removed) {
+	for _, stored := range index.Paths(removed) {
 		paths = append(paths, byStored[stored])
 	}
 	return paths

@@ -73,7 +73,8 @@ func (s *Script) RowFiles() map[string]userapi.SweepFile {
 	}
 	for p := range s.files {
 		for above := range withFolders(p) {
-			if e := s.entry(p); members[above] != nil {
+			if members[above] != nil {
+				e := s.entry(p)
 				members[above][e.Path] = userapi.SweepFile{SHA256: e.SHA256, Size: e.Size}
 			}
 		}

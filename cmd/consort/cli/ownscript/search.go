@@ -181,7 +181,7 @@ func (w *search) belongs(f *file, resolved string) bool {
 	case filepath.Base(resolved) == delivery.TableLock:
 		return true
 	}
-	f.isProduct = made.Size == f.info.Size() && f.read(w.ctx, resolved) == nil && f.sha256 == made.SHA256
+	f.isProduct = made.Size == f.info.Size() && w.hash(w.ctx, f, resolved) == nil && f.SHA256 == made.SHA256
 	if !f.isProduct {
 		w.note(editedProduct, w.Origin.Shown(resolved))
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -30,16 +31,41 @@ func (s *Script) Places() []string {
 func (s *Script) withoutLinks(p string) string {
 	f := cmp.Or(s.files[p], new(file))
 	if f.resolved == "" {
-		f.resolved = delivery.WithoutLinks(s.local(p))
+		f.resolved = s.resolve(s.local(p))
 	}
 	return f.resolved
+}
+
+// realDir lets the files of one directory share the system calls that resolve their paths.
+type realDir struct {
+	path      string          // without links
+	isRegular map[string]bool // by name
+}
+
+// resolve is delivery.WithoutLinks for many files.
+func (s *Script) resolve(local string) string {
+	parent, name := filepath.Split(local)
+	dir, isKnown := s.realDirs[parent]
+	if !isKnown {
+		dir = realDir{delivery.WithoutLinks(filepath.Dir(local)), map[string]bool{}}
+		entries, _ := os.ReadDir(parent) // then each file is resolved separately
+		for _, e := range entries {
+			dir.isRegular[e.Name()] = e.Type().IsRegular()
+		}
+		s.realDirs[parent] = dir
+	}
+
+	if dir.isRegular[name] {
+		return filepath.Join(dir.path, name)
+	}
+	return delivery.WithoutLinks(local)
 }
 
 // Sources says where the uploaded files come from. Call it when the files are final, and Origin.Federation is set.
 func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.ScriptSources {
 	sources := userapi.ScriptSources{Rows: s.RowFiles()}
 	project := ProjectOf(s.Origin.Here)
-	s.received = map[string]history.Input{}
+	s.received = make(map[string]history.Input, len(s.files))
 	var own, doubtful []string
 	for p, e := range s.uploaded() {
 		input := s.inputOf(p, e)
@@ -75,10 +101,10 @@ func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 	f := cmp.Or(s.files[p], new(file))
 	input := history.Input{
 		Content: history.Content{SHA256: e.SHA256, Size: e.Size},
-		IsData:  p != s.main && !isCode(p, f.start),
+		IsData:  p != s.main && !isCode(p, f.IsProgram),
 		IsOfRow: f.isOfRow || f.isOfNewRow,
 	}
-	if f.sha256 == e.SHA256 {
+	if f.SHA256 == e.SHA256 {
 		input.Content = history.ContentOf(f.info, e.SHA256)
 	}
 	if input.IsOfRow || p == s.main {
@@ -89,7 +115,7 @@ func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 
 // uploaded yields the files that the jobs receive, by their paths. A stored sweep can have older versions than s.files.
 func (s *Script) uploaded() iter.Seq2[string, filelist.Entry] {
-	all := map[string]filelist.Entry{}
+	all := make(map[string]filelist.Entry, len(s.files))
 	for _, f := range s.Folder {
 		all[f.Path] = f.Entry
 	}

@@ -97,7 +97,7 @@ func (s *Script) reportOutdated(context.Context) error {
 	byJob := map[string][]Withheld{}
 	for local, old := range s.Origin.products.known.Outdated {
 		p := s.Origin.Shown(local)
-		if f := s.files[p]; f != nil && f.sha256 == old.SHA256 {
+		if f := s.files[p]; f != nil && f.SHA256 == old.SHA256 {
 			byJob[old.Job] = append(byJob[old.Job], Withheld{Path: old.Path})
 		}
 	}

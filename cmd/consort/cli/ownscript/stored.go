@@ -129,14 +129,14 @@ func (s *Script) mayKeepStored(p string, allCode func() []byte) bool {
 		}
 		isExtra = isExtra || s.skipped[part] != ""
 	}
-	return isExtra && !isCode(p, nil) && !hasWord(allCode(), path.Base(p))
+	return isExtra && !isCode(p, false) && !hasWord(allCode(), path.Base(p))
 }
 
 // allCode joins the uploaded code. A Makefile above the working directory usually builds the paper, and does not count.
 func (s *Script) allCode() (text []byte) {
 	for p, f := range s.files {
 		isOfOthers := isSetup(p) && levelsUp(p) > 0
-		if isCode(p, f.start) && !isOfOthers {
+		if isCode(p, f.IsProgram) && !isOfOthers {
 			text = append(text, "\n"+s.codeOf(p)...)
 		}
 	}

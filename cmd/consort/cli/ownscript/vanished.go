@@ -46,7 +46,7 @@ func (s *Script) LeaveOutVanished() (bool, error) {
 // LeaveOutChanged removes the extras that were written after they were read, and returns them.
 func (s *Script) LeaveOutChanged() (changed []string, _ error) {
 	s.leaveOut(func(p string) bool {
-		hasChanged := s.files[p] != nil && s.files[p].sha256 != "" && s.CheckUnchanged(filelist.List{{Path: p}}) != nil
+		hasChanged := s.files[p] != nil && s.files[p].SHA256 != "" && s.CheckUnchanged(filelist.List{{Path: p}}) != nil
 		if hasChanged {
 			changed = append(changed, p)
 		}

@@ -25,7 +25,7 @@ type heldFile struct {
 }
 
 // lacking returns the withheld files that are not here anyway. A dataset counts as one file.
-func lacking(ctx context.Context, held []heldFile) (all []Withheld) {
+func (o *Origin) lacking(ctx context.Context, held []heldFile) (all []Withheld) {
 	var paths []string
 	for _, f := range held {
 		paths = append(paths, f.Path)
@@ -37,7 +37,7 @@ func lacking(ctx context.Context, held []heldFile) (all []Withheld) {
 		if dataset != "" && isHiddenOutput(dataset) == isHiddenOutput(f.Path) {
 			below := filepath.FromSlash(strings.TrimPrefix(f.Path, dataset))
 			all = append(all, Withheld{Local: strings.TrimSuffix(f.Local, below), Path: dataset, Why: f.Why})
-		} else if delivery.Hash(ctx, f.Local) != f.sha256 {
+		} else if o.hashOf(ctx, f.Local) != f.sha256 {
 			all = append(all, f.Withheld)
 		}
 	}

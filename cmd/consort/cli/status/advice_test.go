@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/shared/shellword"
 )
@@ -28,7 +29,7 @@ func TestRepeatedUpdate(t *testing.T) {
 	w.want("more than once. A clean run has these steps: mk; add", "")
 
 	facts := Facts{Retracted: map[string]bool{w.step(0).Inputs.Files[w.dir+"/raw"].SHA256 + ".raw": true}}
-	r := New(w.record, w.dir, w.dir).Report(t.Context(), history.OpenDisk("", ""), facts, Shell{Quote: shellword.Quote})
+	r := New(w.record, w.dir, w.dir).Report(t.Context(), history.NewDisk(hashindex.Open("", "")), facts, Shell{Quote: shellword.Quote})
 	if r.UpToDate || len(r.Commands) > 0 {
 		t.Errorf("after the retraction of the raw data, have %+v; want outdated files and no command", r)
 	}

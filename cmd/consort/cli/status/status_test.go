@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/shared/delivery"
 	"consort/shared/script"
@@ -87,7 +88,7 @@ func (w *world) act(s *history.Step, kind byte, path string) {
 	if kind == '>' || !exists(path) {
 		w.write(path)
 	}
-	content := history.OpenDisk("", "").Content(w.Context(), path)
+	content := history.NewDisk(hashindex.Open("", "")).Content(w.Context(), path)
 	switch kind {
 	case '>':
 		s.Add(path, history.Output{Content: content, Job: s.Name})
@@ -107,7 +108,7 @@ func (w *world) act(s *history.Step, kind byte, path string) {
 }
 
 func (w *world) report() (r *Report, lines string) {
-	r = New(w.record, w.dir, w.dir).Report(w.Context(), history.OpenDisk("", ""), Facts{}, Shell{Quote: shellword.Quote})
+	r = New(w.record, w.dir, w.dir).Report(w.Context(), history.NewDisk(hashindex.Open("", "")), Facts{}, Shell{Quote: shellword.Quote})
 	for _, e := range r.Entries {
 		lines += fmt.Sprintf("%v %s: %s\n", e.Files, e.State, e.Reason)
 	}

@@ -51,6 +51,9 @@ func rank(p string) int {
 		return len(patterns)
 	}
 	return slices.IndexFunc(patterns, func(pattern string) bool {
+		if !strings.HasSuffix(p, path.Ext(pattern)) { // each uploaded file is tested
+			return false
+		}
 		isMatch, _ := path.Match(pattern, p) // the patterns are valid
 		return isMatch
 	})

@@ -1,0 +1,128 @@
+package ownscript
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/hashindex"
+)
+
+// Git reads each file whose metadata differs from its own index, as in a copied repository. It must not update that
+// index here, so it would read these files in every run. Its verdicts are therefore stored with the hashes.
+
+// listStaged returns the flags, the mode and the object of each tracked path.
+func listStaged(ctx context.Context, top string) (map[string]string, error) {
+	lines, err := listFiles(ctx, top, nil, "--stage", "-v")
+	staged := make(map[string]string, len(lines))
+	for _, line := range lines {
+		version, p, _ := strings.Cut(line, "\t")
+		staged[p] = version
+	}
+	return staged, err
+}
+
+// listChanged returns the tracked paths that are staged or deleted, and those of the uploaded ones that are edited.
+func (s *Script) listChanged(ctx context.Context, top string, staged map[string]string, uploaded []string) (map[string]bool, error) {
+	changed, err := listUncommitted(ctx, top)
+	if err != nil {
+		return nil, err
+	}
+
+	unknown := deletedPaths(top, staged, uploaded)
+	hashed := map[string]fs.FileInfo{}
+	for _, p := range uploaded {
+		entry := trackedEntry(staged, p)
+		if entry == "" {
+			continue
+		}
+
+		local := filepath.Join(top, p)
+		isRegular := strings.HasPrefix(staged[p], "H 100")
+		if f := s.files[s.Origin.Shown(local)]; f != nil && isRegular {
+			if verdict := s.Origin.hashes.GitVerdict(local, f.info); verdict.Staged == staged[p] {
+				changed[p] = changed[p] || verdict.Differs
+				continue
+			}
+			hashed[p] = f.info
+		}
+		unknown[entry] = true
+	}
+
+	edited, err := listEdited(ctx, top, slices.Collect(maps.Keys(unknown)))
+	if err != nil {
+		return nil, err
+	}
+	for p, info := range hashed {
+		s.Origin.hashes.SetGitVerdict(filepath.Join(top, p), info, hashindex.GitVerdict{Staged: staged[p], Differs: edited[p]})
+	}
+	maps.Copy(changed, edited)
+	maps.DeleteFunc(changed, func(_ string, differs bool) bool { return !differs })
+	return changed, nil
+}
+
+// deletedPaths returns the tracked paths that do not exist.
+func deletedPaths(top string, staged map[string]string, uploaded []string) map[string]bool {
+	others := maps.Clone(staged)
+	for _, p := range uploaded {
+		delete(others, p)
+	}
+
+	deleted := map[string]bool{}
+	for p := range others {
+		if _, err := os.Stat(filepath.Join(top, p)); err != nil {
+			deleted[p] = true
+		}
+	}
+	return deleted
+}
+
+// listUncommitted returns the paths whose staged versions differ from the commit.
+func listUncommitted(ctx context.Context, top string) (map[string]bool, error) {
+	out, err := exec.CommandContext(ctx, "git", "-C", top, "-c", "core.fsmonitor=",
+		"diff-index", "--cached", "--name-only", "-z", "--no-renames", "--ignore-submodules=dirty", "HEAD", "--").Output()
+	paths := map[string]bool{}
+	for _, p := range splitAtNUL(out) {
+		paths[p] = true
+	}
+	return paths, err
+}
+
+// listEdited compares at least the given paths with their staged versions. Git neither writes its index nor starts a
+// program that its configuration names, because a directory from an archive brings its own configuration.
+func listEdited(ctx context.Context, top string, paths []string) (map[string]bool, error) {
+	const longestList = 16 << 10 // Windows allows 32 KiB for a command line
+	edited := map[string]bool{}
+	if len(paths) == 0 {
+		return edited, nil
+	}
+
+	words := []string{"-C", top, "--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor="}
+	config := exec.CommandContext(ctx, "git", "-C", top, "config", "-z", "--name-only", "--get-regexp", `^filter\.`)
+	filters, _ := config.Output() // it fails if there are none
+	for _, key := range splitAtNUL(filters) {
+		if strings.Contains(key, "=") {
+			return nil, errors.New(`the name of a filter contains "="`)
+		}
+		words = append(words, "-c", key+"=")
+	}
+
+	words = append(words, "status", "--porcelain", "-z", "--no-renames", "--untracked-files=no", "--ignore-submodules=dirty", "--")
+	if len(strings.Join(paths, " ")) <= longestList {
+		words = append(words, paths...)
+	}
+	out, err := exec.CommandContext(ctx, "git", words...).Output()
+	for _, line := range splitAtNUL(out) {
+		if isOnlyStaged := line[1] == ' '; !isOnlyStaged {
+			edited[path.Clean(line[len("XY "):])] = true
+		}
+	}
+	return edited, err
+}
