@@ -1,9 +1,13 @@
 package attempt
 
 import (
+	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
 	"consort/agent/jobfile"
@@ -73,10 +77,40 @@ func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder,
 	for i, f := range folder {
 		after[f.Path] = -ageInFolder(folder, i)
 	}
-	return inputTime, fs.WalkDir(jobfile.FS(work), ".", func(p string, e fs.DirEntry, err error) error {
-		if err != nil || p == "." || e.Type() == fs.ModeSymlink { // a link can lead to a data folder of the site
+	return inputTime, dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) })
+}
+
+// dateTree sets the modification times of everything below a directory, which it opens only once.
+func dateTree(root *os.Root, dir string, timeOf func(p string) time.Time) error {
+	f, err := root.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	entries, err := f.ReadDir(-1)
+	if err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		if e.Type() == fs.ModeSymlink { // to a data folder of the site
+			continue
+		}
+		p := path.Join(dir, e.Name())
+		times := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(timeOf(p).UnixNano())}
+		err = unix.EINTR
+		for errors.Is(err, unix.EINTR) { // Lustre and FUSE do not restart a call after a signal
+			err = unix.UtimesNanoAt(int(f.Fd()), e.Name(), times, unix.AT_SYMLINK_NOFOLLOW)
+		}
+		if err != nil {
+			return &fs.PathError{Op: "chtimes", Path: p, Err: err}
+		}
+		if !e.IsDir() {
+			continue
+		}
+		if err := dateTree(root, p, timeOf); err != nil {
 			return err
 		}
-		return work.Chtimes(p, time.Time{}, inputTime.Add(after[p]))
-	})
+	}
+	return nil
 }

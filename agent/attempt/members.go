@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
@@ -19,6 +20,7 @@ import (
 	"consort/agent/staging"
 	"consort/agent/transfer"
 	"consort/shared/filelist"
+	"consort/shared/filestamp"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
@@ -31,6 +33,7 @@ type member struct {
 	sum      string
 	names    []string
 	size     int64 // 0: not known
+	isCached bool
 	isPlaced bool
 }
 
@@ -40,6 +43,7 @@ type folderCopy struct {
 	in      *input
 	root    *os.Root
 	members map[string]*member
+	ordered []*member // by their first names
 	room    *staging.Room
 }
 
@@ -57,13 +61,32 @@ func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, li
 		return placeFailure(ctx, in, err)
 	}
 
+	return c.placeRest(ctx)
+}
+
+// placeRest places files side by side, which hides the latency of a network. On a local disk, small cached files go one
+// after the other, because they would only compete for the lock of their directory.
+func (c *folderCopy) placeRest(ctx context.Context) error {
+	isLocal := false
+	if dir, err := c.root.Open("."); err == nil {
+		isLocal = filestamp.KindOf(dir) == filestamp.Local
+		dir.Close()
+	}
+
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelMembers)
-	for _, m := range c.members {
-		if !m.isPlaced && gctx.Err() == nil {
-			g.Go(func() error { return c.placeMember(gctx, m) })
+	var small []*member
+	for _, m := range c.ordered {
+		switch {
+		case m.isPlaced, gctx.Err() != nil:
+		case isLocal && m.isCached && m.size <= siteapi.SmallContent:
+			small = append(small, m)
+		default:
+			g.Go(func() error { return c.placeEach(gctx, m) })
 		}
 	}
+	g.Go(func() error { return c.placeEach(gctx, small...) })
+
 	if err := g.Wait(); err != nil {
 		return err
 	}
@@ -89,6 +112,7 @@ func (c *folderCopy) addEntries(ctx context.Context, list filelist.List, left st
 		if m == nil {
 			m = &member{sum: e.SHA256, size: e.Size}
 			c.members[e.SHA256] = m
+			c.ordered = append(c.ordered, m)
 		}
 		m.names = append(m.names, name)
 	}
@@ -103,7 +127,9 @@ func (c *folderCopy) fetchSmallMembers(ctx context.Context) error {
 		if sum == ids.EmptySHA256 || c.rt.Stays.Has(sum) {
 			continue
 		}
-		if size, found := c.rt.Cache.Find(sum); found {
+		size, found := c.rt.Cache.Find(sum)
+		m.isCached = found && size == m.size
+		if found {
 			c.room.Count(size)
 		} else if m.size <= siteapi.SmallContent {
 			missing = append(missing, sum)
@@ -152,7 +178,16 @@ func (c *folderCopy) bypassCache(cause error, partial ...string) {
 }
 
 func (c *folderCopy) create(name string) (*os.File, error) {
-	return c.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, c.in.mode())
+	return c.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_NONBLOCK, c.in.mode()) // saves four calls
+}
+
+func (c *folderCopy) placeEach(ctx context.Context, members ...*member) error {
+	for _, m := range members {
+		if err := c.placeMember(ctx, m); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *folderCopy) placeMember(ctx context.Context, m *member) error {

@@ -115,10 +115,11 @@ func (a *Attempt) untouched(given script.Folder) map[string]bool {
 }
 
 // syncPassedOn writes the given files to disk that have become outputs without a write, as in a renamed directory. The
-// wrapper has skipped these files, so after a power cut they can be damaged.
+// wrapper has skipped these files, so after a power cut they can be damaged or gone.
 func (a *Attempt) syncPassedOn(outputs []sentFile) error {
 	a.mu.Lock()
 	set := a.data.Fence
+	hasRemoved := len(a.data.Removed) > 0
 	a.mu.Unlock()
 	if set.Boot == "" {
 		return nil
@@ -132,9 +133,10 @@ func (a *Attempt) syncPassedOn(outputs []sentFile) error {
 			passedOn = append(passedOn, name)
 		}
 	}
-	if passedOn != nil && a.hasRebooted() && a.hasEndedBefore(set.Time.Add(maxWriteback)) {
+	mayBeDamage := passedOn != nil || hasRemoved
+	if mayBeDamage && a.hasRebooted() && a.hasEndedBefore(set.Time.Add(maxWriteback)) {
 		return failf(definition.ClassLost, "the machine of site %s has restarted, and may not have written the job's "+
-			"copy of %q to disk", a.rt.Site, filepath.Base(passedOn[0]))
+			"input files to disk", a.rt.Site)
 	}
 
 	for i, name := range passedOn {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"consort/shared/filestamp"
 )
 
 // FS returns the files in root. Unlike root.FS, it accepts names that are not UTF-8, which a code can write. It
@@ -43,15 +45,22 @@ func (a anyNames) ReadDir(name string) ([]fs.DirEntry, error) {
 	}
 	defer f.Close()
 
-	refreshIn(f, "")
-	names, err := f.Readdirnames(-1)
-	for _, name := range names {
-		refreshIn(f, name)
-	}
-	if _, seekErr := f.Seek(0, io.SeekStart); err != nil || seekErr != nil {
-		return nil, errors.Join(err, seekErr)
+	if filestamp.KindOf(f) != filestamp.Local {
+		if err := refreshEntries(f); err != nil {
+			return nil, err
+		}
 	}
 	entries, err := f.ReadDir(-1)
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	return entries, err
+}
+
+func refreshEntries(dir *os.File) error {
+	refreshIn(dir, "")
+	names, err := dir.Readdirnames(-1)
+	for _, name := range names {
+		refreshIn(dir, name)
+	}
+	_, seekErr := dir.Seek(0, io.SeekStart)
+	return errors.Join(err, seekErr)
 }

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"consort/shared/filestamp"
@@ -135,8 +136,13 @@ func (c *Cache) FetchMissing(ctx context.Context, contents []string, fetch func(
 
 // Has reports whether the cache has a file at the moment.
 func (c *Cache) Has(sha string) bool {
-	_, err := os.Lstat(c.file(sha))
-	return ids.ValidSHA256(sha) && err == nil
+	info, err := os.Lstat(c.file(sha))
+	return ids.ValidSHA256(sha) && err == nil && isPlausible(sha, info)
+}
+
+// isPlausible is false for the empty files that a power cut leaves, so that many of them are fetched again together.
+func isPlausible(sha string, info fs.FileInfo) bool {
+	return info.Mode().IsRegular() && (info.Size() > 0 || sha == ids.EmptySHA256)
 }
 
 // Fetched returns how many bytes of a file have arrived while Get works on it.
@@ -157,7 +163,7 @@ func (c *Cache) Find(sha string) (size int64, found bool) {
 		return 0, false
 	}
 	info, err := os.Lstat(c.file(sha))
-	if err != nil || !info.Mode().IsRegular() {
+	if err != nil || !isPlausible(sha, info) {
 		return 0, false
 	}
 
@@ -285,7 +291,7 @@ func (c *Cache) Use(sha string, read func(*os.File) error) error {
 	if !ids.ValidSHA256(sha) {
 		return fmt.Errorf("%q: %w", sha, ErrNotCached)
 	}
-	f, err := os.Open(c.file(sha)) // an open file can be read after its eviction
+	f, err := os.OpenFile(c.file(sha), os.O_RDONLY|syscall.O_NONBLOCK, 0) // an open file can be read after its eviction
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s: %w", sha, ErrNotCached)
 	}

@@ -37,6 +37,7 @@ var top = candidate{path: ".", real: "."}
 
 // walker reads a working directory. It never follows a link out of it.
 type walker struct {
+	listed map[string][]candidate // by the path of the folder
 	work   WorkFolder
 	stored map[string]string // paths that had to be escaped
 	taken  map[string]bool   // the values of stored
@@ -44,7 +45,7 @@ type walker struct {
 }
 
 func newWalker(work WorkFolder) *walker {
-	return &walker{work: work, stored: map[string]string{}, taken: map[string]bool{}}
+	return &walker{work: work, stored: map[string]string{}, taken: map[string]bool{}, listed: map[string][]candidate{}}
 }
 
 // problemOf returns the reason for an error. One of the disk is also kept in err.
@@ -58,6 +59,9 @@ func (w *walker) problemOf(err error) string {
 
 // list returns the content of a folder, or why it cannot be read.
 func (w *walker) list(folder candidate) (content []candidate, problem string) {
+	if content, found := w.listed[folder.path]; found {
+		return content, ""
+	}
 	entries, err := fs.ReadDir(w.work.FS, folder.real)
 	if err != nil {
 		return nil, w.problemOf(err)
@@ -69,6 +73,7 @@ func (w *walker) list(folder candidate) (content []candidate, problem string) {
 		}
 		content = append(content, c)
 	}
+	w.listed[folder.path] = content
 	return content, ""
 }
 
