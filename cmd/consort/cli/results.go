@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -126,33 +127,37 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 	recorded := a.recordDownloads(cmd.Context(), c, f.dir)
 	defer recorded.save()
 
-	files := []fetchedFile{}
-	var lacking error // a job without results does not stop the others
-	for _, selected := range jobs {
-		job, err := c.Job(cmd.Context(), selected.ID)
+	lacks := make([]error, len(jobs)) // a job without results does not stop the others
+	fetch := func(ctx context.Context, i int, d *resultDownload) error {
+		job, err := c.Job(ctx, jobs[i].ID)
 		if err != nil {
 			return err
 		}
-		a.warnNotes(job.ID, job.Notes)
-		wanted, err := chooseResults(job, names)
-		if err != nil {
-			lacking = errors.Join(lacking, err)
-			continue
+		d.report(func() { a.warnNotes(job.ID, job.Notes) })
+		var wanted []userapi.Result
+		wanted, lacks[i] = chooseResults(job, names)
+		if len(wanted) == 0 {
+			return nil
 		}
-		wanted, err = withoutGone(job, wanted)
-		lacking = errors.Join(lacking, err)
-		a.warnIncomplete(job)
+		wanted, lacks[i] = withoutGone(job, wanted)
+		d.meter.expect(wanted)
+
 		dir := f.dir
 		if f.isSet() {
 			dir = filepath.Join(dir, userapi.SafeName(job.ID))
 		}
-		step := recorded.step(job.ID, job.Definition, dir, append([]string{"job", "results", "get", job.ID}, names...)...)
-		fetched, err := a.fetchResults(cmd.Context(), c, job, wanted, dir, f.replace, step)
-		if err != nil {
-			return err
-		}
-		files = append(files, fetched...)
+		d.report(func() {
+			a.warnIncomplete(job)
+			d.step = recorded.step(job.ID, job.Definition, dir, append([]string{"job", "results", "get", job.ID}, names...)...)
+		})
+		return d.fetchResults(ctx, job, wanted, dir)
 	}
+	files, err := a.downloadResults(cmd.Context(), c, len(jobs), a.newMeter(), f.replace, fetch)
+	if err != nil {
+		return err
+	}
+
+	lacking := errors.Join(lacks...)
 	if a.output == jsonFormat && (lacking == nil || len(files) > 0) {
 		return errors.Join(a.printJSON(files), lacking)
 	}
@@ -240,6 +245,15 @@ func (a *App) newMeter() *meter {
 	return &meter{app: a, rewrites: canRewrite(a.Err), last: now, began: now}
 }
 
+// expect adds results to the total.
+func (m *meter) expect(results []userapi.Result) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range results {
+		m.total += r.Size
+	}
+}
+
 func (m *meter) add(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -277,11 +291,15 @@ func (m *meter) draw(line func() string) {
 }
 
 // clear removes the meter's line from the terminal, so that another line can be printed.
-func (m *meter) clear() {
+func (m *meter) clear() { m.hideDuring(func() {}) }
+
+// hideDuring is clear for a transfer that continues while show prints.
+func (m *meter) hideDuring(show func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.drawn {
 		fmt.Fprint(m.app.Err, "\r\x1b[K")
 		m.drawn = false
 	}
+	show()
 }

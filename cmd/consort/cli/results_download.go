@@ -16,17 +16,25 @@ import (
 	"consort/shared/userapi"
 )
 
-// resultDownload is one run of "results get".
+// resultOutput is what the jobs of one "results get" share. Only their reports may change it.
+type resultOutput struct {
+	files []fetchedFile // for the JSON output
+	err   error         // of standard output
+}
+
+// resultDownload is the part of "results get" for one job.
 type resultDownload struct {
 	app     *App
 	client  *userapi.Client
-	job     string
-	dir     string
-	root    *os.Root
 	replace bool
-	names   *localNames
 	meter   *meter
-	files   []fetchedFile
+	output  *resultOutput
+	report  inTurn // for all that prints, or changes what jobs share
+
+	job   string
+	dir   string
+	root  *os.Root
+	names *localNames
 
 	step     *history.Step
 	received map[string]bool // the SHA-256 of the job's inputs
@@ -41,39 +49,50 @@ type fetchedFile struct {
 	Fetched bool   `json:"fetched"` // false: the file existed already
 }
 
-func (a *App) fetchResults(
-	ctx context.Context, c *userapi.Client, job *userapi.Job, wanted []userapi.Result, dir string, replace bool,
-	step *history.Step,
+// downloadResults calls fetch for n jobs in parallel, and returns the files for the JSON output.
+func (a *App) downloadResults(
+	ctx context.Context, c *userapi.Client, n int, progress *meter, replace bool,
+	fetch func(context.Context, int, *resultDownload) error,
 ) ([]fetchedFile, error) {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return nil, fmt.Errorf("create the folder: %w", err)
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, fmt.Errorf("open the folder: %w", err)
-	}
-	defer root.Close()
-
-	f := &resultDownload{app: a, client: c, job: job.ID, dir: dir, root: root, replace: replace, meter: a.newMeter()}
-	f.step = step
-	f.received = map[string]bool{}
-	for _, input := range job.Inputs {
-		f.received[input.SHA256] = true
-	}
-	f.names = newLocalNames(root, a.system, func(message string) {
-		f.meter.clear()
-		a.notify("%s", safeLine(message))
+	output := &resultOutput{files: []fetchedFile{}}
+	err := fetchInParallel(ctx, n, func(ctx context.Context, i int, report inTurn) error {
+		f := &resultDownload{app: a, client: c, replace: replace, meter: progress, output: output}
+		f.report = func(show func()) {
+			report(func() { progress.hideDuring(show) })
+		}
+		return fetch(ctx, i, f)
 	})
-	for _, r := range wanted {
-		f.meter.total += r.Size
-	}
-	err = f.fetchAll(ctx, wanted)
-	f.meter.clear()
+	progress.clear()
 
 	if errors.Is(err, context.Canceled) {
 		return nil, &advice{err, "Interrupted. To continue, run the same command again."}
 	}
-	return f.files, err
+	return output.files, cmp.Or(err, output.err)
+}
+
+func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wanted []userapi.Result, dir string) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return fmt.Errorf("create the folder: %w", err)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return fmt.Errorf("open the folder: %w", err)
+	}
+	defer root.Close()
+
+	f.job = job.ID
+	f.dir = dir
+	f.root = root
+	f.received = map[string]bool{}
+	for _, input := range job.Inputs {
+		f.received[input.SHA256] = true
+	}
+	f.names = newLocalNames(root, f.app.system, func(message string) { f.notify("%s", safeLine(message)) })
+	return f.fetchAll(ctx, wanted)
+}
+
+func (f *resultDownload) notify(format string, args ...any) {
+	f.report(func() { f.app.notify(format, args...) })
 }
 
 // plannedResult is a result with the local paths of its files.
@@ -189,7 +208,8 @@ func (f *resultDownload) fetchSingle(ctx context.Context, p *plannedResult) erro
 		return err
 	}
 	f.finish(p, &file, fetched)
-	return f.printPaths(file)
+	f.reportFiles(file)
+	return nil
 }
 
 func (f *resultDownload) fetchCollection(ctx context.Context, p *plannedResult) error {
@@ -208,20 +228,19 @@ func (f *resultDownload) fetchCollection(ctx context.Context, p *plannedResult) 
 			err = f.finishFolders(p, to)
 		}
 		if err != nil {
-			return errors.Join(err, f.printPaths(p.files[printed:to]...))
+			f.reportFiles(p.files[printed:to]...)
+			return err
 		}
 
 		before := printed
 		for printed < to && p.files[printed].isThere() {
 			printed++
 		}
-		if err := f.printPaths(p.files[before:printed]...); err != nil {
-			return err
-		}
+		f.reportFiles(p.files[before:printed]...)
 	}
 
 	if p.Folder {
-		f.app.notify("Result %s is the folder %s", p.ID, filepath.Join(f.dir, p.path))
+		f.notify("Result %s is the folder %s", p.ID, filepath.Join(f.dir, p.path))
 	}
 	return nil
 }
@@ -275,8 +294,7 @@ func (f *resultDownload) finishFolders(p *plannedResult, fetched int) error {
 		if len(folder.old.extra) > 0 {
 			message += ", and removed from it " + somePaths(folder.old.extra)
 		}
-		f.meter.clear()
-		f.app.notify("%s", safeLine(message))
+		f.notify("%s", safeLine(message))
 	}
 	return nil
 }
@@ -303,9 +321,16 @@ func (file *plannedFile) isThere() bool {
 	return file.done != nil && (file.folder == nil || file.folder.isWhole)
 }
 
+func (f *resultDownload) reportFiles(files ...plannedFile) {
+	f.report(func() {
+		if err := f.printPaths(files); err != nil {
+			f.output.err = err
+		}
+	})
+}
+
 // printPaths records fetched files, and prints their paths or keeps them for the JSON output.
-func (f *resultDownload) printPaths(files ...plannedFile) error {
-	f.meter.clear()
+func (f *resultDownload) printPaths(files []plannedFile) error {
 	raw, closeRaw := f.app.rawOutput()
 	out := bufio.NewWriter(raw)
 	for _, file := range files {
@@ -314,7 +339,7 @@ func (f *resultDownload) printPaths(files ...plannedFile) error {
 		}
 		f.note(file)
 		if f.app.output == jsonFormat {
-			f.files = append(f.files, *file.done)
+			f.output.files = append(f.output.files, *file.done)
 		} else {
 			fmt.Fprintln(out, file.done.Path)
 		}

@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -106,28 +104,28 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 	defer root.Close()
 
 	folders := newLocalNames(root, f.system, func(message string) { f.notify("%s", safeLine(message)) })
-	ends := make([]error, len(rows))
+	dirs := make([]string, len(rows))
 	isOfRow := map[string]bool{}
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(parallelCompares)
-	for i, row := range rows {
-		if strings.HasPrefix(row.Name, ".") { // as for the value .5
-			row.Name = "_" + row.Name
+	for i := range rows {
+		if strings.HasPrefix(rows[i].Name, ".") { // as for the value .5
+			rows[i].Name = "_" + rows[i].Name
 		}
-		dir := filepath.Join(f.origin.Results, folders.add("", row.Name))
-		isOfRow[dir] = true
-		work.Go(func() error {
-			job, err := f.fetchRow(ctx, row, dir)
-			if err == nil {
-				ends[i] = endOfScript(job)
-				f.script.AdviseOnList(job)
-				err = f.noteRow(ctx, row, job, dir)
-			}
-			return err
-		})
+		dirs[i] = filepath.Join(f.origin.Results, folders.add("", rows[i].Name))
+		isOfRow[dirs[i]] = true
 	}
 	f.nameOtherRows(isOfRow)
-	return ends, work.Wait()
+
+	ends := make([]error, len(rows))
+	err = fetchInParallel(ctx, len(rows), func(ctx context.Context, i int, report inTurn) error {
+		job, err := f.fetchRow(ctx, rows[i], dirs[i])
+		if err != nil {
+			return err
+		}
+		ends[i] = endOfScript(job)
+		report(func() { f.script.AdviseOnList(job) })
+		return f.noteRow(ctx, rows[i], job, dirs[i])
+	})
+	return ends, err
 }
 
 var earlierRows = warningTopic("these folders have the files of earlier jobs, which are no results of this sweep")

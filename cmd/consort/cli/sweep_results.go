@@ -182,25 +182,17 @@ func (a *App) getSweepResults(
 	step := recorded.step(s.ID, s.Definition, f.dir, words...)
 	step.Sweep = s.Name
 
-	folders := newLocalNames(root, a.system, func(message string) { a.notify("%s", safeLine(message)) })
-	files, lacking := []fetchedFile{}, []string{}
-	for _, row := range rows {
-		dir, job := filepath.Join(f.dir, folders.add("", row.Name)), &userapi.Job{ID: row.Job, Results: row.Results}
-		wanted, why := rowResults(row, job, results)
-		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {
-			a.notify("Warning: %s is not from the row's current job, which is %s.", dir, row.Phase)
-		}
-		if why != "" {
-			lacking = append(lacking, row.Name+" ("+why+")")
-		}
-		if len(wanted) == 0 {
-			continue
-		}
-		fetched, err := a.fetchResults(ctx, c, job, wanted, dir, f.replace, step)
-		if err != nil {
-			return fmt.Errorf("row %s: %w", row.Name, err)
-		}
-		files = append(files, fetched...)
+	planned, lacking := a.planRows(root, rows, results)
+	progress := a.newMeter()
+	for _, row := range planned {
+		progress.expect(row.wanted)
+	}
+	files, err := a.downloadResults(ctx, c, len(rows), progress, f.replace, func(ctx context.Context, i int, d *resultDownload) error {
+		d.step = step
+		return planned[i].fetch(ctx, d)
+	})
+	if err != nil {
+		return err
 	}
 
 	const shown = 5
@@ -215,6 +207,47 @@ func (a *App) getSweepResults(
 	}
 	if a.output == jsonFormat {
 		return a.printJSON(files)
+	}
+	return nil
+}
+
+// plannedRow is a row with its folder and the results to fetch.
+type plannedRow struct {
+	name, dir string
+	job       *userapi.Job
+	wanted    []userapi.Result
+	messages  []string
+}
+
+// planRows also describes the rows that lack some of the results.
+func (a *App) planRows(root *os.Root, rows []userapi.SweepRow, results []string) (planned []plannedRow, lacking []string) {
+	var messages []string
+	folders := newLocalNames(root, a.system, func(message string) { messages = append(messages, safeLine(message)) })
+	for _, row := range rows {
+		messages = nil
+		dir := filepath.Join(root.Name(), folders.add("", row.Name))
+		job := &userapi.Job{ID: row.Job, Results: row.Results}
+		wanted, why := rowResults(row, job, results)
+		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {
+			messages = append(messages, fmt.Sprintf("Warning: %s is not from the row's current job, which is %s.", dir, row.Phase))
+		}
+		if why != "" {
+			lacking = append(lacking, row.Name+" ("+why+")")
+		}
+		planned = append(planned, plannedRow{name: row.Name, dir: dir, job: job, wanted: wanted, messages: messages})
+	}
+	return planned, lacking
+}
+
+func (row plannedRow) fetch(ctx context.Context, d *resultDownload) error {
+	for _, message := range row.messages {
+		d.notify("%s", message)
+	}
+	if len(row.wanted) == 0 {
+		return nil
+	}
+	if err := d.fetchResults(ctx, row.job, row.wanted, row.dir); err != nil {
+		return fmt.Errorf("row %s: %w", row.name, err)
 	}
 	return nil
 }
