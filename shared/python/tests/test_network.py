@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import threading
 from pathlib import Path
 
 import pytest
@@ -86,6 +87,14 @@ def test_download_waits_for_a_result_on_its_way(proxy, capsys):
     assert job["answer"].text() == "done\nx\n"
     assert left == [0]
     assert capsys.readouterr().err.count("Waiting: it is on its way.\n") == 1
+
+
+def test_rows_share_a_round_trip(proxy, name):
+    sweep = consort.connect(proxy.url, retry_for=0)["probe"].sweep(name=name, each={"text": ["a", "b", "c"]})
+    all_have_asked = threading.Barrier(3, timeout=MINUTES)
+    proxy.change = lambda answer: "/results/answer" in answer.path and all_have_asked.wait()
+    saved = sweep["answer"].save("out")
+    assert [(row, path.read_text()) for row, path in saved.items()] == [(row, f"done\n{row}\n") for row in "abc"]
 
 
 def test_no_server(proxy):

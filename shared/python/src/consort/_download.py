@@ -29,9 +29,14 @@ def below(folder: Path, path: str) -> Path:
     return folder.joinpath(*parts)
 
 
+def folded(path: Path) -> str:
+    """Return a text that is equal for paths that some disks cannot tell apart."""
+    return unicodedata.normalize("NFD", str(path)).casefold()
+
+
 def reserve(path: Path, saved: dict[str, Path]) -> Path:
     """Add a path to the paths that one call saves. Refuse it if the disk takes it for an earlier path."""
-    other = saved.setdefault(unicodedata.normalize("NFD", str(path)).casefold(), path)
+    other = saved.setdefault(folded(path), path)
     if str(other) != str(path) and path.exists() and path.samefile(other):
         raise ConsortError(
             printable(f"{path} and {other} are one file on this disk; consort job results get renames such files")

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from . import _download, _tables
 from ._errors import ConsortError, suggestion
-from ._http import Connection, Json, path, read_json
+from ._http import Json, path, read_json
+from ._save import Wanted, save_all, target_of
 
 if TYPE_CHECKING:
     from ._job import Job
@@ -41,7 +42,7 @@ class Result:
         file = self._file()
         if file.get("collection"):
             raise ConsortError(f"{self.name} is a collection; use files(), save(FOLDER) or result[PATH]")
-        _download.fetch(self.job._connection, _target(self.job.id, file), file, out := io.BytesIO())
+        _download.fetch(self.job._connection, target_of(self.job.id, file), file, out := io.BytesIO())
         return out.getvalue()
 
     def text(self, encoding: str = "utf-8-sig") -> str:
@@ -67,8 +68,8 @@ class Result:
         """
         file, place = self._file(), Path(path).expanduser()
         if place.is_dir() or file.get("collection") or os.fspath(path).endswith(("/", os.sep)):
-            return save_into(self.job._connection, self.job.id, file, place, replace, {})
-        _download.save(self.job._connection, _target(self.job.id, file), file, place, replace=True)
+            return save_all(self.job._connection, [Wanted(self.job.id, file, place)], replace)[0]
+        _download.save(self.job._connection, target_of(self.job.id, file), file, place, replace=True)
         return place
 
     def files(self) -> dict[str, Result]:
@@ -119,29 +120,3 @@ class Result:
         if self._known is None:
             raise ConsortError(f"job {self.job.id} has completed without its optional result {self.name!r}")
         return self._known
-
-
-def _target(job: str, file: Json) -> str:
-    """Return the path of a file at any node. Its URL can have a common name of the nodes, which may have failed."""
-    start, middle, end = file["url"].partition(f"/{job}/results/")
-    return str(start[start.rindex("/rest/") :] + middle + end)
-
-
-def save_into(
-    connection: Connection, job: str, file: Json, folder: Path, replace: bool, saved: dict[str, Path]
-) -> Path:
-    """Write a result into a folder. Return the path of the file, or of the folder that has the collection."""
-    if not file.get("collection"):
-        place = _download.below(folder, (file.get("fileName") or file.get("path") or file["id"]).rpartition("/")[2])
-        _download.save(connection, _target(job, file), file, _download.reserve(place, saved), replace)
-        return place
-
-    root = folder
-    for page in connection.pages(path("jobs", job, "results", file["id"], "members")):
-        root = _download.below(folder, page["root"]) if page.get("root") else root
-        for empty in page.get("folders", []):
-            _download.below(folder, empty).mkdir(parents=True, exist_ok=True)
-        for member in page["members"]:
-            place = _download.reserve(_download.below(folder, member["path"]), saved)
-            _download.save(connection, _target(job, member), member, place, replace)
-    return root

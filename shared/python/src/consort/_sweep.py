@@ -19,7 +19,7 @@ from ._errors import ConsortError, Failed, suggestion, warn
 from ._http import Json, new_key, path, read_body
 from ._job import Job
 from ._progress import Progress, Status
-from ._result import save_into
+from ._save import Wanted, save_all
 from ._task import Task
 
 if TYPE_CHECKING:
@@ -241,15 +241,16 @@ class SweepResult:
         A file with other content raises FileExistsError, unless `replace` is true.
         """
         self.sweep._finish(self._is_partial)
-        saved, lacking = {}, []
-        files: dict[str, Path] = {}
+        wanted = {}
+        lacking = []
         for row in self.sweep.rows(where):
             file = next((file for file in row.get("results", []) if file["id"] == self.name), None)
             if file is None or row.get("expired") or row["phase"] != "COMPLETED":
                 lacking.append(row["name"])
                 continue
             place = _download.below(Path(folder).expanduser(), row["name"])
-            saved[row["name"]] = save_into(self.sweep._connection, row["job"], file, place, replace, files)
+            wanted[row["name"]] = Wanted(row["job"], file, place)
+        saved = dict(zip(wanted, save_all(self.sweep._connection, list(wanted.values()), replace)))
         if lacking:
             warn([f"{self.name} is missing or has expired in {len(lacking)} of the rows, such as {lacking[0]}"])
         return saved

@@ -1,0 +1,96 @@
+"""Writes results into folders. Small files are downloaded in parallel, because each one costs a round trip."""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+from . import _download
+from ._http import Connection, Json, path
+
+_PARALLEL_REQUESTS = 8
+_LARGEST_PARALLEL = 1 << 20  # bytes
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+class Wanted(NamedTuple):
+    job: str
+    result: Json
+    folder: Path
+
+
+class _File(NamedTuple):
+    of: Wanted
+    info: Json
+    place: Path
+
+    def is_quick(self) -> bool:
+        """Other files are downloaded by the calling thread, so that Ctrl-C ends them."""
+        return bool(self.info["size"] <= _LARGEST_PARALLEL) and not self.of.result.get("stay")
+
+
+def target_of(job: str, file: Json) -> str:
+    """Return the path of a file at any node. Its URL can have a common name of the nodes, which may have failed."""
+    start, middle, end = file["url"].partition(f"/{job}/results/")
+    return str(start[start.rindex("/rest/") :] + middle + end)
+
+
+def save_all(connection: Connection, results: Sequence[Wanted], replace: bool) -> list[Path]:
+    """Return for each result the path of its file, or of the folder that has the collection."""
+
+    def save(file: _File) -> None:
+        _download.save(connection, target_of(file.of.job, file.info), file.info, file.place, replace)
+
+    plans = _in_parallel(lambda wanted: _plan(connection, wanted), results)
+    files = [file for _, planned in plans for file in planned]
+    similar = Counter(_download.folded(file.place) for file in files)
+
+    quick = []
+    saved: dict[str, Path] = {}
+    for file in files:
+        if file.is_quick() and similar[_download.folded(file.place)] == 1:
+            quick.append(file)
+        else:
+            _download.reserve(file.place, saved)  # needs the earlier files with similar names on the disk
+            save(file)
+    _in_parallel(save, quick)
+    return [root for root, _ in plans]
+
+
+def _plan(connection: Connection, wanted: Wanted) -> tuple[Path, list[_File]]:
+    """Return the path of a result and its files, and create its empty folders."""
+    job, result, folder = wanted
+    if not result.get("collection"):
+        name = result.get("fileName") or result.get("path") or result["id"]
+        place = _download.below(folder, name.rpartition("/")[2])
+        return place, [_File(wanted, result, place)]
+
+    root = folder
+    files = []
+    for page in connection.pages(path("jobs", job, "results", result["id"], "members")):
+        root = _download.below(folder, page["root"]) if page.get("root") else root
+        for empty in page.get("folders", []):
+            _download.below(folder, empty).mkdir(parents=True, exist_ok=True)
+        for member in page["members"]:
+            files.append(_File(wanted, member, _download.below(folder, member["path"])))
+    return root, files
+
+
+def _in_parallel(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
+    if len(items) < 2 or not threading.main_thread().is_alive():  # pools take no work while Python exits
+        return [work(item) for item in items]
+
+    pool = ThreadPoolExecutor(_PARALLEL_REQUESTS)
+    try:
+        return list(pool.map(work, items))
+    except Exception:
+        pool.shutdown(cancel_futures=True)  # the next call must not meet running downloads
+        raise
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)  # Ctrl-C must not wait
