@@ -64,11 +64,18 @@ func (o *Origin) local(p string) string {
 	if filepath.IsAbs(p) {
 		return p
 	}
+	isBelow := p != "." && fs.ValidPath(p)
+	if isBelow && filepath.Separator == '/' && len(o.Here) > 1 { // Join would clean the whole path again
+		return o.Here + "/" + p
+	}
 	return filepath.Join(o.Here, filepath.FromSlash(p))
 }
 
 // Shown returns the path of a local file.
 func (o *Origin) Shown(local string) string {
+	if below, ok := strings.CutPrefix(local, o.Here+"/"); ok && o.Here != "" && fs.ValidPath(below) {
+		return filepath.ToSlash(below)
+	}
 	p, _ := filepath.Rel(o.Here, local)
 	return filepath.ToSlash(cmp.Or(p, local))
 }
