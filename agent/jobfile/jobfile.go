@@ -20,14 +20,29 @@ var ErrIrregular = errors.New("the code replaced it or made it unreadable")
 
 // Open opens the regular file path, which is in an attempt's folder or below. It follows no link out of folder, and
 // path itself must not be a link.
-func Open(folder, path string) (*os.File, fs.FileInfo, error) {
+func Open(folder, path string) (*os.File, fs.FileInfo, error) { return openFile(folder, path, fresh) }
+
+// OpenCached is Open without the requests that show what other machines have changed. It is for a file that the agent
+// has written itself, or that was complete when its directory was last refreshed.
+func OpenCached(folder, path string) (*os.File, fs.FileInfo, error) {
+	return openFile(folder, path, cached)
+}
+
+func openFile(folder, path string, age freshness) (*os.File, fs.FileInfo, error) {
 	defer takeTurn()()
-	root, name, err := open(folder, path)
+	var f *os.File
+	err := inParent(folder, path, age, func(d dir, name string) (err error) {
+		f, err = d.openRegular(name)
+		return err
+	})
 	if err != nil {
 		return nil, nil, classify(path, err)
 	}
-	defer root.Close()
-	return OpenIn(root, name)
+
+	if age == fresh {
+		refreshIn(f, "")
+	}
+	return checkRegular(f) // it may have been replaced meanwhile
 }
 
 // OpenIn opens the regular file name in root, as Open does.
@@ -44,12 +59,12 @@ func OpenIn(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, classify(path, err)
 	}
+	refreshIn(f, "")
 	return checkRegular(f) // it may have been replaced meanwhile
 }
 
 // checkRegular returns a file if it is a regular one, and closes it otherwise.
 func checkRegular(f *os.File) (*os.File, fs.FileInfo, error) {
-	refreshIn(f, "")
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = fmt.Errorf("%s: %w", f.Name(), ErrIrregular)
@@ -82,17 +97,22 @@ const newFile = os.O_WRONLY | os.O_CREATE | os.O_EXCL
 
 // Create creates the file path, which is in an attempt's folder or below, and the folders that it needs. The file must
 // not exist.
-func Create(folder, path string, mode fs.FileMode) (*os.File, error) {
-	root, name, err := open(folder, path)
+func Create(folder, path string, mode fs.FileMode) (f *os.File, err error) {
+	create := func(d dir, name string) (err error) {
+		f, err = d.open(name, newFile, mode)
+		return err
+	}
+	err = inParent(folder, path, cached, create)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return f, err
+	}
+
+	parent, err := CreateFolder(folder, filepath.Dir(path))
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close()
-
-	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return nil, err
-	}
-	return root.OpenFile(name, newFile, mode)
+	defer parent.Close()
+	return parent.OpenFile(filepath.Base(path), newFile, mode)
 }
 
 // Link creates path as a symbolic link to target, as Create creates a file.
@@ -126,28 +146,32 @@ func CreateFolder(folder, path string) (*os.Root, error) {
 // Write writes the file path, which is in an attempt's folder or below. It replaces whatever is there, atomically.
 // Nothing is synced.
 func Write(folder, path string, data []byte, mode fs.FileMode) error {
-	root, name, err := open(folder, path)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-
-	temp := name + ".new"
-	f, err := root.OpenFile(temp, newFile, mode)
-	if errors.Is(err, fs.ErrExist) {
-		if err := root.RemoveAll(temp); err != nil {
+	const temp = ".new"
+	return inParent(folder, path, cached, func(d dir, name string) error {
+		f, err := d.open(name+temp, newFile, mode)
+		if errors.Is(err, fs.ErrExist) {
+			if err := Remove(folder, path+temp); err != nil {
+				return err
+			}
+			f, err = d.open(name+temp, newFile, mode)
+		}
+		if err != nil {
 			return err
 		}
-		f, err = root.OpenFile(temp, newFile, mode)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return replace(root, temp, name)
+		_, err = f.Write(data)
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+
+		err = d.rename(name+temp, name)
+		if !errors.Is(err, syscall.EISDIR) && !errors.Is(err, fs.ErrExist) { // NFS reports a folder as the latter
+			return err
+		}
+		if err := Remove(folder, path); err != nil {
+			return err
+		}
+		return d.rename(name+temp, name)
+	})
 }
 
 // Append adds a text to the regular file path, which is in an attempt's folder or below.
@@ -167,18 +191,6 @@ func Append(folder, path, text string) error {
 	}
 	_, err = f.WriteString(text)
 	return errors.Join(err, f.Close())
-}
-
-// replace renames a file, also to the name of a folder.
-func replace(root *os.Root, from, to string) error {
-	err := root.Rename(from, to)
-	if info, lerr := root.Lstat(to); err == nil || lerr != nil || !info.IsDir() {
-		return err
-	}
-	if err := root.RemoveAll(to); err != nil {
-		return err
-	}
-	return root.Rename(from, to)
 }
 
 // onlyFolder is added to the path of a folder that is opened. If a pipe is there, the call then fails instead of

@@ -7,7 +7,31 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
+
+// Remove removes the file path, which is in an attempt's folder or below, or whatever a code has put in its place.
+func Remove(folder, path string) error {
+	if unlink(folder, path, 0) == nil {
+		return nil
+	}
+	root, name, err := open(folder, path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return root.RemoveAll(name)
+}
+
+// RemoveEmpty removes the directory path, which is below an attempt's folder, if it is empty.
+func RemoveEmpty(folder, path string) error { return unlink(folder, path, unix.AT_REMOVEDIR) }
+
+func unlink(folder, path string, flags int) error {
+	return inParent(folder, path, cached, func(d dir, name string) error {
+		return d.call("remove", name, func() error { return unix.Unlinkat(d.fd, name, flags) })
+	})
+}
 
 // RemoveAll removes an attempt's folder, or a directory in it, even if the code has changed the modes of directories.
 func RemoveAll(folder, path string) error {
