@@ -487,5 +487,5 @@ func (a *Attempt) removeFolder() error {
 		environment.Release(string(a.dir))
 		return nil
 	}
-	return a.dir.remove(string(a.dir))
+	return a.dir.removeAll()
 }

@@ -125,7 +125,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteNetwork()
 	a.noteProcessor()
 	a.noteHashSeed()
-	if end.Cause != batch.OutOfMemory && batch.ReadSamples(a.dir.meta()).NodeRanOut {
+	if end.Cause != batch.OutOfMemory && batch.HasNodeRunOut(a.dir.meta()) {
 		a.noteAs(siteapi.NoteDoubt, "the node ran out of memory, and a process of this job or of another one was killed")
 	}
 	end.Reason = a.general(end.Reason)

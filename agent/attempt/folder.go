@@ -100,12 +100,29 @@ func (dir folder) createMissing() error {
 		return fmt.Errorf("create the attempt's folder: %w", err)
 	}
 	defer work.Close()
+	if err := work.MkdirAll(name, 0o700); err != nil {
+		return fmt.Errorf("create the attempt's folder: %w", err)
+	}
+
+	root, err := work.OpenRoot(name + "/.") // fails instead of waiting, if a code has put a pipe there
+	if err != nil {
+		return fmt.Errorf("create the attempt's folder: %w", err)
+	}
+	defer root.Close()
 	for _, d := range subfolders {
-		if err := work.MkdirAll(filepath.Join(name, d), 0o700); err != nil {
+		if err := root.MkdirAll(d, 0o700); err != nil {
 			return fmt.Errorf("create the attempt's folder: %w", err)
 		}
 	}
 	return nil
+}
+
+// removeAll removes the attempt's folder.
+func (dir folder) removeAll() error {
+	for _, mostlyEmpty := range []string{dir.home(), dir.tmp()} {
+		_ = jobfile.RemoveEmpty(string(dir), mostlyEmpty) // spares the file server a listing
+	}
+	return dir.remove(string(dir))
 }
 
 // remove removes the attempt's folder, or a directory in it.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"consort/agent/jobfile"
 	"consort/shared/siteapi"
 )
 
@@ -55,11 +56,11 @@ func (dir folder) openPart(path string, full int64, p logPart) (io.ReadCloser, e
 	if p.size() == 0 {
 		return io.NopCloser(strings.NewReader("")), nil
 	}
-	f, size, err := dir.open(path)
+	f, info, err := jobfile.OpenCached(string(dir), path) // the caller has just asked for its size
 	if err != nil {
 		return nil, err
 	}
-	if size < full {
+	if info.Size() < full {
 		f.Close()
 		return nil, fmt.Errorf("%s has become shorter", path)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/attempt/cause"
 	"consort/agent/batch"
+	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/usertext"
 )
@@ -59,28 +60,33 @@ func (a *Attempt) general(message string) string {
 	return message
 }
 
-// readStart reads the first bytes of a file in meta/. It returns nothing if the file cannot be read.
+// readStart reads the first bytes of a file in meta/, which is the agent's or that of an ended job. It returns nothing
+// if the file cannot be read.
 func (dir folder) readStart(name string, most int64) []byte {
-	return dir.readFrom(name, most, func(int64) int64 { return 0 })
+	f, _, err := jobfile.OpenCached(string(dir), dir.metaFile(name))
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	return readSection(f, 0, most)
 }
 
 // readEnd reads the last bytes of a file in meta/, but none before an offset.
 func (dir folder) readEnd(name string, offset, most int64) []byte {
-	return dir.readFrom(name, most, func(size int64) int64 {
-		if offset > size { // the code has emptied the file
-			return max(0, size-most)
-		}
-		return max(offset, size-most)
-	})
-}
-
-func (dir folder) readFrom(name string, most int64, start func(size int64) int64) []byte {
 	f, size, err := dir.open(dir.metaFile(name))
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.NewSectionReader(f, start(size), most))
+
+	if offset > size { // the code has emptied the file
+		offset = 0
+	}
+	return readSection(f, max(offset, size-most), most)
+}
+
+func readSection(f io.ReaderAt, start, most int64) []byte {
+	data, err := io.ReadAll(io.NewSectionReader(f, start, most))
 	if err != nil {
 		return nil
 	}

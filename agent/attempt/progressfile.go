@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"consort/agent/jobfile"
 	"consort/agent/journal"
 	"consort/shared/progress"
 	"consort/shared/retry"
@@ -56,6 +57,10 @@ func (s *progressSender) run(ctx context.Context) {
 	var sentAt time.Time
 	var failed bool
 	for began := time.Now(); retry.Sleep(ctx, s.pause(time.Since(began), !last.IsZero())) == nil; {
+		// Most codes have no such file. The Tracker refreshes the folder when the wrapper announces it.
+		if last.IsZero() && jobfile.IsMissingCached(s.a.dir.metaFile(progressFile)) {
+			continue
+		}
 		if report := s.a.dir.readProgress(); !report.IsZero() { // the file is empty while the code rewrites it
 			last = report
 		}

@@ -49,6 +49,9 @@ func (a *Attempt) deleteSecrets() {
 // deleteSecrets deletes the file with the secrets, even if the code has changed the mode of its folder. It follows no
 // link to another attempt.
 func (dir folder) deleteSecrets() error {
+	if jobfile.IsMissingCached(dir.metaFile(secretsFile)) { // only the agent creates it
+		return nil
+	}
 	root, err := jobfile.OpenFolder(string(dir), string(dir))
 	if err != nil {
 		return err

@@ -46,7 +46,12 @@ func (t *Tracker) dueForLook(news map[string]bool) (due []*Job) {
 	defer t.mu.Unlock()
 	var idle []*Job
 	for _, j := range t.jobs {
-		j.hasNews = j.hasNews || len(news) > 0 && news[j.spec.key()]
+		if len(news) > 0 && news[j.spec.key()] {
+			j.hasNews = true
+			if t.tickets[j.spec.key()] != nil {
+				wake(t.ticketNews)
+			}
+		}
 		switch {
 		case !j.submitted || j.verdict.Record.Ended:
 		case j.hasNews, !t.direct && (t.cfg.Work == "" || j.isExitOverdue()):
@@ -103,16 +108,20 @@ func isOutage(err error) bool {
 // readFiles reads the files of the job's wrapper.
 func (t *Tracker) readFiles(j *Job) {
 	begun := time.Now()
-	_, _ = jobfile.Refresh(j.spec.Dir) // the reads have the error
-	exit, err := ReadExit(j.spec.Dir)  // first, so that the end of a short job is never known without its batch id
+	// This refreshes the folder. It comes first, so that the end of a short job is never known without its batch id.
+	exit, err := ReadExit(j.spec.Dir)
 	if isOutage(err) && !t.direct {
 		return // that does not show that the file is missing
 	}
 	if err != nil || exit.Job != j.spec.Job || exit.Epoch != j.spec.Epoch {
 		exit = nil
 	}
+	if exit != nil && !t.direct {
+		// On NFS, one listing answers the lookups of all files that are read next, and serves the removal too.
+		_, _ = jobfile.ListCached(filepath.Dir(j.spec.Dir), j.spec.Dir, 1)
+	}
 
-	started, err := ReadStarted(j.spec.Dir)
+	started, err := readStarted(j.spec.Dir)
 	if errors.Is(err, ErrMarker) {
 		started = &Started{ID: noID} // the code may run
 	}

@@ -139,6 +139,7 @@ flush_logs() {
 	ignore_signals
 	while sleep 2 && kill -0 "$$"; do
 		for log in "/proc/$$/fd/6" "/proc/$$/fd/7" "$dir/progress"; do test -s "$log"; done
+		announce_progress
 	done
 } 2>/dev/null
 

@@ -95,10 +95,28 @@ func isJobID(s string) bool { return jobPattern.MatchString(s) }
 // ReadStarted reads the file started in an attempt's folder. The error is fs.ErrNotExist if the wrapper has not run,
 // and ErrMarker if the file is incomplete.
 func ReadStarted(dir string) (*Started, error) {
+	if _, err := jobfile.Refresh(dir); isOutage(err) {
+		return nil, err
+	}
+	return readStarted(dir)
+}
+
+// readStarted is ReadStarted for a folder that has just been refreshed.
+func readStarted(dir string) (*Started, error) {
 	data, _, err := readMarker(dir, StartedFile)
 	if errors.Is(err, ErrMarker) && IsHeld(dir) {
 		return nil, fs.ErrNotExist
 	}
+	if err != nil {
+		return nil, err
+	}
+	if started, err := parseStarted(data); err == nil {
+		return started, nil
+	}
+
+	// The wrapper fills the file after creating it, and that does not change the folder.
+	_, _ = jobfile.Refresh(filepath.Join(dir, StartedFile)) // the read has the error
+	data, _, err = readMarker(dir, StartedFile)
 	if err != nil {
 		return nil, err
 	}
@@ -119,12 +137,7 @@ func HasEnded(dir string) bool {
 // ReadExit reads the file exit in an attempt's folder. If it has no Error, all outputs are on disk. The error is
 // fs.ErrNotExist if the wrapper has not ended.
 func ReadExit(dir string) (*Exit, error) {
-	data, end, err := readMarker(dir, ExitFile)
-	if err == nil && len(data) == 0 {
-		if data, end, err = readMarker(dir, endedFile); errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%w: it is empty", ErrMarker)
-		}
-	}
+	data, end, err := readExitText(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -142,15 +155,38 @@ func ReadExit(dir string) (*Exit, error) {
 	return e, nil
 }
 
+// readExitText returns the text that the file exit has or refers to, and when the text was written.
+func readExitText(dir string) (data []byte, written time.Time, err error) {
+	path := filepath.Join(dir, ExitFile)
+	wasThere := hasFile(dir, ExitFile)
+	if _, err := jobfile.Refresh(dir); isOutage(err) {
+		return nil, written, err
+	}
+	info, err := os.Lstat(path)
+	if err == nil && !wasThere { // the refresh must follow the wrapper's last file, so that it shows all others
+		_, _ = jobfile.Refresh(dir) // the reads have the error
+	}
+	if err != nil || !info.Mode().IsRegular() || info.Size() > 0 {
+		return readMarker(dir, ExitFile)
+	}
+
+	data, written, err = readMarker(dir, endedFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: it is empty", ErrMarker)
+	}
+	return data, written, err
+}
+
 // readMarker reads a small regular file in an attempt's folder, and returns the time when it was written. The code
-// may have replaced the file or the folder.
+// may have replaced the file or the folder. Like hasFile, it sees the folder as of its last refresh. The Tracker
+// refreshes the folder before it reports the end of a job.
 func readMarker(dir, name string) (data []byte, written time.Time, err error) {
 	path := filepath.Join(dir, name)
-	f, info, err := jobfile.Open(filepath.Dir(dir), path)
+	f, info, err := jobfile.OpenCached(filepath.Dir(dir), path)
 	// A moment without file descriptors must not decide how a job has ended.
 	for tries := 0; tries < 300 && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)); tries++ {
 		time.Sleep(100 * time.Millisecond)
-		f, info, err = jobfile.Open(filepath.Dir(dir), path)
+		f, info, err = jobfile.OpenCached(filepath.Dir(dir), path)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -7,6 +7,14 @@ boot=-
 # announce EVENT: makes the agent look into the folder; see news.go. Without this, it does so some seconds later.
 announce() { command : >"$news/$job.$epoch.$1"; } 2>/dev/null
 
+# announce_progress: the agent polls the file progress only after it has seen that the file exists.
+has_progress=
+announce_progress() {
+	[ -z "$has_progress" ] && [ -e "$dir/progress" ] || return 0
+	has_progress=yes
+	announce progress
+}
+
 # refresh: on NFS, only opening a folder shows at once what other machines have changed in it.
 refresh() { command : <"$dir"; } 2>/dev/null
 
@@ -72,6 +80,19 @@ write_exit() {
 	} >"$dir/exit.new" && is_whole "$dir/exit.new"
 }
 
+# sync_report: writes the folder to disk, except for the files that nobody needs after the end.
+sync_report() {
+	set -- "$dir"/*
+	[ "$#" -gt 100 ] || for file; do # the loop is slow if a code has put many files there
+		shift
+		case ${file##*/} in
+		room | wrapper | packed | params.json) ;;
+		*) set -- "$@" "$file" ;;
+		esac
+	done
+	"$sync" "$dir/." "$@" 2>/dev/null
+}
+
 # report_end STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk
 # before the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
 report_end() {
@@ -79,7 +100,7 @@ report_end() {
 	use_probes
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || until_written write_exit "$1" sync
-	"$sync" "$dir" "$dir"/* 2>/dev/null
+	sync_report
 	# An empty file refers to exit.new, and needs no process. But the code may have made one, or used up the quota.
 	if [ -e "$dir/exit" ] || [ -L "$dir/exit" ] || ! command : 2>/dev/null >"$dir/exit"; then
 		mv -f "$dir/exit.new" "$dir/exit" || exit 74

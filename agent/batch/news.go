@@ -11,9 +11,10 @@ import (
 	"consort/agent/jobfile"
 )
 
-// newsFolder is in the work folder. A wrapper that has started, has ended or waits for room creates an empty file
-// JOB.EPOCH.EVENT there. So one request to the file server shows which of any number of jobs have news. Such a file
-// is only a hint: the folder of each running job is also looked at from time to time.
+// newsFolder is in the work folder. A wrapper that has started, has ended, waits for room or sees the code's first
+// report of progress creates an empty file JOB.EPOCH.EVENT there. So one request to the file server shows which of any
+// number of jobs have news. Such a file is only a hint: the folder of each running job is also looked at from time to
+// time.
 const newsFolder = "news"
 
 // maxNews is how many of these files are read at once. A code can create any number.
@@ -51,22 +52,11 @@ func (r *newsReader) take() map[string]bool {
 }
 
 func takeNames(folder string) map[string]bool {
-	root, err := jobfile.OpenFolder(folder, folder)
-	if err != nil {
-		return nil
-	}
-	defer root.Close()
-	f, err := root.Open(".")
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-
-	names, _ := f.Readdirnames(maxNews) // mostly there are none
+	names, _ := jobfile.ListCached(folder, folder, maxNews) // mostly there are none
 	keys := map[string]bool{}
 	for _, name := range names {
 		keys[strings.TrimSuffix(name, filepath.Ext(name))] = true
-		_ = root.RemoveAll(name) // otherwise the job is looked at again
+		_ = jobfile.Remove(folder, filepath.Join(folder, name)) // otherwise the job is looked at again
 	}
 	return keys
 }

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -46,4 +47,22 @@ func TestRoomNeverComes(t *testing.T) {
 			w.Errorf("the reason is %q, want %q", r.Reason, noRoomReason)
 		}
 	})
+}
+
+// TestProgressIsAnnounced: without the announcement, an agent on NFS would see the first report seconds later.
+func TestProgressIsAnnounced(t *testing.T) {
+	t.Parallel()
+	a := newAttempt(t, []string{"/bin/sh"}, "sh", "-c", `echo 0.5 >"$0/progress"; until [ -e go ]; do sleep 0.1; done`)
+	a.dir = filepath.Join(t.TempDir(), "job", "meta")
+	a.Args = append(a.Args, a.dir)
+	if err := errors.Join(os.MkdirAll(a.dir, 0o700), os.Mkdir(newsOf(a.dir), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+
+	wrapper := a.start(t)
+	waitFor(t, func() bool { return hasFile(newsOf(a.dir), Spec{Job: a.Job, Epoch: a.Epoch}.key()+".progress") })
+	writeBelow(t, a.WorkDir, "go", "")
+	if err := wrapper.Wait(); err != nil {
+		t.Errorf("the wrapper has ended with %v, want no error", err)
+	}
 }

@@ -3,7 +3,6 @@ package batch
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -21,7 +20,7 @@ const (
 	maxPackFiles = 100_000
 	// maxLoadedPacks is how many packs an agent adopts from an earlier run.
 	maxLoadedPacks = 1000
-	// maxPackLookGap is the longest time between two looks at the files of packs.
+	// maxPackLookGap is the longest time between two looks at the files of a pack whose tickets any runner may take.
 	maxPackLookGap = 2 * time.Second
 	// lookCost limits the time for these looks to a tenth.
 	lookCost = 10
@@ -59,19 +58,9 @@ func (t *Tracker) removeInPacks(name string) error {
 	return t.inPacks(func(root *os.Root) error { return root.Remove(name) })
 }
 
-func (t *Tracker) listInPacks(name string) (names []string, err error) {
-	err = t.inPacks(func(root *os.Root) error {
-		f, err := root.Open(name + "/.") // fails instead of waiting, if a code has put a pipe there
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		if names, err = f.Readdirnames(maxPackFiles); errors.Is(err, io.EOF) {
-			return nil
-		}
-		return err
-	})
-	return names, err
+func (t *Tracker) listInPacks(name string) ([]string, error) {
+	folder := filepath.Join(t.cfg.Work, packsFolder)
+	return jobfile.List(folder, filepath.Join(folder, name), maxPackFiles)
 }
 
 // loadPacks adopts the packs and tickets of earlier runs of the agent, also if packing is off now.
@@ -119,18 +108,28 @@ func (t *Tracker) watchPacks(ctx context.Context) {
 			continue
 		}
 
+		due := t.familiesDueForLook()
 		for _, p := range packs {
-			t.lookForRunners(p)
+			if due[familyOf(p.name)] {
+				t.lookForRunners(p)
+			}
 			t.setYield(p)
 			t.markAvoided(p)
 			t.sweepPack(p)
 		}
 		for family, tickets := range t.ticketsByFamily() {
-			t.lookForTickets(family, tickets)
+			if due[family] {
+				t.lookForTickets(family, tickets)
+			}
 		}
 		wake(t.runnersWanted)
-		looks.add(begun, true)
-		pause = min(max(lookCost*looks.usual, lookGap), maxPackLookGap)
+
+		pause = 0
+		if len(due) > 0 {
+			looks.add(begun, true)
+			pause = min(max(lookCost*looks.usual, lookGap), maxPackLookGap) - lookGap
+		}
+		awaitWake(ctx, t.ticketNews, lookGap)
 	}
 }
 
@@ -141,6 +140,8 @@ func (t *Tracker) lookForRunners(p *pack) {
 	t.mu.Lock()
 	old := p.dismissed
 	p.dismissed = nil
+	p.lookedAt = time.Now()
+	p.hasYieldFile = slices.Contains(names, yieldFile)
 	for _, name := range names {
 		suffix := filepath.Ext(name)
 		id := strings.TrimSuffix(name, suffix)
@@ -173,13 +174,22 @@ func (t *Tracker) setYield(p *pack) {
 	p.yieldChecked = time.Now()
 	yields := t.otherOwnerWaits(p.plan.runner)
 	p.yields = yields
+	isShown := yields == p.hasYieldFile
 	t.mu.Unlock()
+	if isShown {
+		return
+	}
 
 	change := t.removeInPacks
 	if yields {
 		change = t.createInPacks
 	}
-	_ = change(filepath.Join(p.name, yieldFile)) // it is repeated, and the window ends each runner anyway
+	if change(filepath.Join(p.name, yieldFile)) != nil {
+		return // it is repeated, and the window ends each runner anyway
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p.hasYieldFile = yields
 }
 
 // otherOwnerWaits reports whether a job of another owner has not started for a while. The caller holds mu.

@@ -41,7 +41,9 @@ type pack struct {
 	lastStart    time.Time // of one of its jobs
 	failures     int       // runners that have ended since then without work, although there was some
 	refusedUntil time.Time
+	lookedAt     time.Time // when its folder was last listed
 	yieldChecked time.Time
+	hasYieldFile bool
 	avoids       []string // nodes that have a file among the tickets, if isMarked
 	isMarked     bool
 

@@ -56,7 +56,7 @@ type Samples struct {
 
 // ReadSamples returns the samples of the wrapper in an attempt's folder.
 func ReadSamples(dir string) Samples {
-	s := Samples{NodeRanOut: hasFile(dir, nodeMemoryFile)}
+	s := Samples{NodeRanOut: HasNodeRunOut(dir)}
 
 	data, _, _ := readMarker(dir, usageFile) // a short code has none
 	var largest, total, cpu, steps int64
@@ -66,6 +66,9 @@ func ReadSamples(dir string) Samples {
 	}
 	return s
 }
+
+// HasNodeRunOut returns Samples.NodeRanOut for an attempt's folder.
+func HasNodeRunOut(dir string) bool { return hasFile(dir, nodeMemoryFile) }
 
 // HasOutgrownLane reports whether the code of an attempt was ended because a step of its srun could not be kept in
 // its lane. Whatever its status is, it must run again, in a batch job of its own.

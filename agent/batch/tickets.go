@@ -241,8 +241,9 @@ func (t *Tracker) lookForTickets(family string, tickets []*ticket) {
 			note(&k.taken, !isThere[k.path()])
 		}
 		j, taken := k.job, k.taken
+		mayHaveStarted := j != nil && (j.hasNews || time.Since(taken) >= pickUpTime) // the news can get lost
 		t.mu.Unlock()
-		if j != nil && !taken.IsZero() {
+		if mayHaveStarted && !taken.IsZero() {
 			t.followTaken(j, k, taken)
 		}
 	}

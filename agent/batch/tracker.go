@@ -86,6 +86,7 @@ type Tracker struct {
 	submitWanted chan struct{} // a value makes sendSubmits work now
 	recordWanted chan struct{} // a value makes watchAccounting work now
 
+	ticketNews    chan struct{} // a value says that the wrapper of a job with a ticket has news
 	packsWanted   chan struct{} // a value ends a long pause of watchPacks
 	runnersWanted chan struct{} // a value makes sendRunners work now
 	tooLongToPack sync.Once     // logs that
@@ -137,8 +138,9 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
-		copies:   map[string]scriptCopy{},
-		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
+		ticketNews: make(chan struct{}, 1),
+		copies:     map[string]scriptCopy{},
+		avoiding:   map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
 	}
 	if direct || cfg.Work == "" {
 		t.cfg.Pack = false

@@ -2,6 +2,13 @@
 
 stall=@STALL@ # in units of 10 ms
 
+# write_usage LINE: the line only grows, so a reader never finds the file empty. An equal line is repeated only after a
+# refused write.
+write_usage() {
+	[ "$1 $refusals" != "$usage" ] || return 0
+	echo "$1" 1<>"$dir/usage" && usage="$1 $refusals"
+}
+
 # take_sample: updates the file usage, which sample.go describes. Pss counts a page that processes share only once.
 # It also notes the last samples before which the processes have computed, and have done anything.
 take_sample() {
@@ -21,7 +28,7 @@ take_sample() {
 	[ "$2" -le "$total" ] || total=$2
 	[ "$3" -le "$cpu" ] || cpu=$3
 	[ "$4" = 0 ] || steps=1
-	echo "$largest $total $cpu $steps" 1<>"$dir/usage" # the line only grows, so a reader never finds the file empty
+	write_usage "$largest $total $cpu $steps"
 
 	[ "$3" -ge "$ticks" ] && [ "$3" -lt $((ticks + 5)) ] || ticks=$3 computed_at=$sampled_at active_at=$sampled_at
 	[ "$5" = "$bytes" ] || bytes=$5 active_at=$sampled_at
@@ -64,7 +71,7 @@ check_refusals() {
 # watch_code: takes samples, and ends a code that has lost a process for memory. Such an attempt fails in any case, and
 # a pool of processes would wait for its worker until the run limit. Samples become rarer with time.
 watch_code() {
-	pause='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
+	pause='' usage='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
 	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 next_check=0
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
@@ -72,6 +79,7 @@ watch_code() {
 	began=$now
 	while pause_watch $((now - began < 1000 ? 1 : 2)); do
 		flush_logs
+		announce_progress
 		read_clock
 		! has_lost_process || break
 		[ "$now" -lt "$next_check" ] || check_refusals

@@ -201,7 +201,7 @@ func WriteWrapper(dir string, p Program) (path string, err error) {
 // CheckWrapper returns an error if a wrapper is incomplete. WriteWrapper does not sync it, so a power cut may have
 // emptied it. The code of another job may have replaced it by a large file.
 func CheckWrapper(path string) error {
-	f, info, err := jobfile.Open(filepath.Dir(filepath.Dir(path)), path)
+	f, info, err := jobfile.OpenCached(filepath.Dir(filepath.Dir(path)), path)
 	if err != nil {
 		return fmt.Errorf("read the wrapper: %w", err)
 	}
