@@ -135,6 +135,26 @@ func (d dir) openRegular(name string) (*os.File, error) {
 	return d.open(name, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
+// openNames opens the directory for a listing. Unlike opening "." in the descriptor, opening the path needs no request.
+// But a code may have replaced the path meanwhile.
+func (d dir) openNames() (*os.File, error) {
+	f, err := os.Open(d.path + onlyFolder)
+	if err != nil {
+		return nil, err
+	}
+
+	var want, got unix.Stat_t
+	err = errors.Join(unix.Fstat(d.fd, &want), unix.Fstat(int(f.Fd()), &got))
+	if err == nil && (got.Dev != want.Dev || got.Ino != want.Ino) {
+		err = fmt.Errorf("%s: %w", d.path, ErrIrregular)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
 func (d dir) rename(from, to string) error {
 	return d.call("rename", from, func() error { return unix.Renameat(d.fd, from, d.fd, to) })
 }
@@ -155,7 +175,7 @@ func list(folder, path string, most int, age freshness) ([]string, error) {
 	}
 	defer d.close()
 
-	f, err := d.open(".", os.O_RDONLY, 0)
+	f, err := d.openNames()
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,18 @@ import (
 	"testing"
 )
 
+func TestDirectoryReplacedBeforeListing(t *testing.T) {
+	folder := t.TempDir()
+	d, err := openDir(folder, folder, fresh)
+	if err := errors.Join(err, os.Rename(folder, folder+".old"), os.Symlink(t.TempDir(), folder)); err != nil {
+		t.Fatal(err)
+	}
+	defer d.close()
+	if _, err := d.openNames(); !errors.Is(err, ErrIrregular) {
+		t.Errorf("got %v, want %v", err, ErrIrregular)
+	}
+}
+
 // TestLinkedDirectories: each call follows a link to a directory only if the link stays in the attempt's folder.
 func TestLinkedDirectories(t *testing.T) {
 	closed := func(f *os.File, _ os.FileInfo, err error) error { return errors.Join(err, f.Close()) }
