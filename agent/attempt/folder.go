@@ -60,6 +60,15 @@ func (dir folder) write(path string, data []byte) error {
 	return jobfile.Write(string(dir), path, data, 0o600)
 }
 
+// writeBeforeStart is write for a file that nobody reads during the preparation. It spares the file server a rename.
+func (dir folder) writeBeforeStart(path string, data []byte) error {
+	err := dir.writeNew(path, data, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return dir.write(path, data)
+	}
+	return err
+}
+
 // The agent's own files.
 const (
 	attemptFile   = "attempt.json"  // copy of the journal entry, written before the submit; see copyEntry

@@ -31,7 +31,7 @@ func (a *Attempt) setHashSeed(p *batch.Program, d *definition.Definition) error 
 	} else {
 		p.Env = append(p.Env, prefix+seed)
 	}
-	return a.dir.write(a.dir.metaFile(hashSeedFile), []byte(seed+"\n"))
+	return a.dir.writeBeforeStart(a.dir.metaFile(hashSeedFile), []byte(seed+"\n"))
 }
 
 // hashSeed returns the recorded seed, or "".

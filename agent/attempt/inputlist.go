@@ -39,7 +39,7 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if err != nil {
 		return 0, err
 	}
-	return int64(len(list)), a.dir.write(a.dir.ownFile(inputListFile), list)
+	return int64(len(list)), a.dir.writeBeforeStart(a.dir.ownFile(inputListFile), list)
 }
 
 // inputPaths returns the paths of the inputs, or nil if they are not known.

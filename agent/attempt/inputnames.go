@@ -68,7 +68,7 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 	a.noteChosenPaths(bundle.Definition, named, given.Values)
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
-	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.write(a.dir.metaFile(inputsFile), text))
+	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.writeBeforeStart(a.dir.metaFile(inputsFile), text))
 }
 
 // noteChosenPaths names the inputs that are also outputs by the request. A code that does not expect that empties them.

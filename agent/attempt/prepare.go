@@ -385,7 +385,7 @@ func (a *Attempt) writeParameters(d *definition.Definition, given definition.Arg
 	if err != nil {
 		return false, err
 	}
-	if err := a.dir.write(a.dir.metaFile(paramsFile), params); err != nil {
+	if err := a.dir.writeBeforeStart(a.dir.metaFile(paramsFile), params); err != nil {
 		return false, preparationFailure(err)
 	}
 	if secrets == nil {

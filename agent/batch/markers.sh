@@ -80,18 +80,14 @@ write_exit() {
 	} >"$dir/exit.new" && is_whole "$dir/exit.new"
 }
 
-# sync_report: writes the folder to disk, except for the files that nobody needs after the end.
+# sync_report: writes the folder to disk. NFS has sent each file to the server when the file was closed.
 sync_report() {
-	set -- "$dir"/*
-	[ "$#" -gt 100 ] || for file; do # the loop is slow if a code has put many files there
-		shift
-		case ${file##*/} in
-		room | wrapper | packed | params.json) ;;
-		*) set -- "$@" "$file" ;;
-		esac
-	done
-	"$sync" "$dir/." "$@" 2>/dev/null
-}
+	if [ -d /proc/fs/nfsfs ] && [ "$(stat -f -c %T "$dir")" = nfs ]; then
+		"$sync" "$dir/exit.new" # with a write delegation, closing does not wait for the server
+	else
+		"$sync" "$dir" "$dir"/*
+	fi
+} 2>/dev/null
 
 # report_end STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk
 # before the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
