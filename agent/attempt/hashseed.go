@@ -22,7 +22,7 @@ func (a *Attempt) hashSeedCommands(d *definition.Definition) string {
 }
 
 // setHashSeed does what hashSeedCommands do, for a program that starts without a shell.
-func (a *Attempt) setHashSeed(p *batch.Program, d *definition.Definition) error {
+func (a *Attempt) setHashSeed(p *batch.Program, d *definition.Definition) {
 	const prefix = definition.HashSeedVariable + "="
 
 	seed := a.jobForCode(d).HashSeed()
@@ -31,14 +31,28 @@ func (a *Attempt) setHashSeed(p *batch.Program, d *definition.Definition) error 
 	} else {
 		p.Env = append(p.Env, prefix+seed)
 	}
-	return a.dir.writeBeforeStart(a.dir.metaFile(hashSeedFile), []byte(seed+"\n"))
+	a.keepSeedLine(seed + "\n")
+}
+
+// keepSeedLine stores the content of hashSeedFile in the journal instead, which spares the file server eight requests.
+func (a *Attempt) keepSeedLine(line string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.SeedLine = line
 }
 
 // hashSeed returns the recorded seed, or "".
-func (dir folder) hashSeed() string {
+func (a *Attempt) hashSeed() string {
 	const maxLine = 32
 
-	line, isWhole := strings.CutSuffix(string(dir.readStart(hashSeedFile, maxLine)), "\n")
+	a.mu.Lock()
+	line := a.data.SeedLine
+	a.mu.Unlock()
+	if line == "" {
+		line = string(a.dir.readStart(hashSeedFile, maxLine))
+	}
+
+	line, isWhole := strings.CutSuffix(line, "\n")
 	seed := cmp.Or(line, definition.RandomHashSeed)
 	if !isWhole || !definition.ValidHashSeed(seed) {
 		return ""
@@ -48,7 +62,7 @@ func (dir folder) hashSeed() string {
 
 // noteHashSeed adds the recorded seed to the facts. The next save writes that to the journal.
 func (a *Attempt) noteHashSeed() {
-	seed := a.dir.hashSeed()
+	seed := a.hashSeed()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.data.Facts.HashSeed = seed

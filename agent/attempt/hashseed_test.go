@@ -28,7 +28,7 @@ func TestHashSeedAfterLaunch(t *testing.T) {
 		cmd.Env = []string{variable}
 
 		seen, err := cmd.Output()
-		if got := [2]string{string(seen), a.dir.hashSeed()}; err != nil || got != want {
+		if got := [2]string{string(seen), a.hashSeed()}; err != nil || got != want {
 			t.Errorf("%s: the code and the record have %q (%v), want %q", variable, got, err, want)
 		}
 	}

@@ -44,12 +44,13 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 	}
 
 	if !launch.IsEmpty() || p.HasTasks {
+		a.keepSeedLine("")
 		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
 			return preparationFailure(err)
 		}
 		p.Args = slices.Concat([]string{site.Setup.Shell(), "-c", a.hashSeedCommands(d) + markLaunched, "consort"}, p.Args)
-	} else if err := a.setHashSeed(p, d); err != nil {
-		return preparationFailure(err)
+	} else {
+		a.setHashSeed(p, d)
 	}
 	p.Args = launch.Command(p.Args)
 	for i, report := range p.Reports {

@@ -48,6 +48,7 @@ type entryData struct {
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
 	InputTime     time.Time         `json:"inputTime,omitzero"`      // see dateGivenFiles
 	Fence         fence             `json:"fence,omitzero"`          // see setFence
+	SeedLine      string            `json:"seedLine,omitempty"`      // see keepSeedLine
 	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
 	Part          part              `json:"part,omitzero"`
 	Linked        []linkedFile      `json:"linked,omitempty"`

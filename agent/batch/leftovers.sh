@@ -4,6 +4,7 @@ most_idle=@IDLE@ most_busy=@BUSY@ # in units of 10 ms
 
 grep='grep' # the shell of a static BusyBox has its own grep, which stops at a NUL
 [ ! -x /bin/grep ] || grep=/bin/grep
+lowest_pid=0 # see narrow_search in watch.sh
 
 # find_leftovers: sets found to the folders in /proc of the code's processes, and fails if there are none. They are
 # known by an open file or by a variable. Neither is enough: programs close files and clear variables, and the
@@ -12,6 +13,7 @@ find_leftovers() {
 	found=
 	others=
 	for process in /proc/[0-9]*; do
+		[ "${process#/proc/}" -ge "$lowest_pid" ] || continue
 		# Without access to its namespaces, neither its files nor its variables can be read, as outside a sandbox.
 		# Its root says nothing: that of a container can be a FUSE mount, which answers only inside.
 		[ "$process" != "/proc/$$" ] && [ -e "$process/ns/mnt" ] && [ -O "$process" ] || continue

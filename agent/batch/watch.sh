@@ -9,9 +9,18 @@ write_usage() {
 	echo "$1" 1<>"$dir/usage" && usage="$1 $refusals"
 }
 
+# narrow_search: the frequent samples of the first half minute skip the processes that are older than the code. Later,
+# the process numbers could wrap around unnoticed between two samples.
+narrow_search() {
+	pid_before=$newest_pid
+	read -r _ _ _ _ newest_pid </proc/loadavg
+	[ "$newest_pid" -ge "$pid_before" ] && [ $((now - began)) -lt 3000 ] || lowest_pid=0
+}
+
 # take_sample: updates the file usage, which sample.go describes. Pss counts a page that processes share only once.
 # It also notes the last samples before which the processes have computed, and have done anything.
 take_sample() {
+	[ "$lowest_pid" = 0 ] || narrow_search
 	find_leftovers || return 0
 	# shellcheck disable=SC2046 # five numbers
 	set -- $(read_leftovers stat io status smaps_rollup | awk '
@@ -72,7 +81,7 @@ check_refusals() {
 # a pool of processes would wait for its worker until the run limit. Samples become rarer with time.
 watch_code() {
 	pause='' usage='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
-	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 next_check=0
+	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 next_check=0 lowest_pid=$pid newest_pid=$pid
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
 	read_clock
