@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import signal
 import threading
 from pathlib import Path
 
@@ -145,3 +146,26 @@ def test_downloads(c, proxy):
 def test_files_stay_in_their_folder(path):
     with pytest.raises(consort.ConsortError, match="outside"):
         _download.below(Path("out"), path)
+
+
+def test_save_again_after_ctrl_c(proxy, name):
+    sweep = consort.connect(proxy.url, retry_for=0)["probe"].sweep(name=name, each={"text": ["a", "b"]})
+    main = threading.main_thread().ident
+    both_have_asked = threading.Barrier(2, lambda: signal.pthread_kill(main, signal.SIGINT), MINUTES)
+    is_repeated = threading.Event()
+
+    def hold(answer):
+        if "/results/answer" in answer.path and not is_repeated.is_set():
+            both_have_asked.wait()
+            is_repeated.wait(MINUTES)
+
+    proxy.change = hold
+    results = sweep["answer"]
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            results.save("out")
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    is_repeated.set()
+    assert [path.read_text() for path in results.save("out").values()] == ["done\na\n", "done\nb\n"]

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import threading
-from collections import Counter
-from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections import Counter, deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple, TypeVar
+from weakref import WeakValueDictionary
 
 from . import _download
 from ._http import Connection, Json, path
 
 _PARALLEL_REQUESTS = 8
 _LARGEST_PARALLEL = 1 << 20  # bytes
+
+_claims: WeakValueDictionary[Path, threading.Lock] = WeakValueDictionary()
+_claims_guard = threading.Lock()
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -45,7 +49,8 @@ def save_all(connection: Connection, results: Sequence[Wanted], replace: bool) -
     """Return for each result the path of its file, or of the folder that has the collection."""
 
     def save(file: _File) -> None:
-        _download.save(connection, target_of(file.of.job, file.info), file.info, file.place, replace)
+        with _claim(file.place):
+            _download.save(connection, target_of(file.of.job, file.info), file.info, file.place, replace)
 
     plans = _in_parallel(lambda wanted: _plan(connection, wanted), results)
     files = [file for _, planned in plans for file in planned]
@@ -83,14 +88,43 @@ def _plan(connection: Connection, wanted: Wanted) -> tuple[Path, list[_File]]:
 
 
 def _in_parallel(work: Callable[[T], R], items: Sequence[T]) -> list[R]:
-    if len(items) < 2 or not threading.main_thread().is_alive():  # pools take no work while Python exits
+    """Unlike a ThreadPoolExecutor, this lets Python exit at once after Ctrl-C."""
+    if len(items) < 2 or not threading.main_thread().is_alive():  # no thread starts while Python exits
         return [work(item) for item in items]
 
-    pool = ThreadPoolExecutor(_PARALLEL_REQUESTS)
+    waiting = deque(range(len(items)))
+    results: dict[int, R] = {}
+    errors: dict[int, BaseException] = {}
+
+    def serve() -> None:
+        while not errors:
+            try:
+                i = waiting.popleft()
+            except IndexError:
+                return
+            try:
+                results[i] = work(items[i])
+            except BaseException as error:
+                errors[i] = error
+
+    threads = [threading.Thread(target=serve, daemon=True) for _ in items[:_PARALLEL_REQUESTS]]
     try:
-        return list(pool.map(work, items))
-    except Exception:
-        pool.shutdown(cancel_futures=True)  # the next call must not meet running downloads
-        raise
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
     finally:
-        pool.shutdown(wait=False, cancel_futures=True)  # Ctrl-C must not wait
+        waiting.clear()
+
+    if errors:
+        raise errors[min(errors)]
+    return [results[i] for i in range(len(items))]
+
+
+@contextmanager
+def _claim(place: Path) -> Iterator[None]:
+    """Wait until no other thread saves this file. A download can outlive the call that Ctrl-C has interrupted."""
+    with _claims_guard:
+        lock = _claims.setdefault(place.absolute(), threading.Lock())
+    with lock:
+        yield
