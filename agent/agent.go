@@ -92,7 +92,8 @@ type Agent struct {
 
 	answering sync.Map // by the ids of questions
 
-	slotMu sync.Mutex // held while slots are granted
+	slotMu    sync.Mutex // held while slots are granted
+	shrinking sync.Mutex // held by shrinkCacheOn
 
 	mu       sync.Mutex
 	attempts map[siteapi.AttemptRef]*attempt.Attempt

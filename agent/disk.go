@@ -19,15 +19,34 @@ const minFreeFiles = 10_000
 // isDiskFull reports whether a folder of the agent has too little space for new jobs, or too few inodes. A quota shows
 // only when an attempt reaches it.
 func (a *Agent) isDiskFull() bool {
-	for _, disk := range []unix.Statfs_t{spaceOf(a.cfg.State), a.workSpace()} {
-		if isFull(freeSpace(disk), int64(disk.Blocks)*disk.Bsize, a.cfg.MinFree) {
-			return true
-		}
-		if disk.Files > 0 && isFull(int64(disk.Ffree), int64(disk.Files), minFreeFiles) {
-			return true
-		}
+	if a.isNearlyFull(spaceOf(a.cfg.State)) {
+		a.shrinkCacheOn(a.cfg.State)
+		return true
+	}
+	if a.isNearlyFull(a.workSpace()) {
+		a.shrinkCacheOn(a.rt.Dir)
+		return true
 	}
 	return slices.ContainsFunc(a.allAttempts(), (*attempt.Attempt).WaitsForDisk)
+}
+
+func (a *Agent) isNearlyFull(disk unix.Statfs_t) bool {
+	lacksInodes := disk.Files > 0 && isFull(int64(disk.Ffree), int64(disk.Files), minFreeFiles)
+	return lacksInodes || isFull(freeSpace(disk), int64(disk.Blocks)*disk.Bsize, a.cfg.MinFree)
+}
+
+// shrinkCacheOn deletes the small files of the cache if they are on the disk of a folder. Otherwise no job would come
+// that evicts them. It does not wait, because a file server can hang.
+func (a *Agent) shrinkCacheOn(dir string) {
+	if !a.shrinking.TryLock() {
+		return
+	}
+	go func() {
+		defer a.shrinking.Unlock()
+		if a.rt.Cache.SharesDisk(dir) {
+			a.rt.Cache.GiveWay()
+		}
+	}()
 }
 
 // isFull reports whether a disk has less than minFree and less than a tenth of its bytes or inodes free.

@@ -63,3 +63,25 @@ func TestIsFull(t *testing.T) {
 		}
 	}
 }
+
+func TestCacheDoesNotStopTheSite(t *testing.T) {
+	testenv.NeedRoot(t, "to mount a small disk")
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "nr_inodes=1000,mode=700"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+	cache := filepath.Join(disk, "cache/sha256")
+	err := os.MkdirAll(cache, 0o700)
+	for i := 0; i < 920 && err == nil; i++ {
+		err = os.WriteFile(filepath.Join(cache, fmt.Sprint(i)), []byte("x"), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	w := newWorld(t)
+	w.cfg.State = disk
+	w.start()
+	w.waitPoll("an offer, after the cache has freed its inodes", func(p siteapi.PollRequest) bool { return !p.Drain })
+}

@@ -94,6 +94,7 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 	defer func() {
 		err = a.excuseLane(*end, err)
 		a.judgeNode(*end, err)
+		a.shrinkCacheAfter(err)
 	}()
 
 	bundle, err := a.loadDefinition(ctx)

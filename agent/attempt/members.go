@@ -49,7 +49,7 @@ type folderCopy struct {
 
 // placeMembers writes the entries of a list into root, without a common part of their paths.
 func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, list filelist.List, left string) error {
-	c := &folderCopy{Attempt: a, in: in, root: root, members: map[string]*member{}, room: a.rt.Cache.RoomForFolder()}
+	c := &folderCopy{Attempt: a, in: in, root: root, members: map[string]*member{}, room: a.roomInCache(in, list)}
 	if err := c.addEntries(ctx, list, left); err != nil {
 		return placeFailure(ctx, in, err)
 	}

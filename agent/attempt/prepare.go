@@ -78,9 +78,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	}
 
 	a.logger.Warn("the disk is full; trying again", "error", err)
-	if a.rt.Cache.SharesDisk(a.rt.Dir) {
-		a.rt.Cache.GiveWay()
-	}
+	a.shrinkCache()
 	select {
 	case <-a.confirmed:
 	case <-ctx.Done():

@@ -209,19 +209,27 @@ func (a *Attempt) observedJob(ctx context.Context, dir folder, start string) obs
 
 // countPassedOn counts the files whose old content becomes a result without a read: the targets of symbolic links, and
 // the unchanged files of a changed dataset.
-func (a *Attempt) countPassedOn(b *definition.Bundle, outputs []sentFile) {
+func (a *Attempt) countPassedOn(b *definition.Bundle, folder script.Folder, outputs []sentFile) {
 	a.mu.Lock()
 	data := a.data
 	a.mu.Unlock()
 
 	var passedOn []string
+	isPassedOn := map[int64]bool{} // by modification time, which a file keeps in a renamed directory
 	for _, f := range outputs {
 		if f.Size > 0 && f.ModifiedNs < data.InputTime.Add(-writtenGap).UnixNano() {
 			passedOn = append(passedOn, f.localPath())
+			isPassedOn[f.ModifiedNs] = true
 		}
 	}
 	if passedOn == nil || data.Reads == nil {
 		return
+	}
+
+	for i, f := range folder {
+		if isPassedOn[data.InputTime.Add(-ageInFolder(folder, i)).UnixNano()] {
+			passedOn = append(passedOn, f.Path)
+		}
 	}
 
 	given, _ := a.folderOf(b) // markFiles has parsed it

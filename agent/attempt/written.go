@@ -58,7 +58,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	}
 	all = withoutGivenEmpty(all, unchanged)
 	all = a.withoutLaterFiles(all)
-	a.countPassedOn(b, all)
+	a.countPassedOn(b, folder, all)
 	a.noteNamesOfNest(all)
 	all = a.leaveAtSite(ctx, d, folder, all)
 	if d.Reproduction == nil {

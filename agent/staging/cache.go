@@ -53,8 +53,9 @@ type Cache struct {
 	asked  keyLocks // see FetchMissing
 	stamps stamps
 
-	mu   sync.Mutex
-	used usage // too high if files were replaced or removed since evict counted them
+	mu       sync.Mutex
+	used     usage     // too high if files were replaced or removed since evict counted them
+	shortage time.Time // of the last GiveWay
 }
 
 // OpenCache opens the cache, or creates it. The next Get completes files that were fetched in part.
@@ -64,11 +65,10 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 	}
 	setDefault(&cfg.MaxBytes, 20<<30)
 	c := &Cache{cfg: cfg}
-	for _, d := range []string{c.fileDir(), c.partDir()} {
-		if err := os.MkdirAll(d, 0o700); err != nil {
-			return nil, fmt.Errorf("make the input cache: %w", err)
-		}
+	if err := c.createDirs(); err != nil {
+		return nil, fmt.Errorf("make the input cache: %w", err)
 	}
+
 	left, err := fs.Glob(os.DirFS(c.partDir()), unnamedPrefix+"*") // left by a killed process
 	for _, name := range left {
 		err = errors.Join(err, os.Remove(c.part(name)))
@@ -77,6 +77,11 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 		return nil, fmt.Errorf("clean the input cache: %w", err)
 	}
 	return c, c.evict("")
+}
+
+// createDirs is repeated after a purge of the scratch disk.
+func (c *Cache) createDirs() error {
+	return errors.Join(os.MkdirAll(c.fileDir(), 0o700), os.MkdirAll(c.partDir(), 0o700))
 }
 
 func (c *Cache) fileDir() string        { return filepath.Join(c.cfg.Dir, "sha256") }
@@ -105,6 +110,9 @@ func (c *Cache) Get(ctx context.Context, sha string, size int64, fetch Fetch) er
 		return nil
 	}
 
+	if err := c.createDirs(); err != nil {
+		return err
+	}
 	resumed, err := c.fetch(ctx, sha, size, fetch)
 	if errors.Is(err, ErrMismatch) && resumed { // the first part on disk may be damaged: fetch the whole file once
 		_, err = c.fetch(ctx, sha, size, fetch)

@@ -179,4 +179,8 @@ func TestReadsAtEachEnd(t *testing.T) {
 	job = u.ok(submitStep + "sh -c 'ln -s b out'")
 	u.ok("consort run --attach " + job)
 	u.wantAccess(job, map[string]string{"b": "unknown"})
+
+	job = u.ok("mkdir old; echo 2 >old/f; " + submitStep + "sh -c 'mv ol? new; ln -s new old'")
+	u.ok("consort job wait " + job)
+	u.wantAccess(job, map[string]string{"old/f": "unknown"})
 }
