@@ -3,6 +3,7 @@ package ownscript
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -13,6 +14,9 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/filestamp"
 )
 
 // Git reads each file whose metadata differs from its own index, as in a copied repository. It must not update that
@@ -36,6 +40,8 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 		return nil, err
 	}
 
+	basis := verdictBasis(ctx, top)
+	realTop := delivery.WithoutLinks(top)
 	unknown := deletedPaths(top, staged, uploaded)
 	hashed := map[string]fs.FileInfo{}
 	for _, p := range uploaded {
@@ -45,9 +51,10 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 		}
 
 		local := filepath.Join(top, p)
-		isRegular := strings.HasPrefix(staged[p], "H 100")
-		if f := s.files[s.Origin.Shown(local)]; f != nil && isRegular {
-			if verdict := s.Origin.hashes.GitVerdict(local, f.info); verdict.Staged == staged[p] {
+		shown := s.Origin.Shown(local)
+		isRegular := strings.HasPrefix(staged[p], "H 100") && s.withoutLinks(shown) == filepath.Join(realTop, p)
+		if f := s.files[shown]; f != nil && isRegular {
+			if verdict := s.Origin.hashes.GitVerdict(local, f.info); verdict.Staged == basis+staged[p] {
 				changed[p] = changed[p] || verdict.Differs
 				continue
 			}
@@ -61,11 +68,22 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 		return nil, err
 	}
 	for p, info := range hashed {
-		s.Origin.hashes.SetGitVerdict(filepath.Join(top, p), info, hashindex.GitVerdict{Staged: staged[p], Differs: edited[p]})
+		verdict := hashindex.GitVerdict{Staged: basis + staged[p], Differs: edited[p]}
+		s.Origin.hashes.SetGitVerdict(filepath.Join(top, p), info, verdict)
 	}
 	maps.Copy(changed, edited)
 	maps.DeleteFunc(changed, func(_ string, differs bool) bool { return !differs })
 	return changed, nil
+}
+
+// verdictBasis changes with git's settings and with its index. After either change, git can judge a file differently.
+func verdictBasis(ctx context.Context, top string) string {
+	basis, _ := exec.CommandContext(ctx, "git", "-C", top, "config", "--list").Output() // listEdited reports errors
+	dir, _ := exec.CommandContext(ctx, "git", "-C", top, "rev-parse", "--absolute-git-dir").Output()
+	if index, err := os.Stat(filepath.Join(strings.TrimSuffix(string(dir), "\n"), "index")); err == nil {
+		basis = fmt.Append(basis, filestamp.OfInfo(index))
+	}
+	return filelist.Hash(basis)[:16]
 }
 
 // deletedPaths returns the tracked paths that do not exist.

@@ -151,6 +151,12 @@ func TestUnchangedFilesAreNotRead(t *testing.T) {
 	p.shell("git -c user.name=a -c user.email=a@example.org commit -qm second")
 	run(false)
 
+	p.shell("chmod +x s.sh")
+	p.settle("s.sh")
+	run(true)
+	p.shell("git config core.fileMode false")
+	run(false)
+
 	s.ForgetHashes(filelist.List{s.entry("data")})
 	if n := run(false); n < size {
 		t.Errorf("a run after a failed upload has read %d bytes, want all %d", n, size)
