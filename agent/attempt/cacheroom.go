@@ -29,12 +29,15 @@ func (a *Attempt) shrinkCache() {
 
 var saysDiskFull = lazyregexp.New(`(?i)no space left on device|disk quota exceeded`)
 
-// shrinkCacheAfter makes room for a repetition if the code has met a full disk. Nothing else shows a quota.
+// shrinkCacheAfter makes room for a repetition if the code has met a full disk. The free space does not show a quota.
 func (a *Attempt) shrinkCacheAfter(failure error) {
-	if failure == nil {
+	if failure == nil || !a.rt.Cache.SharesDisk(a.rt.Dir) {
 		return
 	}
-	if saysDiskFull.MatchString(failure.Error()) || saysDiskFull.Match(a.dir.readEnd(a.dir.errorLog(), 0, maxSearched)) {
-		a.shrinkCache()
+	log := a.dir.readEnd(a.dir.errorLog(), 0, maxSearched)
+	wasFull := saysDiskFull.MatchString(failure.Error()) || saysDiskFull.Match(log)
+	if wasFull || isDiskFull(a.dir.write(a.dir.ownFile("room"), make([]byte, 64<<10))) {
+		a.rt.Cache.GiveWay()
+		a.notef("a disk or a quota was full, so the site has deleted the small files of its cache; the job may fit now")
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"consort/agent/jobfile"
 	"consort/shared/filestamp"
 	"consort/shared/ids"
 )
@@ -175,12 +176,36 @@ func (c *Cache) Find(sha string) (size int64, found bool) {
 		return 0, false
 	}
 
-	now := time.Now()
-	if now.Sub(info.ModTime()).Abs() > redateAfter {
-		return info.Size(), os.Chtimes(c.file(sha), now, now) == nil
+	if time.Since(info.ModTime()).Abs() > redateAfter {
+		return info.Size(), c.redate(sha) == nil
 	}
 	c.stamps.see(sha, filestamp.OfInfo(info))
 	return info.Size(), true
+}
+
+func (c *Cache) redate(sha string) error {
+	_, unlock, _ := c.locks.lock(context.Background(), sha+"-date") // only the context can fail
+	defer unlock()
+	before, err := jobfile.Refresh(c.file(sha))
+	if err != nil || time.Since(before.ModTime()).Abs() <= redateAfter { // another row has done it
+		return err
+	}
+	wasOwn := c.stamps.see(sha, filestamp.OfInfo(before)).isOwn
+
+	now := time.Now()
+	if err := os.Chtimes(c.file(sha), now, now); err != nil {
+		return err
+	}
+	if wasOwn {
+		c.noteOwnChange(sha)
+	}
+	return nil
+}
+
+func (c *Cache) noteOwnChange(sha string) {
+	if info, err := os.Lstat(c.file(sha)); err == nil {
+		c.stamps.setOwn(sha, filestamp.OfInfo(info))
+	}
 }
 
 // touch is Find for a file whose size is known.
@@ -194,6 +219,7 @@ func (c *Cache) store(path, sha string, size int64) error {
 	if err := os.Rename(path, c.file(sha)); err != nil {
 		return fmt.Errorf("keep a fetched input: %w", err)
 	}
+	c.noteOwnChange(sha)
 	c.added(sha, size)
 	return nil
 }

@@ -90,7 +90,8 @@ func (c *Cache) copyIfUnverified(
 // from when the agent first saw it, because the clock of a file server may differ.
 func settle(ctx context.Context, f *os.File, known knownStamp) bool {
 	kind := filestamp.KindOf(f)
-	if kind == filestamp.Unreliable {
+	mayBeMapped := kind == filestamp.NFS && !known.isOwn // on the server, where no client can see it
+	if kind == filestamp.Unreliable || mayBeMapped {
 		return false
 	}
 	if wait := known.Resolution() - time.Since(known.firstSeen); wait > 0 {

@@ -14,6 +14,7 @@ type knownStamp struct {
 	filestamp.Stamp
 	firstSeen  time.Time
 	lastUsed   time.Time
+	isOwn      bool // nobody but this process has ever changed the file
 	isVerified bool // the file had the right content under this stamp
 }
 
@@ -45,6 +46,16 @@ func (s *stamps) setVerified(sha string, stamp filestamp.Stamp) {
 	defer s.mu.Unlock()
 	if known := s.bySHA[sha]; known != nil && known.Stamp == stamp {
 		known.isVerified = true
+	}
+}
+
+// setOwn records the stamp that the agent has just given to a file.
+func (s *stamps) setOwn(sha string, stamp filestamp.Stamp) {
+	s.see(sha, stamp)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known := s.bySHA[sha]; known != nil && known.Stamp == stamp {
+		known.isOwn = true
 	}
 }
 

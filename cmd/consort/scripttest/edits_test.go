@@ -1,7 +1,10 @@
 package scripttest
 
 import (
+	"os"
+	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 
 	"consort/agent/batch/sitetest"
@@ -113,6 +116,19 @@ func TestEditsOnDisks(t *testing.T) {
 	}
 }
 
+func mapFirstByte(t *testing.T, path string) []byte {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	page, err := syscall.Mmap(int(f.Fd()), 0, 1, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return page
+}
+
 // TestEditsOnNFS has the cache on NFS too, as a personal site has. The jobs run on another client.
 func TestEditsOnNFS(t *testing.T) {
 	needTracing(t)
@@ -129,9 +145,16 @@ func TestEditsOnNFS(t *testing.T) {
 		u.checkFreshCopies()
 		u.checkHiddenWrites()
 
-		job := u.ok("cd ~/data; " + submitStep + "sh -c 'cat lar* xa[a] | wc'")
-		u.ok("consort job wait " + job)
-		u.wantAccess(job, map[string]string{"large": "read", "xaa": "read"})
+		// A page that is modified on the server can be written again without any new time.
+		fs.Run(sitetest.Server, "sysctl", "-q", "vm.dirty_expire_centisecs=60000")
+		page := mapFirstByte(t, "/mnt/export/cache/sha256/"+u.ok("sha256sum ~/data/large | cut -c -64"))
+		copy(page, slices.Clone(page))
+		for range 2 {
+			job := u.ok("cd ~/data; " + submitStep + "md5sum -c sums")
+			u.ok("consort job wait " + job)
+			u.wantAccess(job, map[string]string{"large": "read", "xaa": "read", "sums": "read"})
+			page[0]++
+		}
 		if u.ok(`awk '$1 == "COPY:" { n += $2 } END { print n }' /proc/self/mountstats`) == "0" {
 			t.Error("the agent has copied all files itself, want the file server to copy them")
 		}
