@@ -40,7 +40,7 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 		return nil, err
 	}
 
-	basis := verdictBasis(ctx, top)
+	basis := verdictBasis(ctx, top, staged)
 	realTop := delivery.WithoutLinks(top)
 	unknown := deletedPaths(top, staged, uploaded)
 	hashed := map[string]fs.FileInfo{}
@@ -76,14 +76,18 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 	return changed, nil
 }
 
-// verdictBasis changes with git's settings and with its index. After either change, git can judge a file differently.
-func verdictBasis(ctx context.Context, top string) string {
+// verdictBasis changes with git's settings, attributes and index. After such a change, git can judge a file differently.
+func verdictBasis(ctx context.Context, top string, staged map[string]string) string {
 	basis, _ := exec.CommandContext(ctx, "git", "-C", top, "config", "--list").Output() // listEdited reports errors
 	dir, _ := exec.CommandContext(ctx, "git", "-C", top, "rev-parse", "--absolute-git-dir").Output()
 	if index, err := os.Stat(filepath.Join(strings.TrimSuffix(string(dir), "\n"), "index")); err == nil {
 		basis = fmt.Append(basis, filestamp.OfInfo(index))
 	}
-	return filelist.Hash(basis)[:16]
+
+	check := exec.CommandContext(ctx, "git", "-C", top, "-c", "core.fsmonitor=", "check-attr", "--all", "--stdin", "-z")
+	check.Stdin = strings.NewReader(strings.Join(slices.Sorted(maps.Keys(staged)), "\x00"))
+	attributes, _ := check.Output()
+	return filelist.Hash(append(basis, attributes...))[:16]
 }
 
 // deletedPaths returns the tracked paths that do not exist.

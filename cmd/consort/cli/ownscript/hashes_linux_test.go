@@ -156,6 +156,12 @@ func TestUnchangedFilesAreNotRead(t *testing.T) {
 	run(true)
 	p.shell("git config core.fileMode false")
 	run(false)
+	p.shell("echo 's.sh eol=crlf' >.git/info/attributes; rm s.sh; git checkout -q s.sh; touch -d @1 s.sh")
+	p.settle("s.sh")
+	run(false)
+	p.shell("mv .git/info/attributes .git/info/off")
+	run(true)
+	p.shell("mv .git/info/off .git/info/attributes")
 
 	s.ForgetHashes(filelist.List{s.entry("data")})
 	if n := run(false); n < size {
