@@ -77,6 +77,9 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("clean the input cache: %w", err)
 	}
+	if info, err := os.Stat(c.shortageFile()); err == nil {
+		c.shortage = info.ModTime()
+	}
 	return c, c.evict("")
 }
 

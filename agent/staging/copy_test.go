@@ -136,6 +136,8 @@ func TestCacheGivesWayToJobs(t *testing.T) {
 
 	check(t, errors.Join(c.Put([]byte("small")), c.Put(awaited)))
 	c.GiveWay()
+	c, err := OpenCache(c.cfg)
+	check(t, err)
 	room := c.RoomForFolder(0)
 	got := []bool{c.Has(sha([]byte("small"))), room.Take(1), c.Has(sha(awaited)), room.Take(minAwaitedSize)}
 	if want := []bool{false, false, true, true}; !slices.Equal(got, want) {

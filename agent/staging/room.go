@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -15,7 +16,10 @@ import (
 )
 
 // shortageTime is how long no small file of a folder enters the cache after a disk or a quota was full.
-const shortageTime = time.Hour
+const shortageTime = 24 * time.Hour
+
+// shortageFile has the time of the last GiveWay, which a restart must not forget.
+func (c *Cache) shortageFile() string { return filepath.Join(c.cfg.Dir, "disk-was-full") }
 
 // RoomForResults returns how many bytes of outputs one attempt may give to Keep. Most results are never used as inputs.
 // So they must neither replace all of the cache nor fill the disk.
@@ -110,7 +114,7 @@ func (c *Cache) GiveWay(contents ...string) {
 		return
 	}
 	if time.Since(c.shortage) > shortageTime {
-		c.cfg.Logger.Warn("a disk or a quota is full; small files are not cached for now", "for", shortageTime)
+		c.cfg.Logger.Warn("a disk or a quota is full; small files are not cached for a day")
 	}
 	c.shortage = time.Now()
 
@@ -126,4 +130,5 @@ func (c *Cache) GiveWay(contents ...string) {
 			c.locks.ifUnused(f.Name(), func() { os.Remove(f.path) })
 		}
 	}
+	_ = os.WriteFile(c.shortageFile(), nil, 0o600) // the disk may still be full
 }
