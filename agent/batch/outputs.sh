@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh: finds out whether the code's files are on disk
+# shellcheck shell=sh disable=SC2034,SC2154,SC3065 # a part of wrapper.sh: finds out whether the code's files are on disk
 
 refused_script=@REFUSED@
 eval "$refused_script"
