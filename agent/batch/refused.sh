@@ -11,10 +11,11 @@ fence= # if set, only the directories are synced, and the files that have change
 # caller. But before very many files, it saves time.
 refused_files() {
 	cd / || return
+	# BusyBox never runs an "-exec … +" that is in parentheses.
 	# shellcheck disable=SC2016 # the inner shell expands them
-	lines=$(find "$@" \( -type f -o -type d \) \( ${fence:+-cnewer} ${fence:+"$fence"} \
+	lines=$(find "$@" \( -type f -o -type d \) ${fence:+-cnewer} ${fence:+"$fence"} \
 		-exec /bin/sh -c '[ "$#" -lt 100 ] || "$0" -f "$1" 2>/dev/null; exec "$0" "$@"' "$sync" {} + \
-		-o -type d -exec "$sync" {} + \) 2>&1)
+		-o -type d -exec "$sync" {} + 2>&1)
 	case $lines in
 	'') return ;;
 	*'ignoring all arguments'*) # coreutils before 8.24
