@@ -15,14 +15,16 @@ import (
 // does, so that users cannot search for secrets or hidden inputs.
 func (s *Service) filter(v *state.View, p auth.Principal, q *Query) func(*state.Job) (bool, error) {
 	needsSpec := q.Input != "" || len(q.Parameters) > 0
-	if !needsSpec && q.Label == "" && q.Version == "" && !q.Shared {
+	needsRecord := q.Label != "" || q.Version != "" || q.scriptFile != ""
+	if !needsSpec && !needsRecord && !q.Shared {
 		return nil
 	}
 	return func(head *state.Job) (bool, error) {
 		switch {
 		case q.Label != "" && !matchesPattern(q.Label, s.recordFor(v, p, head).Label),
 			q.Owner != "" && q.Owner != head.Owner,
-			q.Version != "" && q.Version != head.DefinitionVersion:
+			q.Version != "" && q.Version != head.DefinitionVersion,
+			s.isOtherScript(q, head.Definition, head.DefinitionVersion):
 			return false, nil
 		case !needsSpec:
 			return true, nil

@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ const (
 
 // Query selects jobs for List and Page.
 type Query struct {
-	Definition    string          // name of the list; empty: all
+	Definition    string          // name of the list, or the file of a script; empty: all
 	Phases        []string        // the union of these; none: every phase but ARCHIVED; a full id in Search finds any job
 	Version       string          // of the definition; empty: all
 	After, Before time.Time       // of the creation
@@ -41,10 +42,12 @@ type Query struct {
 
 	Limit  int // List: 0 is all. Page: 0 is 50
 	Cursor string
+
+	scriptFile string // set by selectScripts
 }
 
 // stateQuery returns the query for the jobs that p may see. none is true if there cannot be any.
-func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, none bool, err error) {
+func (s *Service) stateQuery(p auth.Principal, q *Query) (query state.ListQuery, none bool, err error) {
 	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
 		return query, false, err
 	}
@@ -73,6 +76,9 @@ func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, 
 	if !q.Before.IsZero() {
 		query.BeforeUs = max(1, q.Before.UnixMicro())
 	}
+	if err := s.selectScripts(p, q, &query); err != nil {
+		return query, false, err
+	}
 	query.LabelStart, _, _ = strings.Cut(q.Label, "*")
 	if q.Shared {
 		query.AllOwners, query.Owner, query.SharedWith = false, p.Owner(), s.cfg.Guard.ReaderNames(p)
@@ -83,7 +89,7 @@ func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, 
 
 // List calls yield for each job that p may see, newest first, until yield returns an error.
 func (s *Service) List(ctx context.Context, p auth.Principal, q Query, yield func(*state.Job) error) error {
-	query, none, err := s.stateQuery(p, q)
+	query, none, err := s.stateQuery(p, &q)
 	if none || err != nil {
 		return err
 	}
@@ -111,7 +117,7 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 		q.Limit = defaultPage
 	}
 	page := new(state.JobPage)
-	query, none, err := s.stateQuery(p, q)
+	query, none, err := s.stateQuery(p, &q)
 	if none || err != nil {
 		return page, err
 	}
@@ -123,6 +129,9 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 		if page, err = v.Page(query); err != nil {
 			return err
 		}
+		page.Sweeps = slices.DeleteFunc(page.Sweeps, func(r *state.Sweep) bool {
+			return s.isOtherScript(&q, r.Definition, r.DefinitionVersion)
+		})
 		for i, j := range page.Jobs {
 			page.Jobs[i] = s.veiled(v, p, j)
 		}
@@ -136,7 +145,7 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 // codes gets no counts.
 func (s *Service) Counts(ctx context.Context, p auth.Principal, owner string) (map[string]int, error) {
 	counts := map[string]int{}
-	query, none, err := s.stateQuery(p, Query{Owner: owner})
+	query, none, err := s.stateQuery(p, &Query{Owner: owner})
 	if none || err != nil || query.OnlyDefinitions != nil {
 		return counts, err
 	}

@@ -52,7 +52,7 @@ type usedJob struct {
 // them, or else those of p.
 func (s *Service) Use(ctx context.Context, p auth.Principal, published *definitions.Published) (*Use, error) {
 	name := published.Record.Name
-	query, none, err := s.stateQuery(p, Query{Definition: name, Limit: maxUsed})
+	query, none, err := s.stateQuery(p, &Query{Definition: name, Limit: maxUsed})
 	if none || err != nil {
 		return &Use{}, err
 	}

@@ -12,8 +12,19 @@ import (
 	"consort/shared/userapi"
 )
 
-// Summary returns what lists show of a sweep.
-func Summary(r *state.Sweep) userapi.Sweep {
+// Summary returns what lists show of a sweep that p may read.
+func (s *Service) Summary(p auth.Principal, r *state.Sweep) userapi.Sweep {
+	view := summary(r)
+	s.describeScript(p, &view)
+	return view
+}
+
+func (s *Service) describeScript(p auth.Principal, view *userapi.Sweep) {
+	view.Script = s.cfg.Definitions.ScriptName(view.Definition, view.DefinitionVersion)
+	view.Command = s.cfg.Definitions.Command(p, view.Definition, view.DefinitionVersion)
+}
+
+func summary(r *state.Sweep) userapi.Sweep {
 	c := r.Counts
 	return userapi.Sweep{
 		ID: r.Id, Name: r.Name, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.DefinitionVersion,
@@ -29,7 +40,7 @@ func Summary(r *state.Sweep) userapi.Sweep {
 
 // View returns the sweep with its values and failures, but without its sources and readers.
 func (s *Sheet) View() userapi.Sweep {
-	view := Summary(s.Record)
+	view := summary(s.Record)
 	view.Values, view.Failures, view.Notes = s.fixedValues(), s.failures(), s.Notes()
 	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), state.Time(s.destructionUs)
 	if s.Record.HasWork() && whyHeldBack(s.Record) == "" {
@@ -139,6 +150,7 @@ func (s *Sheet) RowView(i int, columns []Column) userapi.SweepRow {
 // View is Sheet.View with what depends on who asks: sources, readers, and why rows wait.
 func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 	view, r := sheet.View(), sheet.Record
+	s.describeScript(p, &view)
 	s.describeVersions(p, sheet, &view)
 	s.OfferOtherSites(sheet, &view)
 	view.Notes = append(view.Notes, s.staleNotes(sheet)...)

@@ -2,40 +2,23 @@ package study
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
 	"consort/shared/ids"
-	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/script"
 	"consort/shared/userapi"
-)
-
-var (
-	quotedWord    = lazyregexp.New(`(?:'[^']*'|\\'|[^\s'])+`) // as shellword.Join writes it
-	withoutQuotes = strings.NewReplacer(`\'`, "'", "'", "").Replace
 )
 
 func isScript(c *userapi.StudyCode) bool { return ids.IsScript(c.Ref) && c.Command != "" }
 
 // Label returns the name by which an author knows a code: a script's file, or else the name with the version.
 func Label(c *userapi.StudyCode) string {
-	words := quotedWord.FindAllString(c.Command, -1)
-	if !isScript(c) || words == nil {
+	if !isScript(c) {
 		return CodeName(c.Ref)
 	}
-
-	// The name of a script is made from its file's name, which can follow an interpreter and options.
-	name, _ := SplitRef(c.Ref)
-	for _, word := range words {
-		file := path.Base(withoutQuotes(word))
-		if own := script.Name(file); own == name || "re-"+own == name { // the latter in a reproduction
-			return file
-		}
-	}
-	return path.Base(withoutQuotes(words[0]))
+	return script.ShownName(c.Ref, c.Command)
 }
 
 // StepLabel is Label for the codes of a step.

@@ -25,6 +25,8 @@ type ProvJob struct {
 	Ended      time.Time `json:"ended,omitzero"`
 	Deleted    bool      `json:"deleted,omitempty"`
 	ReusedFrom string    `json:"reusedFrom,omitempty"` // earlier job whose results it reuses
+
+	Script string `json:"script,omitempty"` // the name that people know a script by, such as fit.py
 }
 
 // ProvFile is a file in a provenance response. It is the result of a job (Job and Result), an upload (Upload), or was

@@ -26,6 +26,8 @@ type UsageRow struct {
 	Code  string `json:"code,omitempty"`
 	Site  string `json:"site,omitempty"`
 	Use
+
+	Script string `json:"script,omitempty"` // the name that people know a script by, such as fit.py
 }
 
 // Use is what some jobs have used, with their failed attempts.

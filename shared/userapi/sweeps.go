@@ -166,6 +166,9 @@ type Sweep struct {
 	Created           time.Time   `json:"created"`
 	Ended             time.Time   `json:"ended,omitzero"`
 
+	Script  string `json:"script,omitempty"`  // the name that people know a script by, such as fit.py
+	Command string `json:"command,omitempty"` // of a script, as it was typed
+
 	// Lists do not have these.
 	Values      []Parameter    `json:"values,omitempty"` // of all rows; an input has the names of its files
 	CoreSeconds float64        `json:"coreSeconds,omitempty"`

@@ -23,6 +23,8 @@ type StoredJob struct {
 	Bytes      int64     `json:"bytes"` // of inputs and results
 	Created    time.Time `json:"created"`
 	Expires    time.Time `json:"expires,omitzero"` // when the files are deleted; absent: never
+
+	Script string `json:"script,omitempty"` // the name that people know a script by, such as fit.py
 }
 
 // Usage returns what uses the space of a user. Without a name it is the caller.

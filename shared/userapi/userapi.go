@@ -72,6 +72,7 @@ type Job struct {
 
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 
+	Script  string `json:"script,omitempty"`  // the name that people know a script by, such as fit.py
 	Command string `json:"command,omitempty"` // of a script, as it was typed
 	Git     *Git   `json:"git,omitempty"`     // from which a script was run
 	// Sources is the StoredSources.ID of a script's job. Readers of a shared job do not see it.
@@ -153,6 +154,9 @@ type Summary struct {
 	FormerID   string    `json:"formerId,omitempty"` // of an imported job, in the system that it comes from
 	Progress   Progress  `json:"progress,omitzero"`  // that the code reports while it runs
 	Value      *Value    `json:"value,omitempty"`    // the first that the code has returned
+
+	Script  string `json:"script,omitempty"`  // the name that people know a script by, such as fit.py
+	Command string `json:"command,omitempty"` // of a script, as it was typed
 }
 
 // JobList is one page of GET /api/v1/jobs, newest first. Query parameters: those of JobQuery in lower case, with phase
@@ -436,6 +440,9 @@ type Definition struct {
 	NewerVersion string              `json:"newerVersion,omitempty"` // than this one, if there is one
 
 	Installations []Installation `json:"installations,omitempty"` // of its packages; only for its authors
+
+	Script     string `json:"script,omitempty"`     // the name that people know a script by, such as fit.py
+	BeforeEdit string `json:"beforeEdit,omitempty"` // of a script: the version before the last edit of its source
 }
 
 // DefinitionFile is one file of a definition.

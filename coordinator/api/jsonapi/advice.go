@@ -15,7 +15,7 @@ func (h *Handlers) getAdvice(c *fiber.Ctx) error {
 		return err
 	}
 	p := request.Principal(c)
-	published, err := h.Definitions.Find(p, name)
+	published, err := h.Definitions.FindTyped(p, name)
 	if err != nil {
 		return err
 	}

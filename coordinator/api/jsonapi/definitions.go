@@ -78,7 +78,7 @@ func (h *Handlers) findDefinition(c *fiber.Ctx) (*definitions.Published, error) 
 	if err != nil {
 		return nil, err
 	}
-	return h.Definitions.Find(request.Principal(c), name)
+	return h.Definitions.FindTyped(request.Principal(c), name)
 }
 
 func (h *Handlers) getDefinition(c *fiber.Ctx) error {
@@ -109,6 +109,10 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 
 	d := userapi.Definition{DefinitionSummary: definitionView(c, e), Content: e.Definition, Source: string(source)}
 	d.NewerVersion = h.Definitions.Newer(request.Principal(c), d.Name, d.Version)
+	d.Script = h.Definitions.ScriptName(d.Name, d.Version)
+	if d.BeforeEdit, err = h.Definitions.BeforeLastEdit(request.Principal(c), e.Record); err != nil {
+		return err
+	}
 	for _, f := range e.Record.Files {
 		d.Files = append(d.Files, userapi.DefinitionFile{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
 	}

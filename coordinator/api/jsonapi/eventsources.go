@@ -16,7 +16,6 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
-	"consort/coordinator/sweeps"
 	"consort/coordinator/watch"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -108,7 +107,7 @@ func (r eventReader) read(ctx context.Context, s subject) (userapi.Event, error)
 		if err != nil {
 			return userapi.Event{}, err
 		}
-		return sweepEvent(record), nil
+		return r.sweepEvent(record), nil
 	}
 	j, err := r.h.Jobs.Head(ctx, r.p, "", s.id)
 	if err = httperror.HideForbidden(err); isGone(err) {
@@ -120,11 +119,11 @@ func (r eventReader) read(ctx context.Context, s subject) (userapi.Event, error)
 }
 
 func (r eventReader) jobEvent(j *state.Job) userapi.Event {
-	return userapi.Event{Type: "job", ID: j.Id, Version: j.Version, Job: new(r.h.summaryView(r.base, j))}
+	return userapi.Event{Type: "job", ID: j.Id, Version: j.Version, Job: new(r.h.summaryView(r.p, r.base, j))}
 }
 
-func sweepEvent(record *state.Sweep) userapi.Event {
-	return userapi.Event{Type: "sweep", ID: record.Id, Version: record.Version, Sweep: new(sweeps.Summary(record))}
+func (r eventReader) sweepEvent(record *state.Sweep) userapi.Event {
+	return userapi.Event{Type: "sweep", ID: record.Id, Version: record.Version, Sweep: new(r.h.Sweeps.Summary(r.p, record))}
 }
 
 func goneEvent(id string) userapi.Event { return userapi.Event{Type: "gone", ID: id} }
@@ -248,7 +247,7 @@ func (s *ownSource) listSweeps(ctx context.Context, visit func(ownEntry)) error 
 	all, err := s.h.Sweeps.List(ctx, s.p, 0, math.MaxInt)
 	for _, r := range all {
 		if r.Owner == s.p.Owner() {
-			visit(ownEntry{r.Id, r.Version, uint64(r.EndedUs), func() userapi.Event { return sweepEvent(r) }})
+			visit(ownEntry{r.Id, r.Version, uint64(r.EndedUs), func() userapi.Event { return s.sweepEvent(r) }})
 		}
 	}
 	return err

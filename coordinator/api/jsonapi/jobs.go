@@ -73,7 +73,7 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 		return err
 	}
 	for i, j := range page.Jobs {
-		list.Jobs = append(list.Jobs, h.summaryView(request.Base(c), j))
+		list.Jobs = append(list.Jobs, h.summaryView(request.Principal(c), request.Base(c), j))
 		list.Jobs[i].Value = values[j.Id]
 	}
 	return c.JSON(list)
@@ -117,6 +117,7 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 		return view, httperror.HideForbidden(err)
 	}
 	view = jobView(c, j, attempts)
+	view.Script = h.Definitions.ScriptName(view.Definition, view.DefinitionVersion)
 	if err := h.addInputProvenance(c, &view); err != nil {
 		return view, httperror.HideForbidden(err)
 	}

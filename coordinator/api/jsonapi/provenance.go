@@ -211,7 +211,7 @@ func (h *Handlers) getLineage(c *fiber.Ctx) error {
 		Focus: l.Focus, Nodes: []userapi.ProvNode{}, Edges: []userapi.ProvEdge{}, Truncated: l.Truncated, Next: l.Next,
 	}
 	for _, n := range l.Nodes {
-		answer.Nodes = append(answer.Nodes, nodeView(c, n))
+		answer.Nodes = append(answer.Nodes, h.nodeView(c, n))
 	}
 	for _, e := range l.Edges {
 		answer.Edges = append(answer.Edges, userapi.ProvEdge(e))
@@ -238,7 +238,7 @@ func (h *Handlers) listUses(c *fiber.Ctx) error {
 	}
 	answer := userapi.ProvUses{Users: []userapi.ProvUse{}, Next: found.Next}
 	for _, u := range found.Items {
-		answer.Users = append(answer.Users, userapi.ProvUse{ProvNode: nodeView(c, u.Node), Role: u.Role})
+		answer.Users = append(answer.Users, userapi.ProvUse{ProvNode: h.nodeView(c, u.Node), Role: u.Role})
 	}
 	return c.JSON(answer)
 }
@@ -258,7 +258,7 @@ func (h *Handlers) listSameContent(c *fiber.Ctx) error {
 	}
 	answer := userapi.ProvContent{Entities: []userapi.ProvNode{}, Next: found.Next}
 	for _, n := range found.Items {
-		answer.Entities = append(answer.Entities, nodeView(c, n))
+		answer.Entities = append(answer.Entities, h.nodeView(c, n))
 	}
 	return c.JSON(answer)
 }
@@ -292,7 +292,7 @@ func (h *Handlers) searchJobs(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return c.JSON(provJobsView(c, found.Items, found.Next))
+	return c.JSON(h.provJobsView(c, found.Items, found.Next))
 }
 
 // listEqualJobs lists the completed jobs with the same request as a job.
@@ -308,13 +308,13 @@ func (h *Handlers) listEqualJobs(c *fiber.Ctx) error {
 	if err != nil {
 		return httperror.HideForbidden(err)
 	}
-	return c.JSON(provJobsView(c, found, ""))
+	return c.JSON(h.provJobsView(c, found, ""))
 }
 
-func provJobsView(c *fiber.Ctx, jobs []provenance.JobInfo, next string) userapi.ProvJobs {
+func (h *Handlers) provJobsView(c *fiber.Ctx, jobs []provenance.JobInfo, next string) userapi.ProvJobs {
 	answer := userapi.ProvJobs{Jobs: []userapi.ProvJob{}, Next: next}
 	for _, j := range jobs {
-		answer.Jobs = append(answer.Jobs, provJobView(c, j))
+		answer.Jobs = append(answer.Jobs, h.provJobView(c, j))
 	}
 	return answer
 }
@@ -383,11 +383,11 @@ func (h *Handlers) getImpact(c *fiber.Ctx) error {
 	}
 
 	for _, n := range found.Same {
-		answer.Same = append(answer.Same, nodeView(c, n))
+		answer.Same = append(answer.Same, h.nodeView(c, n))
 	}
 	for _, j := range found.Jobs {
 		answer.Jobs = append(answer.Jobs, userapi.ProvAffected{
-			ProvJob: provJobView(c, j.JobInfo), Steps: j.Steps, Results: notNil(j.Results), Uncertain: j.IsUncertain,
+			ProvJob: h.provJobView(c, j.JobInfo), Steps: j.Steps, Results: notNil(j.Results), Uncertain: j.IsUncertain,
 		})
 	}
 	return c.JSON(answer)
@@ -502,10 +502,10 @@ func (h *Handlers) addInputProvenance(c *fiber.Ctx, j *userapi.Job) error {
 	return nil
 }
 
-func nodeView(c *fiber.Ctx, n provenance.Node) userapi.ProvNode {
+func (h *Handlers) nodeView(c *fiber.Ctx, n provenance.Node) userapi.ProvNode {
 	view := userapi.ProvNode{ID: n.ID, Kind: n.Kind}
 	if n.Job != nil {
-		j := provJobView(c, *n.Job)
+		j := h.provJobView(c, *n.Job)
 		view.Job = &j
 	}
 	if f := n.File; f != nil {
@@ -517,13 +517,14 @@ func nodeView(c *fiber.Ctx, n provenance.Node) userapi.ProvNode {
 	return view
 }
 
-func provJobView(c *fiber.Ctx, j provenance.JobInfo) userapi.ProvJob {
+func (h *Handlers) provJobView(c *fiber.Ctx, j provenance.JobInfo) userapi.ProvJob {
 	view := userapi.ProvJob{
 		ID: j.ID, Definition: j.Definition, Version: j.Version, Phase: j.Phase, Owner: j.Owner, Site: j.Site,
 		Created: j.Created, Started: j.Started, Ended: j.Ended, Deleted: j.Deleted, ReusedFrom: j.ReusedFrom,
 	}
 	if !j.Deleted && j.Definition != "" {
 		view.URL = request.Base(c) + request.EscapePath("rest", j.Definition, j.ID)
+		view.Script = h.Definitions.ScriptName(j.Definition, j.Version)
 	}
 	return view
 }

@@ -144,7 +144,7 @@ func (h *Handlers) listSweeps(c *fiber.Ctx) error {
 		found, list.Next = found[:limit], strconv.FormatInt(found[limit-1].CreatedUs, 10)
 	}
 	for _, r := range found {
-		list.Sweeps = append(list.Sweeps, sweeps.Summary(r))
+		list.Sweeps = append(list.Sweeps, h.Sweeps.Summary(request.Principal(c), r))
 	}
 	return c.JSON(list)
 }

@@ -22,16 +22,17 @@ func (h *Handlers) getUsage(c *fiber.Ctx) error {
 		return err
 	}
 	return c.JSON(userapi.Usage{
-		Account: accountView(u.Account), Largest: storedJobs(u.Largest), Expiring: storedJobs(u.Expiring),
+		Account: accountView(u.Account), Largest: h.storedJobs(u.Largest), Expiring: h.storedJobs(u.Expiring),
 	})
 }
 
-func storedJobs(list []*state.Job) []userapi.StoredJob {
+func (h *Handlers) storedJobs(list []*state.Job) []userapi.StoredJob {
 	views := make([]userapi.StoredJob, len(list))
 	for i, j := range list {
 		views[i] = userapi.StoredJob{
 			ID: j.Id, Label: j.Label, Definition: j.Definition, Phase: j.Phase, Bytes: state.StoredBytes(j),
 			Created: state.Time(j.CreatedUs), Expires: state.Time(j.DestructionUs),
+			Script: h.Definitions.ScriptName(j.Definition, j.DefinitionVersion),
 		}
 	}
 	return views

@@ -7,6 +7,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
@@ -22,12 +23,14 @@ func jobURLAt(base string, j *state.Job) string {
 	return base + request.EscapePath("rest", j.Definition, j.Id)
 }
 
-func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
+func (h *Handlers) summaryView(p auth.Principal, base string, j *state.Job) userapi.Summary {
 	return userapi.Summary{
 		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
 		Site: j.Site, Created: state.Time(j.CreatedUs), Started: state.Time(j.StartedUs),
 		Ended:  state.Time(j.EndedUs),
 		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(), Progress: userapi.Progress(h.Jobs.Progress(j)),
+		Script:  h.Definitions.ScriptName(j.Definition, j.DefinitionVersion),
+		Command: h.Definitions.Command(p, j.Definition, j.DefinitionVersion),
 	}
 }
 

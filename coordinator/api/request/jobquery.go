@@ -21,7 +21,7 @@ var JobQueryParameters = []route.Parameter{
 	route.Text("search", "words; each is the start of a word in the label, the code's name or an input's file name"),
 	route.Text("param", "NAME=VALUE: a value that the job has").Repeatable(),
 	route.Text("input", "name of an input, or its file name; * matches any text"),
-	route.Text("definition", "NAME or NAME@VERSION"),
+	route.Text("definition", "NAME or NAME@VERSION; NAME can be the file of a script, such as fit.py"),
 	route.Text("phase", "such as COMPLETED; default: all but ARCHIVED").Repeatable(),
 	route.Text("site", "of the newest attempt"),
 	route.Text("owner", "name of a user, for operators"),

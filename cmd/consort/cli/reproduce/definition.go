@@ -9,7 +9,6 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"consort/shared/definition"
-	"consort/shared/ids"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 	"consort/shared/usertext"
@@ -47,7 +46,7 @@ func ownBundle(b *rocrate.Source, r definition.Reproduction, folder script.Folde
 	if len(inputs) != len(d.Inputs) || len(parameters) != len(d.Parameters) {
 		return nil, errors.New("its inputs or parameters are not one list of tables")
 	}
-	doc["name"] = strings.TrimRight(usertext.Clip("re-"+d.Name, ids.MaxScriptName), "-_.")
+	doc["name"] = script.ReproductionName(d.Name)
 	doc["reproduction"], doc["duration"] = r, table{"default": "1h", "max": "366d"}
 	doc["resources"] = openResources(d)
 	if s := d.Script; s != nil {
