@@ -35,6 +35,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -46,6 +47,7 @@ import (
 	"consort/agent/inplace"
 	"consort/agent/journal"
 	"consort/agent/kept"
+	"consort/agent/partrecord"
 	"consort/agent/staging"
 	"consort/agent/stay"
 	"consort/agent/transfer"
@@ -205,6 +207,8 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	}
 	rt.Numbers = &inplace.Numbers{Path: state("in-place")}
 	opened = append(opened, rt.Numbers.Close)
+	rt.Parts = partrecord.Store(state("parts"))
+	rt.Parts.Prune(time.Now())
 
 	// After openWorkFolder, because it reads the attempts' folders.
 	a.rt = rt

@@ -16,6 +16,7 @@
 //   - slurmjob.go, slurmlogs.go, slurmend.go: a job script that its owner's Slurm runs as sbatch would
 //   - failure.go: whether the attempt failed, and in which class; node.go: what that says about its node
 //   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
+//   - scriptpart.go, scriptrestore.go: the same for a script
 //   - outputs.go, upload.go: find the outputs, compare them with the limits, upload and seal them
 //   - workdir.go, written.go, home.go: what a script has written, also above its files and in its home directory
 //   - undelivered.go, interrupted.go: files that a personal site keeps, and gives to the next attempt

@@ -108,7 +108,7 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *Failure) (manifest, 
 	}
 	sent, err := manifest{}, errors.New("the coordinators have refused it")
 	if a.incompleteTries < maxIncompleteTries {
-		sent, err = a.trySendCheckpoint(ctx)
+		sent, err = a.trySendCheckpoint(ctx, stop)
 		if client.IsIncomplete(err) {
 			a.incompleteTries++
 		}
@@ -117,14 +117,21 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *Failure) (manifest, 
 			return sent, err
 		}
 	}
+	if a.data.Part.Number > 0 {
+		*stop = *a.lastPart("its files could not be stored: %v", err)
+		return manifest{}, nil
+	}
 	stop.Message += fmt.Sprintf(", but its checkpoint could not be stored: %v", err)
 	return manifest{}, nil
 }
 
-func (a *Attempt) trySendCheckpoint(ctx context.Context) (manifest, error) {
+func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *Failure) (manifest, error) {
 	bundle, err := a.loadDefinition(ctx)
 	if err != nil {
 		return manifest{}, err
+	}
+	if bundle.Definition.Script != nil {
+		return a.sendScriptPart(ctx, bundle, stop)
 	}
 	files, _, err := a.findCheckpoint(bundle.Definition)
 	if err != nil {

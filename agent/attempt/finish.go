@@ -122,9 +122,12 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	var err error
 	outcome := outcomeFailed
 	if failure.Class == definition.ClassStopped {
-		failure, outcome = new(*failure), outcomeStopped
+		failure = new(*failure)
 		incomplete, err = a.sendCheckpoint(ctx, failure)
-		incomplete.isCheckpoint = true
+		if failure.Class == definition.ClassStopped { // otherwise it was the last part of a script
+			outcome = outcomeStopped
+			incomplete.isCheckpoint = true
+		}
 	} else if !slices.Contains(a.lease.RetryClasses, failure.Class) { // otherwise another attempt follows
 		incomplete, err = a.sendIncompleteOutputs(ctx)
 	}
@@ -171,6 +174,7 @@ func (a *Attempt) forget(ctx context.Context) error {
 	if err := awaitRemoval(ctx, a.releaseFolder); err != nil {
 		return err
 	}
+	a.forgetParts(a.stage() == journal.Committed)
 	if err := a.rt.Journal.Delete(a.lease.Job, a.lease.Epoch); err != nil {
 		return err
 	}

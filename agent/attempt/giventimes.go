@@ -11,6 +11,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/jobfile"
+	"consort/agent/partrecord"
 	"consort/shared/definition"
 	"consort/shared/script"
 )
@@ -53,13 +54,18 @@ func ageInFolder(folder script.Folder, i int) time.Duration {
 
 // dateGivenFiles sets the times of all that is in the working directory before the code runs, and returns the time of
 // the inputs. The files of the definition are older, and configuration files newer, as a program like make expects.
-func (a *Attempt) dateGivenFiles(d *definition.Definition, folder script.Folder, earlier *interrupted) (time.Time, error) {
+func (a *Attempt) dateGivenFiles(
+	d *definition.Definition, folder script.Folder, earlier *interrupted, previous *partrecord.Record,
+) (time.Time, error) {
 	inputTime, err := a.chooseInputTime()
 	if err != nil {
 		return inputTime, err
 	}
 	if earlier != nil { // its outputs must stay newer
 		inputTime = earlier.inputTime
+	}
+	if previous != nil {
+		inputTime = previous.InputTime
 	}
 	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {

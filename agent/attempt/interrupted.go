@@ -35,7 +35,7 @@ func (a *Attempt) findInterrupted(d *definition.Definition) *interrupted {
 	if d.Script == nil || d.Reproduction != nil || !ids.IsPersonal(a.rt.Site) {
 		return nil
 	}
-	if d.OwnSite().InPlace != nil {
+	if d.OwnSite().InPlace != nil || d.Checkpoint != nil {
 		return nil
 	}
 	for epoch := a.lease.Epoch - 1; epoch > 0; epoch-- {

@@ -7,6 +7,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/agent/partrecord"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -18,6 +19,10 @@ type part struct {
 	Notice time.Duration `json:"notice"` // as in the definition
 	// End is why Limit is less than the job has left: batch.NoticeWallTime or NoticeDowntime. Empty: it is not.
 	End string `json:"end,omitempty"`
+
+	// These are only for a script.
+	Number   int    `json:"number,omitempty"`   // from 1
+	Progress string `json:"progress,omitempty"` // as in the record of the previous part
 }
 
 // LeastWallTime returns the wall time that a site must allow for a lease.
@@ -27,7 +32,7 @@ func LeastWallTime(d *definition.Definition, lease *siteapi.Lease) time.Duration
 
 // planPart decides for how long the code may run here: no longer than the policy and the batch system allow. Before a
 // downtime, the time of one more notice is left for the upload.
-func (a *Attempt) planPart(d *definition.Definition, site *Permission) error {
+func (a *Attempt) planPart(d *definition.Definition, site *Permission, previous *partrecord.Record) error {
 	if d.Checkpoint == nil {
 		return nil
 	}
@@ -40,6 +45,16 @@ func (a *Attempt) planPart(d *definition.Definition, site *Permission) error {
 		if most := max(time.Until(start)-p.Notice, d.ShortestPart()).Truncate(time.Second); most < p.Limit {
 			p.Limit, p.End = most, batch.NoticeDowntime
 		}
+	}
+
+	if d.Script != nil {
+		p.End = batch.NoticeWallTime
+		p.Notice = min(p.Notice, definition.ScriptNotice(p.Limit)) // a job can ask for less time than was signed
+		p.Number = 1
+	}
+	if previous != nil {
+		p.Number = previous.Part + 1
+		p.Progress = previous.Progress
 	}
 
 	a.mu.Lock()
@@ -73,6 +88,7 @@ func (a *Attempt) notice(d *definition.Definition) batch.Notice {
 	}
 	p := a.data.Part
 	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.step(), Limit: p.Limit, Downtime: a.downtime()}
+	n.ToGroup = d.Script != nil
 	n.Latest = n.Downtime.Add(-p.Notice)
 	if p.End != "" {
 		n.After = p.Limit - p.Notice
@@ -119,6 +135,9 @@ func (a *Attempt) noteSignals() {
 func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	if d.Checkpoint == nil || a.endedByAgent() != nil {
 		return nil
+	}
+	if d.Script != nil {
+		return a.endOfScriptPart(end)
 	}
 	a.noteSignals()
 	notice := batch.ReadNotice(a.dir.meta())

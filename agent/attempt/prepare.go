@@ -157,6 +157,10 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 
+	previous, err := a.previousPart(bundle.Definition)
+	if err != nil {
+		return nil, err
+	}
 	if err := a.createFolder(bundle.Definition); err != nil {
 		return nil, preparationFailure(err)
 	}
@@ -190,7 +194,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.planPart(bundle.Definition, &permission); err != nil {
+	if err := a.planPart(bundle.Definition, &permission, previous); err != nil {
 		return nil, err
 	}
 	start, err := a.prepareInPlace(bundle.Definition, in.paths)
@@ -210,9 +214,12 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 	earlier := a.findInterrupted(bundle.Definition)
-	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder, earlier)
+	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder, earlier, previous)
 	if err != nil {
 		return nil, preparationFailure(err)
+	}
+	if err := a.restorePart(ctx, previous); err != nil {
+		return nil, err
 	}
 	if err := a.spreadAbove(bundle.Definition.Script); err != nil {
 		return nil, preparationFailure(err)

@@ -45,7 +45,7 @@ func (a *Attempt) placeCheckpoint(
 			return restored, preparationFailure(err)
 		}
 	}
-	if err := a.placeAllSaved(ctx, work); err != nil {
+	if err := a.placeAllSaved(ctx, work, a.lease.Checkpoint); err != nil {
 		return restored, err
 	}
 	if err := a.restoreStates(work, restored); err != nil {
@@ -102,10 +102,10 @@ func removeCovered(work *os.Root, d *definition.Definition, endings map[string]s
 	return info.ModTime(), nil
 }
 
-func (a *Attempt) placeAllSaved(ctx context.Context, work *os.Root) error {
+func (a *Attempt) placeAllSaved(ctx context.Context, work *os.Root, saved []siteapi.SavedFile) error {
 	var files []siteapi.File
 	var total int64
-	for _, f := range a.lease.Checkpoint {
+	for _, f := range saved {
 		files, total = append(files, f.File), total+f.Size
 	}
 	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "checkpoint: fetched", total)
@@ -141,6 +141,10 @@ func (a *Attempt) placeSaved(ctx context.Context, work *os.Root, f siteapi.File)
 		}
 		return errors.Join(staging.CopyVerified(ctx, dst, src, f.SHA256), dst.Close())
 	})
+	return restoreFailure(ctx, err)
+}
+
+func restoreFailure(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil || errors.Is(err, staging.ErrNotCached) { // then the step is repeated
 		return err
 	}

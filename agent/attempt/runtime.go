@@ -16,6 +16,7 @@ import (
 	"consort/agent/journal"
 	"consort/agent/kept"
 	"consort/agent/login"
+	"consort/agent/partrecord"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
@@ -61,6 +62,7 @@ type Runtime struct {
 	Stays       *stay.Store
 	Kept        *kept.Folders // nil at a shared site
 	Numbers     *inplace.Numbers
+	Parts       partrecord.Store
 	Downloader  *staging.Downloader
 	Fragments   *FragmentChain
 	Definitions *Definitions

@@ -54,7 +54,7 @@ func (a *Attempt) createFolder(d *definition.Definition) error {
 
 // spreadAbove moves the rest of a script's project from script.AboveDir to its places. collectAbove is the reverse.
 func (a *Attempt) spreadAbove(s *definition.Script) error {
-	if s == nil || s.Place == "" {
+	if s == nil || s.Place == "" && a.lease.Continues == 0 {
 		return nil
 	}
 	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
@@ -64,7 +64,11 @@ func (a *Attempt) spreadAbove(s *definition.Script) error {
 	defer root.Close()
 
 	work := scriptNest(s)
-	for level := 1; level <= strings.Count(s.Place, "/"); level++ {
+	levels := strings.Count(s.Place, "/")
+	if a.lease.Continues > 0 { // an earlier part can have written above the project
+		levels = strings.Count(work, "/") + 1
+	}
+	for level := 1; level <= levels; level++ {
 		from := path.Join(work, script.AbovePath(level, ""))
 		to := path.Join(work, strings.Repeat("../", level))
 		if err := moveEntries(root, from, to); err != nil {
@@ -73,7 +77,7 @@ func (a *Attempt) spreadAbove(s *definition.Script) error {
 	}
 
 	err = root.Remove(path.Join(work, script.AboveDir))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || a.lease.Continues > 0 { // files from above work/ stay here, as results
 		return nil
 	}
 	return err

@@ -12,6 +12,7 @@ after_start() {
 	[ "$$" = 1 ] || return 0 # with other options of the runtime, -1 would be all processes of the account
 	# Signals to the job's process group do not reach the container. So all its processes get this one.
 	trap 'caught=TERM cause=signal; kill -s TERM -1' TERM
+	trap 'if [ -e "$dir/to-group" ]; then caught=INT; kill -s INT -1; else forward INT; fi' INT
 	(
 		trap '' TERM HUP INT QUIT USR1 USR2 XCPU
 		# shellcheck disable=SC2094 # nothing is written; without a writer, the second open would block

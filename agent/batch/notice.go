@@ -48,6 +48,8 @@ type Notice struct {
 	Signal string        // its name without SIG, one of definition.CheckpointSignals; empty: the code has no checkpoints
 	After  time.Duration // from the start of the wrapper; 0: only on request, or after a signal of the batch system
 	Step   time.Duration // between two looks for a request; whole seconds
+	// ToGroup sends the signal to the whole process group of the code, as a terminal does.
+	ToGroup bool
 
 	Limit time.Duration // from the start of the wrapper to the end of the part
 	// Downtime is the start of the next planned downtime, and may be zero. A part that starts before it ends by Latest.
@@ -68,6 +70,7 @@ func (p Program) noticeScript() string {
 		sent, reaches = "USR1", TermToTasks
 	}
 	return strings.NewReplacer(
+		"@TO_GROUP@", fmt.Sprint(n.ToGroup),
 		"@SIGNAL@", quote(sent), "@SIGNAL_OF_CODE@", quote(n.Signal), "@TERM_REACHES@", reaches,
 		"@AFTER@", fmt.Sprint(n.After.Milliseconds()/10), "@STEP@", fmt.Sprint(int(max(1, n.Step.Seconds()))),
 		"@LIMIT@", fmt.Sprint(int64(n.Limit.Seconds())),
@@ -93,6 +96,14 @@ func (p Program) hasOtherSignal() bool {
 	return p.Notice.Signal != "" && p.Notice.Signal != "TERM" && p.RunLimit > 0 && !p.HasTasks
 }
 
+// restoreInterrupt puts a program before a command that makes INT work again, which a shell cannot do. The env of BusyBox
+// and of coreutils before 8.31 lacks the option.
+const restoreInterrupt = `if /usr/bin/env --default-signal=INT /bin/sh -c : 2>/dev/null; then ` +
+	`set -- /usr/bin/env --default-signal=INT "$@"; ` +
+	`elif [ -x /usr/bin/perl ]; then ` +
+	`set -- /usr/bin/perl -e '$SIG{INT} = "DEFAULT"; exec {$ARGV[0]} @ARGV; warn "$ARGV[0]: $!\n"; exit 127' -- "$@"; ` +
+	`else echo "consort: the job may ignore SIGINT, because this node has neither Perl nor coreutils 8.31" >&2; fi; `
+
 // command returns Args behind what lets the signal of the notice reach the code.
 func (p Program) command() []string {
 	script := ""
@@ -100,8 +111,7 @@ func (p Program) command() []string {
 		script = `[ -z "${CONSORT_IGNORE_TERM:-}" ] || trap '' TERM; unset CONSORT_IGNORE_TERM; `
 	}
 	if p.Notice.Signal == "INT" { // a shell starts background processes with INT ignored
-		const restore = "/usr/bin/env --default-signal=INT"
-		script += "! " + restore + " /bin/sh -c : 2>/dev/null || set -- " + restore + ` "$@"; `
+		script += restoreInterrupt
 	}
 	if script == "" {
 		return p.Args

@@ -18,7 +18,12 @@ set -- "$@" CONSORT_PART_END="$part_end"
 give_notice() {
 	[ ! -e "$dir/notice" ] || return 0
 	echo "$1" >"$dir/notice"
-	kill -s @SIGNAL@ "$pid" 2>/dev/null
+	if @TO_GROUP@; then
+		command : >"$dir/to-group" # for init.sh
+		signal_group @SIGNAL@
+	else
+		kill -s @SIGNAL@ "$pid" 2>/dev/null
+	fi
 }
 
 # warned SIGNAL: batch systems announce the end of a job with one of several signals.

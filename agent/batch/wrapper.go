@@ -293,9 +293,9 @@ func limitScript(limit time.Duration) string {
 }
 
 // newSession returns the command that starts the code in a session of its own, so that all of its processes can be
-// ended at its run limit.
+// interrupted, or ended at its run limit.
 func (p Program) newSession() string {
-	if p.RunLimit == 0 {
+	if p.RunLimit == 0 && !p.Notice.ToGroup {
 		return ""
 	}
 	return "$(command -v setsid) "

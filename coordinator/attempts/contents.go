@@ -82,7 +82,7 @@ func (s *Service) filesOf(ctx context.Context, a Attempt) (*neededFiles, error) 
 	files := &neededFiles{job: j.Id}
 	files.checkpoint = sync.OnceValues(func() (saved []*command.File, err error) {
 		err = s.viewLocal(func(v *state.View) (err error) {
-			saved, err = v.CheckpointFiles(j)
+			saved, err = savedContents(v, j)
 			return err
 		})
 		return saved, err

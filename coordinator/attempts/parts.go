@@ -40,6 +40,8 @@ func (s *Service) readStop(ctx context.Context, a Attempt, r siteapi.FailRequest
 		return nil, err
 	case d.Checkpoint == nil:
 		return nil, fmt.Errorf("%w: the definition has no checkpoints", command.ErrInvalid)
+	case d.Script != nil:
+		return s.readScriptStop(ctx, a, r, d.Checkpoint.Parts)
 	case r.Parts == 0:
 		return new(command.Stop), nil
 	}
@@ -67,10 +69,55 @@ func (s *Service) readStop(ctx context.Context, a Attempt, r siteapi.FailRequest
 	}}, nil
 }
 
+// readScriptStop is readStop for a script, whose checkpoint has all its outputs so far.
+func (s *Service) readScriptStop(ctx context.Context, a Attempt, r siteapi.FailRequest, mostParts int) (*command.Stop, error) {
+	j, _, err := s.openAttempt(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	if int(j.StoppedParts)+1 >= mostParts {
+		return nil, fmt.Errorf("%w: the script may run in at most %d parts", command.ErrInvalid, mostParts)
+	}
+
+	manifest, err := s.incompleteOutputs(ctx, a, r.Parts, r.Hash)
+	if err != nil {
+		return nil, err
+	}
+	if len(manifest.GetOutputs()) == 0 {
+		return nil, fmt.Errorf("%w: the checkpoint of the script is empty", command.ErrInvalid)
+	}
+
+	saved := &command.Checkpoint{Epoch: a.Epoch, Sha256: manifest.Outputs[0].Sha256, Site: a.Site, Results: manifest}
+	for _, o := range manifest.Outputs {
+		saved.Size += o.Size
+		saved.Files += max(1, int64(o.Files))
+	}
+	return &command.Stop{Manifest: manifest, Checkpoint: saved}, nil
+}
+
+// savedContents returns the files that a job needs to continue, with the archive of a script's home directory.
+func savedContents(v *state.View, j *state.Job) ([]*command.File, error) {
+	files, err := v.CheckpointFiles(j)
+	if err != nil || j.Checkpoint.GetSite() == "" {
+		return files, err
+	}
+
+	a, err := v.Attempt(j.Id, j.Checkpoint.Epoch)
+	if home := a.GetFacts().GetFiles().GetHome(); home != nil {
+		files = append(files, &command.File{Path: siteapi.HomePath, Sha256: home.Sha256, Size: home.Size})
+	}
+	return files, err
+}
+
 // addCheckpoint adds to a lease what the earlier parts of its job have left.
 func addCheckpoint(v *state.View, j *state.Job, l *siteapi.Lease) error {
 	l.RunLimitSeconds = j.RunLimitLeft()
 	l.EarlierSeconds = j.RunLimitSeconds - l.RunLimitSeconds
+	if j.Checkpoint.GetSite() != "" {
+		l.Continues = j.Checkpoint.Epoch
+		return nil
+	}
+
 	files, err := v.CheckpointFiles(j)
 	for _, f := range files {
 		l.Checkpoint = append(l.Checkpoint, siteapi.SavedFile{

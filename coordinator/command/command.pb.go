@@ -7634,11 +7634,14 @@ func (x *Stop) GetCheckpoint() *Checkpoint {
 
 // Checkpoint describes the files in which a code has saved its state. They are the manifest of an attempt.
 type Checkpoint struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Sha256        string                 `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"` // as that of a collection
-	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	Files         int64                  `protobuf:"varint,4,opt,name=files,proto3" json:"files,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Epoch  uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Sha256 string                 `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"` // as that of a collection
+	Size   int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Files  int64                  `protobuf:"varint,4,opt,name=files,proto3" json:"files,omitempty"`
+	// These are only for a script.
+	Site          string    `protobuf:"bytes,900,opt,name=site,proto3" json:"site,omitempty"`       // the only one that can continue
+	Results       *Manifest `protobuf:"bytes,901,opt,name=results,proto3" json:"results,omitempty"` // of the job, if it ends without newer ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7699,6 +7702,20 @@ func (x *Checkpoint) GetFiles() int64 {
 		return x.Files
 	}
 	return 0
+}
+
+func (x *Checkpoint) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *Checkpoint) GetResults() *Manifest {
+	if x != nil {
+		return x.Results
+	}
+	return nil
 }
 
 // Manifest names the staged parts of a manifest and the results that they contain.
@@ -13307,13 +13324,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bmanifest\x18\x01 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12>\n" +
 	"\n" +
 	"checkpoint\x18\x02 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
-	"checkpoint\"d\n" +
+	"checkpoint\"\xbe\x01\n" +
 	"\n" +
 	"Checkpoint\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x14\n" +
-	"\x05files\x18\x04 \x01(\x03R\x05files\"\xcc\x01\n" +
+	"\x05files\x18\x04 \x01(\x03R\x05files\x12\x19\n" +
+	"\x04site\x18\x84\a \x01(\tB\x04\x80\xb5\x18\rR\x04site\x12=\n" +
+	"\aresults\x18\x85\a \x01(\v2\x1c.consort.command.v1.ManifestB\x04\x80\xb5\x18\rR\aresults\"\xcc\x01\n" +
 	"\bManifest\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x124\n" +
@@ -14055,49 +14074,50 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	36,  // 145: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
 	77,  // 146: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
 	76,  // 147: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	70,  // 148: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	118, // 149: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	63,  // 150: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	60,  // 151: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	77,  // 152: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	83,  // 153: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 154: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	94,  // 155: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	94,  // 156: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 157: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	110, // 158: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 159: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 160: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	68,  // 161: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	68,  // 162: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	68,  // 163: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 164: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	125, // 165: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	113, // 166: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	125, // 167: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	145, // 168: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 169: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	146, // 170: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	131, // 171: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 172: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	58,  // 173: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	70,  // 174: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	132, // 175: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	68,  // 176: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	132, // 177: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 178: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	136, // 179: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	98,  // 180: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	68,  // 181: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	147, // 182: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	44,  // 183: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	148, // 184: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	149, // 185: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	186, // [186:186] is the sub-list for method output_type
-	186, // [186:186] is the sub-list for method input_type
-	186, // [186:186] is the sub-list for extension type_name
-	184, // [184:186] is the sub-list for extension extendee
-	0,   // [0:184] is the sub-list for field type_name
+	77,  // 148: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
+	70,  // 149: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	118, // 150: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	63,  // 151: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	60,  // 152: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	77,  // 153: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	83,  // 154: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 155: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	94,  // 156: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	94,  // 157: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 158: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	110, // 159: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 160: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 161: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	68,  // 162: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	68,  // 163: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	68,  // 164: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 165: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	125, // 166: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	113, // 167: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	125, // 168: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	145, // 169: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 170: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	146, // 171: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	131, // 172: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 173: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	58,  // 174: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	70,  // 175: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	132, // 176: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	68,  // 177: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	132, // 178: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 179: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	136, // 180: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	98,  // 181: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	68,  // 182: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	147, // 183: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	44,  // 184: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	148, // 185: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	149, // 186: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	187, // [187:187] is the sub-list for method output_type
+	187, // [187:187] is the sub-list for method input_type
+	187, // [187:187] is the sub-list for extension type_name
+	185, // [185:187] is the sub-list for extension extendee
+	0,   // [0:185] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }

@@ -29,7 +29,7 @@ type pin struct {
 func (s *Scheduler) pinOf(j *state.Job, spec *state.Spec, d *definition.Definition) *pin {
 	needs := shape.From(j, spec)
 	needs.Home = s.siteWithInputs(j.Id, spec)
-	found := describePin(needs)
+	found := describePin(j, needs)
 	if found == nil || j.IsTest() || j.Waiting {
 		return nil
 	}
@@ -57,8 +57,13 @@ func (s *Scheduler) pinOf(j *state.Job, spec *state.Spec, d *definition.Definiti
 }
 
 // describePin returns the tie of a job that is the hardest to remove, or nil if the job has none.
-func describePin(needs *shape.Needs) *pin {
+func describePin(j *state.Job, needs *shape.Needs) *pin {
 	switch {
+	case j.Checkpoint.GetSite() != "":
+		return &pin{
+			cause:  "the script can continue only at " + j.Checkpoint.Site,
+			remedy: "abort it, fetch its files with consort run --attach, and run the script again",
+		}
 	case needs.OwnSite() != "":
 		return &pin{
 			cause:  "the job uses paths, modules or batch options of " + needs.OwnSite(),

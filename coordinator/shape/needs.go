@@ -75,9 +75,14 @@ func Of(v *state.View, job string) (*Needs, error) {
 func From(j *state.Job, spec *state.Spec) *Needs {
 	asked := spec.ResourcesWith(j.RaisedMemory)
 	r := Resources(asked)
+	wanted := spec.SiteChoice.GetWanted()
+	if site := j.Checkpoint.GetSite(); site != "" {
+		wanted = []string{site}
+	}
+
 	return &Needs{
 		RunLimit: j.RunLimitLeft(),
-		Wanted:   spec.SiteChoice.GetWanted(),
+		Wanted:   wanted,
 		Avoided:  spec.SiteChoice.GetAvoided(),
 		Failed:   j.FailedSites,
 		code:     unique.Make(Code{Definition: j.Definition, Version: j.DefinitionVersion, Digest: j.Digest, Key: j.Key}),

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -249,7 +250,7 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	} else {
 		t.retryHoldOrEnd(after, c)
 	}
-	t.publishIncomplete(after, a, c.Incomplete)
+	t.publishIncomplete(after, a, cmp.Or(c.Incomplete, c.Stop.GetCheckpoint().GetResults()))
 	t.endAttempt(after, a, ended)
 	t.queuePurge(after, a)
 	t.saveJob(before, after)
@@ -399,6 +400,9 @@ func (t *tx) endAttempt(j *Job, a *Attempt, state string) {
 	}
 	t.noteAtSite(j, a)
 	j.AttemptOpen = false
+	if isFinal(j) {
+		t.settleCheckpoint(j)
+	}
 	t.events = append(t.events, Event{Kind: AttemptEvent, Definition: j.Definition, Owner: j.Owner, Attempt: a})
 }
 

@@ -478,7 +478,7 @@ func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, usertext.Clip(reason, maxReason), 0
 	j.Waiting, j.EndedFromLevel12 = false, levelOf(t.batch.meta) >= command.LevelThirdRelease
 	t.keepResults(j)
-	t.dropCheckpoint(j)
+	t.settleCheckpoint(j)
 	if !j.HasSecrets {
 		return
 	}

@@ -24,11 +24,14 @@ const maxEarlyStops = 5
 
 // RunLimitLeft returns the seconds of a job's run limit that its stopped parts have left: at least 1. 0: no limit.
 func (j *Job) RunLimitLeft() int64 {
-	if j.RunLimitSeconds == 0 {
-		return 0
+	if j.RunLimitSeconds == 0 || j.continuesScript() {
+		return j.RunLimitSeconds
 	}
 	return max(1, j.RunLimitSeconds-j.StoppedPartsMs/1000)
 }
+
+// continuesScript reports whether the job has the checkpoint of a script. Each of its parts has the whole run limit.
+func (j *Job) continuesScript() bool { return j.Checkpoint.GetSite() != "" }
 
 // beginPart notes in a new attempt where it continues.
 func beginPart(j *Job, a *Attempt) {
@@ -63,7 +66,7 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	a.Part, a.Class = j.StoppedParts, ""
 	switch {
 	case saved == nil:
-	case saved.Sha256 == j.Checkpoint.GetSha256():
+	case saved.Sha256 == j.Checkpoint.GetSha256() && !j.continuesScript():
 		a.Message = usertext.Clip(a.Message+", with the same checkpoint as before", maxReason)
 	default:
 		t.dropCheckpoint(j)
@@ -71,7 +74,7 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	}
 
 	switch {
-	case j.RunLimitSeconds > 0 && j.StoppedPartsMs/1000 >= j.RunLimitSeconds:
+	case j.RunLimitSeconds > 0 && j.StoppedPartsMs/1000 >= j.RunLimitSeconds && !j.continuesScript():
 		limit := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
 		t.endJob(j, uws.Aborted, siteapi.RunLimitPrefix+" of "+limit.Text())
 		j.OverRunLimit = true
@@ -87,7 +90,11 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 			setPhase(j, uws.Queued)
 			j.QueuedUs = t.now
 		}
-		j.Reason = usertext.Clip(fmt.Sprintf("part %d was %s", a.Part, a.Message), maxReason)
+		reason := fmt.Sprintf("part %d was %s", a.Part, a.Message)
+		if j.continuesScript() {
+			reason += "; the script can continue only at " + j.Checkpoint.Site
+		}
+		j.Reason = usertext.Clip(reason, maxReason)
 	}
 }
 
@@ -125,6 +132,18 @@ func (t *tx) countPartLogs(j *Job, a *Attempt) {
 	for _, l := range a.GetFacts().GetLogs() {
 		j.PartLogBytes += l.Size
 	}
+}
+
+// settleCheckpoint drops the checkpoint of a job that has ended. The checkpoint of a script becomes the job's results,
+// unless the last attempt brings newer files. The caller saves the job.
+func (t *tx) settleCheckpoint(j *Job) {
+	if j.continuesScript() {
+		if j.AttemptOpen {
+			return
+		}
+		t.publishIncomplete(j, &Attempt{Epoch: j.Checkpoint.Epoch}, j.Checkpoint.Results)
+	}
+	t.dropCheckpoint(j)
 }
 
 // dropCheckpoint requests the removal of a job's checkpoint, if it has one. The caller saves the job.

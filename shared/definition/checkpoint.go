@@ -25,6 +25,8 @@ type Checkpoint struct {
 	Signal string          `toml:"signal" json:"signal"`       // one of CheckpointSignals
 	Notice config.Duration `toml:"notice" json:"notice"`       // from the signal to the end of the part
 	Exit   int             `toml:"exit" json:"exit,omitempty"` // means "saved, not finished"; 0: a success can mean that
+
+	Parts int `toml:"parts" json:"parts,omitempty"` // the greatest number; only for a script
 }
 
 // ShortestPart returns the least wall time in which a code works for as long as it may need to save. It is 0 for a code
@@ -32,6 +34,9 @@ type Checkpoint struct {
 func (d *Definition) ShortestPart() time.Duration {
 	if d.Checkpoint == nil {
 		return 0
+	}
+	if d.Script != nil { // the number of its parts is limited, so each needs its whole time
+		return d.Duration.Max.Std()
 	}
 	return 2 * d.Checkpoint.Notice.Std()
 }
@@ -68,6 +73,8 @@ func (l *lint) checkCheckpoint(d *Definition) {
 	if notice := c.Notice.Std(); notice < time.Second || notice > 12*time.Hour || notice%time.Second != 0 {
 		l.add("checkpoint.notice", "must be whole seconds, from 1s to 12h")
 	}
+
+	l.checkScriptParts(d)
 
 	switch exit := d.Run.Exit; {
 	case !l.where.Has("checkpoint.exit"):

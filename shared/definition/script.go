@@ -81,8 +81,8 @@ func (l *lint) checkScript(d *Definition) {
 		l.add("files", "must list %s, and at most %d files", FolderFile, MaxScriptFiles)
 	}
 	isUnsigned := func(p Parameter) bool { return p.Secret && s.Secrets[p.Name] == "" || p.Default != nil }
-	if len(d.Aliases)+len(d.Config) > 0 || d.Checkpoint != nil || d.Opus != nil || slices.ContainsFunc(d.Parameters, isUnsigned) {
-		l.add("script", "cannot be used with aliases, config, checkpoint, opus, unlisted secrets or defaults of parameters")
+	if len(d.Aliases)+len(d.Config) > 0 || d.Opus != nil || slices.ContainsFunc(d.Parameters, isUnsigned) {
+		l.add("script", "cannot be used with aliases, config, opus, unlisted secrets or defaults of parameters")
 	}
 }
 

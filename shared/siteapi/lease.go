@@ -45,6 +45,8 @@ type Lease struct {
 	// Checkpoint has the files that an earlier part has saved. The agent downloads each by its hash. The path of a
 	// folder ends in "/".
 	Checkpoint []SavedFile `json:"checkpoint,omitempty"`
+	// Continues takes the place of Checkpoint for a script: the attempt whose files the agent has recorded itself.
+	Continues uint64 `json:"continues,omitempty"`
 
 	// Signature is that of a user's Key: for this job of a script, or for the version of a published code.
 	Key       string `json:"key,omitempty"`

@@ -45,6 +45,8 @@ type logFlags struct {
 	follow, stderr bool
 	attempt        uint64
 	mayFillGap     func() bool // while it is true, a gap waits for the stored log
+	allParts       bool        // begin with the first part of a job with checkpoints
+	offset         int64       // where to begin
 }
 
 func (f *logFlags) add(cmd *cobra.Command) {
@@ -72,7 +74,7 @@ func (a *App) printLog(ctx context.Context, c *userapi.Client, job string, f log
 // copyLog copies a log from its beginning. With follow, it continues until the log is complete. Attempt 0 is the newest.
 func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string, f logFlags, out io.Writer) error {
 	var (
-		offset int64
+		offset = f.offset
 		epoch  uint64 // the attempt whose log is being copied
 		wait   time.Duration
 	)
@@ -99,11 +101,11 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 			return err
 		}
 
-		if epoch != 0 && chunk.Epoch != epoch {
-			if offset == 0 && hasMoved(ctx, c, id, epoch) {
-				a.notify("(the job has moved to another site)")
-			} else {
-				a.notify("(the job was started again: attempt %d)", chunk.Epoch)
+		lacksStart := f.allParts && epoch == 0 && chunk.Epoch > 1
+		if lacksStart || epoch != 0 && chunk.Epoch != epoch {
+			from := logFlags{attempt: epoch, offset: offset, allParts: f.allParts}
+			if err := a.catchUp(ctx, c, id, stream, from, chunk.Epoch, out); err != nil {
+				return err
 			}
 			epoch, offset = chunk.Epoch, 0
 			continue
@@ -136,13 +138,37 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 	}
 }
 
-// hasMoved reports whether an attempt is known to have ended with a move to another site.
-func hasMoved(ctx context.Context, c *userapi.Client, id string, epoch uint64) bool {
+// catchUp copies the rest of the logs of the parts that have ended before the newest attempt, and says what has happened.
+func (a *App) catchUp(ctx context.Context, c *userapi.Client, id, stream string, from logFlags, newest uint64, out io.Writer) error {
 	job, err := c.Job(ctx, id)
 	if err != nil {
-		return false
+		a.notify("(the job was started again: attempt %d; lines may be missing above: %v)", newest, err)
+		return nil
 	}
-	return slices.ContainsFunc(job.Attempts, func(t userapi.Attempt) bool { return t.Epoch == epoch && t.Move != nil })
+
+	for _, t := range job.Attempts {
+		rest := logFlags{attempt: t.Epoch}
+		if t.Epoch == from.attempt {
+			rest.offset = from.offset
+		}
+
+		switch {
+		case t.Epoch < from.attempt || t.Epoch >= newest:
+		case t.Stopped != "":
+			if err := a.copyLog(ctx, c, id, stream, rest, out); err != nil {
+				return err
+			}
+			if !from.allParts || stream == "stderr" { // consort run follows both streams
+				a.notify("(part %d was %s; part %d starts)", t.Part, safeLine(t.Stopped), t.Part+1)
+			}
+		case t.Epoch != from.attempt:
+		case t.Move != nil && from.offset == 0:
+			a.notify("(the job has moved to another site)")
+		default:
+			a.notify("(the job was started again: attempt %d)", newest)
+		}
+	}
+	return nil
 }
 
 // warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.

@@ -73,6 +73,9 @@ You see its log, and then get its new and changed files, also after a failure. A
 kept, and other files that would be lost move to .consort-replaced. Hidden files, code and files outside the project come
 back only with --fetch. Ctrl-C asks whether to abort the job.
 
+With --checkpoint, the script is interrupted as by Ctrl-C shortly before its time limit or at a preemption, and starts
+again at the same site with the files that it has written. --duration is then the limit of each part.
+
 With --name and --each or --rows, it is a sweep: {NAME} in an argument is the value of a row. "consort sweep submit
 --help" explains the values. Each row gets a folder below NAME or -d, and its values.json goes into the table. The same
 command again does what is missing. After an edit, it needs --replace or --only-failed.
@@ -133,6 +136,7 @@ func (r *scriptRun) addFlags() {
 	r.addSiteFlags()
 	r.addSlurmFlags()
 	r.addVariableFlags()
+	r.addPartFlags()
 
 	flags.StringVar(&asked.Sweep, "name", "", "`name` of the sweep")
 	flags.StringArrayVar(&f.each, "each", nil, "what varies, `NAME=VALUES` or NAME=@PATTERN; repeatable")
@@ -244,6 +248,9 @@ func (r *scriptRun) readSettings() (err error) {
 	}
 	r.job.Settings, err = readSettingFlags(r.cmd)
 	if err != nil {
+		return err
+	}
+	if err := r.readPartFlags(); err != nil {
 		return err
 	}
 	return addParameters(r.cmd, r.flags.parameters, &r.job)

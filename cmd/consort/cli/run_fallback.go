@@ -67,6 +67,9 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	if r.script.Earlier != nil {
 		return nil
 	}
+	if refusal := r.refuseOlderForParts(answers, err); refusal != nil {
+		return refusal
+	}
 	if isTooNewForServer(err) {
 		return r.fitOlder("the server")
 	}

@@ -93,8 +93,11 @@ func (r *scriptRun) grantText(j *userapi.Job) string {
 	if n := j.Resources.Cores * j.Resources.Tasks; n > 1 {
 		cores = fmt.Sprint(n, " cores")
 	}
-	return fmt.Sprintf("%s, %s of memory and a run limit of %s",
-		cores, sizeText(j.Resources.MemoryBytes), secondsText(float64(j.RunLimitSeconds)))
+	limit := secondsText(float64(j.RunLimitSeconds))
+	if r.asked.Parts.Patterns != nil {
+		limit += fmt.Sprintf(" for each part (at most %d)", r.asked.Parts.Most)
+	}
+	return fmt.Sprintf("%s, %s of memory and a run limit of %s", cores, sizeText(j.Resources.MemoryBytes), limit)
 }
 
 func adviseAttaching(err error, id string) error {
@@ -295,7 +298,7 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
 			if r.isSbatch { // the logs are in files
 				to = io.Discard
 			}
-			f := logFlags{follow: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
+			f := logFlags{follow: true, allParts: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
 			out, closeOut := forLog(to)
 			logs.Go(func() error {
 				err := errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut())
@@ -364,7 +367,8 @@ func endOfScript(job *userapi.Job) error {
 	code := siteapi.FailureCode(cmp.Or(job.ReasonCode, why.Code), why.Message, "")
 	switch {
 	case code == siteapi.FailureRunLimit:
-		return &advice{err, "Give it more time with --duration."}
+		return &advice{err, "Give it more time with --duration. A script that saves its state can run in parts, with " +
+			"--checkpoint PATTERN and --max-parts."}
 	case code == siteapi.FailureMemory:
 		return &advice{err, "Give it more with --memory."}
 	case job.Phase == string(uws.Held):

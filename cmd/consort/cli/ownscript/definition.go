@@ -32,18 +32,23 @@ func (o *Origin) StoredValues() string { return o.stored(path.Join(o.NotebookDir
 // common begins each definition. A sweep knows its script by the digest, so any change of the text is an edit for it.
 const common = `format = 2
 version = "1"
-duration = { default = "%s", max = "366d" }
+duration = { default = "%s", max = "%s" }
 resources.scratch = { default = "1 GiB", min = "0 B", max = "1024 TiB" }
 `
 
-// LongestRun is that maximum, in seconds.
+// LongestRun is the greatest duration, in seconds.
 const LongestRun = 366 * 24 * 3600
 
-func (s *Script) defaultDuration() string {
-	if s.Account.Slurm == nil {
-		return "1h"
+// commonText fills in the default and the maximum of the duration.
+func (s *Script) commonText() string {
+	const longest = "366d"
+	switch {
+	case s.Parts.Patterns != nil:
+		return fmt.Sprintf(common, inSeconds(s.Parts.Limit), inSeconds(s.Parts.Limit))
+	case s.Account.Slurm != nil:
+		return fmt.Sprintf(common, fmt.Sprint(cmp.Or(s.RunLimit, LongestRun), "s"), longest)
 	}
-	return fmt.Sprint(cmp.Or(s.RunLimit, LongestRun), "s")
+	return fmt.Sprintf(common, "1h", longest)
 }
 
 const openLimits = `resources.nodes = { default = 1, max = 100000 }
@@ -76,7 +81,7 @@ func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 		return nil, err
 	}
 
-	files[definition.MainFile] = append([]byte(fmt.Sprintf(common, s.defaultDuration())+s.limits()), text...)
+	files[definition.MainFile] = append([]byte(s.commonText()+s.limits()), text...)
 	b, err := definition.FromFiles(files)
 	if mistakes := config.List(err); len(mistakes) > 0 { // the user has not seen that file
 		return nil, fmt.Errorf("the command cannot run: %s: %s", cmp.Or(mistakes[0].Key, "its text"), mistakes[0].Problem)
@@ -134,6 +139,9 @@ func (s *Script) document() table {
 			{"name": script.FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
 			{"name": ValuesResult, "file": s.Origin.StoredValues(), "multiplicity": "0..1", "values": true},
 		},
+	}
+	if s.Parts.Patterns != nil {
+		doc["checkpoint"] = s.checkpointTable()
 	}
 	if s.runsOnce || s.Account.InPlace != nil {
 		doc["retry"] = table{"max": 0, "on": []string{}}

@@ -125,7 +125,7 @@ func (o *Origin) newDelivery(dir string, job *userapi.Job) *delivery.Delivery {
 // the site that it has here, and a further attempt may have begun with a half-written file. A warning can mean that a
 // background process was killed, or that the script's own backup was not delivered.
 func ranToEnd(job *userapi.Job) bool {
-	hasFailed := func(a userapi.Attempt) bool { return a.Error != nil }
-	isClean := !slices.ContainsFunc(job.Attempts, hasFailed) && len(job.Warnings()) == 0
+	wasCut := func(a userapi.Attempt) bool { return a.Error != nil || a.Stopped != "" }
+	isClean := !slices.ContainsFunc(job.Attempts, wasCut) && len(job.Warnings()) == 0
 	return job.Phase == string(uws.Completed) && isClean
 }

@@ -9,7 +9,7 @@
 //   - extras.go, search.go: the rest of the project; produced.go, steps.go: what earlier jobs have made
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
-//   - program.go: how the script is started, and what is its code; definition.go: its definition
+//   - program.go: how the script is started, and what is its code; definition.go: its definition; parts.go: checkpoints
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
 //   - listsecrets.go: keys and variables in lists
 //   - variables.go, pythonpath.go, secrets.go: its environment; notebook.go: how a notebook is executed
@@ -52,6 +52,7 @@ type Command struct {
 	Key                  string // public
 	Sweep                string // its name
 	Rows                 Rows
+	Parts                Parts
 	Own                  []fs.FileInfo // files that belong to the command and not to the script, such as its log
 	Notef                func(format string, args ...any)
 	Warnf                func(format string, args ...any) // also prints with --quiet; nil: Notef
@@ -174,7 +175,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	defer s.Origin.hashes.Save()
 
 	err = runSteps(ctx, s.checkProject, s.openProducts, s.checkImage, s.readSiteColumns,
-		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports)
+		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports, s.checkParts)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,69 @@
+package ownscript
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/shared/definition"
+	"consort/shared/shellword"
+)
+
+// Parts describes how a script continues after its time limit. Without Patterns, it does not.
+type Parts struct {
+	Patterns []string // of the checkpoint files, as they were typed
+	Most     int
+	Limit    time.Duration // of each part
+}
+
+// checkParts refuses the kinds of job that cannot run in parts.
+func (s *Script) checkParts(context.Context) error {
+	switch {
+	case s.Parts.Patterns == nil:
+		return nil
+	case s.Account.InPlace != nil:
+		return errors.New("--checkpoint cannot be used for a job that runs in place, because such a job starts only once; " +
+			"its files stay in its directory, so submit it again to continue")
+	case s.Batch != nil || s.Account.Slurm != nil:
+		return errors.New("--checkpoint cannot be used with a job script, whose time limit and signals follow Slurm's rules; " +
+			"replace the #SBATCH lines by options such as --cores and --duration")
+	case s.Account.Results != "":
+		return errors.New("--checkpoint cannot be used with -d SITE:PATH, because the server stores the files of each part")
+	}
+
+	for _, typed := range s.Parts.Patterns {
+		p := s.relative(typed)
+		isAboveHere := p != "." && isAncestor(p)
+		if typed == "" || isAboveHere || levelsUp(p) > max(s.Origin.ProjectLevels, levelsUp(typed)) {
+			return fmt.Errorf("--checkpoint %s must name files that the script writes, relative to the working directory",
+				shellword.Quote(typed))
+		}
+	}
+	return nil
+}
+
+var escapePattern = strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]")
+
+// checkpointTable returns the table [checkpoint], whose patterns match stored paths.
+func (s *Script) checkpointTable() table {
+	literal := Origin{Directory: escapePattern.Replace(s.Origin.Directory)}
+	var patterns []string
+	for _, typed := range s.Parts.Patterns {
+		p := s.relative(typed)
+		if p == "." {
+			p = "**"
+		}
+		patterns = append(patterns, literal.stored(p))
+	}
+	slices.Sort(patterns)
+
+	return table{
+		"files": slices.Compact(patterns), "parts": s.Parts.Most,
+		"signal": "INT", "notice": inSeconds(definition.ScriptNotice(s.Parts.Limit)),
+	}
+}
+
+func inSeconds(d time.Duration) string { return fmt.Sprint(int64(d.Seconds()), "s") }

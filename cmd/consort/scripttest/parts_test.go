@@ -1,0 +1,95 @@
+package scripttest
+
+import (
+	"sync"
+	"testing"
+)
+
+// inParts gives each part 4 s of work, and 2 s to end.
+const inParts = "consort run --memory 100MiB --duration 6s "
+
+// twoParts waits in its first part for a child that only SIGINT to the whole group ends. It then exits with 0.
+const twoParts = `cat >fit.sh <<'END'
+echo part >>log
+if [ -e state/n ]; then
+	test ! -e gone && test -d empty && test -L latest && test -x tool && test state/n -nt fit.sh || exit 9
+	echo "found $(cat latest ../above ~/note chain | xargs)"
+	exit
+fi
+mkdir state empty; cat input >state/n; ln -s state/n latest; rm gone
+echo 2 >../above; echo 3 >~/note; echo 5 >>chain; echo plot >tool; chmod +x tool
+trap 'echo closed; exit 0' INT
+sleep 600
+END
+echo 1 >input; echo 4 >chain; echo unread | tee gone >unread
+`
+
+// TestScriptInParts runs its cases at the same time, because they mostly wait for time limits.
+func TestScriptInParts(t *testing.T) {
+	dev := atDev(t)
+	var cases sync.WaitGroup
+	for name, check := range map[string]func(*user){
+		"continues": continuesInParts, "ends": endsWithoutNextPart, "refusals": refusesParts,
+	} {
+		cases.Go(func() {
+			t.Run(name, func(t *testing.T) { check(newUser(t, dev.env...)) })
+		})
+	}
+	cases.Wait()
+}
+
+func continuesInParts(u *user) {
+	u.ok(twoParts + "git init -q ..")
+	u.ok(inParts+"--checkpoint state/ --checkpoint 'other*' sh fit.sh", "at most 20", "closed", "part 2 starts", "found 1 2 3 4 5")
+	u.ok("cat log tool state/n ../above chain .consort-replaced/*/chain | xargs", "part part plot 1 2 4 5 4")
+	u.ok("consort status")
+	u.ok("echo 9 >input; consort status || true", "input")
+}
+
+func endsWithoutNextPart(u *user) {
+	u.want(125, inParts+"--checkpoint n sh -c 'echo 1 >n; echo part >>log; sleep 600'",
+		`in part 2, and that part has changed no file that matches --checkpoint "n"`)
+	u.ok("cat n log | xargs", "1 part part")
+	u.want(125, inParts+"--checkpoint n --max-parts 1 sh -c 'echo 2 >n; sleep 600'", "--max-parts allows no more")
+	u.ok("cat n", "2")
+}
+
+func refusesParts(u *user) {
+	u.ok(`printf '#!/bin/sh\n#SBATCH -t 5\n' >job.sh`)
+	for words, message := range map[string]string{
+		"--max-parts 3 true":                "needs --checkpoint",
+		"--checkpoint n --max-parts 0 true": "from 1 to 1000",
+		"--checkpoint n --duration 1s true": "at least 3s",
+		"--checkpoint /scratch/n true":      "relative to the working directory",
+		"--checkpoint '[' true":             "not a valid pattern",
+		"--checkpoint n job.sh":             "with a job script",
+	} {
+		u.want(125, "consort run "+words, message)
+	}
+}
+
+// TestBetweenParts checks that a script waits for its site, and keeps its files if no further part runs.
+func TestBetweenParts(t *testing.T) {
+	f := newFederation(t)
+	u := f.alice
+	f.allow("--scripts --key " + u.ok("consort key"))
+	u.until("consort run --dry-run true")
+
+	firstPart := func(file string) (job string) {
+		job = u.ok(inParts + "-q --detach --checkpoint " + file + " sh -c 'echo saved | tee -a " + file + "; sleep 600'")
+		u.until("consort job get " + job + " | grep -q EXECUTING")
+		f.operator.ok("consort site drain rome")
+		u.until("consort job get " + job + " | grep -q 'can continue only at rome'")
+		return job
+	}
+
+	job := firstPart("aborted")
+	u.want(125, "consort job abort "+job+"; consort run --attach "+job, "ABORTED")
+	u.ok("cat aborted; consort prov verify "+job, "saved")
+	f.operator.ok("consort site resume rome")
+
+	job = firstPart("refused")
+	f.operator.ok("rm -r ~/site/state/parts/" + job + "; consort site resume rome")
+	u.want(125, "consort run --attach "+job, "saved", "has not recorded that checkpoint for this job")
+	u.ok("cat refused", "saved")
+}
