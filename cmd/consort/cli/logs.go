@@ -140,33 +140,36 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 
 // catchUp copies the rest of the logs of the parts that have ended before the newest attempt, and says what has happened.
 func (a *App) catchUp(ctx context.Context, c *userapi.Client, id, stream string, from logFlags, newest uint64, out io.Writer) error {
-	job, err := c.Job(ctx, id)
-	if err != nil {
-		a.notify("(the job was started again: attempt %d; lines may be missing above: %v)", newest, err)
-		return nil
+	var attempts []userapi.Attempt
+	if job, err := c.Job(ctx, id); err == nil { // otherwise only the new attempt is announced
+		attempts = job.Attempts
 	}
 
-	for _, t := range job.Attempts {
+	var followed userapi.Attempt
+	for _, t := range attempts {
 		rest := logFlags{attempt: t.Epoch}
 		if t.Epoch == from.attempt {
+			followed = t
 			rest.offset = from.offset
 		}
-
-		switch {
-		case t.Epoch < from.attempt || t.Epoch >= newest:
-		case t.Stopped != "":
-			if err := a.copyLog(ctx, c, id, stream, rest, out); err != nil {
-				return err
-			}
-			if !from.allParts || stream == "stderr" { // consort run follows both streams
-				a.notify("(part %d was %s; part %d starts)", t.Part, safeLine(t.Stopped), t.Part+1)
-			}
-		case t.Epoch != from.attempt:
-		case t.Move != nil && from.offset == 0:
-			a.notify("(the job has moved to another site)")
-		default:
-			a.notify("(the job was started again: attempt %d)", newest)
+		if t.Epoch < from.attempt || t.Epoch >= newest || t.Stopped == "" {
+			continue
 		}
+
+		if err := a.copyLog(ctx, c, id, stream, rest, out); err != nil {
+			return err
+		}
+		if !from.allParts || stream == "stdout" { // consort run follows both streams
+			a.notify("(part %d was %s; part %d starts)", t.Part, safeLine(t.Stopped), t.Part+1)
+		}
+	}
+
+	switch {
+	case from.attempt == 0 || followed.Stopped != "":
+	case followed.Move != nil && from.offset == 0:
+		a.notify("(the job has moved to another site)")
+	default:
+		a.notify("(the job was started again: attempt %d)", newest)
 	}
 	return nil
 }

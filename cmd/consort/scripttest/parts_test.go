@@ -42,8 +42,7 @@ func continuesInParts(u *user) {
 	u.ok(twoParts + "git init -q ..")
 	u.ok(inParts+"--checkpoint state/ --checkpoint 'other*' sh fit.sh", "at most 20", "closed", "part 2 starts", "found 1 2 3 4 5")
 	u.ok("cat log tool state/n ../above chain .consort-replaced/*/chain | xargs", "part part plot 1 2 4 5 4")
-	u.ok("consort status")
-	u.ok("echo 9 >input; consort status || true", "input")
+	u.ok("echo 9 >input; consort status || true", "input has changed") // only the first part has read it
 }
 
 func endsWithoutNextPart(u *user) {
@@ -62,7 +61,7 @@ func refusesParts(u *user) {
 		"--checkpoint n --duration 1s true": "at least 3s",
 		"--checkpoint /scratch/n true":      "relative to the working directory",
 		"--checkpoint '[' true":             "not a valid pattern",
-		"--checkpoint n job.sh":             "with a job script",
+		"--checkpoint n job.sh":             "replace the #SBATCH lines",
 	} {
 		u.want(125, "consort run "+words, message)
 	}
@@ -76,9 +75,9 @@ func TestBetweenParts(t *testing.T) {
 	u.until("consort run --dry-run true")
 
 	firstPart := func(file string) (job string) {
-		job = u.ok(inParts + "-q --detach --checkpoint " + file + " sh -c 'echo saved | tee -a " + file + "; sleep 600'")
-		u.until("consort job get " + job + " | grep -q EXECUTING")
-		f.operator.ok("consort site drain rome")
+		job = u.ok("consort run --duration 100s -q --detach --checkpoint " + file + " sh -c 'echo saved | tee -a " + file + "; sleep 600'")
+		u.until("consort job logs " + job + " | grep -q saved")
+		f.operator.ok("consort site drain rome; echo downtime >$(find ~/site -path '*" + job + "*/meta/stop')")
 		u.until("consort job get " + job + " | grep -q 'can continue only at rome'")
 		return job
 	}

@@ -175,7 +175,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	defer s.Origin.hashes.Save()
 
 	err = runSteps(ctx, s.checkProject, s.openProducts, s.checkImage, s.readSiteColumns,
-		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports, s.checkParts)
+		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports)
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +189,9 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 			s.findExtras, s.limitExtras, s.checkLinks, s.hashFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := s.checkParts(); err != nil {
 		return nil, err
 	}
 	s.Origin.LacksData = s.Origin.LacksData || s.OnlyNamed || len(s.used) > 0

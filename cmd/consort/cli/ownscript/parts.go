@@ -1,7 +1,6 @@
 package ownscript
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +19,7 @@ type Parts struct {
 }
 
 // checkParts refuses the kinds of job that cannot run in parts.
-func (s *Script) checkParts(context.Context) error {
+func (s *Script) checkParts() error {
 	switch {
 	case s.Parts.Patterns == nil:
 		return nil
