@@ -3,6 +3,8 @@ package userapi
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -40,6 +42,8 @@ type Config struct {
 	User, Password string
 	// HTTPClient sends the requests; its CheckRedirect is replaced. Nil: a client with the proxies of the environment.
 	HTTPClient *http.Client
+	// RootCAs are the trusted certificate authorities if HTTPClient is nil. Nil: those of the system.
+	RootCAs *x509.CertPool
 	// UserAgent is the name of the program. Empty: "consort".
 	UserAgent string
 	// RetryFor is how long a call is repeated while the server is busy or does not answer. Only calls that are safe to
@@ -97,7 +101,7 @@ func New(cfg Config) (*Client, error) {
 	if c.retryFor == 0 {
 		c.retryFor = defaultRetryFor
 	}
-	httpClient := http.Client{Transport: newTransport()}
+	httpClient := http.Client{Transport: newTransport(cfg.RootCAs)}
 	if cfg.HTTPClient != nil {
 		httpClient = *cfg.HTTPClient
 	}
@@ -113,10 +117,11 @@ func (c *Client) Server() string { return c.base }
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-func newTransport() *http.Transport {
+func newTransport(roots *x509.CertPool) *http.Transport {
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
+		TLSClientConfig:       &tls.Config{RootCAs: roots},
 		TLSHandshakeTimeout:   10 * time.Second,
 		ExpectContinueTimeout: 2 * time.Second,
 		ForceAttemptHTTP2:     true,

@@ -45,6 +45,8 @@ type App struct {
 	output                   outputFormat
 	quiet                    bool
 	loggedInTo               string // the server whose stored login is used
+
+	python *pythonCall // set if the Python package has called the program
 }
 
 // New returns an App with the streams and the environment of this process.
@@ -91,7 +93,7 @@ func (a *App) Root() *cobra.Command {
 	addGroup(root, "accounts", "Manage users and rights:",
 		a.userCommand(), a.groupCommand(), a.accessCommand(), a.budgetCommand(), a.auditCommand())
 	addGroup(root, GroupServe, "Run a server:", a.clusterCommand(), a.announcementCommand(), opus)
-	root.AddCommand(a.versionCommand())
+	root.AddCommand(a.versionCommand(), a.pythonCommand())
 	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + rootHelpEnd + "\n{{end}}")
 	return root
 }
@@ -159,9 +161,16 @@ func argumentCount(least, most int) cobra.PositionalArgs {
 	}
 }
 
-// client makes a client from the flags and the environment.
+// client makes a client from the flags and the environment, or from the call of Python.
 func (a *App) client() (*userapi.Client, error) {
-	return a.clientFor(userapi.Config{})
+	if a.python == nil {
+		return a.clientFor(userapi.Config{})
+	}
+	cfg, err := a.python.connection()
+	if err != nil {
+		return nil, err
+	}
+	return a.newClient(cfg)
 }
 
 // clientFor makes a client for the server and with the token of the flags, the environment or the login.

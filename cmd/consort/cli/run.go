@@ -78,7 +78,8 @@ again at the same site with the files that it has written. --duration is then th
 
 With --name and --each or --rows, it is a sweep: {NAME} in an argument is the value of a row. "consort sweep submit
 --help" explains the values. Each row gets a folder below NAME or -d, and its values.json goes into the table. The same
-command again does what is missing. After an edit, it needs --replace or --only-failed.
+command again does what is missing. After an edit, it needs --replace or --only-failed. Values with commas can be
+given as a JSON list of texts: --each 'NAME:=["1,2", "3,4"]'.
 
 At a site of your own ("consort site connect"), a script without packages gets your login environment. An argument
 SITE:/path is used in place, also as a pattern in --each; -d SITE:/path leaves the files there. With --chdir, the job
@@ -120,7 +121,7 @@ func (r *scriptRun) addFlags() {
 	flags.BoolVarP(&r.yes, "yes", "y", false, "send large files without asking")
 	flags.BoolVar(&r.resend, "resend", false, "send all files, after the server has lost some")
 	flags.BoolVar(&r.detach, "detach", false, "print the id, and do not wait")
-	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` or array of this machine, and fetch its files")
+	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` or sweep of this machine, and fetch its files")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only say what would be sent, and which sites could run it")
 	flags.BoolVar(&f.reuse, "reuse", false, "use the results of a completed job that did the same, if there is one")
 	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second command with the same key creates no second job")

@@ -3,12 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
-	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -24,46 +22,6 @@ func (a *App) arrayNames() memory {
 	return memory{filepath.Join(a.stateDir(), "array-names"), 400 * 24 * time.Hour}
 }
 
-// rememberArray saves what --attach needs. The files of an earlier command with that name stay known.
-func (r *scriptRun) rememberArray(id string, origin *ownscript.Origin) {
-	if earlier := r.readOrigin(id); earlier != nil && origin.Tasks == nil && earlier.Results == origin.Results {
-		origin.Tasks = earlier.Tasks
-	}
-	if err := r.saveOrigin(id, origin); err != nil {
-		r.notify("Warning: --attach will not work for this sweep: %v", err)
-	}
-}
-
-// attachToArray waits for an array, and fetches the files of its tasks.
-func (r *scriptRun) attachToArray(ctx context.Context, s *userapi.Sweep) error {
-	origin := r.readOrigin(s.ID)
-	if origin == nil {
-		return &advice{fmt.Errorf("the sweep %s is no array that was submitted on this machine", s.Name),
-			"Repeat its command, or get its files with: consort sweep results " + s.Name}
-	}
-	if r.asked.Results != "" {
-		origin.Tasks = nil
-	}
-	if err := r.redirect(origin); err != nil {
-		return err
-	}
-
-	r.asked.Sweep = s.Name
-	r.record = r.openHistory(origin.Here, origin.Here)
-	for _, step := range r.record.Steps() {
-		if step.ID == s.ID {
-			origin.Step = step
-		}
-	}
-	if step := origin.Step; step != nil {
-		step.Inputs = r.record.LoadInputs(step)
-		step.HasFailed = false
-		step.Rows = map[string]bool{}
-	}
-	r.tie.set(tied{Sweep: s.ID})
-	return r.finishRows(ctx, &userapi.SweepChange{Sweep: s}, origin)
-}
-
 var contested = warningTopic("tasks share files only with --chdir. Several tasks have written their own versions of " +
 	"these files, and all versions are kept")
 
@@ -71,7 +29,7 @@ var contested = warningTopic("tasks share files only with --chdir. Several tasks
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {
 	for _, row := range rows {
 		job, err := f.fetchTask(ctx, row)
-		if err == nil && f.origin.Step != nil {
+		if err == nil {
 			err = f.noteRow(ctx, row, job, f.origin.Results)
 		}
 		if err != nil {

@@ -222,11 +222,12 @@ func (f *scriptFiles) noteJob(ctx context.Context, job *userapi.Job) error {
 
 // findOwnRows sets ownRows if the sweep has more rows than the command, and the server can select them.
 func (f *scriptFiles) findOwnRows(ctx context.Context, change *userapi.SweepChange) error {
-	if change.Where == "" || change.RowsFollow || change.Sweep.Counts.Rows <= f.script.Rows.Len() {
+	own := f.origin.Rows
+	if own.Where == "" || change.Sweep.Counts.Rows <= own.Count {
 		return nil
 	}
 	f.ownRows = map[string]bool{}
-	for row, err := range f.c.SweepRows(ctx, f.asked.Sweep, []string{change.Where}) {
+	for row, err := range f.c.SweepRows(ctx, f.asked.Sweep, []string{own.Where}) {
 		if err != nil {
 			return err
 		}
@@ -238,6 +239,9 @@ func (f *scriptFiles) findOwnRows(ctx context.Context, change *userapi.SweepChan
 // noteRow adds what a row has read. job has no attempts if an earlier command has delivered the row into dir.
 func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *userapi.Job, dir string) (err error) {
 	step := f.origin.Step
+	if step == nil {
+		return nil
+	}
 	isComplete := row.Phase == string(uws.Completed)
 	isKnown := f.earlierRows != nil && f.earlierRows.Rows[row.Job]
 	isCurrent := row.DefinitionVersion == "" || row.DefinitionVersion == step.Version
@@ -251,7 +255,7 @@ func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *us
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	isLeftBehind := f.flags.replace && !isCurrent
+	isLeftBehind := f.origin.Rows.Replaces && !isCurrent
 	if isLeftBehind || f.ownRows != nil && !f.ownRows[row.Job] {
 		step.OtherRows[realPath(dir)] = isComplete && isCurrent
 	}

@@ -60,6 +60,10 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if r.warnAboutJob(&made); r.flags.reuse {
 		r.reportReuse(ctx, r.c, &made, true)
 	}
+	if r.python != nil {
+		r.python.answer.Job = made.ID
+		return r.leaveToPython(made.ID)
+	}
 	job, err := r.c.Job(context.WithoutCancel(ctx), made.ID)
 	if err != nil {
 		return adviseAttaching(err, made.ID)
@@ -147,7 +151,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 		if sweepErr != nil {
 			return err
 		}
-		return r.attachToArray(ctx, s)
+		return r.attachToSweep(ctx, s)
 	}
 
 	origin := r.readOrigin(job.ID)
@@ -162,6 +166,9 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 		r.resumeStep(job, origin)
 	}
 	r.tie.set(tied{Job: job.ID})
+	if r.python != nil {
+		r.python.answer.Job = job.ID
+	}
 	return r.finishJob(ctx, job, origin)
 }
 
@@ -187,7 +194,9 @@ func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
 	if err := origin.OpenProducts(filepath.Dir(r.loginsFile())); err != nil {
 		r.notify("Warning: %v", err)
 	}
-	r.notify("Its files go to %s.", cmp.Or(origin.AtSite, origin.Results))
+	if r.python == nil {
+		r.notify("Its files go to %s.", cmp.Or(origin.AtSite, origin.Results))
+	}
 	return nil
 }
 
@@ -228,6 +237,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	for _, warning := range origin.RemovalWarnings(job) {
 		r.insist("Warning: %s", warning)
 	}
+	if uws.Phase(job.Phase).Final() {
+		r.markDelivered(id)
+	}
 
 	switch {
 	case len(back.withheld) > 0:
@@ -242,6 +254,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	}
 	if r.script != nil {
 		r.script.AdviseOnList(job)
+	}
+	if r.python != nil && job.Phase != string(uws.Archived) { // Python reports a failure of the script itself
+		return nil
 	}
 	return endOfScript(job)
 }
@@ -265,6 +280,9 @@ func (r *scriptRun) adviseFetching(job *userapi.Job, origin *ownscript.Origin, w
 
 // awaitFiles waits until the site has sent what an aborted job has left.
 func (r *scriptRun) awaitFiles(ctx context.Context, job string) error {
+	if r.python != nil {
+		return r.checkFilesReady(ctx, job)
+	}
 	return r.copyLog(ctx, r.c, job, "stderr", logFlags{follow: true}, io.Discard) // it ends with the attempt
 }
 
@@ -286,6 +304,9 @@ func (r *scriptRun) offerAbort(
 
 // follow says what a job waits for, and copies its logs until it has ended or is HELD.
 func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
+	if r.python != nil {
+		return r.checkEnded(ctx, job)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var logs errgroup.Group

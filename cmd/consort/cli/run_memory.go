@@ -35,6 +35,16 @@ func (a *App) savedTables() memory {
 	return memory{filepath.Join(a.stateDir(), "saved-tables"), 1000 * 24 * time.Hour}
 }
 
+// undelivered has the jobs and sweeps of Python whose files are still to be delivered. The Python package reads it.
+func (a *App) undelivered() memory {
+	return memory{filepath.Join(a.stateDir(), "undelivered"), 400 * 24 * time.Hour}
+}
+
+// pythonTables has the tables of rows that Python has passed, so that the commands of "consort status" can name them.
+func (a *App) pythonTables() memory {
+	return memory{filepath.Join(a.stateDir(), "python-tables"), 400 * 24 * time.Hour}
+}
+
 func (m memory) file(subject string) string {
 	return filepath.Join(m.dir, filelist.Hash([]byte(subject)))
 }

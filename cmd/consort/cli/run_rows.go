@@ -20,6 +20,11 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	again := "The same command does what is missing."
 	retry := again + " After a correction, add --only-failed."
 	fetching := "repeat the command with:"
+	if r.attach != "" {
+		again = "Get its files with: consort run --attach " + name
+		retry = "To run the failed rows again, repeat the command that has created the sweep."
+		fetching = "run: consort run --attach " + name
+	}
 	if origin.IsArray {
 		again = "Wait for its tasks and get their files with: consort run --attach " + name
 		retry = fmt.Sprintf("Run the failed tasks again with: consort sweep retry %s\n"+
@@ -27,7 +32,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		fetching = "run: consort run --attach " + name
 	}
 
-	last, err := r.waitForSweep(ctx, r.c, name, 0)
+	last, err := r.awaitRows(ctx)
 	if ctx.Err() != nil {
 		var stop func()
 		ctx, stop, err = r.offerAbort(ctx, "sweep "+name, func(ctx context.Context) error { return r.c.AbortSweep(ctx, name) })
@@ -51,7 +56,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		back.noteSweep()
 	}
 	if origin.IsArray && (r.attach == "" || r.asked.Results == "") {
-		r.rememberArray(change.Sweep.ID, origin)
+		r.rememberSweep(change.Sweep.ID, origin)
 	}
 	back.finish(ctx)
 	if len(back.withheld) > 0 {
@@ -63,6 +68,12 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	}
 	if err != nil {
 		return &advice{err, again}
+	}
+	if change.Sweep.HasEnded() && change.Sweep.Counts.Held == 0 {
+		r.markDelivered(change.Sweep.ID)
+	}
+	if r.python != nil { // Python reports the failed rows itself
+		return nil
 	}
 	if cmp.Or(ends...) == nil {
 		r.notify("Get its table with: consort sweep table %s", name)
@@ -80,6 +91,18 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	}
 	lines := append(failureLines(change.Sweep, name), retry)
 	return &advice{fmt.Errorf("not all rows of %s have completed%w", name, first), strings.Join(lines, "\n")}
+}
+
+// awaitRows returns the last state of the sweep. Python has waited already, and only for the rows of its call.
+func (r *scriptRun) awaitRows(ctx context.Context) (*userapi.Sweep, error) {
+	if r.python == nil {
+		return r.waitForSweep(ctx, r.c, r.asked.Sweep, 0)
+	}
+	s, err := r.c.Sweep(ctx, r.asked.Sweep)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // fetchRows gives each row of the sweep its folder, and returns endOfScript for each.
@@ -122,7 +145,9 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 			return err
 		}
 		ends[i] = endOfScript(job)
-		report(func() { f.script.AdviseOnList(job) })
+		if f.script != nil {
+			report(func() { f.script.AdviseOnList(job) })
+		}
 		return f.noteRow(ctx, rows[i], job, dirs[i])
 	})
 	return ends, err

@@ -31,7 +31,7 @@ func (r *scriptRun) readRows(ctx context.Context) error {
 	}
 	for _, text := range r.flags.each {
 		if err := r.readEach(ctx, text); err != nil {
-			return fmt.Errorf("--each %s: %w", text, err)
+			return fmt.Errorf("--each %s: %w", truncate(text, 200), err)
 		}
 	}
 	return nil
@@ -42,6 +42,9 @@ func (r *scriptRun) readEach(ctx context.Context, text string) error {
 	name, values, _ := strings.Cut(text, "=")
 	if values == "" || err != nil {
 		return cmp.Or(err, errors.New("expected NAME=VALUES"))
+	}
+	if name, isList := strings.CutSuffix(name, ":"); isList {
+		return r.asked.Rows.AddList(name, values)
 	}
 	if site, _, _ := strings.Cut(values, ":"); ownscript.LooksLikeSitePath(values) {
 		values = "@" + strings.ReplaceAll(values, ","+site+":", ",@"+site+":")
@@ -257,14 +260,24 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	origin := &r.script.Origin
 	if origin.IsArray {
 		r.arrayNames().write(r.project.Bundle.Definition.Run.Environment[sbatch.ArrayIDVariable], change.Sweep.ID)
-		r.rememberArray(change.Sweep.ID, origin)
 	}
+	origin.Rows = ownscript.SubmittedRows{
+		Version: change.Sweep.DefinitionVersion, Count: r.script.Rows.Len(), Replaces: r.flags.replace,
+	}
+	if !change.RowsFollow {
+		origin.Rows.Where = change.Where
+	}
+	r.rememberSweep(change.Sweep.ID, origin)
 	if r.isSbatch {
 		return r.finishSbatchArray(ctx, change)
 	}
 
 	r.sayGrant(change)
 	switch {
+	case r.python != nil:
+		r.python.answer.Sweep = change.Sweep.ID
+		r.python.answer.Where = change.Where
+		return r.leaveToPython(change.Sweep.ID)
 	case !r.detach:
 		return r.finishRows(ctx, change, origin)
 	case origin.IsArray:

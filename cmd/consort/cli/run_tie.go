@@ -66,9 +66,11 @@ func (t *tie) set(to tied) {
 	}
 }
 
-// submitContext lets a submission outlast a signal, because only its response says what must be aborted.
+// submitContext lets a submission outlast a signal, because only its response says what must be aborted, or
+// which files Python must expect.
 func (r *scriptRun) submitContext(ctx context.Context) (context.Context, func()) {
-	if !r.abortOnExit || ctx.Err() != nil {
+	needsResponse := r.abortOnExit || r.python != nil
+	if !needsResponse || ctx.Err() != nil {
 		return ctx, func() {}
 	}
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))

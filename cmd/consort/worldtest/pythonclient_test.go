@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ import (
 // of the manual has all its 200 rows. PYTEST_ADDOPTS selects tests, such as "-k sweep".
 func TestPythonClient(t *testing.T) {
 	t.Parallel()
-	testenv.Need(t, "git")
+	testenv.Need(t, "git", "openssl")
 	snakemake := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages") // of scripts/snakemake-install
 	pythonPath := "PYTHONPATH=" + testenv.RepositoryPath("shared/python/src") + ":" + snakemake
 	needPython(t, "importlib.util as u; assert all(map(u.find_spec, "+
@@ -35,6 +36,7 @@ func TestPythonClient(t *testing.T) {
 	cmd.Env = append(os.Environ(), pythonPath, "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+aliceToken,
 		"CONSORT_PROGRAM="+s.programs.Consort, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*",
 		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", "CONSORT_OPERATOR_TOKEN="+operatorToken)
+	cmd.Env = append(cmd.Env, "CONSORT_TEST_CONFIG="+configWithTrustedKey(t, s))
 	if *soak {
 		cmd.Env = append(cmd.Env, "CONSORT_NOTEBOOK_ROWS=200")
 	}
@@ -43,4 +45,23 @@ func TestPythonClient(t *testing.T) {
 		t.Fatalf("pytest: %v\n%s", err, out)
 	}
 	t.Log(strings.TrimSpace(string(out)))
+}
+
+// configWithTrustedKey returns a value for XDG_CONFIG_HOME, with a key whose scripts the site runs.
+func configWithTrustedKey(t *testing.T, s *standalone) string {
+	t.Helper()
+	config := t.TempDir()
+	show := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "key")
+	show.Env = append(os.Environ(), "XDG_CONFIG_HOME="+config)
+	key, err := show.Output()
+	if err != nil {
+		t.Fatalf("consort key: %v", err)
+	}
+
+	allow := exec.CommandContext(t.Context(), s.programs.Agent, "allow", "--config", filepath.Join(s.agentDir(), "agent.toml"),
+		"--scripts", "--key", strings.TrimSpace(string(key)), "--owners", "alice")
+	if out, err := allow.CombinedOutput(); err != nil {
+		t.Fatalf("allow the key: %v\n%s", err, out)
+	}
+	return config
 }

@@ -32,7 +32,7 @@ func (s *Step) Named() map[string]bool {
 	named := map[string]bool{}
 	for _, word := range slices.Concat(s.Words, s.Values("each")) {
 		named[s.Local(word)] = true
-		for part := range strings.FieldsFuncSeq(word, func(r rune) bool { return strings.ContainsRune("=,@", r) }) {
+		for part := range strings.FieldsFuncSeq(word, func(r rune) bool { return strings.ContainsRune(`=,@"`, r) }) {
 			named[s.Local(part)] = true
 		}
 	}

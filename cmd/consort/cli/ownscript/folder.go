@@ -345,6 +345,8 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	case e.IsDir() && s.exists(p+"/"+HomeMarker):
 		return ", because the home directory of a job can hold logins; add it with --with"
 	case isNamed:
+	case s.Origin.isSkippedNotebook(p):
+		return ", because a notebook changes whenever it is saved; add it with --with"
 	case p == script.InputsDir:
 		return ", because jobs get the results of other jobs there; move its files elsewhere"
 	case e.IsDir() && isEnvironment(s.local(p)):

@@ -32,6 +32,17 @@ func (s *Script) notebookRunner() string {
 	return escape(runner)
 }
 
+func (o *Origin) isSkippedNotebook(p string) bool { return o.SkipsNotebooks && ending(p) == ".ipynb" }
+
+// mayBeOpenNotebook reports whether a file could be the notebook that has started the job.
+func (o *Origin) mayBeOpenNotebook(local string) bool {
+	if !o.isSkippedNotebook(local) {
+		return false
+	}
+	_, err := os.Lstat(local)
+	return err == nil
+}
+
 // notPython matches a cell in another language, and the lines with shell commands or magics of IPython.
 var notPython = lazyregexp.New(`\A\s*%%(bash|sh|script|html|latex|markdown|writefile|file)\b(?s:.*)|(?m:^[ \t]*[!%].*)`)
 

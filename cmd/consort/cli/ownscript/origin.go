@@ -54,10 +54,21 @@ type Origin struct {
 	IsArray bool                 `json:"isArray,omitempty"` // all rows deliver into Results
 	Tasks   map[string]TaskFiles `json:"tasks,omitempty"`   // of an array, by the names of its rows
 
+	Rows           SubmittedRows `json:"rows,omitzero"`
+	SkipsNotebooks bool          `json:"skipsNotebooks,omitempty"` // see Command
+
 	Step *history.Step `json:"-"` // gets the delivered files; may be nil
 
 	products *products
 	hashes   *hashindex.Index // nil after --attach
+}
+
+// SubmittedRows describes the last command that has submitted a sweep.
+type SubmittedRows struct {
+	Version  string `json:"version"` // of the sweep after that command
+	Count    int    `json:"count"`
+	Where    string `json:"where,omitempty"` // selects the rows of that command
+	Replaces bool   `json:"replaces,omitempty"`
 }
 
 func (o *Origin) local(p string) string {
@@ -186,6 +197,9 @@ func (o *Origin) touchesCode(local string) bool {
 	isSearched := func(dir string) bool { return isAncestor(dir) || o.Code[dir+"/"] }
 	isActiveSetup := isSetup(p) && isSearched(path.Dir(p))
 	if o.Code[p] || isActiveSetup || o.isDependencyList(p) {
+		return true
+	}
+	if o.mayBeOpenNotebook(local) {
 		return true
 	}
 	for dir := range withFolders(path.Dir(o.Shown(local))) {

@@ -77,6 +77,10 @@ type Command struct {
 	OnlyNamed    bool   // only the script, its modules and the named files are uploaded
 	IsConfirmed  bool   // the user agrees to a large upload
 	IsRepeatable bool   // the same command again must find the same job, so it gets no newer products
+
+	// SkipsNotebooks is for a caller that may be a notebook, which Jupyter saves at any time. A kernel does not know its
+	// file, so all notebooks are uploaded only by name, and are protected like code.
+	SkipsNotebooks bool
 }
 
 // Script is a Command with its files.
@@ -167,6 +171,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.realDirs = map[string]realDir{}
 	s.emptyMetadata = map[string]*file{}
 	s.Origin.OnlyNamed = c.OnlyNamed
+	s.Origin.SkipsNotebooks = c.SkipsNotebooks
 	s.Origin.IsRepeatable = c.IsRepeatable
 	s.Origin.CommandID = filelist.Hash([]byte(here + "\n" + s.Line()))[:16]
 	s.Origin.Results = s.local(s.relative(c.Results))

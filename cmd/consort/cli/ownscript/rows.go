@@ -2,6 +2,8 @@ package ownscript
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -151,6 +153,16 @@ func (r *Rows) AddValues(ctx context.Context, name, text string) (doubt string, 
 	}
 	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: c.cells})
 	return list.Doubt(), r.addAxis(len(c.cells), c)
+}
+
+// AddList adds an axis from a JSON list of texts. Each text means the same as a cell of a table.
+func (r *Rows) AddList(name, list string) error {
+	c := &column{name: name}
+	if json.Unmarshal([]byte(list), &c.cells) != nil {
+		return errors.New(`expected a JSON list of texts after :=, such as ["1,2", "3,4"]`)
+	}
+	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: c.cells})
+	return r.addAxis(len(c.cells), c)
 }
 
 // AddTable adds the columns that some arguments use. The others only go into the table of the sweep.

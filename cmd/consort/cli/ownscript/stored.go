@@ -118,7 +118,7 @@ func (s *Script) mayKeepStored(p string, allCode func() []byte) bool {
 	if !s.IsEarlierOwn || s.source[p] != nil {
 		return false
 	}
-	if s.files[p] == nil && s.isExcluded(p) {
+	if s.files[p] == nil && (s.isExcluded(p) || s.Origin.isSkippedNotebook(p)) {
 		return true
 	}
 

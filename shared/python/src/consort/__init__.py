@@ -4,6 +4,7 @@
     c = consort.connect("https://consort.example.org")
     job = c["periodogram"](series="sunspots.csv", max_period=50)
     job["periodogram"].table()
+    c.run("fit.py", "--steps", 1000, cores=8).wait()
 
 The manual is at /help/users/python on each server. Only the names of this module are public.
 """
@@ -14,6 +15,7 @@ from ._credentials import Credentials
 from ._errors import ConsortError, ConsortWarning, Damaged, Failed, LoginError, Refused, Unreachable
 from ._job import Job
 from ._result import Result
+from ._running import Snapshot
 from ._sweep import Sweep, SweepResult
 
 __all__ = [
@@ -28,6 +30,7 @@ __all__ = [
     "LoginError",
     "Refused",
     "Result",
+    "Snapshot",
     "Sweep",
     "SweepResult",
     "Unreachable",

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 import weakref
 from collections.abc import Iterator
 from typing import Any, TypeVar
 
+from . import _command, _script
 from ._code import Code
 from ._credentials import Credentials
 from ._errors import Refused, suggestion, warn
@@ -39,7 +41,9 @@ def connect(
     log_in(connection, token, login)
     connection.retry_for = retry_for
     connection.share_token()
-    return Client(connection)
+    client = Client(connection)
+    _script.resume(client)
+    return client
 
 
 class Client:
@@ -59,6 +63,9 @@ class Client:
         try:
             published = self._connection.get(path("definitions", name))
         except Refused as error:
+            is_script = "@" not in name and (re.search(r"[./]", name) or os.path.isfile(name))
+            if is_script and error.status in (400, 404):
+                raise KeyError(f"{self.server} has no code {name!r}; to run a script, use c.run({name!r})") from None
             if error.status != 404 or "@" in name:
                 raise
             raise KeyError(f"{self.server} has no code {name!r}; {suggestion(name, self)}") from None
@@ -69,6 +76,20 @@ class Client:
 
     def __iter__(self) -> Iterator[str]:
         return (code["name"] for code in self._connection.get(path("definitions"))["definitions"])
+
+    def run(self, /, *command: object, **options: object) -> Any:
+        """Start your own script as `consort run` does, and return its Job or Sweep without waiting for it.
+
+            job = c.run("fit.py", "--steps", 1000, cores=8)
+            scan = c.run("fit.py", "--a", "{a}", name="scan", each={"a": numpy.linspace(7, 10, 12)})
+
+        command: the script and its arguments.
+        options: those of `consort run --help`, such as memory="4GiB", only_failed=True or with_=["a.fits", "b.fits"].
+            `each` takes a dictionary, and `rows` a table. With dry_run=True, the result is None.
+
+        The script's files arrive in the current directory when the job has ended, and before wait() returns.
+        """
+        return _script.run(self, _command.request(command, options))
 
     def job(self, job: str) -> Job:
         """Return a job by its id, or by the address of its page."""

@@ -1,4 +1,4 @@
-"""The files that the package shares with the command line: logins, and the addresses of nodes."""
+"""The files that the package shares with the command line: logins, the addresses of nodes, and notes on scripts."""
 
 from __future__ import annotations
 
@@ -20,6 +20,10 @@ def _folder() -> Path:
 
 def nodes_file(server: str) -> Path:
     return _folder() / "nodes" / (quote_plus(server) + ".json")
+
+
+def undelivered_folder() -> Path:
+    return _folder() / "undelivered"
 
 
 def write_private(path: Path, content: object) -> None:

@@ -64,8 +64,8 @@ def warn(notes: Iterable[str]) -> None:
         warnings.warn(printable(note), ConsortWarning, stacklevel=level)
 
 
-def suggestion(name: str, known: Iterable[str]) -> str:
+def suggestion(name: str, known: Iterable[str], most: int = 30) -> str:
     """Return the end of a message about an unknown name."""
     names = list(known)
     similar = difflib.get_close_matches(name, names, n=1)
-    return f"did you mean {similar[0]!r}?" if similar else "it has: " + (", ".join(names[:30]) or "none")
+    return f"did you mean {similar[0]!r}?" if similar else "it has: " + (", ".join(names[:most]) or "none")

@@ -11,6 +11,7 @@ import uuid
 import weakref
 from collections.abc import Callable, Iterator
 from multiprocessing.reduction import ForkingPickler
+from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import quote, urlsplit
 
@@ -105,10 +106,21 @@ class Connection:
             raise LoginError(f"a pickle has no token; to use this object, call consort.connect({self.server!r}) first")
         self.token, self._lacks_token = token.strip(), False
 
-    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+    def current_token(self) -> str:
         if self._lacks_token:
             self._find_token()
-        if self.token:
+        return self.token
+
+    def authorities(self) -> list[str]:
+        """Return the files with the certificate authorities that requests trusts."""
+        if urlsplit(self.server).scheme != "https":
+            return []
+        chosen = self._session.merge_environment_settings(self.server, {}, None, None, None)["verify"]
+        place = Path(chosen if isinstance(chosen, str) else requests.utils.DEFAULT_CA_BUNDLE_PATH).absolute()
+        return [str(file) for file in place.iterdir() if file.is_file()] if place.is_dir() else [str(place)]
+
+    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+        if self.current_token():
             request.headers["Authorization"] = "Bearer " + self.token
         return request
 

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
 import textwrap
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
-from ._errors import ConsortError, Failed, printable
+from ._errors import ConsortError, Failed, printable, warn
 from ._http import Json, read_body
 from ._progress import Status
 from ._result import Result
+from ._running import Snapshot
 from ._task import Task
 
 if TYPE_CHECKING:
@@ -59,6 +62,22 @@ class Job(Task):
         """Return what the code has written so far to "stdout" or "stderr"."""
         return self._log(stream, 0)
 
+    def files(self, directory: str | os.PathLike[str] = "") -> dict[str, Json]:
+        """Return "size" and "modified" of the files that the running job has written, by path, the newest first."""
+        below = PurePath(directory).as_posix()
+        found = self._connection.get(self._path("files"), directory=None if below == "." else below)
+        if found["more"]:
+            warn([f"{found['more']} older files are not listed; list one directory with files(DIRECTORY)"])
+        return {file.pop("path"): file for file in found["files"]}
+
+    def snapshot(self, path: str | os.PathLike[str]) -> Snapshot:
+        """Download a file of the running job as it is now."""
+        return Snapshot(self, PurePath(path).as_posix())
+
+    def use(self) -> Json:
+        """Return the memory and the cores that the running job uses and has requested, as the JSON API does."""
+        return self._connection.get(self._path("use"))
+
     def _log(self, stream: str, offset: int) -> str:
         data = bytearray()
         while True:
@@ -97,7 +116,7 @@ class Job(Task):
         info, detail = self._info, self._cause()
         if not detail and self.running() and info["attempts"]:
             detail = "at " + info["attempts"][-1]["site"]
-        title = f"{info['definition']} job {self.id}"
+        title = f"{self._code_name()} job {self.id}"
         status = Status(title, info["phase"], detail, self.url, has_ended=self._has_ended())
         report = info.get("progress", {})
         words = [report["text"]] if "text" in report else []

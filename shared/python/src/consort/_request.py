@@ -73,7 +73,7 @@ class Fields:
 
     def rows(self, table: Any) -> tuple[Json, list[list[Item]]]:
         """Return the description and the cells of a table, a dictionary of columns, or a list of dictionaries."""
-        split = {name: _cells_and_unit(column) for name, column in _whole_columns(table).items()}
+        split = {name: _cells_and_unit(column) for name, column in whole_columns(table).items()}
         columns = {name: cells for name, (cells, _) in split.items()}
         if len({len(column) for column in columns.values()}) > 1:
             raise ValueError("the columns of rows have different lengths")
@@ -85,7 +85,7 @@ class Fields:
 
     def catalogue(self, table: Any, chosen: Mapping[str, str], keep: Sequence[str]) -> tuple[Json, list[list[Item]]]:
         """Return the description and the cells of a table of which the server takes only some columns."""
-        columns = {str(name): column for name, column in _whole_columns(table).items()}
+        columns = {str(name): column for name, column in whole_columns(table).items()}
         for name in [*filter(None, chosen.values()), *keep]:
             if name not in columns:
                 raise KeyError(f"rows has no column {name!r}; {suggestion(name, columns)}")
@@ -132,7 +132,7 @@ def _cells_and_unit(column: Any) -> tuple[list[Any], str]:
     return _values.elements(column), ""
 
 
-def _whole_columns(table: Any) -> dict[str, Any]:
+def whole_columns(table: Any) -> dict[str, Any]:
     if is_a(table, "pandas.DataFrame"):
         has_names = any(str(name).lower() == "row" for name in table.index.names)
         table = dict((table.reset_index([n for n in table.index.names if n]) if has_names else table).items())

@@ -18,8 +18,13 @@ from ._save import Wanted, save_all, target_of
 if TYPE_CHECKING:
     from ._job import Job
 
-_PICTURES = ("image/png", "image/jpeg", "image/gif", "image/svg+xml")
+PICTURES = ("image/png", "image/jpeg", "image/gif", "image/svg+xml")
 _LARGEST_PICTURE = 10 << 20
+
+
+def picture_html(name: str, kind: str, data: bytes) -> str:
+    """In an img element, an SVG file runs no script."""
+    return f'<img alt="{html.escape(name)}" src="data:{kind};base64,{base64.b64encode(data).decode()}">'
 
 
 class Result:
@@ -88,13 +93,12 @@ class Result:
         return f"<result {self.reference}>"
 
     def _repr_html_(self) -> str | None:
-        """Show a picture if the job has made it already. In an img element, an SVG file runs no script."""
+        """Show a picture if the job has made it already."""
         file = self._known or next((f for f in self.job._info["results"] if f["id"] == self.name), {})
         kind = file.get("contentType")
-        if kind not in _PICTURES or file.get("collection") or file["size"] > _LARGEST_PICTURE:
+        if kind not in PICTURES or file.get("collection") or file["size"] > _LARGEST_PICTURE:
             return None
-        data = base64.b64encode(Result(self.job, self.name, file).bytes()).decode()
-        return f'<img alt="{html.escape(self.name)}" src="data:{kind};base64,{data}">'
+        return picture_html(self.name, kind, Result(self.job, self.name, file).bytes())
 
     def _members(self) -> dict[str, Json]:
         if not self._file().get("collection"):

@@ -103,7 +103,9 @@ class Sweep(Task):
 
     def _renewed(self) -> Sweep:
         self._refresh()
-        return self._client._watched(Sweep(self._client, self._info, self._where))
+        renewed = Sweep(self._client, self._info, self._where)
+        renewed._delivery = self._delivery
+        return self._client._watched(renewed)
 
     def save(self, path: str | os.PathLike[str], where: str | Sequence[str] = (), *, partial: bool = False) -> Path:
         """Write what table() returns to a file that ends in .csv, .ecsv, .vot or .fits. This needs no astropy."""
@@ -190,7 +192,7 @@ class Sweep(Task):
         if self._info.get("reason"):
             parts.append(self._info["reason"])
         title, done = (
-            f"{self._info['definition']} sweep {self.name}",
+            f"{self._code_name()} sweep {self.name}",
             counts["rows"] - counts["running"] - counts["waiting"],
         )
         return Status(title, self._info["phase"], ", ".join(parts), self.url, done, counts["rows"], self._has_ended())

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _fork
+from ._delivery import Delivery
 from ._errors import ConsortError, Refused, Unreachable, suggestion, warn
 from ._http import Json, path, read_body, read_json
 from ._optional import in_notebook
@@ -40,6 +41,8 @@ class Task(concurrent.futures.Future[Any]):
         self._is_settled = self._is_cancelled = self._has_shown_end = False
         self._awaits_watcher = False
         self.id: str = info["id"]
+        self._delivery = Delivery.find(self._connection, self.id)
+        self._awaits_files = False  # it has ended, and the delivery will end the future
         _fork.register(self)
 
     @property
@@ -60,6 +63,7 @@ class Task(concurrent.futures.Future[Any]):
     def _after_fork(self) -> None:
         self._lock, self._condition, self._awaits_watcher = threading.RLock(), threading.Condition(), False
         vars(self).update(_waiters=[], _done_callbacks=[], _outputs=[])  # they are the parent's
+        self._awaits_files = False
         self._is_settled = self.done()  # a thread of the parent may have been about to end the future
         self._awaits_watcher = not self._is_settled
 
@@ -119,13 +123,15 @@ class Task(concurrent.futures.Future[Any]):
         if not self.done():
             self._is_cancelled = True
             self.abort()
-            self._wait_for_end()
+            self._wait_for_end(with_files=False)
             concurrent.futures.wait([self])  # another thread may be ending the future at this moment
         return self.cancelled()
 
     def delete(self) -> None:
         """Delete it at the server, with its files."""
         self._connection.delete(self._path())
+        if self._delivery:
+            self._delivery.forget()
         self._settle(ConsortError(f"{self._status().title} was deleted"))
 
     def __iter__(self) -> Iterator[str]:
@@ -154,7 +160,11 @@ class Task(concurrent.futures.Future[Any]):
             return name
         if name == "result" and (main := [output for output in self._declared_results() if output.get("main")]):
             return str(main[0]["name"])
-        raise KeyError(f"{self._info['definition']} has no result {name!r}; {suggestion(name, names)}")
+        raise KeyError(f"{self._code_name()} has no result {name!r}; {suggestion(name, names)}")
+
+    def _code_name(self) -> str:
+        """Return the name that people know. An older server has only the stored name of a script, NAME--OWNER."""
+        return str(self._info.get("script") or self._info["definition"].partition("--")[0])
 
     def _status(self) -> Status:
         raise NotImplementedError
@@ -187,16 +197,38 @@ class Task(concurrent.futures.Future[Any]):
                 self._info = info
             for output in self._outputs:
                 output.show(self._status())
-        if self._has_ended() and not self._is_settled:
-            self._settle(None if self._has_completed() else self._failure())
+        if self._has_ended() and self._needs_watcher():
+            self._conclude(self._outcome())
 
-    def _settle(self, error: Exception | None) -> None:
+    def _needs_watcher(self) -> bool:
+        return not self._is_settled and not self._awaits_files
+
+    def _outcome(self) -> ConsortError | None:
+        return None if self._has_completed() else self._failure()
+
+    def _end(self) -> object:
+        """Return a value that changes if the task runs and ends again."""
+        return [self._info.get(key) for key in ("phase", "ended", "counts")]
+
+    def _conclude(self, error: Exception | None) -> None:
+        """End the future when the files of a script have arrived. A cancelled future does not wait for them."""
+        if self._delivery:
+            attempt = self._delivery.start(self._end())
+            attempt.add_done_callback(lambda _: self._settle(attempt.exception() or error))
+            self._awaits_files = True
+        if not self._delivery or self._was_cancelled():
+            self._settle(error)
+
+    def _was_cancelled(self) -> bool:
+        return self._is_cancelled and self._info["phase"] == "ABORTED"
+
+    def _settle(self, error: BaseException | None) -> None:
         """End the future, once."""
         with self._lock:
             if self._is_settled:
                 return
             self._is_settled = True
-        if self._is_cancelled and self._info["phase"] == "ABORTED":
+        if self._was_cancelled():
             super().cancel()
             self.set_running_or_notify_cancel()
         elif error:
@@ -204,10 +236,16 @@ class Task(concurrent.futures.Future[Any]):
         else:
             self.set_result(self)
 
-    def _wait_for_end(self, timeout: float | None = None) -> None:
+    def _wait_for_end(self, timeout: float | None = None, with_files: bool = True) -> None:
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
         if not self._has_completed():  # a held job, or a sweep that has failed, may be running again
             with contextlib.closing(Progress(unit="row")) as progress:
-                self._poll(progress, math.inf if timeout is None else time.monotonic() + timeout)
+                self._poll(progress, deadline)
+        if self._delivery and with_files:
+            left = None if deadline == math.inf else max(0, deadline - time.monotonic())
+            self._delivery.wait(self._end(), left, self._info.get("notes", []))
+            if not self._is_settled:
+                self._settle(self._outcome())
         if not self._has_shown_end:
             self._has_shown_end = True
             for output in self._outputs:  # programs that execute notebooks drop what arrives between two cells

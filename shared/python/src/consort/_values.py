@@ -33,6 +33,11 @@ def is_nan(value: Any) -> bool:
     return (isinstance(value, float) or is_a(value, "numpy.floating")) and math.isnan(value)
 
 
+def is_duration(value: object) -> bool:
+    is_of_library = is_a(value, "numpy.timedelta64") or is_a(value, "astropy.time.TimeDelta")
+    return is_of_library or isinstance(value, datetime.timedelta)
+
+
 def is_sequence(value: Any) -> bool:
     """Return whether a value has several elements. Quantities, times and coordinates are iterable in any case."""
     if isinstance(value, (str, bytes, Mapping)):
@@ -58,13 +63,13 @@ def texts(parameter: Json, value: Any) -> list[str]:
     if is_missing(value) or is_text and is_nan(value):
         return []
     if not is_sequence(value):
-        return [_text(parameter, value)]
+        return [text(parameter, value)]
 
     parts = elements(value)
     if any(is_missing(part) or is_text and is_nan(part) for part in parts):
         raise ValueError(f"{parameter['name']}: an element is None or masked")
     if not parameter.get("arraysize") or parameter.get("type") in ("string", "uri"):
-        return [text for part in parts for text in texts(parameter, part)]
+        return [one for part in parts for one in texts(parameter, part)]
     if parameter.get("multiplicity") not in ("1", "0..1") and all(_is_whole_array(parameter, part) for part in parts):
         return [_array(parameter, part) for part in parts]
     return [_array(parameter, parts)]
@@ -95,12 +100,12 @@ def _check_digits(parameter: Json, value: Any) -> None:
 def _array(parameter: Json, value: object) -> str:
     if is_sequence(value):
         return " ".join(_array(parameter, part) for part in elements(value))
-    return _text(parameter, value)
+    return text(parameter, value)
 
 
-def _text(parameter: Json, value: Any) -> str:
+def text(parameter: Json, value: Any) -> str:
     if isinstance(value, enum.Enum):
-        return _text(parameter, value.value)
+        return text(parameter, value.value)
     if is_missing(value):
         raise ValueError(f"{parameter['name']}: an element is None or masked")
     if is_a(value, "numpy.bytes_"):
@@ -111,11 +116,7 @@ def _text(parameter: Json, value: Any) -> str:
         return "true" if value else "false"
     if is_a(value, "astropy.units.Quantity"):
         return _quantity(parameter, value)
-    if (
-        isinstance(value, datetime.timedelta)
-        or is_a(value, "numpy.timedelta64")
-        or is_a(value, "astropy.time.TimeDelta")
-    ):
+    if is_duration(value):
         return _duration(parameter, value)
     if isinstance(value, (str, numbers.Integral, decimal.Decimal, uuid.UUID)) or is_a(value, "numpy.floating"):
         return str(value)  # a float32 keeps its own digits: 0.1, not 0.10000000149
@@ -126,7 +127,7 @@ def _text(parameter: Json, value: Any) -> str:
     if _is_position(value):
         return _position(parameter, load("astropy.coordinates").SkyCoord(value))
     if is_a(value, "numpy.ndarray"):
-        return _text(parameter, value[()])
+        return text(parameter, value[()])
     raise TypeError(f"{parameter['name']}: cannot send a {type(value).__name__}; give a number or a text")
 
 
@@ -141,7 +142,7 @@ def _quantity(parameter: Json, value: Any) -> str:
         raise ValueError(f"{name} has no unit, so {value} cannot be converted; give a number as its description says")
     unit = _unit(name, wanted)
     if value.unit == unit or unit == units.mag and isinstance(value, units.Magnitude):  # such as ABmag
-        return _text(parameter, getattr(value, "unmasked", value).value)
+        return text(parameter, getattr(value, "unmasked", value).value)
     try:
         return f"{value.to_value(unit):.15g}"  # the last digits are noise of the conversion
     except units.UnitsError:

@@ -34,7 +34,7 @@ class Watcher:
 
     def add(self, task: Task) -> None:
         task._update(task._info)
-        if task._is_settled:
+        if not task._needs_watcher():
             return
         with self._lock:
             self._last_change = time.monotonic()
@@ -47,7 +47,7 @@ class Watcher:
             self._pause()
             with self._lock:
                 # Not done(): a thread that holds the lock of one future can be adding another one.
-                tasks = self._tasks = [task for task in self._tasks if not task._is_settled]
+                tasks = self._tasks = [task for task in self._tasks if task._needs_watcher()]
                 if not tasks:
                     return
             with contextlib.suppress(Unreachable):  # jobs continue during an outage
