@@ -89,9 +89,9 @@ func TestHelpIsComplete(t *testing.T) {
 	})
 }
 
-// each visits the commands that do something.
+// each visits the commands that do something for people.
 func each(cmd *cobra.Command, visit func(*cobra.Command)) {
-	if !cmd.HasSubCommands() {
+	if !cmd.HasSubCommands() && !cmd.Hidden {
 		visit(cmd)
 	}
 	for _, c := range cmd.Commands() {

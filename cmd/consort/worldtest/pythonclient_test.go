@@ -60,6 +60,7 @@ func configWithTrustedKey(t *testing.T, s *standalone) string {
 
 	allow := exec.CommandContext(t.Context(), s.programs.Agent, "allow", "--config", filepath.Join(s.agentDir(), "agent.toml"),
 		"--scripts", "--key", strings.TrimSpace(string(key)), "--owners", "alice")
+	allow.Stdin = strings.NewReader("yes\n")
 	if out, err := allow.CombinedOutput(); err != nil {
 		t.Fatalf("allow the key: %v\n%s", err, out)
 	}

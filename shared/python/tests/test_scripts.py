@@ -3,6 +3,7 @@
 import concurrent.futures
 import datetime
 import os
+import re
 import shutil
 import signal
 import ssl
@@ -52,6 +53,10 @@ def until(condition):
         time.sleep(0.05)
 
 
+def is_delivered():
+    return Path("out.txt").exists() and not any(Path("../config/consort/undelivered").iterdir())
+
+
 def outputs(folder):
     return sorted(path.read_text().splitlines() for path in Path(folder).glob("*/out.txt"))
 
@@ -76,7 +81,7 @@ def test_job(c, project, gate, monkeypatch):
 
     os.chdir(project)
     script('cat "$1" >copy.txt')
-    c.run("fit.sh", job["files"]["out.txt"], after=job).wait()
+    c.run("fit.sh", job["files"]["out.txt"], after=job, checkpoint=["*.h5", "*.pkl"]).wait()
     assert Path("copy.txt").read_text().splitlines() == wanted
 
 
@@ -124,7 +129,8 @@ def test_sweep_again(c, name):
     assert outputs(name) == sorted([value] for value in values)
 
     Path("open.ipynb").write_text("saved again")
-    table = scan(["1,2", "1..3"], only_failed=False).table()
+    with pytest.warns(consort.ConsortWarning, match="such rows stay"):
+        table = scan(["1,2", "1..3"], only_failed=False).table()
     assert list(table["a"]) == ["1,2", "1..3"] and table["job"][0] == first.rows()[0]["job"]
     assert len(outputs(name)) == 4
     assert "up to date" in run(PROGRAM, "status").stdout
@@ -136,6 +142,21 @@ def test_sweep_again(c, name):
     script("true")
     with pytest.raises(consort.ConsortError, match=r"(?s)has changed: fit.sh.*only_failed, replace"):
         scan(values)
+
+
+def test_output_of_a_trial_job_is_no_edit(c, name):
+    def scan():
+        return c.run("fit.sh", "{a}", name=name, each={"a": [1]}).wait()
+
+    script("mkdir -p figs; echo $1 >figs/trace.txt")
+    scan()
+    c.run("fit.sh", 2).wait()
+    with pytest.warns(consort.ConsortWarning, match="newer than the sweep"):
+        scan()
+
+    Path("figs/trace.txt").write_text("edited")
+    with pytest.raises(consort.ConsortError, match="has changed"):
+        scan()
 
 
 def test_retry_of_rows(c, name, tmp_path):
@@ -205,7 +226,7 @@ def test_restart(gate):
     assert "consort run --attach j" in ended.stderr
     gate.touch()
     consort.connect()
-    until(Path("out.txt").exists)
+    until(is_delivered)
 
 
 def test_interrupt_during_the_submission(proxy):
@@ -218,7 +239,7 @@ def test_interrupt_during_the_submission(proxy):
     with pytest.raises(KeyboardInterrupt):
         consort.connect(proxy.url).run("fit.sh", "a")
     signal.signal(signal.SIGINT, before)
-    until(lambda: Path("out.txt").exists() and not any(Path("../config/consort/undelivered").iterdir()))
+    until(is_delivered)
 
 
 def test_private_authority(proxy, monkeypatch, tmp_path):
@@ -253,7 +274,9 @@ def test_running_job(proxy, c, gate):
         job.snapshot("absent")
 
     snapshot = job.snapshot(Path("out.txt"))
-    assert [snapshot.save().name for _ in range(2)] == ["out.snapshot-1.txt", "out.snapshot-2.txt"]
+    assert [snapshot.save().name for _ in range(2)] == ["out.txt", "out-2.txt"]
+    report = run(PROGRAM, "run", "--dry-run", "fit.sh").stderr
+    assert re.search(f"Not sent.*snapshots-{job.id}", report), "a later job would get the snapshots"
     assert snapshot.bytes() == snapshot.save("new/name").read_bytes() == b"a\n"
     with pytest.raises(FileExistsError):
         snapshot.save("fit.sh")

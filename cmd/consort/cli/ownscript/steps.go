@@ -54,6 +54,24 @@ func (w *search) isKeptBack(made product) bool {
 	return isOfLaterStep || made.Command == w.Origin.CommandID
 }
 
+// trialOutputs returns the unchanged files that other jobs of this script have produced, and the directories that have
+// no other files. The script mentions them because it writes them, so their arrival is no edit of a sweep.
+func (s *Script) trialOutputs() map[string]bool {
+	isOutput := map[string]bool{}
+	for p, f := range s.files {
+		if f.info.IsDir() {
+			continue
+		}
+		made := s.Origin.products.files()[s.local(p)]
+		isOwn := made.Main != "" && made.Main == s.Origin.Main && made.SHA256 == f.SHA256
+		for part := range withFolders(p) {
+			soFar, isSeen := isOutput[part]
+			isOutput[part] = isOwn && (soFar || !isSeen)
+		}
+	}
+	return isOutput
+}
+
 // findSuppliers returns the other scripts that had outputs before a repeatable command first ran. They are earlier steps.
 func (s *Script) findSuppliers() map[string]bool {
 	suppliers := map[string]bool{}

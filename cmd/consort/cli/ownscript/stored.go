@@ -78,8 +78,11 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 		matters[f.Path] = matters[f.Path] || i < len(earlier) || allCounts
 	}
 	var added []string
+	isOfTrial := s.trialOutputs()
 	for p, f := range s.files {
-		if stored := s.entry(p).Path; matters[stored] || f.isOfRow || f.isNamed || s.isMentioned(p) || s.source[p] != nil {
+		stored := s.entry(p).Path
+		isGiven := f.isOfRow || f.isNamed || s.source[p] != nil
+		if matters[stored] || isGiven || !isOfTrial[p] && s.isMentioned(p) {
 			matters[stored] = true
 		} else {
 			added = append(added, p)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import builtins
 import hashlib
-import itertools
 import mimetypes
 import os
 from pathlib import Path, PurePosixPath
@@ -28,6 +27,7 @@ class Snapshot:
 
     def __init__(self, job: Job, path: str) -> None:
         self.path = path
+        self._job_id = job.id
         self._data, self.changed = job._connection.send(
             "GET", job._path("files", "content"), _read, params={"path": path}, timeout=_TIMEOUTS
         )
@@ -40,11 +40,13 @@ class Snapshot:
     def text(self, encoding: str = "utf-8-sig") -> str:
         return self._data.decode(encoding)
 
-    def save(self, path: str | os.PathLike[str] = ".") -> Path:
+    def save(self, path: str | os.PathLike[str] | None = None) -> Path:
         """Write the snapshot to a new file, and return its path. An existing file raises FileExistsError.
 
-        In a folder, trace.png becomes trace.snapshot-1.png or the next free number.
+        The default is the folder snapshots-JOB. In a folder, a second trace.png is called trace-2.png.
         """
+        if path is None:
+            path = _default_folder(self._job_id)
         place = Path(path).expanduser()
         is_folder = place.is_dir() or os.fspath(path).endswith(("/", os.sep))
         file = _create_numbered(place, PurePosixPath(self.path)) if is_folder else _create(place)
@@ -82,6 +84,21 @@ def _create(path: Path) -> BinaryIO:
         raise FileExistsError(f"{path} exists, and a snapshot never overwrites a file; choose another name") from None
 
 
-def _create_numbered(folder: Path, name: PurePosixPath) -> BinaryIO:
-    paths = (_download.below(folder, f"{name.stem}.snapshot-{n}{name.suffix}") for n in itertools.count(1))
-    return _create(next(path for path in paths if not os.path.lexists(path)))
+def _create_numbered(folder: Path, file: PurePosixPath) -> BinaryIO:
+    ending = "".join(file.suffixes[-2:]) if file.suffix == ".gz" else file.suffix
+    path = _download.below(folder, file.name)
+    number = 1
+    while os.path.lexists(path):
+        number += 1
+        path = folder / f"{file.name.removesuffix(ending)}-{number}{ending}"
+    return _create(path)
+
+
+def _default_folder(job_id: str) -> Path:
+    """Create the folder that `consort job files` uses too. Git and later jobs ignore it."""
+    folder = _download.below(Path(), f"snapshots-{job_id}")
+    if not folder.exists():
+        folder.mkdir()
+        (folder / ".gitignore").write_text("*\n")
+        (folder / ".consort-snapshots").touch()
+    return folder
