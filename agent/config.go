@@ -46,6 +46,8 @@ type Config struct {
 	Bandwidth   int64  // bytes a second for files, in each direction; 0: no limit
 	IgnoreReads bool   // do not observe which files scripts read
 
+	HideRunningFiles bool // users get the files of a job only after its end
+
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
 
 	// RestartProblem returns why the agent of a personal site would not be restarted as arranged, or "". It may be nil.
@@ -93,6 +95,7 @@ type configFile struct {
 
 	Bandwidth   config.Size `toml:"bandwidth,omitempty" comment:"Bytes a second for files, in each direction."`
 	IgnoreReads bool        `toml:"ignore_reads,omitempty" comment:"Do not observe which files scripts read."`
+	HideRunning bool        `toml:"hide_running_files,omitempty" comment:"Do not show users the files of running jobs."`
 
 	Batch batchTable  `toml:"batch" comment:"The batch system, and what Consort may use of it (default: everything)."`
 	SFTP  []sftpTable `toml:"sftp" comment:"Servers for outputs, with the host keys pinned at enrolment."`
@@ -153,7 +156,8 @@ func LoadConfig(path string) (Config, error) {
 		Servers: f.Servers, Site: f.Site, Cluster: f.Cluster, State: f.State, Work: f.Work, KeyFile: f.Key,
 		Policy: f.Policy, Warnings: append(ignored.Warnings(), paths.Warnings...),
 		File: filepath.Join(dir, filepath.Base(path)), CAFile: f.CA, Keep: f.Keep, IgnoreReads: f.IgnoreReads,
-		MinFree: int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics, Bandwidth: int64(f.Bandwidth),
+		HideRunningFiles: f.HideRunning,
+		MinFree:          int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics, Bandwidth: int64(f.Bandwidth),
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,

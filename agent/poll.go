@@ -229,6 +229,9 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 	for _, q := range answer.Questions {
 		a.answerQuestion(ctx, q)
 	}
+	for _, q := range answer.JobQuestions {
+		news = a.answerAboutJob(ctx, q) || news
+	}
 	for _, ref := range answer.Cancel {
 		news = a.cancelAttempt(ctx, ref) || news
 	}

@@ -39,6 +39,7 @@ import (
 	"consort/coordinator/pki"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
+	"consort/coordinator/running"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sftpserver"
 	"consort/coordinator/shape"
@@ -101,6 +102,7 @@ type Server struct {
 	definitions *definitions.Service
 	presence    *sites.Presence
 	questions   *sites.Questions
+	running     *running.Service
 	siteStatus  *sitestatus.Service
 	sites       *sites.Service
 	attempts    *attempts.Service
@@ -346,12 +348,18 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		return err
 	}
 
+	jobQuestions := sites.NewJobQuestions(s.replica, s.hub)
+	s.running = running.New(running.Config{
+		Node: s.identity.Node, State: s.state, Jobs: s.jobs, Presence: s.presence, Questions: jobQuestions,
+		Uploads: s.uploads, Disk: s.files, Replica: s.replica, Port: s.port, Hub: s.hub,
+	})
+
 	s.attempts = attempts.New(attempts.Config{
 		Log: s.log, State: s.state, Specs: s.jobs, Files: s.allFiles, Uploads: s.uploads, Definitions: s.definitions,
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
-		WallClock: s.cfg.WallClock, Progress: s.progress,
+		WallClock: s.cfg.WallClock, Progress: s.progress, JobQuestions: jobQuestions, Snapshots: s.running,
 		StayChanges: &s.stayChanges, Needed: s.neededByRows, Questions: s.questions,
 		MostMemory: func(needs *shape.Needs, wanted int64) int64 {
 			return s.scheduler.MostMemory(needs, wanted) // the scheduler is built later

@@ -74,11 +74,11 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
 			Uploads: s.resumable, SiteStatus: s.siteStatus, Credentials: s.credentials(guard),
-			OwnSite: s.cfg.Auth.OwnSite, Studies: lists.Studies,
+			OwnSite: s.cfg.Auth.OwnSite, Studies: lists.Studies, Running: s.running,
 		}),
 		wheel.Handlers{},
 		provSAP,
-		apisites.New(apisites.Config{Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions}),
+		apisites.New(apisites.Config{Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions, Running: s.running}),
 	}
 }
 
@@ -139,8 +139,8 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	job, err := jobpage.New(jobpage.Config{
 		Jobs: s.jobs, Sites: s.sites, Scheduler: s.scheduler, Provenance: s.Provenance, Guard: guard, Feeds: feeds,
-		Studies: s.studies(guard),
-		Sweeps:  s.sweeps, LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
+		Studies: s.studies(guard), Running: s.running,
+		Sweeps: s.sweeps, LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a job: %w", err)

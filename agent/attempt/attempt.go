@@ -14,6 +14,7 @@
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job
 //   - slurmjob.go, slurmlogs.go, slurmend.go: a job script that its owner's Slurm runs as sbatch would
+//   - running.go, snapshot.go: the files of a running job, for a user who watches it
 //   - failure.go: whether the attempt failed, and in which class; node.go: what that says about its node
 //   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
 //   - scriptpart.go, scriptrestore.go: the same for a script
@@ -92,6 +93,9 @@ type Attempt struct {
 	isRecalled bool   // this process has received a recall; guarded by mu
 	moveReason string // of that recall, if it is a move; guarded by mu
 	queue      queueFacts
+
+	search     lastSearch
+	ownReading sync.Mutex // held while a snapshot reads a file whose access time counts
 
 	waits          waits
 	awaitedServers atomic.Int32 // see WaitsForServer

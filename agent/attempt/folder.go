@@ -71,11 +71,12 @@ func (dir folder) writeBeforeStart(path string, data []byte) error {
 
 // The agent's own files.
 const (
-	attemptFile   = "attempt.json"  // copy of the journal entry, written before the submit; see copyEntry
-	manifestFile  = "manifest.json" // the sealed outputs
-	inputListFile = "inputs"        // see writeInputList
-	marksFile     = "marks.json"    // see markFiles
-	readsFile     = "reads.json"    // see reportOf
+	attemptFile   = "attempt.json"   // copy of the journal entry, written before the submit; see copyEntry
+	manifestFile  = "manifest.json"  // the sealed outputs
+	inputListFile = "inputs"         // see writeInputList
+	marksFile     = "marks.json"     // see markFiles
+	readsFile     = "reads.json"     // see reportOf
+	ownReadsFile  = "snapshots.json" // see observe.OwnReads
 )
 
 // Names in meta/, in addition to those of package batch.

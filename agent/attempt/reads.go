@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -111,6 +112,8 @@ func (a *Attempt) observeReads(ctx context.Context) {
 	}
 
 	defer a.releaseFiles()
+	a.ownReading.Lock()
+	defer a.ownReading.Unlock()
 	switch report := a.reportOf(ctx, a.dir); {
 	case report.Reads != nil:
 		if a.hasRebooted() {
@@ -192,6 +195,7 @@ func (a *Attempt) observedJob(ctx context.Context, dir folder, start string) obs
 		}
 		return a.rt.Cache.Use(sum, use)
 	}}
+	job.OwnReads = sync.OnceValue(dir.ownReads)
 	if dir == a.dir {
 		job.Held = a.held
 	}

@@ -17,6 +17,7 @@ type Job struct {
 	tracker  *Tracker
 	spec     Spec
 	onChange func() // must not block
+	measured lastMeasurement
 
 	// See SetPredecessor.
 	predecessor string // its key

@@ -11,7 +11,8 @@ import (
 
 const (
 	// usageFile has the highest values of the wrapper's samples, in one line: KiB of the largest process, KiB of all
-	// processes, ticks of CPU time, and 1 if srun was among the processes.
+	// processes, ticks of CPU time, and 1 if srun was among the processes. A second line has the last sample: KiB of all
+	// processes, and their CPU use since the sample before in percent of a core.
 	usageFile = "usage"
 	// nodeMemoryFile exists if a process was killed for memory, and it is not known to which lane of a runner it belonged.
 	nodeMemoryFile = "node-memory"

@@ -2,7 +2,7 @@
 
 stall=@STALL@ # in units of 10 ms
 
-# write_usage LINE: the line only grows, so a reader never finds the file empty. An equal line is repeated only after a
+# write_usage LINES: does not truncate, so a reader never finds the file empty. Equal lines are repeated only after a
 # refused write.
 write_usage() {
 	[ "$1 $refusals" != "$usage" ] || return 0
@@ -37,7 +37,9 @@ take_sample() {
 	[ "$2" -le "$total" ] || total=$2
 	[ "$3" -le "$cpu" ] || cpu=$3
 	[ "$4" = 0 ] || steps=1
-	write_usage "$largest $total $cpu $steps"
+	write_usage "$largest $total $cpu $steps
+$2 $((($3 - last_ticks) * 100 / (sampled_at > last_at ? sampled_at - last_at : 1)))"
+	last_ticks=$3 last_at=$sampled_at
 
 	[ "$3" -ge "$ticks" ] && [ "$3" -lt $((ticks + 5)) ] || ticks=$3 computed_at=$sampled_at active_at=$sampled_at
 	[ "$5" = "$bytes" ] || bytes=$5 active_at=$sampled_at
@@ -85,7 +87,7 @@ watch_code() {
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
 	read_clock
-	began=$now
+	began=$now last_at=$now last_ticks=0
 	while pause_watch $((now - began < 1000 ? 1 : 2)); do
 		flush_logs
 		announce_progress

@@ -270,3 +270,12 @@ func (c *Client) Kept(ctx context.Context, kept siteapi.KeptRequest) (answer sit
 	err = c.call(ctx, r, &answer)
 	return answer, err
 }
+
+// AnswerAboutJob sends an answer once. The coordinators repeat a question whose answer is lost.
+func (c *Client) AnswerAboutJob(ctx context.Context, answer siteapi.JobAnswer) error {
+	r, err := jsonRequest(siteapi.RunningPath, answer, smallTimeout)
+	if err != nil {
+		return err
+	}
+	return c.callCompressed(ctx, r, new(struct{}))
+}

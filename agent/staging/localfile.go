@@ -27,8 +27,20 @@ type localFile struct {
 	n    int64       // bytes that have been read
 }
 
+func (f File) open() (*os.File, fs.FileInfo, error) {
+	if f.Unnamed == nil {
+		return jobfile.Open(cmp.Or(f.Folder, filepath.Dir(f.Local)), f.Local)
+	}
+	info, err := f.Unnamed.Stat()
+	if err != nil {
+		return nil, nil, err
+	}
+	again, err := os.Open(fmt.Sprint("/proc/self/fd/", f.Unnamed.Fd()))
+	return again, info, err
+}
+
 func openLocal(f File) (*localFile, error) {
-	file, info, err := jobfile.Open(cmp.Or(f.Folder, filepath.Dir(f.Local)), f.Local)
+	file, info, err := f.open()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s does not exist any more: %w", f.Local, ErrChanged)
@@ -107,9 +119,11 @@ func (l *localFile) hex() string { return hex.EncodeToString(l.sum.Sum(nil)) }
 
 // checkUnchanged returns the file's entry in the manifest, or an error if the file has changed since it was opened.
 func (l *localFile) checkUnchanged(remote string) (*ManifestFile, error) {
-	info, err := os.Lstat(l.path)
-	if err != nil || !l.isSame(info) {
-		return nil, fmt.Errorf("%s: %w", l.path, ErrChanged)
+	if l.path != "" {
+		info, err := os.Lstat(l.path)
+		if err != nil || !l.isSame(info) {
+			return nil, fmt.Errorf("%s: %w", l.path, ErrChanged)
+		}
 	}
 	return &ManifestFile{Path: remote, Size: l.want, SHA256: l.hex()}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/url"
+	"os"
 	"sync"
 	"time"
 
@@ -86,6 +87,9 @@ type File struct {
 	Local  string // path at the site
 	Remote string // path in the attempt's folder at the coordinator
 	Size   int64  // expected size in bytes
+
+	// Unnamed replaces Folder and Local for a file that nobody else can change. It stays open.
+	Unnamed *os.File
 }
 
 // ManifestFile is a file that was sent, with the hash of the sent data.

@@ -72,7 +72,7 @@ var layers = [][]string{
 	{"coordinator/coordtest"},
 	{"coordinator"},
 	{"coordinator/api"},
-	{"coordinator/sweeps/export", "coordinator/testjobs", "coordinator/sitestatus", "coordinator/studies"},
+	{"coordinator/sweeps/export", "coordinator/testjobs", "coordinator/sitestatus", "coordinator/studies", "coordinator/running"},
 	{"coordinator/scheduler", "coordinator/housekeeping", "coordinator/provenance", "coordinator/sweeps",
 		"coordinator/imports", "coordinator/attention", "coordinator/credentials"},
 	{"coordinator/scheduler/queue"},

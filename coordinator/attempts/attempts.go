@@ -70,6 +70,12 @@ type Uploads interface {
 	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error
 }
 
+// Snapshots are the uploads with files of running jobs.
+type Snapshots interface {
+	sftpserver.Leases
+	HasExpired(ctx context.Context, upload uint64) bool
+}
+
 // Config is the configuration of a Service.
 type Config struct {
 	Log         command.Log
@@ -111,6 +117,9 @@ type Config struct {
 	// Needed returns what the rows of sweeps will use when they get their jobs. Default: nothing.
 	Needed    func() (state.Needed, error)
 	Questions *sites.Questions
+
+	JobQuestions *sites.JobQuestions
+	Snapshots    Snapshots
 }
 
 // Service is safe for concurrent use.
@@ -236,6 +245,9 @@ func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (s
 // That asks for each file, so a yes may come from a state that is a second old. Files of an attempt that has ended
 // meanwhile do no harm, because its commit is refused.
 func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint64) (sftpserver.Lease, error) {
+	if epoch >= command.FirstSnapshotUpload {
+		return s.cfg.Snapshots.UploadLease(ctx, site, job, epoch)
+	}
 	lease := sftpserver.Lease{Job: job, Epoch: epoch, MaxFiles: MaxFiles, MaxBytes: MaxBytes, MaxFileBytes: MaxBytes}
 	if isStayUpload(epoch) {
 		_, err := s.wantedStay(ctx, Attempt{site, job, epoch})

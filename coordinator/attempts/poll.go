@@ -70,6 +70,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		}
 		s.cfg.Presence.MarkCompared(site)
 		answer.Questions = s.cfg.Questions.For(site, p.Arrived.Time)
+		answer.JobQuestions = s.cfg.JobQuestions.For(site, p.Arrived.Time)
 		// A revoked site gets the reason with its next call.
 		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) {
 			return answer, nil
@@ -101,7 +102,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 // hasNews reports whether the answer contains anything that the agent is not doing already.
 func hasNews(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
 	orders := len(answer.Forget) + len(answer.Repeat) + len(answer.Recall) + len(answer.Move)
-	if len(answer.Leases)+orders+len(answer.Questions) > 0 {
+	if len(answer.Leases)+orders+len(answer.Questions)+len(answer.JobQuestions) > 0 {
 		return true
 	}
 	listed := listedAttempts(r)

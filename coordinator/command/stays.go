@@ -8,6 +8,10 @@ import (
 // FirstStayUpload is the least value of Stay.Upload. No attempt has such an epoch.
 const FirstStayUpload = 1 << 40
 
+// FirstSnapshotUpload is the least number under which a site sends a file of a running job. No Stay has such a number,
+// so these uploads cannot be sealed.
+const FirstSnapshotUpload = 1 << 50
+
 // IsUnsent reports whether a result has stayed at its site, and the coordinators do not have it.
 func (s *Stay) IsUnsent() bool { return s != nil && !s.Sent }
 

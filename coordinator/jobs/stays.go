@@ -92,6 +92,9 @@ func (s *Service) FetchInput(ctx context.Context, j *Job, in *command.Input) err
 	return s.fetchFor(ctx, j, unsent)
 }
 
+// AllowsTransfers reports whether the job's reader may have results sent that stay at their site.
+func (j *Job) AllowsTransfers() bool { return !j.noTransfers }
+
 // fetchFor is Fetch for the reader of a job.
 func (s *Service) fetchFor(ctx context.Context, j *Job, results []state.Staying) error {
 	if !j.noTransfers {

@@ -148,6 +148,14 @@ func (us *Uploads) Offset(ctx context.Context, job string, epoch uint64, path st
 	return u.verifiedPrefix(ctx, root, path)
 }
 
+// OpenUnsealed opens an uploaded file that does not go into the store. The caller must check its hash.
+func (us *Uploads) OpenUnsealed(job string, epoch uint64, path string) (*os.File, error) {
+	if !ids.ValidJob(job) {
+		return nil, ErrNoLease
+	}
+	return os.OpenInRoot(attemptID{job, epoch}.dirIn(us.dir), path)
+}
+
 // Sealed reports whether an attempt was sealed. Then it accepts no more writes, and Offset returns the sizes of the
 // sealed files.
 func (us *Uploads) Sealed(job string, epoch uint64) (bool, error) {

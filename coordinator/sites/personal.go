@@ -79,6 +79,5 @@ func (s *Service) Ask(ctx context.Context, p auth.Principal, site string, q site
 
 // Answer takes the answer of a site.
 func (s *Service) Answer(ctx context.Context, site string, a siteapi.FileAnswer) error {
-	_, err := s.cfg.Questions.answer(ctx, atSite[siteapi.FileAnswer]{site, a})
-	return err
+	return s.cfg.Questions.Answer(ctx, site, a)
 }

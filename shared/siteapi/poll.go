@@ -248,6 +248,8 @@ type PollResponse struct {
 	Downtime time.Time `json:"downtime,omitzero"`
 	// Questions are those of the owner of a personal site. They are repeated until FilesPath gets their answers.
 	Questions []FileQuestion `json:"questions,omitempty"`
+	// JobQuestions are repeated until RunningPath gets their answers.
+	JobQuestions []JobQuestion `json:"jobQuestions,omitempty"`
 }
 
 // AttemptRef identifies an attempt.

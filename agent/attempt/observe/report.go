@@ -38,6 +38,8 @@ func (r *Report) Doubt(reason string) {
 type Job struct {
 	// Held is from Mark. It is empty after a restart of the agent.
 	Held Held
+	// OwnReads is called only if the job has written a file that it has received. It may be nil.
+	OwnReads func() OwnReads
 	// Logs are the paths that were replaced by a log before the script started.
 	Logs []string
 	// Original calls use with the content that a file had before the job.
@@ -112,6 +114,9 @@ func (o *observer) accessOfReplaced(f markedFile) script.Access {
 
 // accessOfWritten decides whether the job has used the content that it received in a file that it has also written.
 func (o *observer) accessOfWritten(ctx context.Context, f markedFile, after state) script.Access {
+	if o.job.OwnReads != nil && after.Accessed != f.Before.Accessed {
+		after = o.job.OwnReads().undo(after)
+	}
 	if o.showsRead(f, after) {
 		mayBeNewContent := after.Birth == "" || after.Accessed > after.Modified
 		isTouched := after.Accessed == after.Modified && o.hasContent(ctx, f.Path, f.SHA256)

@@ -487,6 +487,7 @@ func (s *System) runLocked(j *job, p *process) {
 		j.Suspended = suspendedTime()
 	}
 	j.Phase, j.PID, j.Ticks = running, p.pid, p.ticks
+	j.memory = &p.memory
 	if j.Start.IsZero() {
 		j.Start = p.startTime()
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 const (
@@ -29,12 +30,16 @@ type memory struct {
 	sampled   atomic.Int64 // peak memory of the job's processes while they ran
 
 	total, cpuTicks atomic.Int64 // the highest samples of all processes together
+
+	current atomic.Pointer[siteapi.CurrentUse]
 }
 
 // trackMemory samples the memory of the job's processes until the job has ended.
 func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
 	p.memory.sampled.Store(peakOf(strconv.Itoa(p.pid))) // for a job that ends before the first pause does
 	began := time.Now()
+	var before sample
+	var beforeAt time.Time
 	for pause := firstSample; ; {
 		select {
 		case <-ctx.Done():
@@ -45,7 +50,17 @@ func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
 		}
 
 		sampledAt := time.Now()
-		p.takeSample()
+		now := p.takeSample()
+		if !beforeAt.IsZero() {
+			computed := time.Duration(max(0, now.cpuTicks-before.cpuTicks)) * tick
+			p.memory.current.Store(&siteapi.CurrentUse{
+				MemoryBytes: now.total, PeakMemoryBytes: max(p.memory.total.Load(), p.memory.sampled.Load()),
+				BusyCores: computed.Seconds() / sampledAt.Sub(beforeAt).Seconds(),
+			})
+		}
+		before = now
+		beforeAt = sampledAt
+
 		pause = min(2*pause, max(time.Second, time.Since(began)/10), longestSample)
 		if p.memory.total.Load() > costlySample {
 			pause += 30 * time.Since(sampledAt)
@@ -53,12 +68,23 @@ func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
 	}
 }
 
-func (p *process) takeSample() {
+func (p *process) takeSample() sample {
 	var s sample
 	s.addTree(p.pid)
 	p.memory.sampled.Store(max(p.memory.sampled.Load(), s.largest))
 	p.memory.total.Store(max(p.memory.total.Load(), s.total))
 	p.memory.cpuTicks.Store(max(p.memory.cpuTicks.Load(), s.cpuTicks))
+	return s
+}
+
+// Measure implements batch.Measurer with the last two samples.
+func (s *System) Measure(_ context.Context, id string) *siteapi.CurrentUse {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if j := s.jobs[id]; j != nil && j.memory != nil {
+		return j.memory.current.Load()
+	}
+	return nil
 }
 
 // samples returns what is known of an ended job.

@@ -44,7 +44,8 @@ type job struct {
 	jobState
 	cancelled chan struct{} // closed when Cancel becomes true
 
-	failedSandboxes int // since this agent started
+	failedSandboxes int     // since this agent started
+	memory          *memory // nil before the start
 }
 
 func newJob(r jobState) *job {

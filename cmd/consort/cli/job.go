@@ -22,7 +22,7 @@ func (a *App) jobCommand() *cobra.Command {
 		a.resultsListCommand(), a.resultsGetCommand())
 	children := []*cobra.Command{
 		a.submitCommand(), a.jobListCommand(), a.jobGetCommand(), a.waitCommand(), a.logsCommand(), results,
-		a.jobHomeCommand(),
+		a.jobFilesCommand(), a.jobHomeCommand(),
 		a.jobRunCommand(), a.jobAbortCommand(), a.jobDeleteCommand(), a.jobNotifyCommand(),
 		a.jobShareCommand(), a.jobKeepCommand(), a.jobPriorityCommand(), a.jobFirstCommand(), a.jobWhyCommand(),
 	}
@@ -163,11 +163,11 @@ defaults, inputs, attempts, results, and notes on what the site left out, rename
 			if a.output == jsonFormat {
 				return a.printJSON(job)
 			}
-			return a.printJob(job)
+			return a.printJob(job, currentUse(cmd.Context(), c, job))
 		})
 }
 
-func (a *App) printJob(j *userapi.Job) error {
+func (a *App) printJob(j *userapi.Job, now *userapi.RunningUse) error {
 	if err := a.printJobFacts(j); err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (a *App) printJob(j *userapi.Job) error {
 	}
 	return errors.Join(
 		a.printValues(j.Values),
-		a.printSection("Resources", []string{"RESOURCE", "ASKED", "USED"}, resourceRows(j)),
+		a.printSection("Resources", []string{"RESOURCE", "ASKED", "USED"}, resourceRows(j, now)),
 		a.printSection("Parameters", []string{"NAME", "ORIGIN", "UNIT", "VALUE"}, parameterRows(j.Parameters)),
 		a.printSection("Inputs", []string{"NAME", "SOURCE", "SIZE", "SHA-256", "FROM"}, inputRows(j.Inputs)),
 		a.printSection("Attempts", []string{"NO", "SITE", "STATE", "BATCH JOB", "NODE", "EXIT"}, attemptRows(j.Attempts)),

@@ -41,7 +41,7 @@ Files that they replace move to .consort-replaced.`,
 			if err != nil {
 				return err
 			}
-			if err := createHomeFolder(to); err != nil {
+			if err := createIgnoredFolder(to, ownscript.HomeMarker); err != nil {
 				return err
 			}
 			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, Received: map[string]string{}})
@@ -51,8 +51,8 @@ Files that they replace move to .consort-replaced.`,
 	return cmd
 }
 
-// createHomeFolder keeps a new directory out of git and of later jobs, from where its files could be published.
-func createHomeFolder(dir string) error {
+// createIgnoredFolder keeps a new directory out of git and of later jobs, from where its files could be published.
+func createIgnoredFolder(dir, marker string) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func createHomeFolder(dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, ownscript.HomeMarker), nil, 0o600)
+	return os.WriteFile(filepath.Join(dir, marker), nil, 0o600)
 }
 
 func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.HomeArchive, d *delivery.Delivery) error {

@@ -1,17 +1,33 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"time"
 
 	"consort/shared/config"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
+
+// currentUse returns nil if the job is not running, or if its site has no quick answer.
+func currentUse(ctx context.Context, c *userapi.Client, j *userapi.Job) *userapi.RunningUse {
+	if uws.Phase(j.Phase) != uws.Executing {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	use, err := c.RunningUse(ctx, j.ID)
+	if err != nil {
+		return nil
+	}
+	return use
+}
 
 // resourceRows compares what a job asked for with what its last attempt used. A value that the batch system did not
 // measure is empty.
-func resourceRows(j *userapi.Job) [][]string {
+func resourceRows(j *userapi.Job, now *userapi.RunningUse) [][]string {
 	asked := j.Resources
 	var used userapi.Attempt
 	if len(j.Attempts) > 0 {
@@ -31,10 +47,16 @@ func resourceRows(j *userapi.Job) [][]string {
 	if j.RaisedMemoryBytes > 0 {
 		memory += ", raised to " + sizeText(j.RaisedMemoryBytes)
 	}
+	usedCores := coresText(&used)
+	usedMemory := usedMemoryText(&used)
+	if now != nil {
+		usedCores = now.CoresText()
+		usedMemory = now.MemoryText()
+	}
 	rows := [][]string{
 		{"wall time", limit, secondsText(used.EarlierSeconds + used.WallSeconds)},
-		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), coresText(&used)},
-		{"memory", memory, usedMemoryText(&used)},
+		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), usedCores},
+		{"memory", memory, usedMemory},
 		{"nodes", strconv.Itoa(asked.Nodes), used.Node},
 	}
 	if j.LeftToSlurm { // the amounts are an estimate

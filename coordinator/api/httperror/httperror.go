@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
+	"consort/coordinator/running"
 	"consort/coordinator/sftpserver"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
@@ -105,6 +106,13 @@ var rules = []rule{
 	{jobs.ErrFilesGone, http.StatusConflict, "files-gone"},
 	{jobs.ErrAtSite, http.StatusConflict, "conflict"},
 	{jobs.ErrLost, http.StatusGone, "lost"},
+	{running.ErrUnavailable, http.StatusConflict, "conflict"},
+	{running.ErrNoFile, http.StatusNotFound, "not-found"},
+	{running.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},
+	{running.ErrTooOften, http.StatusTooManyRequests, "too-many-requests"},
+	{running.ErrUsedUp, http.StatusForbidden, "over-limit"},
+	{running.ErrOnItsWay, http.StatusServiceUnavailable, userapi.CodeOnItsWay},
+
 	{uploads.ErrNotFound, http.StatusNotFound, "not-found"},
 	{uploads.ErrOffset, http.StatusConflict, "conflict"},
 	{uploads.ErrLocked, http.StatusLocked, "locked"},
@@ -185,7 +193,7 @@ func Classify(err error) Response {
 		if err == command.ErrNotFound { // without a text of its own, it is about a job
 			f.Message = NoSuchJob().Error()
 		}
-		if r.status == http.StatusServiceUnavailable {
+		if r.status == http.StatusServiceUnavailable || r.status == http.StatusTooManyRequests {
 			f.RetryAfter = 2 * time.Second
 		}
 		return f

@@ -26,6 +26,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/notify"
 	"consort/coordinator/provenance"
+	"consort/coordinator/running"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
@@ -70,6 +71,7 @@ type Config struct {
 	// Cluster returns the id and the authority of the cluster.
 	Cluster func() (id, authority string)
 	Studies *studies.Service
+	Running *running.Service
 }
 
 // Handlers answers the requests.

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/attempts"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
+	"consort/coordinator/running"
 	"consort/coordinator/sites"
 	"consort/shared/failpoint"
 	"consort/shared/ids"
@@ -37,6 +38,7 @@ const largePollWait = 3
 type Config struct {
 	Sites    *sites.Service
 	Attempts *attempts.Service
+	Running  *running.Service
 	// Definitions has the files that an administrator wants to see before allowing them.
 	Definitions *definitions.Service
 }
@@ -59,6 +61,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post(siteapi.PollPath, h.poll)
 	r.Post(siteapi.ConfirmPath, h.confirm)
 	r.Post(siteapi.FilesPath, h.answerQuestion)
+	r.Post(siteapi.RunningPath, h.answerAboutJob)
 	r.Post(siteapi.KeptPath, h.kept)
 	r.Post(siteapi.StaysPath, h.stays)
 	r.Post(siteapi.StayChangesPath, h.stays)
@@ -186,6 +189,21 @@ func (h *Handlers) stays(c *fiber.Ctx) error {
 		return err
 	}
 	return c.JSON(answer)
+}
+
+func (h *Handlers) answerAboutJob(c *fiber.Ctx) error {
+	site, err := h.authenticate(c)
+	if err != nil {
+		return err
+	}
+	var answer siteapi.JobAnswer
+	if err := readPoll(c, siteapi.MaxJobAnswer, &answer); err != nil {
+		return err
+	}
+	if err := h.Running.Answer(request.Context(c), site, answer); err != nil {
+		return err
+	}
+	return c.JSON(struct{}{})
 }
 
 // handleMessage reads a message about an attempt, calls do, and sends its answer.

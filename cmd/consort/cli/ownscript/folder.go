@@ -312,6 +312,9 @@ func (s *Script) isInDataset(dir string) bool {
 // HomeMarker is a file in each directory that "consort job home" has created.
 const HomeMarker = definition.ReservedDir + "-home"
 
+// SnapshotMarker is a file in each directory that "consort job files" has created.
+const SnapshotMarker = definition.ReservedDir + "-snapshots"
+
 // Reasons of whyLeftOut that are treated specially.
 const (
 	noContent   = "nothing to say"
@@ -347,6 +350,8 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	case isNamed:
 	case s.Origin.isSkippedNotebook(p):
 		return ", because a notebook changes whenever it is saved; add it with --with"
+	case e.IsDir() && s.exists(p+"/"+SnapshotMarker):
+		return ", because it holds snapshots of a running job; add it with --with"
 	case p == script.InputsDir:
 		return ", because jobs get the results of other jobs there; move its files elsewhere"
 	case e.IsDir() && isEnvironment(s.local(p)):

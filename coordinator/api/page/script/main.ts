@@ -11,6 +11,7 @@ import { answerPortal } from "./portal";
 import { offerSending } from "./samp";
 import { enhanceSelection } from "./selection";
 import { count, showLocalTimes } from "./times";
+import { watchJob } from "./watch";
 
 showLocalTimes(document.body);
 count();
@@ -24,3 +25,4 @@ showEnd();
 offerSending();
 offerCopying();
 answerPortal();
+void watchJob();

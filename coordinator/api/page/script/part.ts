@@ -42,7 +42,7 @@ async function load(id: string, address: string): Promise<void> {
 }
 
 /** fetchElement finds an element in an answer. The server may send the whole page, or only the element. */
-async function fetchElement(id: string, address: string, signal: AbortSignal): Promise<Element | null> {
+export async function fetchElement(id: string, address: string, signal: AbortSignal): Promise<Element | null> {
   // See page.WantsPart. Without Accept, an ended session would get the status 401, and the browser's password dialog.
   const answer = await fetch(address, { headers: { "HX-Request": "true", Accept: "text/html" }, signal });
   const template = document.createElement("template");

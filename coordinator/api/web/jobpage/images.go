@@ -71,7 +71,7 @@ func (h *Handlers) sendDrawn(
 	return c.Send(picture.Bytes())
 }
 
-// openShown opens the file that a request names: an input, a result, or a path in a result.
+// openShown opens the file that a request names: an input, a snapshot, a result, or a path in a result.
 func (h *Handlers) openShown(c *fiber.Ctx) (j *jobs.Job, f *jobs.File, err error) {
 	if j, err = h.readJob(c); err != nil {
 		return nil, nil, err
@@ -79,6 +79,8 @@ func (h *Handlers) openShown(c *fiber.Ctx) (j *jobs.Job, f *jobs.File, err error
 	switch o := j.Output(c.Query("result")); {
 	case c.Query("input") != "":
 		f, err = h.Jobs.OpenInput(request.Context(c), j, c.Query("input"), 0)
+	case c.Query("snapshot") != "":
+		f, err = h.openSnapshot(c, j)
 	case o == nil:
 		err = httperror.NotFound("the job has no such file")
 	case c.Query("path") != "":

@@ -47,7 +47,7 @@ type jobView struct {
 // jobPage is the page of a job. The parts are complete elements.
 type jobPage struct {
 	Head, Notice, Timeline, LogHead, LogFoot, Results, Facts, Lineage template.HTML
-	Values, Progress                                                  template.HTML
+	Running, Values, Progress                                         template.HTML
 	Log                                                               []template.HTML
 	Share                                                             *sharePanel // nil for readers
 	Link                                                              *linkPanel  // of a visitor who has opened a link
@@ -239,7 +239,7 @@ func (v *jobView) parts(ctx context.Context, d *jobData) ([]live.Part, error) {
 	}{
 		{"head", v.head(ctx, d)}, {"notice", notice}, {"timeline", newTimeline(d)}, {"log-head", log}, {"log-foot", log},
 		{"facts", facts}, {"lineage", picture}, {"values", userapi.Measurements(d.Returned())},
-		{"job-progress", v.Jobs.Progress(d.Job.Job)},
+		{"job-progress", v.Jobs.Progress(d.Job.Job)}, {"running", v.watchURL(d)},
 	} {
 		html, err := v.pages.Render("job", part.id, part.content)
 		if err != nil {
@@ -265,6 +265,7 @@ func newJobPage(parts []live.Part) jobPage {
 	fields := map[string]*template.HTML{
 		"head": &p.Head, "notice": &p.Notice, "timeline": &p.Timeline, "log-head": &p.LogHead, "log-foot": &p.LogFoot,
 		"results": &p.Results, "facts": &p.Facts, "lineage": &p.Lineage, "values": &p.Values, "job-progress": &p.Progress,
+		"running": &p.Running,
 	}
 	for _, part := range parts {
 		if field := fields[part.ID]; field != nil {

@@ -4,6 +4,7 @@
 //	chain.go     its sweep, and the jobs that it waits for or replaces
 //	timeline.go  the stages of its attempts
 //	log.go       the log; loglines.go reads its lines
+//	running.go   images, files, memory and CPU use while it runs
 //	results.go   results and their previews; zip.go and link.go send them
 //	gallery.go   the pictures of a collection
 //	images.go    pictures of FITS images, and plots of spectra
@@ -31,6 +32,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
+	"consort/coordinator/running"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/studies"
@@ -52,6 +54,7 @@ type Config struct {
 	LinkKey    []byte // signs links to results; the same on all nodes
 	Logger     *slog.Logger
 	Studies    *studies.Service
+	Running    *running.Service
 }
 
 // Handlers answers the requests.
@@ -75,6 +78,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/jobs/:id/share", h.getShare)
 	r.Post("/jobs/:id/share", h.postShare)
 	r.Get("/jobs/:id/open", h.openSharedJob)
+	r.Get("/jobs/:id/files", h.getRunning)
+	r.Get("/jobs/:id/snapshot", h.getSnapshot)
 	r.Get("/jobs/:id/image", h.getImage)
 	r.Get("/jobs/:id/plot", h.getPlot)
 	r.Get("/jobs/:id/view", h.getDocument)
