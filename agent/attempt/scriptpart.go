@@ -27,11 +27,7 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 	if notice == "" {
 		return nil
 	}
-	if end.Cause == batch.OverRunLimit {
-		return a.lastPart("the script did not end within %s after SIGINT (Ctrl-C), so its files may be incomplete",
-			config.Duration(a.data.Part.Notice).Text())
-	}
-	if end.Cause != batch.Exited && end.Cause != batch.Preempted {
+	if end.Cause != batch.Exited && end.Cause != batch.Preempted && end.Cause != batch.OverRunLimit {
 		return nil
 	}
 
@@ -41,10 +37,15 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 	if err != nil || exit.Error != "" || isKilled {
 		return a.lastPart("the script was killed before it could close its files")
 	}
-	if left := batch.ReadLeftovers(a.dir.meta()); left != nil && left.Why == "busy" {
-		return a.lastPart("processes of the script were still writing after SIGINT (Ctrl-C)")
+
+	// A pool of Python sometimes hangs after Ctrl-C. Its user would then kill the script, and start it again.
+	message := "stopped " + a.whyStopped(end, notice)
+	if end.Cause == batch.OverRunLimit || batch.ReadLeftovers(a.dir.meta()) != nil {
+		const killed = "processes that did not end after SIGINT (Ctrl-C) were killed, so a file may be incomplete"
+		a.noteAs(siteapi.NoteDoubt, killed)
+		message += "; " + killed
 	}
-	return &Failure{Class: definition.ClassStopped, Message: "stopped " + a.whyStopped(end, notice), HasCheckpoint: true}
+	return &Failure{Class: definition.ClassStopped, Message: message, HasCheckpoint: true}
 }
 
 // lastPart returns the Failure of a part from which the script cannot continue. A part that the site has cut short is

@@ -43,7 +43,8 @@ expects() {
 	return 1
 }
 own_signal=@SIGNAL_OF_CODE@
-if [ "$own_signal" != TERM ] && expects @TERM_REACHES@; then
+# A script must keep TERM: a pool of Python ends its workers with that signal, and would wait for ever.
+if ! @TO_GROUP@ && [ "$own_signal" != TERM ] && expects @TERM_REACHES@; then
 	command : >"$dir/ignores-term"
 	set -- "$@" CONSORT_IGNORE_TERM=yes
 fi

@@ -69,6 +69,27 @@ func TestNotice(t *testing.T) {
 	})
 }
 
+// TestNoticeToGroup: INT reaches the children of a script, and TERM still ends them at a site that preempts with it.
+func TestNoticeToGroup(t *testing.T) {
+	shells(t, func(t *testing.T, shell []string) {
+		a := newAttempt(t, shell, "sh", "-c",
+			`trap 'sh -c "kill \$\$"; exit $(($? - 100))' INT; sh -c ': >up; while :; do sleep 0.05; done'`)
+		a.Notice = Notice{Signal: "INT", ToGroup: true}
+		a.RunLimit = time.Minute
+		a.shell = slices.Concat([]string{"env", PreemptionVariable + "=" + TermToCode}, shell)
+
+		wrapper := a.start(t)
+		a.awaitWorkFile(t, "up")
+		if err := RequestNotice(a.dir, NoticeDowntime); err != nil {
+			t.Fatal(err)
+		}
+		_ = wrapper.Wait() // the exit file has the status
+		if status := a.exit(t).Status; status != 43 {
+			t.Errorf("status %d, want 43 from a handler of INT whose child TERM has ended", status)
+		}
+	})
+}
+
 // TestSignalAtRunLimit: a code can end its children with TERM, and still gets its own signal at the run limit.
 func TestSignalAtRunLimit(t *testing.T) {
 	t.Parallel()

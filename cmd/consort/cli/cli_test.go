@@ -228,6 +228,10 @@ func TestFollowingALogGoesOnWithTheNextAttempt(t *testing.T) {
 	}
 	var asked int
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if r.FormValue("offset") == "" { // the job, which has no parts
+			io.WriteString(rw, "{}")
+			return
+		}
 		a := answers[min(asked, len(answers)-1)]
 		asked++
 		if r.FormValue("offset") != a.offset {

@@ -29,7 +29,7 @@ func TestScriptInParts(t *testing.T) {
 	dev := atDev(t)
 	var cases sync.WaitGroup
 	for name, check := range map[string]func(*user){
-		"continues": continuesInParts, "ends": endsWithoutNextPart, "refusals": refusesParts,
+		"continues": continuesInParts, "ends": endsWithoutNextPart, "refusals": refusesParts, "hangs": hangsInPart,
 	} {
 		cases.Go(func() {
 			t.Run(name, func(t *testing.T) { check(newUser(t, dev.env...)) })
@@ -51,6 +51,12 @@ func endsWithoutNextPart(u *user) {
 	u.ok("cat n log | xargs", "1 part part")
 	u.want(125, inParts+"--checkpoint n --max-parts 1 sh -c 'echo 2 >n; sleep 600'", "--max-parts allows no more")
 	u.ok("cat n", "2")
+}
+
+func hangsInPart(u *user) {
+	u.want(7, inParts+`--checkpoint n sh -c 'test ! -e n || exit 7; trap "" INT; echo saved >n; sleep 600'`,
+		"were killed", "part 2 starts")
+	u.ok("cat n", "saved")
 }
 
 func refusesParts(u *user) {
