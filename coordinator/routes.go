@@ -158,7 +158,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("pages of the sites: %w", err)
 	}
-	use, err := usagepage.New(s.usage, s.Provenance)
+	use, err := usagepage.New(s.usage, s.Provenance, s.definitions)
 	if err != nil {
 		return nil, fmt.Errorf("page of the use: %w", err)
 	}

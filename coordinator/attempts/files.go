@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/sftpserver"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -45,7 +46,7 @@ func inputName(name, file string) string {
 }
 
 func definitionFile(d *state.Definition, f *command.BundleFile) *MissingFile {
-	return &MissingFile{Name: fmt.Sprintf("file %s of %s %s", f.Path, d.Name, d.Version), Shared: true}
+	return &MissingFile{Name: fmt.Sprintf("file %s of %s %s", f.Path, ids.ShortName(d.Name), d.Version), Shared: true}
 }
 
 // returnForMissingFile takes back an attempt that needs a missing file: the site cannot help it, and the job must not

@@ -121,17 +121,25 @@ func (s *Service) FindTyped(p auth.Principal, ref string) (*Published, error) {
 // recentVersions limits how many versions of each script are read for a menu or a heading.
 const recentVersions = 50
 
-// ShownNames returns the files of the recent versions of a stored name. Those who may not read the versions get only
-// the stored name's first part.
-func (s *Service) ShownNames(p auth.Principal, name string) []string {
+// NameOfAllVersions is ShownName for sums, in which fit.py and fit.sh are one code. Those who may read the sums, but not
+// the script, learn no more than the stored name says.
+func (s *Service) NameOfAllVersions(p auth.Principal, name string) string {
 	if !ids.IsScript(name) || s.guard.Allow(p, auth.ReadDefinition, auth.Definition(name)) != nil {
-		return []string{shownName(name, "")}
+		return shownName(name, "")
 	}
 	files, err := s.recentFiles(name)
 	if err != nil || files == nil {
-		return []string{shownName(name, "")}
+		return shownName(name, "")
 	}
-	return files
+	return strings.Join(files, ", ")
+}
+
+// StoredName returns the stored name if p has typed the file of a script, and otherwise the typed name.
+func (s *Service) StoredName(p auth.Principal, typed string) string {
+	if found, err := s.FindTyped(p, typed); err == nil && ids.IsScript(found.Record.Name) {
+		return found.Record.Name
+	}
+	return typed
 }
 
 func (s *Service) recentFiles(name string) (files []string, err error) {

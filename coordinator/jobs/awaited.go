@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -82,7 +83,7 @@ func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definit
 		names = append(names, "none")
 	}
 	return invalidInput(declared.Name, "%s makes no result %q; the results of %s are: %s",
-		source, name, d.Name, strings.Join(names, ", "))
+		source, name, script.ShownNameOf(d), strings.Join(names, ", "))
 }
 
 // PathProblem returns why the path in "RESULT/PATH" can select nothing in any job of d, or "". Other paths are checked

@@ -195,7 +195,7 @@ func (s *Service) renewal(f *follower) *command.CreateJob {
 		body.Inputs = append(body.Inputs, in)
 	}
 	if s.cfg.Guard.Allow(f.owner, auth.CreateJob, auth.Definition(f.Definition)) != nil {
-		body.Failure = "you may not run " + f.Definition + " any more"
+		body.Failure = "you may not run " + ids.ShortName(f.Definition) + " any more"
 	}
 	return body
 }

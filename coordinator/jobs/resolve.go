@@ -164,7 +164,7 @@ func (s *Service) start(ctx context.Context, f *follower) error {
 		return s.keepWaiting(ctx, f, f.outlook.reason)
 	}
 	if s.cfg.Guard.Allow(f.owner, auth.CreateJob, auth.Definition(f.Definition)) != nil {
-		return fmt.Errorf("%w: you may not run %s any more", command.ErrInvalid, f.Definition)
+		return fmt.Errorf("%w: you may not run %s any more", command.ErrInvalid, ids.ShortName(f.Definition))
 	}
 	d, err := s.cfg.Definitions.OfJob(f.Definition, f.DefinitionVersion)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"path"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/script"
@@ -41,6 +42,11 @@ func (s *Service) selectScripts(p auth.Principal, q *Query, query *state.ListQue
 // isOtherScript tells fit.sh from fit.py, which are versions of one stored name.
 func (s *Service) isOtherScript(q *Query, name, version string) bool {
 	return q.scriptFile != "" && s.ShownName(name, version) != q.scriptFile
+}
+
+// Version returns the stored version of the code of a job that the caller has read.
+func (s *Service) Version(j *Job) (*definitions.Published, error) {
+	return s.cfg.Definitions.Get(j.Job.Definition + "@" + j.DefinitionVersion)
 }
 
 // ShownName returns the name by which the readers of a job or a sweep know its code.

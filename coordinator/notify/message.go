@@ -8,8 +8,12 @@ import (
 	"strings"
 	"unicode"
 
+	"google.golang.org/protobuf/proto"
+
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -63,13 +67,26 @@ func readDigest(v *state.View, owner string) (*digest, error) {
 			return nil, err
 		}
 		if s != nil {
+			s = proto.CloneOf(s)
+			s.Definition = shownName(v, s.Definition, s.DefinitionVersion)
 			d.sweeps = append(d.sweeps, s)
 		}
 		if j != nil {
+			j = proto.CloneOf(j)
+			j.Definition = shownName(v, j.Definition, j.DefinitionVersion)
 			d.add(j)
 		}
 	}
 	return d, nil
+}
+
+// shownName returns the name of a code in a mail. The title of a script is the start of its command.
+func shownName(v *state.View, name, version string) string {
+	if !ids.IsScript(name) {
+		return name
+	}
+	record, _ := v.Definition(name, version) // without it, the name lacks only its ending
+	return plain(script.ShownName(name, record.GetTitle()))
 }
 
 func (d *digest) add(j *state.Job) {

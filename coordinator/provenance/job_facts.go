@@ -113,7 +113,7 @@ func configType(style definition.Style) string {
 func addParameters(facts *prov.Job, j *jobs.Job) {
 	if line := j.Definition.CommandLine(); line != "" {
 		facts.Parameters = append(facts.Parameters,
-			prov.Parameter{Name: commandLine, Type: string(definition.String), Values: []string{line}})
+			prov.Parameter{Name: prov.CommandLine, Type: string(definition.String), Values: []string{line}})
 	}
 	for v := range j.Values.All() {
 		p := prov.Parameter{

@@ -8,16 +8,13 @@ import (
 	"consort/shared/prov"
 )
 
-// commandLine is the name under which the command of a script is shown like a parameter. No parameter can have it.
-const commandLine = "command-line"
-
 // describeScript adds the command of a script, and the files that it names. They are fixed by its version.
 func describeScript(facts *prov.Definition, d *definition.Definition) {
 	if d.CommandLine() == "" {
 		return
 	}
 	facts.Parameters = append(facts.Parameters, describeParameter(&definition.Parameter{
-		Name: commandLine, Type: definition.String, Multiplicity: definition.Multiplicity{Min: 1, Max: 1},
+		Name: prov.CommandLine, Type: definition.String, Multiplicity: definition.Multiplicity{Min: 1, Max: 1},
 	}))
 	for _, path := range slices.Sorted(maps.Keys(d.Script.Named)) {
 		facts.Configs = append(facts.Configs, prov.ConfigDescription{Name: "./" + path, SHA256: d.Script.Named[path]})
@@ -28,7 +25,7 @@ func (s *diffSide) addScript(d *definition.Definition) {
 	if d.CommandLine() == "" {
 		return
 	}
-	s.add(SectionParameter, commandLine, d.CommandLine())
+	s.add(SectionParameter, prov.CommandLine, d.CommandLine())
 	for path, sum := range d.Script.Named {
 		s.add(SectionInput, "./"+path, sum)
 	}

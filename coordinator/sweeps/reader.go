@@ -15,6 +15,7 @@ import (
 	"consort/shared/ids"
 	"consort/shared/meter"
 	"consort/shared/prov"
+	"consort/shared/script"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 	"consort/shared/value"
@@ -141,7 +142,7 @@ func (r *reader) name(place, typed string) string {
 	if place == "" {
 		place, name = usertext.Clip(cmp.Or(name, `""`), 100), ""
 	}
-	r.add(place, name, fmt.Sprintf("%s has no such parameter or input; available: %s", d.Name, strings.Join(known, ", ")))
+	r.add(place, name, fmt.Sprintf("%s has no such parameter or input; available: %s", script.ShownNameOf(d), strings.Join(known, ", ")))
 	return ""
 }
 

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/setting"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
@@ -134,7 +135,7 @@ func (e *expansion) listSplit(ctx context.Context, id, result, folder string) (p
 		return nil, "", err
 	}
 	if j.Definition.Output(result) == nil && result != "result" {
-		return nil, fmt.Sprintf("%s makes no result %q", j.Definition.Name, result), nil
+		return nil, fmt.Sprintf("%s makes no result %q", script.ShownNameOf(j.Definition), result), nil
 	}
 	completed, failure, err := service.Awaited(e.caller, id)
 	if err != nil || failure != "" {

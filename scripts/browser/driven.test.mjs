@@ -1,6 +1,11 @@
 // A code that is driven by a file, and results that are read in the page.
 
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
 import { violations } from "./axe.mjs";
 import { play } from "./browser.mjs";
 import { servers, submit, tokens } from "./jobs.mjs";
@@ -110,4 +115,49 @@ play("the page says that TOPCAT has refused a table", async (open) => {
     .evaluate((file) => void Object.assign(file.dataset, { samp: "table.load.stil", format: "parquet" }));
   await page.getByRole("button", { name: "Send to TOPCAT" }).click();
   await page.getByRole("button", { name: "No program can open it" }).waitFor();
+});
+
+/** withScript calls steps with a function that runs "consort run" in a folder with a script that draws a figure. */
+async function withScript(steps) {
+  const home = await mkdtemp(join(tmpdir(), "consort-script-"));
+  const options = { cwd: join(home, "work"), env: { PATH: process.env.PATH, HOME: home, CONSORT_SERVER: servers.open } };
+  const figure = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 4 3" width="640" height="480"><circle r="2"/></svg>';
+  try {
+    await mkdir(options.cwd);
+    await writeFile(join(options.cwd, "draw.sh"), `seq 200; touch $(seq 12); echo '${figure}' > trace.svg\n`);
+    await steps((line) => promisify(execFile)(process.env.CONSORT_PROGRAM, ["run", ...line.split(" ")], options));
+  } finally {
+    await rm(home, { recursive: true });
+  }
+}
+
+play("a long command fits the list, its figure the first screen, and a page only repeats it", async (open) => {
+  await withScript(async (run) => {
+    await run("draw.sh --walkers 64 --steps 100000 --model broken-power-law --prior wide-gaussian");
+    await run("--name drawn --each a=7 draw.sh {a}");
+  });
+  const page = await open();
+  const overflow = () => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+  for (const screen of [{ width: 1280, height: 720 }, { width: 390, height: 844 }]) {
+    await page.setViewportSize(screen);
+    await page.goto("/jobs?definition=draw.sh");
+    assert.ok(await overflow() <= 0, `the list must fit ${screen.width} px`);
+
+    await page.getByRole("link", { name: "draw.sh --walkers" }).click();
+    const figure = page.getByAltText("The figure trace.svg");
+    await hasLoaded(figure);
+    const box = await figure.boundingBox();
+    assert.ok(box.width > screen.width / 3 && box.y + box.height <= screen.height,
+      `the figure must be large and on the first screen: ${JSON.stringify(box)}`);
+    assert.ok(await overflow() <= 0, `the job must fit ${screen.width} px`);
+  }
+  assert.deepEqual(await violations(page), []);
+
+  await page.goto("/jobs?label=drawn*");
+  await page.locator("#rows a").first().click();
+  await page.getByRole("link", { name: "Run again", exact: true }).click();
+  await page.getByText("The command, its values and its files are signed.").waitFor();
+  assert.equal(await page.locator("#code-form input:visible").count(), 1, "only the label is offered");
+  await page.getByRole("button", { name: "Run draw.sh" }).click();
+  await page.getByAltText("The figure trace.svg").waitFor();
 });

@@ -71,6 +71,11 @@ func ParseOriginal(text string) (o Original, ok bool) {
 // IsPrivate reports whether the definition is stored as a script: only its owner has it, and signs each of its jobs.
 func (d *Definition) IsPrivate() bool { return d.Script != nil || d.Reproduction != nil }
 
+// HasSignedSites reports whether the signature of a script or a reproduction says where its jobs run.
+func (d *Definition) HasSignedSites() bool {
+	return d.OwnSite().Name != "" || d.Reproduction != nil && len(d.Reproduction.Sites) > 0
+}
+
 // WantsIsolation reports whether the code should see nothing of its site but the installed programs.
 func (d *Definition) WantsIsolation() bool {
 	return d.Reproduction != nil && !d.Reproduction.Unconfined

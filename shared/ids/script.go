@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // scriptMark cannot be in the name of a published definition.
@@ -36,3 +38,8 @@ func IsScriptOf(stored, owner string) bool { return stored == ScriptName(owner, 
 
 // ValidStoredName reports whether s is a valid name of a published definition or of a script.
 func ValidStoredName(s string) bool { return ValidName(strings.Replace(s, scriptMark, "-", 1)) }
+
+var ownerSuffix = lazyregexp.New(`\b` + scriptMark + `[0-9a-f]{20}\b`)
+
+// WithoutOwners replaces the stored names of scripts in a text by their ShortName.
+func WithoutOwners(text string) string { return ownerSuffix.ReplaceAllString(text, "") }

@@ -40,6 +40,9 @@ func (st *Statement) Summary() (lines []string) {
 // stepChildren returns what a tree has below a step.
 func (t *tree) stepChildren(st *Statement, depth int) (children []child) {
 	lines := st.Summary()
+	if t.options.Scripts != nil {
+		nameScripts(lines)
+	}
 	if ids.ValidSweep(st.ID.Local) {
 		lines = append(lines, "each row and its job: consort sweep table "+st.ID.Local+" --columns row,job")
 	}

@@ -19,6 +19,8 @@ type TreeOptions struct {
 	ASCII bool
 	// Depth is the number of activities to follow back; 0 means 100.
 	Depth int
+	// Scripts replace the stored names of scripts. With nil, the tree has the names of the document.
+	Scripts ScriptNames
 }
 
 // WriteTree writes the origin of an entity as a text tree for people: the activity that made it, by whom, where and
@@ -256,7 +258,7 @@ func (t *tree) drawActivity(b branch, label string, id QName, depth int) {
 		return
 	}
 	if t.drawn[id] {
-		t.writeLine(b.first, label, attrText(st, nameLabel), "(see above)")
+		t.writeLine(b.first, label, t.label(st), "(see above)")
 		return
 	}
 	t.drawn[id] = true
@@ -308,10 +310,17 @@ func (t *tree) drawActivity(b branch, label string, id QName, depth int) {
 func (t *tree) activityTitle(st *Statement) string {
 	for _, a := range t.relations.associations[st.ID] {
 		if plan, ok := t.relations.graph.Get(Entity, a.Ref(2)); ok {
-			return attrText(plan, nameLabel)
+			return t.label(plan)
 		}
 	}
-	return attrText(st, nameLabel)
+	return t.label(st)
+}
+
+func (t *tree) label(st *Statement) string {
+	if t.options.Scripts == nil {
+		return attrText(st, nameLabel)
+	}
+	return t.options.Scripts.Label(st.ID, attrText(st, nameLabel))
 }
 
 // timeLayout is the format of times in the tree. All are in UTC.

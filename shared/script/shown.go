@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode"
 
+	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
@@ -34,6 +35,9 @@ func ShownName(stored, command string) string {
 	}
 	return ids.ShortName(stored)
 }
+
+// ShownNameOf is ShownName for a definition that a coordinator has stored.
+func ShownNameOf(d *definition.Definition) string { return ShownName(d.Name, d.CommandLine()) }
 
 // IsNamedAfter reports whether a file gives a script, or its reproduction, this stored name. fit.py and fit.sh share one.
 func IsNamedAfter(stored, file string) bool {

@@ -17,7 +17,7 @@ start earlier. If a better value is clear, it is printed below the table.
 You see your own jobs. Authors of the code and operators see those of all users.`,
 		"  consort definition advice periodogram\n  consort definition advice periodogram -o json",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			found, err := c.Advice(ctx, args[0])
+			found, err := c.Advice(ctx, withoutDirectory(args[0]))
 			if userapi.IsNotFound(err) {
 				return &advice{err, "List the available codes with: consort definition ls"}
 			}

@@ -281,7 +281,7 @@ func (a *App) completeJobs() cobra.CompletionFunc {
 		list, err := c.Jobs(ctx, userapi.JobQuery{Limit: 100})
 		var found []cobra.Completion
 		for _, j := range list.Jobs {
-			found = append(found, cobra.CompletionWithDesc(safeLine(j.ID), safeLine(j.Definition+" "+j.Phase)))
+			found = append(found, cobra.CompletionWithDesc(safeLine(j.ID), safeLine(cmp.Or(j.Script, j.Definition)+" "+j.Phase)))
 		}
 		return found, err
 	})

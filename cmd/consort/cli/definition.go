@@ -87,7 +87,7 @@ With --files, write all its files into a folder.`,
 				return err
 			}
 			defer c.Close()
-			d, err := c.Definition(cmd.Context(), args[0])
+			d, err := c.Definition(cmd.Context(), withoutDirectory(args[0]))
 			if userapi.IsNotFound(err) {
 				return &advice{err, "List the available codes with: consort definition ls"}
 			}
@@ -123,8 +123,14 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 	if err != nil {
 		return &advice{err, "Upgrade this program, or use --source or -o json."}
 	}
+
+	name := a.codeName(d.Name, d.Script)
+	jobList := d.URL
+	if name != d.Name && d.Script != "" {
+		jobList = "consort job ls --definition " + a.system.quote(name)
+	}
 	err = a.printFacts([][2]string{
-		{"definition", d.Name + " " + d.Version},
+		{"definition", name + " " + d.Version},
 		{"title", d.Title},
 		{"status", d.Status},
 		{"closed", d.Closed},
@@ -136,7 +142,7 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 		{"digest", d.Digest},
 		{"run limit", content.Duration.Default.String() + ", at most " + content.Duration.Max.String()},
 		{"kept for", content.Retention.Default.String()},
-		{"job list", d.URL},
+		{"job list", jobList},
 	})
 	if err != nil {
 		return err

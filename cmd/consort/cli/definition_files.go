@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,13 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"consort/shared/definition"
 	"consort/shared/definition/starter"
-	"consort/shared/filediff"
 	"consort/shared/opus"
 )
 
@@ -143,63 +140,6 @@ func readFolder(path string) (*definition.Bundle, error) {
 	return l.bundle, errors.Join(problems...)
 }
 
-// readBundle reads the definition in a folder. If there is no such folder, it fetches the one with this name.
-func (a *App) readBundle(ctx context.Context, pathOrName string) (*definition.Bundle, error) {
-	if _, err := os.Stat(pathOrName); err == nil || strings.Contains(filepath.ToSlash(pathOrName), "/") {
-		return readFolder(pathOrName)
-	}
-	return a.fetchBundle(ctx, pathOrName)
-}
-
-func (a *App) fetchBundle(ctx context.Context, ref string) (*definition.Bundle, error) {
-	c, err := a.client()
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	d, err := c.Definition(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	return c.Bundle(ctx, d)
-}
-
-func (a *App) definitionDiffCommand() *cobra.Command {
-	return command("diff [OLD] NEW", "Show how the files of two versions of a code differ",
-		`Show how two job definitions differ. Each is a folder, or NAME[@VERSION] on the server. Without OLD, compare with the
-version that users get now.
-
-The exit status is 0 if all files are the same, and 1 if not.`,
-		"  consort definition diff ./light-curve\n  consort definition diff light-curve@1.0.0 light-curve@1.0.1",
-		argumentCount(1, 2), func(cmd *cobra.Command, args []string) error {
-			after, err := a.readBundle(cmd.Context(), args[len(args)-1])
-			if err != nil {
-				return err
-			}
-			read, old := a.fetchBundle, after.Definition.Name
-			if len(args) == 2 {
-				read, old = a.readBundle, args[0]
-			}
-			before, err := read(cmd.Context(), old)
-			if err != nil {
-				return err
-			}
-
-			if before.Digest == after.Digest {
-				a.notify("All files are the same.")
-				return nil
-			}
-			diff, err := filediff.Compare(before.ByPath(), after.ByPath(), nil)
-			if err != nil {
-				return err
-			}
-			if err := a.printRaw(diff); err != nil {
-				return err
-			}
-			return &statusError{status: exitFailure}
-		})
-}
-
 // printRaw prints the text of a file. It is changed only on a terminal.
 func (a *App) printRaw(text string) error {
 	out, closeOut := a.rawOutput()
@@ -236,7 +176,7 @@ func (a *App) exportCommand() *cobra.Command {
 standard error.`,
 		"  consort definition export light-curve@1.0.0 > light-curve_vot.xml",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			bundle, err := a.readBundle(cmd.Context(), args[0])
+			bundle, _, err := a.readVersion(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

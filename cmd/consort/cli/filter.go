@@ -40,7 +40,7 @@ func (a *App) addFilterFlags(cmd *cobra.Command, f *jobFilter) {
 	flags.StringArrayVarP(&q.Parameters, "param", "p", nil, "only jobs with this value, `NAME=VALUE`; repeatable")
 	flags.StringVar(&q.Input, "input", "", "only jobs with an input or input file of this `name`; * matches any text")
 	flags.StringArrayVar(&q.Phases, "phase", nil, "only jobs in this `phase`; repeatable")
-	flags.StringVar(&q.Definition, "definition", "", "only jobs of this code, `NAME[@VERSION]`")
+	flags.StringVar(&q.Definition, "definition", "", "only jobs of this code or script, `NAME[@VERSION]`")
 	flags.StringVar(&q.Site, "site", "", "only jobs at the site with this `name`")
 	flags.StringVar(&q.Owner, "owner", "", "only jobs of this `user`, or * for all; for operators, and with --shared")
 	flags.BoolVar(&q.Shared, "shared", false, "jobs of others that are shared with you, instead of your own")
@@ -178,6 +178,7 @@ func (a *App) findJobs(ctx context.Context, c *userapi.Client, ids []string) (jo
 		}
 		jobs = append(jobs, userapi.Summary{
 			ID: j.ID, URL: j.URL, Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase, Created: j.Created,
+			Command: j.Command,
 		})
 	}
 	return jobs, nil

@@ -69,6 +69,7 @@ func (a *App) jobListCommand() *cobra.Command {
 		`  consort job ls
   consort job ls --phase QUEUED --phase EXECUTING
   consort job ls --shared
+  consort job ls --definition fit.py
   consort job ls --label 'night-*' -p clip=2 --input lc.csv --after 7d
   consort job ls --search "m31 survey"
   consort job ls --definition periodogram --after 2026-01-01 --limit 0 -o json`,
@@ -118,30 +119,33 @@ func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 		a.notify("No jobs.")
 		return nil
 	}
-	rows := make([][]string, len(jobs))
 	isOfAnother := func(j userapi.Summary) bool { return j.Owner != jobs[0].Owner }
 	showOwner = showOwner || slices.ContainsFunc(jobs, isOfAnother) // operators and auditors see the jobs of all users
+	if isTerminal(a.Out) {
+		table := jobTable{width: a.terminalWidth(a.Out), hasColour: a.hasColour(), showsOwner: showOwner, now: time.Now()}
+		_, err := fmt.Fprint(a.Out, table.draw(jobs))
+		return err
+	}
+
+	rows := make([][]string, len(jobs))
 	for i, j := range jobs {
-		reason := j.Reason
-		if bar := progressBar(j.Progress); bar != "" {
-			reason = strings.TrimSuffix(bar+"; "+reason, "; ")
-		}
-		if v := j.Value; v != nil && reason == "" && isTerminal(a.Out) {
-			reason = v.Short()
-		}
-		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, reason}
+		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, reasonText(&j)}
 		if showOwner {
 			rows[i] = slices.Insert(rows[i], 1, j.Owner)
 		}
 	}
 	heading := []string{"ID", "DEFINITION", "PHASE", "SITE", "CREATED (UTC)", "LABEL", "REASON"}
-	if isTerminal(a.Out) {
-		heading[len(heading)-1] = "REASON OR VALUE"
-	}
 	if showOwner {
 		heading = slices.Insert(heading, 1, "OWNER")
 	}
-	return a.printTable(a.makeRoom(heading, rows, "CREATED (UTC)", "SITE"), rows)
+	return a.printTable(heading, rows)
+}
+
+func reasonText(j *userapi.Summary) string {
+	if bar := progressBar(j.Progress); bar != "" {
+		return strings.TrimSuffix(bar+"; "+j.Reason, "; ")
+	}
+	return j.Reason
 }
 
 func (a *App) jobGetCommand() *cobra.Command {
@@ -227,7 +231,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 	}
 	return a.printFacts([][2]string{
 		{"job", j.ID},
-		{"definition", j.Definition + " " + j.DefinitionVersion},
+		{"definition", a.codeName(j.Definition, j.Script) + " " + j.DefinitionVersion},
 		{"warning", j.DefinitionNotice},
 		{"newer version", j.NewerVersion},
 		{"command", j.Command},
@@ -257,8 +261,16 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"replaces", j.Replaces},
 		{"replaced by", j.ReplacedBy},
 		{"kept until", timeText(j.Destruction)},
-		{"url", j.URL},
+		{"url", a.jobAddress(j)},
 	})
+}
+
+// jobAddress returns the URL of a job. For a script, a terminal gets the page, whose address lacks the stored name.
+func (a *App) jobAddress(j *userapi.Job) string {
+	if a.codeName(j.Definition, j.Script) == j.Definition {
+		return j.URL
+	}
+	return strings.Replace(j.URL, "/rest/"+j.Definition+"/", "/jobs/", 1)
 }
 
 // priorityText is empty for the usual priority.

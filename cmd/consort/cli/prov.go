@@ -95,7 +95,8 @@ func (a *App) printTree(ctx context.Context, c *userapi.Client, job *userapi.Job
 	}
 
 	var tree bytes.Buffer
-	err = prov.WriteTree(&tree, graph, root, prov.TreeOptions{ASCII: ascii || !a.hasUnicodeLocale()})
+	tree.WriteString(a.commandHeading(job.Command))
+	err = prov.WriteTree(&tree, graph, root, a.treeOptions(graph, ascii))
 	if errors.Is(err, prov.ErrNotFound) {
 		return &advice{
 			fmt.Errorf("job %s has no result %q", job.ID, result),
@@ -107,6 +108,22 @@ func (a *App) printTree(ctx context.Context, c *userapi.Client, job *userapi.Job
 	}
 	_, err = a.Out.Write(tree.Bytes())
 	return err
+}
+
+func (a *App) treeOptions(graph *prov.Graph, ascii bool) prov.TreeOptions {
+	options := prov.TreeOptions{ASCII: ascii || !a.hasUnicodeLocale()}
+	if isTerminal(a.Out) {
+		options.Scripts = prov.NewScriptNames(graph)
+	}
+	return options
+}
+
+// commandHeading returns the line with which the tree of a script begins on a terminal.
+func (a *App) commandHeading(command string) string {
+	if command == "" || !isTerminal(a.Out) {
+		return ""
+	}
+	return "$ " + safeLine(command) + "\n"
 }
 
 // earlierJob is a job whose results another one used; given says how.

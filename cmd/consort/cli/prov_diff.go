@@ -59,6 +59,13 @@ func (a *App) compareRecords(ctx context.Context, c *userapi.Client, first, seco
 			return err
 		}
 	}
+	for i, l := range d.Lines {
+		if l.Section == "definition" && l.Name == "name" && a.output != jsonFormat {
+			d.Lines[i].A = []string{a.codeName(one.Definition, one.Script)}
+			d.Lines[i].B = []string{a.codeName(other.Definition, other.Script)}
+			d.Lines[i].Same = l.Same && d.Lines[i].A[0] == d.Lines[i].B[0]
+		}
+	}
 	if err := a.printDiff(d, all); err != nil {
 		return err
 	}
@@ -117,7 +124,13 @@ func (a *App) printDiff(d *userapi.ProvDiff, all bool) error {
 		case l.Data != "":
 			mark = l.Data
 		}
-		rows = append(rows, []string{l.Section, l.Name, shortValues(l.Section, l.A), shortValues(l.Section, l.B), mark})
+		one := shortValues(l.Section, l.A)
+		other := shortValues(l.Section, l.B)
+		if l.Section == "definition" && l.Name == "digest" && isTerminal(a.Out) {
+			one = fmt.Sprintf("%.12s", one)
+			other = fmt.Sprintf("%.12s", other)
+		}
+		rows = append(rows, []string{l.Section, l.Name, one, other, mark})
 	}
 	if len(rows) == 0 {
 		return nil

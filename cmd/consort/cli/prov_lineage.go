@@ -118,6 +118,11 @@ func (a *App) printLineage(ctx context.Context, c *userapi.Client, text string, 
 	if a.output == jsonFormat {
 		return a.printJSON(all)
 	}
+	for _, n := range all.Nodes {
+		if n.Job != nil {
+			n.Job.Definition = a.codeName(n.Job.Definition, n.Job.Script)
+		}
+	}
 	t := &lineageTree{lineage: all, style: unicodeStyle, width: 0}
 	if f.ascii || !a.hasUnicodeLocale() {
 		t.style = asciiStyle

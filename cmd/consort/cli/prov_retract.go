@@ -154,7 +154,7 @@ func (a *App) printImpact(i *userapi.ProvImpact) error {
 	rows := make([][]string, len(i.Jobs))
 	for n, j := range i.Jobs {
 		rows[n] = []string{
-			strconv.Itoa(j.Steps), j.ID, strings.TrimSpace(j.Definition + " " + j.Version), j.Phase, j.Owner,
+			strconv.Itoa(j.Steps), j.ID, strings.TrimSpace(a.codeName(j.Definition, j.Script) + " " + j.Version), j.Phase, j.Owner,
 			strconv.Itoa(len(j.Results)), timeText(j.Created),
 		}
 	}

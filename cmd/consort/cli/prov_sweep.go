@@ -41,7 +41,17 @@ func (a *App) showSweep(ctx context.Context, c *userapi.Client, text, format str
 	if err != nil {
 		return err
 	}
-	return prov.WriteTree(a.Out, graph, prov.JobID(id), prov.TreeOptions{ASCII: ascii || !a.hasUnicodeLocale()})
+
+	if isTerminal(a.Out) {
+		s, err := c.Sweep(ctx, id)
+		if err != nil {
+			return err
+		}
+		if err := a.printRaw(a.commandHeading(s.Command)); err != nil {
+			return err
+		}
+	}
+	return prov.WriteTree(a.Out, graph, prov.JobID(id), a.treeOptions(graph, ascii))
 }
 
 // verifySweep is "prov verify" for the jobs of all rows. A row that passes has one line.

@@ -155,9 +155,17 @@ func (r *reproduction) start(ctx context.Context, name string) (err error) {
 	}
 	defer run.Files.Close()
 	run.Client, run.Server, run.Notef, run.As.Key = r.c, &r.scriptServer, r.notifyLine, r.key.Public()
-	run.Name = cmp.Or(run.Name, "re-"+filelist.Hash(fmt.Append(nil, report.SHA256, r.trustKey(), run.Settings.Sites, run.Resources["resource_cores"]))[:10])
+
 	whole, _ := filepath.Abs(name) // it was opened
-	r.dir = cmp.Or(r.dir, strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")+"-reproduced")
+	crate := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")
+	r.dir = cmp.Or(r.dir, crate+"-reproduced")
+	hash := filelist.Hash(fmt.Append(nil, report.SHA256, r.trustKey(), run.Settings.Sites, run.Resources["resource_cores"]))
+	if run.Name == "" {
+		if run.Name, err = run.DefaultName(ctx, crate, hash[:10]); err != nil {
+			return err
+		}
+	}
+
 	if err := r.plan(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,7 +149,7 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 		}
 		d.report(func() {
 			a.warnIncomplete(job)
-			d.step = recorded.step(job.ID, job.Definition, dir, append([]string{"job", "results", "get", job.ID}, names...)...)
+			d.step = recorded.step(job.ID, cmp.Or(job.Script, job.Definition), dir, append([]string{"job", "results", "get", job.ID}, names...)...)
 		})
 		return d.fetchResults(ctx, job, wanted, dir)
 	}

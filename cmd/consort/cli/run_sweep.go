@@ -110,7 +110,8 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	case err != nil:
 		return false, err
 	case old.Definition != ids.ScriptName(old.Owner, r.script.Name()):
-		return false, fmt.Errorf("the sweep %s runs %s; choose another name, or delete it first", old.Name, ids.ShortName(old.Definition))
+		return false, fmt.Errorf("the sweep %s runs %s; choose another name, or delete it first", old.Name,
+			cmp.Or(old.Script, ids.ShortName(old.Definition)))
 	}
 	earlier, err := storedBundle(ctx, r.c, old)
 	if err == nil {

@@ -331,6 +331,8 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 			fmt.Sprintf("Ask its operator for an upgrade, or send the file again: "+
 				"consort job submit --like JOB -f %s=@FILE", refusedInputReference(p, s)),
 		}
+	case errors.As(err, &p) && p.Status == 400 && ids.IsScript(s.Definition):
+		return err // only "consort run" can give a script other values
 	case errors.As(err, &p) && (p.Status == 400 || p.Code == "missing-parameters"):
 		return &advice{err, "See its parameters and inputs with: consort definition show " + s.Definition + hint}
 	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:

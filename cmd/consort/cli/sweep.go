@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,13 +43,16 @@ func (a *App) sweepAction(
 }
 
 func (a *App) sweepListCommand() *cobra.Command {
+	var code string
 	cmd := command("ls", "List sweeps", "List your sweeps and those that others share with you, the newest first.",
-		"  consort sweep ls\n  consort sweep ls -o json", argumentCount(0, 0), a.withClient(a.listSweeps))
+		"  consort sweep ls\n  consort sweep ls --definition fit.py -o json", argumentCount(0, 0),
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error { return a.listSweeps(ctx, c, code) }))
+	cmd.Flags().StringVar(&code, "definition", "", "only sweeps of this code or script, `NAME[@VERSION]`")
 	cmd.Aliases = []string{"list"}
 	return cmd
 }
 
-func (a *App) listSweeps(ctx context.Context, c *userapi.Client, _ []string) error {
+func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) error {
 	all := []userapi.Sweep{}
 	for cursor := "0"; cursor != ""; {
 		page, err := c.Sweeps(ctx, cursor, maxPage)
@@ -56,8 +61,13 @@ func (a *App) listSweeps(ctx context.Context, c *userapi.Client, _ []string) err
 		}
 		all, cursor = append(all, page.Sweeps...), page.Next
 	}
+	all = slices.DeleteFunc(all, func(s userapi.Sweep) bool { return code != "" && !runsCode(&s, code) })
 	if a.output == jsonFormat {
 		return a.printJSON(all)
+	}
+	if len(all) == 0 && code != "" {
+		a.notify("No sweep runs %s.", code)
+		return nil
 	}
 	if len(all) == 0 {
 		a.notify("You have no sweeps. See: consort sweep submit --help")
@@ -67,11 +77,17 @@ func (a *App) listSweeps(ctx context.Context, c *userapi.Client, _ []string) err
 	var rows [][]string
 	for _, s := range all {
 		rows = append(rows, []string{
-			s.Name, codeText(&s), s.Phase, strconv.Itoa(s.Counts.Rows), countsText(s.Counts),
+			s.Name, a.codeText(&s), s.Phase, strconv.Itoa(s.Counts.Rows), countsText(s.Counts),
 			s.Owner, timeText(s.Created),
 		})
 	}
 	return a.printTable([]string{"NAME", "CODE", "PHASE", "ROWS", "PROGRESS", "OWNER", "CREATED (UTC)"}, rows)
+}
+
+func runsCode(s *userapi.Sweep, ref string) bool {
+	name, version, hasVersion := strings.Cut(ref, "@")
+	hasName := name == s.Definition || filepath.Base(name) == s.Script
+	return hasName && (!hasVersion || version == s.DefinitionVersion)
 }
 
 // explainOldServer explains why a route for all sweeps was not found.
@@ -132,8 +148,13 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 	if s.CoreSeconds > 0 {
 		used = roundSeconds(s.CoreSeconds)
 	}
+	command := ""
+	if isTerminal(a.Out) {
+		command = s.Command
+	}
 	err := a.printFacts([][2]string{
-		{"Sweep", s.Name}, {"Code", codeText(s)}, {"Versions", versionsText(s)}, {"Newer version", s.NewerVersion},
+		{"Sweep", s.Name}, {"Code", a.codeText(s)}, {"Command", command},
+		{"Versions", versionsText(s)}, {"Newer version", s.NewerVersion},
 		{"Owner", s.Owner}, {"Phase", s.Phase}, {"Limits", sweepLimitsText(s)},
 		{"Reason", s.Reason}, {"Rows", fmt.Sprint(s.Counts.Rows, ": ", countsText(s.Counts))}, {"Varies", s.Varies},
 		{"Inputs from", strings.Join(s.Sources, ", ")}, {"Time left", timeLeftText(s)}, {"Core time", used},
@@ -161,11 +182,11 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 }
 
 // codeText says if rows have other versions than the sweep.
-func codeText(s *userapi.Sweep) string {
+func (a *App) codeText(s *userapi.Sweep) string {
 	if s.HasVersions {
-		return s.Definition + "@" + s.DefinitionVersion + "+others"
+		return a.codeName(s.Definition, s.Script) + "@" + s.DefinitionVersion + "+others"
 	}
-	return s.Definition + "@" + s.DefinitionVersion
+	return a.codeName(s.Definition, s.Script) + "@" + s.DefinitionVersion
 }
 
 func versionsText(s *userapi.Sweep) string {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -179,7 +180,7 @@ func (a *App) getSweepResults(
 	for _, condition := range where {
 		words = append(words, "--where", condition)
 	}
-	step := recorded.step(s.ID, s.Definition, f.dir, words...)
+	step := recorded.step(s.ID, cmp.Or(s.Script, s.Definition), f.dir, words...)
 	step.Sweep = s.Name
 
 	planned, lacking := a.planRows(root, rows, results)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"consort/cmd/consort/cli/screen"
+	"consort/shared/ids"
 )
 
 // isTerminal reports whether w writes to a terminal.
@@ -22,6 +24,20 @@ func isTerminal(w io.Writer) bool {
 
 // canRewrite reports whether w is a terminal on which a line can be erased and written again.
 func canRewrite(w io.Writer) bool { return isTerminal(w) && enableEscapes(w.(*os.File)) }
+
+// hasColour reports whether standard output should have colours; see https://no-color.org.
+func (a *App) hasColour() bool {
+	return a.Getenv("NO_COLOR") == "" && a.Getenv("TERM") != "dumb" && canRewrite(a.Out)
+}
+
+// codeName returns the name of a code for standard output. Pipes get the stored name of a script, and a terminal gets
+// the name that the server has given for people. Older servers give none.
+func (a *App) codeName(stored, shown string) string {
+	if !isTerminal(a.Out) {
+		return stored
+	}
+	return cmp.Or(shown, ids.ShortName(stored))
+}
 
 // terminalWidth returns the width of the terminal w in characters; 80 if it is unknown.
 func (a *App) terminalWidth(w io.Writer) int {

@@ -41,8 +41,8 @@ and are never halved. You see yourself, your groups, and the sites that you admi
 			heading := []string{"ID", "CODE", "SIZE", "EXPIRES (UTC)", "LABEL"}
 			return errors.Join(
 				a.printAccount(&usage.Account),
-				a.printSection("Jobs with the largest files", heading, storedJobRows(usage.Largest)),
-				a.printSection("Jobs that expire next", heading, storedJobRows(usage.Expiring)),
+				a.printSection("Jobs with the largest files", heading, a.storedJobRows(usage.Largest)),
+				a.printSection("Jobs that expire next", heading, a.storedJobRows(usage.Expiring)),
 			)
 		}))
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error { return a.checkSumFlags(cmd, &q, args) }
@@ -51,10 +51,10 @@ and are never halved. You see yourself, your groups, and the sites that you admi
 	return cmd
 }
 
-func storedJobRows(jobs []userapi.StoredJob) [][]string {
+func (a *App) storedJobRows(jobs []userapi.StoredJob) [][]string {
 	rows := make([][]string, len(jobs))
 	for i, j := range jobs {
-		rows[i] = []string{j.ID, j.Definition, bytesText(j.Bytes), cmp.Or(timeText(j.Expires), "never"), j.Label}
+		rows[i] = []string{j.ID, a.codeName(j.Definition, j.Script), bytesText(j.Bytes), cmp.Or(timeText(j.Expires), "never"), j.Label}
 	}
 	return rows
 }

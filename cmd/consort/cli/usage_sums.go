@@ -75,6 +75,7 @@ func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQ
 
 	var rows [][]string
 	for _, r := range sums.Rows {
+		r.Code = a.codeName(r.Code, r.Script)
 		rows = append(rows, append(usagetext.Names(&r, sums.By), useCells(&r.Use)...))
 	}
 	total := slices.Concat([]string{"(total)"}, make([]string, len(sums.By)-1), useCells(&sums.Total))

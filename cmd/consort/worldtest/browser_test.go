@@ -60,7 +60,7 @@ func TestBrowser(t *testing.T) {
 		guarded.startCoordinator(t, "") // it runs until the end of the whole test
 	}
 	env := append(os.Environ(), "CONSORT_OPEN="+open.url, "CONSORT_GUARDED="+guarded.url,
-		"CONSORT_PORTAL="+listed.URL, "CONSORT_UNLISTED="+unlisted.URL,
+		"CONSORT_PORTAL="+listed.URL, "CONSORT_UNLISTED="+unlisted.URL, "CONSORT_PROGRAM="+programs(t).Consort,
 		"CONSORT_TOKENS="+string(tokens), "CONSORT_RESTART="+restarts.url, "NO_COLOR=1", "NO_PROXY=*", "no_proxy=*")
 	for _, path := range plays {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".test.mjs"), func(t *testing.T) {

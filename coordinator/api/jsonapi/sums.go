@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
 	"consort/coordinator/usage"
+	"consort/shared/ids"
 	"consort/shared/usagetext"
 	"consort/shared/userapi"
 	"consort/shared/value"
@@ -49,7 +50,7 @@ func (h *Handlers) readSums(c *fiber.Ctx) (*userapi.UsageSums, error) {
 	}
 	q, err := usage.ParseQuery(userapi.UsageQuery{
 		By: strings.FieldsFunc(v["by"], func(r rune) bool { return r == ',' }), After: v["after"], Before: v["before"],
-		User: v["user"], Group: v["group"], Code: v["code"], Site: v["site"],
+		User: v["user"], Group: v["group"], Code: h.Definitions.StoredName(request.Principal(c), v["code"]), Site: v["site"],
 	})
 	if err != nil {
 		return nil, err
@@ -58,7 +59,16 @@ func (h *Handlers) readSums(c *fiber.Ctx) (*userapi.UsageSums, error) {
 	if err != nil {
 		return nil, err
 	}
-	return report.View(), nil
+
+	sums := report.View()
+	names := map[string]string{}
+	for i, row := range sums.Rows {
+		if ids.IsScript(row.Code) && names[row.Code] == "" {
+			names[row.Code] = h.Definitions.NameOfAllVersions(request.Principal(c), row.Code)
+		}
+		sums.Rows[i].Script = names[row.Code]
+	}
+	return sums, nil
 }
 
 func (h *Handlers) getSums(c *fiber.Ctx) error {

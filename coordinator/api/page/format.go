@@ -14,6 +14,7 @@ import (
 
 	"consort/coordinator/state"
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/markdown"
 	"consort/shared/uws"
 )
@@ -50,7 +51,7 @@ func PhaseWord(phase string) string {
 }
 
 // JobTitle returns the name of a job's row in a sweep, its label, or the name of its code.
-func JobTitle(j *state.Job) string { return cmp.Or(j.Row, j.Label, j.Definition) }
+func JobTitle(j *state.Job) string { return cmp.Or(j.Row, j.Label, ids.ShortName(j.Definition)) }
 
 // Duration returns a duration with its two largest units, for example "5 min 12 s".
 func Duration(d time.Duration) string {

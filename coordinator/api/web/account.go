@@ -91,7 +91,7 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credential
 		Roles:       strings.Join(u.User.GetRoles(), ", "), Groups: strings.Join(u.User.GetGroups(), ", "),
 		Jobs:    usedLimit{u.UsedJobs, u.MaxJobs, page.Number(u.UsedJobs), page.Number(u.MaxJobs)},
 		Space:   usedLimit{u.UsedBytes, u.MaxBytes, page.Bytes(u.UsedBytes), page.Bytes(u.MaxBytes)},
-		Largest: storedJobs(c, u.Largest), Expiring: storedJobs(c, u.Expiring),
+		Largest: h.storedJobs(c, u.Largest), Expiring: h.storedJobs(c, u.Expiring),
 		ConfirmURL: page.Path(c, "jobs", "confirm"), KeepURL: page.Path(c, "account", "keep"),
 		TokensURL: page.Path(c, "account", "tokens"), PasswordURL: page.Path(c, "password"), NewToken: newToken,
 		Providers: h.providerTable(c, u.User),
@@ -108,10 +108,11 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credential
 	return h.pages.Send(c, "account", page.Page{Title: "Account", Section: "account", Content: content})
 }
 
-func storedJobs(c *fiber.Ctx, list []*state.Job) (rows []storedJob) {
+func (h *Handlers) storedJobs(c *fiber.Ctx, list []*state.Job) (rows []storedJob) {
 	for _, j := range list {
 		row := storedJob{
-			ID: j.Id, URL: page.Path(c, "jobs", j.Id), Title: page.JobTitle(j), Code: j.Definition, Phase: j.Phase,
+			ID: j.Id, URL: page.Path(c, "jobs", j.Id), Title: page.JobTitle(j), Phase: j.Phase,
+			Code: h.Jobs.ShownName(j.Definition, j.DefinitionVersion),
 			Size: page.Bytes(state.StoredBytes(j)), Created: time.UnixMicro(j.CreatedUs),
 		}
 		if j.DestructionUs > 0 {

@@ -306,7 +306,7 @@ func valuesText(parameters []*command.Parameter) string {
 func (l *jobList) row(j *state.Job) row {
 	r := row{
 		Phase: j.Phase, ID: j.Id, ShortID: j.Id[:11], URL: l.path("jobs", j.Id), Title: page.JobTitle(j),
-		Code: j.Definition, Site: j.Site, Created: time.UnixMicro(j.CreatedUs),
+		Code: l.Jobs.ShownName(j.Definition, j.DefinitionVersion), Site: j.Site, Created: time.UnixMicro(j.CreatedUs),
 		Failed:    uws.Phase(j.Phase) == uws.Error,
 		CanChange: l.Guard.Allow(l.user, auth.ChangeJob, auth.Job(j)) == nil,
 	}
@@ -373,6 +373,11 @@ func (h *Handlers) addChoices(c *fiber.Ctx, p *listPage) error {
 	for _, d := range published {
 		p.Codes = append(p.Codes, d.Record.Name)
 	}
+	scripts, err := h.Definitions.OwnScripts(request.Principal(c))
+	if err != nil {
+		return err
+	}
+	p.Codes = append(scripts, p.Codes...)
 	if chosen := p.Filters.Get("definition"); chosen != "" && !slices.Contains(p.Codes, chosen) {
 		p.Codes = append(p.Codes, chosen) // withdrawn, or with a version
 	}

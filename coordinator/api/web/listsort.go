@@ -283,6 +283,11 @@ func (l *jobList) lines(found *state.JobPage) (all []line, err error) {
 	for _, s := range found.Sweeps {
 		all = append(all, sweepLine(s))
 	}
+	if l.filters.order.name == "code" {
+		for i, one := range all {
+			all[i].code = l.Jobs.ShownName(one.code, cmp.Or(one.job.GetDefinitionVersion(), one.sweep.GetDefinitionVersion()))
+		}
+	}
 	return all, nil
 }
 

@@ -34,7 +34,7 @@ func (l *jobList) addSweeps(others []row, sweeps []*state.Sweep) (rows []row) {
 func (l *jobList) sweepRow(s *state.Sweep) row {
 	r := row{
 		Phase: page.SweepPhase(s), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
-		URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: s.Definition,
+		URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: l.Jobs.ShownName(s.Definition, s.DefinitionVersion),
 		Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
 		Input: sweepInput(s), Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
 	}

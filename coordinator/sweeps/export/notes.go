@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/sweeps"
+	"consort/shared/script"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -96,7 +97,7 @@ func checkResult(sheet *sweeps.Sheet, result string) error {
 	if result == "" || slices.Contains(names, result) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s has no result %.70q; available: %s", command.ErrInvalid, sheet.Definition.Name, result,
+	return fmt.Errorf("%w: %s has no result %.70q; available: %s", command.ErrInvalid, script.ShownNameOf(sheet.Definition), result,
 		strings.Join(names, ", "))
 }
 

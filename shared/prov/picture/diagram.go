@@ -13,6 +13,8 @@ type diagram struct {
 	edges []*edge
 	index map[prov.QName]*node
 	model Model
+
+	scripts prov.ScriptNames
 }
 
 // node is an element of the graph, or a group of merged elements.
@@ -111,7 +113,7 @@ var categoryOfType = map[prov.QName]category{
 
 // newDiagram makes the diagram of a graph, with one node for each element and one edge for each relation.
 func newDiagram(g *prov.Graph, o Options) *diagram {
-	d := &diagram{index: map[prov.QName]*node{}, model: o.Model}
+	d := &diagram{index: map[prov.QName]*node{}, model: o.Model, scripts: prov.NewScriptNames(g)}
 	for _, kind := range []prov.Kind{prov.Activity, prov.Agent, prov.Entity} {
 		for r := range g.Statements(kind) {
 			d.addElement(r)

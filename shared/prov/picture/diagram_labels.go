@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/usertext"
 )
@@ -27,9 +28,9 @@ func (d *diagram) findLabels(n *node) (name, what string) {
 		return "redacted", n.kind.String() + " you may not read"
 	}
 	if n.statement == nil {
-		return cleanText(n.id.Local), n.kind.String() + ", not described here"
+		return cleanText(ids.WithoutOwners(n.id.Local)), n.kind.String() + ", not described here"
 	}
-	name = n.ownName()
+	name = cleanText(d.scripts.Label(n.id, n.ownName()))
 	switch n.category {
 	case categoryJob:
 		return name, n.attribute(prov.QName{Prefix: "uws", Local: "jobId"})
@@ -174,11 +175,11 @@ func (d *diagram) tooltip(n *node) string {
 				break
 			}
 			name, _ := d.labels(m)
-			lines = append(lines, name+" ("+m.id.String()+")")
+			lines = append(lines, name+" ("+ids.WithoutOwners(m.id.String())+")")
 		}
 		return strings.Join(lines, "\n")
 	}
-	lines = append(lines, n.id.String())
+	lines = append(lines, ids.WithoutOwners(n.id.String()))
 	return strings.Join(append(lines, n.attributeLines(maxTooltipAttributes, maxTooltipValue)...), "\n")
 }
 
@@ -198,7 +199,7 @@ func (n *node) attributeLines(maxLines, maxValue int) []string {
 		return lines
 	}
 	add := func(name, value string) {
-		lines = append(lines, name+" = "+cleanText(usertext.ShortenBytes(value, maxValue)))
+		lines = append(lines, name+" = "+cleanText(usertext.ShortenBytes(ids.WithoutOwners(value), maxValue)))
 	}
 	for _, t := range []struct {
 		name string

@@ -49,9 +49,12 @@ func (h *Handlers) openForm(c *fiber.Ctx) (*codeForm, error) {
 	if err != nil {
 		return nil, err
 	}
-	published, err := h.Definitions.Find(user, ref)
+	published, err := h.Definitions.FindTyped(user, ref)
 	if err != nil {
 		return nil, err
+	}
+	if published.Definition.IsPrivate() {
+		ref = published.Record.Ref()
 	}
 	return &codeForm{
 		Handlers: h, ctx: request.Context(c), user: user, published: published, code: published.Definition,

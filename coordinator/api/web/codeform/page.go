@@ -49,6 +49,9 @@ type formPage struct {
 
 	Root  string // for links to the manual
 	Newer *link  // to the form of a newer version
+
+	Signed         *signedJob // nil for a published code
+	SignedSettings []field    // which the form sends, but does not show
 }
 
 // sweepFields are the fields that only a sweep needs.
@@ -102,7 +105,8 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	p := &formPage{
 		Title: f.code.Title, Description: f.code.Description, CodesURL: f.root + "/", Root: f.root,
 		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
-		Button: "Run " + f.code.Name, Expect: f.expectation(a), Programs: f.programs(a),
+		Button: "Run " + f.Jobs.ShownName(f.code.Name, f.code.Version),
+		Expect: f.expectation(a), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
 		Closed: cmp.Or(f.published.Closed, f.published.Record.Notice()),
 	}
@@ -144,6 +148,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	f.addSweep(p, a, problems, errors[nameField])
 	p.Problems = f.summary(problems)
 	p.Earlier = f.earlierJob(len(changes))
+	f.restrictToSigned(p)
 	return p
 }
 

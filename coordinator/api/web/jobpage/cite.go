@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -29,6 +30,7 @@ func stepViews(root string, s *userapi.Study) (all []stepView) {
 	titles := map[string]string{}
 	for _, step := range s.Steps {
 		view := stepView{study.Title(&step), root + request.EscapePath("jobs", step.ID), study.Lines(s, &step), step.ID}
+		view.nameScripts(s, &step)
 		if titles[step.ID] = view.Title; step.Sweep != "" {
 			view.URL = root + request.EscapePath("sweeps", step.ID)
 		}
@@ -103,4 +105,23 @@ func (h *Handlers) keep(c *fiber.Ctx, id string) (*userapi.KeptStudy, error) {
 	}
 	until := h.Studies.WallClock().AddDate(0, 0, int(days))
 	return h.Studies.Keep(request.Context(c), request.Principal(c), userapi.KeepStudy{ID: id, Until: until})
+}
+
+// nameScripts shows scripts by their files. Documents and crates keep the texts of package study.
+func (view *stepView) nameScripts(s *userapi.Study, step *userapi.Step) {
+	for _, code := range s.Codes {
+		if step.Codes[code.Ref] == 0 || code.Command == "" {
+			continue
+		}
+		if step.Sweep == "" {
+			view.Title = "job of " + study.Label(&code)
+		}
+
+		name, version := study.SplitRef(code.Ref)
+		for i, line := range view.Lines {
+			if line.Topic == "code" && strings.HasPrefix(line.Text+" ", name+" "+version+" ") {
+				view.Lines[i].Text = study.Label(&code) + line.Text[len(name):]
+			}
+		}
+	}
 }

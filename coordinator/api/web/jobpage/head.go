@@ -34,6 +34,8 @@ type jobHead struct {
 	RunURL, AgainURL    string // "" if the user cannot do this
 	ConfirmURL          string
 	CanAbort, CanDelete bool
+	IsSigned            bool   // a page can repeat the job, but not change it
+	Command             string // of a script, unless it is the title
 	AgainIsBest         bool
 	CanShare            bool
 	SharedBy            string // the owner, if the job is only shared with the user
@@ -43,15 +45,21 @@ type jobHead struct {
 }
 
 func (d *jobData) title() string {
+	if start, isCut := strings.CutSuffix(d.Label, "…"); isCut && strings.HasPrefix(d.Definition.CommandLine(), start) {
+		return d.Definition.Title // has more of the command
+	}
 	return cmp.Or(sweep.ShortName(d.Row), d.Label, d.Definition.Title, d.Job.Job.Definition)
 }
 
 func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	code := d.Job.Job.Definition
 	h := jobHead{
-		Phase: d.Phase, Title: d.title(), CodeURL: v.path("codes", code), Code: code, Version: d.DefinitionVersion,
+		Phase: d.Phase, Title: d.title(), CodeURL: v.path("codes", code), Version: d.DefinitionVersion,
 		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"), CodeNotice: v.Jobs.DefinitionNotice(d.Job),
-		Relatives: v.relatives(ctx, d),
+		Relatives: v.relatives(ctx, d), Code: v.Jobs.ShownName(code, d.DefinitionVersion), IsSigned: d.Definition.IsPrivate(),
+	}
+	if line := d.Definition.CommandLine(); line != h.Title {
+		h.Command = line
 	}
 	h.Newer = v.Jobs.NewerVersion(v.user, d.Job)
 	outdated, _ := v.Jobs.Outdated(v.user, d.Job) // the job was just read from the same state
@@ -91,13 +99,21 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	if isDraft || d.phase() == uws.Held && !d.HasRunInPlace() {
 		h.RunURL = v.path("jobs", d.Id, "run")
 	}
-	if d.phase().Final() && d.Definition.OwnSite().InPlace == nil {
+	if d.phase().Final() && v.canRepeat(d) {
 		h.AgainURL = h.CodeURL + "?from=" + d.Id
 	}
 	h.AgainIsBest = d.phase() == uws.Error
 	h.CanDelete = isDraft || d.phase().Final()
 	h.CanAbort = !h.CanDelete
 	return h
+}
+
+func (v *jobView) canRepeat(d *jobData) bool {
+	if !d.Definition.IsPrivate() {
+		return true
+	}
+	version, err := v.Jobs.Version(d.Job)
+	return err == nil && page.WhyNotAgain(v.user, version) == ""
 }
 
 // notice is the answer to the first question of the user: why does the job wait, or why did it fail?
@@ -251,7 +267,12 @@ func advice(d *jobData) string {
 	} else if f != nil && f.GetExitCode() != 0 && !strings.Contains(d.Failure.GetMessage(), siteapi.ExitCodeWords) {
 		ended = fmt.Sprintf("The code ended with exit code %d.", *f.ExitCode)
 	}
-	return joinSentences(ended, failureAdvice[definition.Class(d.Failure.GetClass())])
+
+	class := definition.Class(d.Failure.GetClass())
+	if d.Definition.IsPrivate() && (class == definition.ClassUser || class == definition.ClassDefinition) {
+		return joinSentences(ended, "Check the log. After a correction, use "+page.SigningCommand(d.Definition)+" again")
+	}
+	return joinSentences(ended, failureAdvice[class])
 }
 
 // noticeLines is how many lines of stderr a notice has.

@@ -39,15 +39,16 @@ type jobView struct {
 	id      string
 	options jobOptions
 
-	resultsOf string // what results was made from
-	results   string // they never change, and their previews need most of the time
+	figure    *mainFigure // once it was found
+	resultsOf string      // what results was made from
+	results   string      // they never change, and their previews need most of the time
 	steps     []stepView
 }
 
 // jobPage is the page of a job. The parts are complete elements.
 type jobPage struct {
 	Head, Notice, Timeline, LogHead, LogFoot, Results, Facts, Lineage template.HTML
-	Running, Values, Progress                                         template.HTML
+	Running, Figure, Values, Progress                                 template.HTML
 	Log                                                               []template.HTML
 	Share                                                             *sharePanel // nil for readers
 	Link                                                              *linkPanel  // of a visitor who has opened a link
@@ -237,6 +238,7 @@ func (v *jobView) parts(ctx context.Context, d *jobData) ([]live.Part, error) {
 		id      string
 		content any
 	}{
+		{"main-figure", v.mainFigure(ctx, d)},
 		{"head", v.head(ctx, d)}, {"notice", notice}, {"timeline", newTimeline(d)}, {"log-head", log}, {"log-foot", log},
 		{"facts", facts}, {"lineage", picture}, {"values", userapi.Measurements(d.Returned())},
 		{"job-progress", v.Jobs.Progress(d.Job.Job)}, {"running", v.watchURL(d)},
@@ -265,7 +267,7 @@ func newJobPage(parts []live.Part) jobPage {
 	fields := map[string]*template.HTML{
 		"head": &p.Head, "notice": &p.Notice, "timeline": &p.Timeline, "log-head": &p.LogHead, "log-foot": &p.LogFoot,
 		"results": &p.Results, "facts": &p.Facts, "lineage": &p.Lineage, "values": &p.Values, "job-progress": &p.Progress,
-		"running": &p.Running,
+		"running": &p.Running, "main-figure": &p.Figure,
 	}
 	for _, part := range parts {
 		if field := fields[part.ID]; field != nil {

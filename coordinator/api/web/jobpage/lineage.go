@@ -11,7 +11,6 @@ import (
 
 	"consort/coordinator/content"
 	"consort/coordinator/provenance"
-	"consort/shared/ids"
 	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/usertext"
@@ -193,8 +192,9 @@ func (v *jobView) lineageNode(n provenance.Node) lineageNode {
 	case n.Job != nil && n.Job.Deleted:
 		node.Label, node.Title = "deleted", "A deleted job"
 	case n.Job != nil:
-		node.Title = cmp.Or(n.Job.Definition, "job") + " " + n.Job.ID
-		node.Label, node.URL = cmp.Or(ids.ShortName(n.Job.Definition), "job"), v.path("jobs", n.Job.ID)
+		node.Label = cmp.Or(v.Jobs.ShownName(n.Job.Definition, n.Job.Version), "job")
+		node.Title = node.Label + " " + n.Job.ID
+		node.URL = v.path("jobs", n.Job.ID)
 	case n.File != nil:
 		node.Title = cmp.Or(n.File.Name, n.File.Result, n.File.URL, "file")
 		node.Label = node.Title

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
+	"consort/coordinator/sweeps"
 	"consort/shared/definition"
 	"consort/shared/setting"
 	"consort/shared/userapi"
@@ -46,6 +47,8 @@ type changePage struct {
 	Where                     []string // of a retry
 	Rows                      string
 	Fields                    []retryField
+
+	WhyNot string // the page cannot make this change
 }
 
 // reader is a user or group with which a sweep is shared. The field with its name ends that.
@@ -148,14 +151,22 @@ func (v *sweepView) addRetry(p *changePage, typed *request.Form) error {
 	if newer := v.Definitions.Newer(v.user, d.Name, d.Version); newer != "" {
 		about = "The newer version " + newer + " exists. " + about
 	}
-	add(retryField{Name: versionField, Title: "Version of the code", About: about}, d.Version)
-	if typed != nil { // its parameters can be needed
+	if d.OwnSite().InPlace != nil {
+		p.WhyNot = sweeps.InPlaceAdvice(v.Record.Name)
+	}
+	if d.IsLeftToSlurm() { // its limits are signed options
+		return nil
+	}
+	if !d.IsPrivate() {
+		add(retryField{Name: versionField, Title: "Version of the code", About: about}, d.Version)
+	}
+	if typed != nil && !d.IsPrivate() { // its parameters can be needed
 		if next, err := v.Definitions.Find(v.user, d.Name+"@"+cmp.Or(p.Fields[0].Value, d.Version)); err == nil {
 			d = next.Definition
 		}
 	}
 	for _, parameter := range d.Parameters {
-		if !parameter.Secret && !parameter.Multiplicity.Many() {
+		if !parameter.Secret && !parameter.Multiplicity.Many() && !d.IsPrivate() {
 			title := cmp.Or(parameter.Title, parameter.Name)
 			add(retryField{Name: parameter.Name, Title: title, About: parameter.Description, Unit: parameter.Unit}, "")
 		}

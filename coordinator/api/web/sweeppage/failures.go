@@ -42,6 +42,8 @@ type failure struct {
 	Place             string // where all have failed
 	Avoid             field  // for a retry at another site; it has no value if there is none
 	Newer             string // version of the code
+
+	ChangeText string // of the link to ChangeURL; "" if a retry can change nothing
 }
 
 // cure is a field for more memory or time.
@@ -92,6 +94,11 @@ func (v *sweepView) newFailure(id, where string, rows int) failure {
 		f.RetryURL = v.below("retry")
 		f.ChangeURL = f.RetryURL + "?" + url.Values{"where": {where}}.Encode()
 	}
+	if !v.Definition.IsPrivate() {
+		f.ChangeText = "Change values…"
+	} else if !v.Definition.IsLeftToSlurm() {
+		f.ChangeText = "Change limits…"
+	}
 	return f
 }
 
@@ -108,7 +115,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 	if f.Place = group.Site; group.Node != "" {
 		f.Place += ", on the node " + group.Node
 	}
-	if group.Elsewhere {
+	if group.Elsewhere && !v.Definition.HasSignedSites() {
 		f.Avoid = field{setting.AvoidSiteField, group.Site}
 	}
 	switch class := definition.Class(group.Class); {

@@ -19,7 +19,7 @@ import (
 // head is the name of a sweep, its phase, and what its user can do. An address is "" if the user cannot do that.
 type head struct {
 	Phase, Name, Rows, Varies               string
-	Code, CodeURL, Version                  string
+	Code, CodeURL, Version, Command         string
 	AgainURL, ShareURL, AbortURL, DeleteURL string
 	PauseURL, ResumeURL                     string
 	Notices                                 []string // of its versions
@@ -29,7 +29,7 @@ func (v *sweepView) head(view *userapi.Sweep) head {
 	r := v.Record
 	h := head{
 		Phase: page.SweepPhase(r), Name: r.Name, Rows: page.Count(int(r.Rows), "row"), Varies: r.Varies,
-		Code: r.Definition, CodeURL: v.path("codes", r.Definition),
+		Code: cmp.Or(view.Script, r.Definition), Command: view.Command, CodeURL: v.path("codes", r.Definition),
 	}
 	var versions []string
 	for _, version := range view.Versions {

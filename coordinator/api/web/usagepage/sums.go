@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/state"
 	"consort/coordinator/usage"
+	"consort/shared/ids"
 	"consort/shared/usagetext"
 	"consort/shared/userapi"
 )
@@ -106,6 +107,7 @@ func (h *Handlers) getUsage(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	asked.Code = h.codes.StoredName(user, asked.Code)
 	q, err := usage.ParseQuery(asked)
 	if err != nil {
 		return err
@@ -141,6 +143,12 @@ func (h *Handlers) getUsage(c *fiber.Ctx) error {
 		return cmp.Compare(a.Names[by], b.Names[by])
 	})
 	h.addRows(p, report.Rows, rights)
+	if by == state.OfCode { // the links keep the stored names
+		for i, r := range report.Rows[:min(len(report.Rows), maxRows)] {
+			r.Names[by] = h.codes.NameOfAllVersions(user, r.Names[by])
+			p.Rows[i].Name = r.Names[by]
+		}
+	}
 	p.Chart = newChart(report.Rows, p.By, q.After, now)
 	p.addBudgets(budgets, &q, h.usage.Now())
 	return h.send(c, "usage", "Usage", p)
@@ -159,7 +167,7 @@ func choices(r usage.Rights, chosen string) (all []choice) {
 		add(everybody, "everybody")
 	}
 	if !slices.ContainsFunc(all, func(c choice) bool { return c.Chosen }) {
-		add(chosen, strings.Replace(chosen, ":", " ", 1))
+		add(chosen, strings.Replace(ids.WithoutOwners(chosen), ":", " ", 1))
 	}
 	return all
 }

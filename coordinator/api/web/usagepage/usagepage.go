@@ -9,6 +9,7 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/definitions"
 	"consort/coordinator/provenance"
 	"consort/coordinator/usage"
 )
@@ -20,13 +21,14 @@ var templates embed.FS
 type Handlers struct {
 	usage      *usage.Service
 	provenance *provenance.Service
+	codes      *definitions.Service
 	pages      *page.Templates
 }
 
 // New returns the handlers. It fails if a template has an error.
-func New(sums *usage.Service, records *provenance.Service) (*Handlers, error) {
+func New(sums *usage.Service, records *provenance.Service, codes *definitions.Service) (*Handlers, error) {
 	pages, err := page.Parse(templates)
-	return &Handlers{sums, records, pages}, err
+	return &Handlers{sums, records, codes, pages}, err
 }
 
 // AddRoutes adds the routes.
