@@ -131,6 +131,9 @@ func (s *Service) NameOfAllVersions(p auth.Principal, name string) string {
 	if err != nil || files == nil {
 		return shownName(name, "")
 	}
+	if script.Name(files[0]) != ids.ShortName(name) {
+		return strings.Join(files, ", ") + " (reproduced)"
+	}
 	return strings.Join(files, ", ")
 }
 

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -117,26 +118,34 @@ play("the page says that TOPCAT has refused a table", async (open) => {
   await page.getByRole("button", { name: "No program can open it" }).waitFor();
 });
 
-/** withScript calls steps with a function that runs "consort run" in a folder with a script that draws a figure. */
+/** withScript starts a "consort dev" that knows the user's key, in a folder with a script that draws a figure. */
 async function withScript(steps) {
+  const program = process.env.CONSORT_PROGRAM;
   const home = await mkdtemp(join(tmpdir(), "consort-script-"));
-  const options = { cwd: join(home, "work"), env: { PATH: process.env.PATH, HOME: home, CONSORT_SERVER: servers.open } };
+  const options = { cwd: join(home, "work"), env: { PATH: process.env.PATH, HOME: home } };
   const figure = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 4 3" width="640" height="480"><circle r="2"/></svg>';
+  await mkdir(options.cwd);
+  await writeFile(join(options.cwd, "draw.sh"), `seq 200; touch $(seq 12); echo '${figure}' > trace.svg\n`);
+
+  const dev = execFile(program, ["dev", "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0"], options);
+  const ended = once(dev, "exit");
   try {
-    await mkdir(options.cwd);
-    await writeFile(join(options.cwd, "draw.sh"), `seq 200; touch $(seq 12); echo '${figure}' > trace.svg\n`);
-    await steps((line) => promisify(execFile)(process.env.CONSORT_PROGRAM, ["run", ...line.split(" ")], options));
+    const [ready] = await once(dev.stdout, "data");
+    options.env.CONSORT_SERVER = /http=(\S+)/.exec(ready)[1];
+    await steps(options.env.CONSORT_SERVER, (line) => promisify(execFile)(program, line.split(" "), options));
   } finally {
+    dev.kill("SIGINT");
+    await ended;
     await rm(home, { recursive: true });
   }
 }
 
-play("a long command fits the list, its figure the first screen, and a page only repeats it", async (open) => {
-  await withScript(async (run) => {
-    await run("draw.sh --walkers 64 --steps 100000 --model broken-power-law --prior wide-gaussian");
-    await run("--name drawn --each a=7 draw.sh {a}");
-  });
-  const page = await open();
+play("a long command and its figure fit the screen, and a page only repeats it", (open) => withScript(async (server, consort) => {
+  await consort("run --detach draw.sh --walkers 64 --steps 100000 --model broken-power-law --prior wide-gaussian");
+  await consort("job wait --definition draw.sh");
+  await consort("run --name drawn --each a=7 draw.sh {a}");
+
+  const page = await open({ server });
   const overflow = () => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
   for (const screen of [{ width: 1280, height: 720 }, { width: 390, height: 844 }]) {
     await page.setViewportSize(screen);
@@ -160,4 +169,5 @@ play("a long command fits the list, its figure the first screen, and a page only
   assert.equal(await page.locator("#code-form input:visible").count(), 1, "only the label is offered");
   await page.getByRole("button", { name: "Run draw.sh" }).click();
   await page.getByAltText("The figure trace.svg").waitFor();
-});
+  await page.goto("about:blank"); // before the server stops
+}));

@@ -9,7 +9,7 @@ import (
 	"consort/coordinator/coordtest"
 )
 
-var listedTitle = regexp.MustCompile(`<td><a href="/jobs/j\w+">([^<]*)</a>`)
+var listedTitle = regexp.MustCompile(`<td[^>]*><a href="/jobs/j\w+">([^<]*)</a>`)
 
 // linkWith returns the address of the link with a text in the list of jobs, or "".
 func linkWith(page, text string) string {
