@@ -190,7 +190,7 @@ func TestSentFieldsAreDocumented(t *testing.T) {
 	structs := structsOf(t, filepath.Join(repository, "shared/siteapi"))
 	sent := map[string]bool{}
 	for name := range structs {
-		others := []string{"Report", "ManifestPart", "FragmentPayload", "FileAnswer"}
+		others := []string{"Report", "ManifestPart", "FragmentPayload", "FileAnswer", "JobAnswer"}
 		if strings.HasSuffix(name, "Request") || slices.Contains(others, name) {
 			addFields(structs, name, sent)
 		}

@@ -64,7 +64,7 @@ func (b *budget) enter(ctx context.Context) (leave func(), _ error) {
 // spend counts bytes that a site may send.
 func (b *budget) spend(bytes int64) error {
 	now := time.Now()
-	reserved := b.kibibytes.ReserveN(now, int(bytes>>10)+1)
+	reserved := b.kibibytes.ReserveN(now, int((bytes+1023)>>10))
 	wait := reserved.DelayFrom(now)
 	if wait == 0 {
 		return nil

@@ -145,6 +145,10 @@ func TestEditsOnNFS(t *testing.T) {
 		u.checkFreshCopies()
 		u.checkHiddenWrites()
 
+		u.ok("rm -rf ~/study/work/*")
+		job, place := u.startWriter()
+		u.watchWriter(job, place, func(file string) { fs.Run(sitetest.Node, "runuser", "-u", "nobody", "touch", file) })
+
 		// A page that is modified on the server can be written again without any new time.
 		fs.Run(sitetest.Server, "sysctl", "-q", "vm.dirty_expire_centisecs=60000")
 		page := mapFirstByte(t, "/mnt/export/cache/sha256/"+u.ok("sha256sum ~/data/large | cut -c -64"))

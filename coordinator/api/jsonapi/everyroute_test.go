@@ -28,6 +28,7 @@ func TestEveryRoute(t *testing.T) {
 	c.useProvenance(job)
 	c.useSweeps()
 	c.useUploads()
+	c.useRunningJob()
 	c.useHome()
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
