@@ -1,6 +1,7 @@
 package worldtest
 
 import (
+	"flag"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -9,7 +10,15 @@ import (
 	"consort/shared/testenv"
 )
 
+// withDetector are the tests for the race detector without -soak: they have the coordinator and its agents in this
+// process. Most others start programs, which the detector does not watch. "make test-system" runs all tests.
+const withDetector = "^Test(InOneProcess|Restart|Checkpoints|InputsAreFetchedOnce|ResultsThatStay)$"
+
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if chosen := flag.Lookup("test.run").Value; race && !*soak && chosen.String() == "" {
+		_ = chosen.Set(withDetector) // it takes any text
+	}
 	goleak.VerifyTestMain(m, coordtest.KnownLeaks()...)
 }
 

@@ -37,7 +37,13 @@ func TestNFS(t *testing.T) {
 			{"hang", nfsUser.meetsHang}, {"doctor", nfsUser.asksDoctor}, {"packages", nfsUser.bringsPackages},
 			{"moves", nfsUser.movesJobs},
 		} {
-			if !t.Run(c.name, func(t *testing.T) { c.test(nfsUser{w.userIn(t), w, fs.For(t)}) }) {
+			run := func(t *testing.T) {
+				if c.name == "packages" || c.name == "moves" { // other tests have these cases on a local disk
+					needSoak(t)
+				}
+				c.test(nfsUser{w.userIn(t), w, fs.For(t)})
+			}
+			if !t.Run(c.name, run) {
 				return // its jobs still have the cores
 			}
 		}

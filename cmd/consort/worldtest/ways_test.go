@@ -39,9 +39,9 @@ func TestWaysAgreeInSlurm(t *testing.T) {
 }
 
 // waysAtOnce returns how many ways may run at the same time. The coordinator shares this process with an agent for each
-// way. With the race detector on a busy machine, too many agents make the coordinator's commands time out.
+// way. On a busy machine, too many agents make the coordinator's commands time out.
 func waysAtOnce() int {
-	if race && !*soak {
+	if !*soak {
 		return 3
 	}
 	return len(otherWays)
