@@ -26,6 +26,7 @@ func TestUntidyCodes(t *testing.T) {
 	case *soak:
 		codes = 2000
 	case !testenv.SlowTier():
+		t.Run("more codes", func(t *testing.T) { testenv.Slow(t) }) // so that CI repeats the test in the slow tier
 		codes = 16
 	}
 	w := newOrdinaryDev(t, "testdata/untidy")
