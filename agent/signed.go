@@ -47,7 +47,7 @@ func hasOnlyItsFiles(d *definition.Definition, l *siteapi.Lease) bool {
 			return false
 		}
 	}
-	return len(l.Checkpoint) == 0 || d.Checkpoint != nil // the attempt refuses these files, and says why
+	return len(l.Checkpoint) == 0
 }
 
 // scriptFeatures returns what scripts can ask of a site.

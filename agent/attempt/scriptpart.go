@@ -32,16 +32,17 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 	}
 
 	exit, err := batch.ReadExit(a.dir.meta())
-	signal := syscall.Signal(exit.Signal())
-	isKilled := notice == batch.NoticeBatchSystem && (signal == syscall.SIGKILL || signal == syscall.SIGTERM)
-	if err != nil || exit.Error != "" || isKilled {
-		return a.lastPart("the script was killed before it could close its files")
+	if err != nil || exit.Error != "" {
+		return a.lastPart("the job was killed before its files were written to disk")
 	}
 
-	// A pool of Python sometimes hangs after Ctrl-C. Its user would then kill the script, and start it again.
+	// A pool of Python can hang after Ctrl-C, and a preemption without a grace time sends TERM to all processes. Without
+	// Consort, the user would start such a script again with the files that it has left.
+	signal := syscall.Signal(exit.Signal())
+	isKilled := signal == syscall.SIGKILL || signal == syscall.SIGTERM || end.Cause == batch.OverRunLimit
 	message := "stopped " + a.whyStopped(end, notice)
-	if end.Cause == batch.OverRunLimit || batch.ReadLeftovers(a.dir.meta()) != nil {
-		const killed = "processes that did not end after SIGINT (Ctrl-C) were killed, so a file may be incomplete"
+	if isKilled || batch.ReadLeftovers(a.dir.meta()) != nil {
+		const killed = "processes were killed before they had closed their files, so a file may be incomplete"
 		a.noteAs(siteapi.NoteDoubt, killed)
 		message += "; " + killed
 	}

@@ -3,10 +3,12 @@ package scripttest
 import (
 	"sync"
 	"testing"
+
+	"consort/agent/batch/slurm/slurmtest"
 )
 
-// inParts gives each part 4 s of work, and 2 s to end.
-const inParts = "consort run --memory 100MiB --duration 6s "
+// inParts gives each part 6 s of work, and 3 s to end.
+const inParts = "consort run --memory 100MiB --duration 9s "
 
 // twoParts waits in its first part for a child that only SIGINT to the whole group ends. It then exits with 0.
 const twoParts = `cat >fit.sh <<'END'
@@ -97,4 +99,22 @@ func TestBetweenParts(t *testing.T) {
 	f.operator.ok("rm -r ~/site/state/parts/" + job + "; consort site resume rome")
 	u.want(125, "consort run --attach "+job, "saved", "has not recorded that checkpoint for this job")
 	u.ok("cat refused", "saved")
+}
+
+// TestPreemptedScriptContinues uses Slurm's default, which has no grace time.
+func TestPreemptedScriptContinues(t *testing.T) {
+	t.Parallel()
+	c := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Lines: []string{
+		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100",
+		"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
+	}})
+	u := newSiteOwner(t, "SLURM_CONF="+c.ConfFile)
+	u.enrolOwnSite("--batch slurm --work ~/jobs")
+	u.startOwnSite(runOwnAgent)
+
+	job := u.ok("consort -q run --detach --memory 100MiB --duration 9m --checkpoint n " +
+		`sh -c 'test ! -e n || exec cp n found; trap "" INT; echo saved | tee n; sleep 500'`)
+	u.until("consort job logs " + job + " | grep -q saved")
+	c.Run("sbatch", "-p", "strong", "-c", "4", "--mem=100", "-o", "/dev/null", "--wrap", "true")
+	u.ok("consort run --attach "+job+"; grep saved found; consort job get "+job, "a file may be incomplete")
 }
