@@ -17,6 +17,7 @@ import numpy
 import pandas
 import pytest
 from astropy.table import QTable
+from astropy.time import Time
 from conftest import MINUTES, REPOSITORY, SERVER, TOKEN
 from test_manual import execute, result, run
 
@@ -165,7 +166,7 @@ def test_retry_of_rows(c, name, tmp_path):
     sweep = c.run("fit.sh", "{f}", name=name, each={"f": [Path("a,b.txt").absolute()]})
     assert isinstance(sweep.exception(MINUTES), consort.Failed)
     (tmp_path / "mended").touch()
-    sweep.retry().wait()
+    c.sweep(name).retry().wait()
     assert outputs(name) == [["data"]]
 
 
@@ -196,6 +197,7 @@ def test_dry_run_with_more_values_than_a_command_line_holds(c, capsys):
         ([], {"with_": "absent"}, consort.ConsortError, "no such file"),
         ([], {"cores": "many"}, consort.ConsortError, "many"),
         ([3 * u.deg], {}, ValueError, "to_value"),
+        ([Time(59000.5, format="mjd", scale="tdb")], {}, ValueError, "time scale"),
         ([None], {}, ValueError, "None"),
         (["{a}"], {"each": {"a": [1]}}, TypeError, "needs a name"),
         (["{a}"], {"name": "n", "each": {"a": [1, None]}}, consort.ConsortError, "no value in row 2"),

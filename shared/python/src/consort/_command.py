@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import datetime
 import io
 import json
 import math
@@ -61,6 +62,15 @@ def _text(name: str, value: Any) -> str:
             f"{name} is {value}, but a script declares no units; give a number in the unit that the script expects, "
             "such as x.to_value(UNIT) or x.total_seconds()"
         )
+    if is_a(value, "astropy.time.Time") or _values._is_position(value):
+        raise ValueError(
+            f"{name} is a {type(value).__name__}, but a script declares no time scale or frame; give the numbers or "
+            "the text that the script expects, such as t.tdb.mjd, t.isot or c.ra.deg"
+        )
+    if isinstance(value, datetime.date):  # with its time zone
+        return value.isoformat()
+    if isinstance(value, bool) or is_a(value, "numpy.bool_"):
+        return str(value)
     return _values.text({"name": name}, value)
 
 
@@ -68,6 +78,8 @@ def _option(name: str, value: Any) -> list[str]:
     """Return a text for each time that an option is given."""
     if value is None:
         return []
+    if isinstance(value, bool) or is_a(value, "numpy.bool_"):
+        return [str(value).lower()]
     if isinstance(value, Task):
         return [value.id]
     if isinstance(value, Mapping):

@@ -55,6 +55,11 @@ def _note_file(task_id: str) -> Path:
     return _config.undelivered_folder() / hashlib.sha256(task_id.encode()).hexdigest()
 
 
+def _sweep_file(sweep_id: str) -> Path:
+    """Return the file with the directory of a delivered sweep, whose rows can run again."""
+    return _config.undelivered_folder().with_name("delivered-sweeps") / _note_file(sweep_id).name
+
+
 def undelivered(server: str) -> Iterator[Json]:
     """Return the notes about scripts that were started in the working directory, or below it."""
     with contextlib.suppress(OSError):  # there are no notes, or the directory is gone
@@ -99,6 +104,12 @@ class Delivery:
         note = _read_note(_note_file(task_id))
         return cls(connection, task_id, note["directory"], bool(note["sweep"])) if note else None
 
+    @classmethod
+    def again(cls, connection: Connection, sweep_id: str) -> Delivery | None:
+        """Return the delivery for a sweep that runs again, if its earlier files have arrived on this machine."""
+        directory = _read_note(_sweep_file(sweep_id)).get("directory", "")
+        return cls(connection, sweep_id, directory, is_sweep=True) if os.path.isdir(directory) else None
+
     def _after_fork(self) -> None:
         self._lock = threading.Lock()
         self._attempt: concurrent.futures.Future[None] | None = None
@@ -108,6 +119,7 @@ class Delivery:
 
     def forget(self) -> None:
         self._note.unlink(missing_ok=True)
+        _sweep_file(self._id).unlink(missing_ok=True)
 
     def start(self, end: object) -> concurrent.futures.Future[None]:
         """Return the attempt for one end of the job or sweep. A failed attempt is replaced."""
@@ -163,5 +175,9 @@ class Delivery:
         with turns.of(self._directory), turns.processes:
             if not self._is_sweep and not self._note.exists():  # another object or process was first
                 return {}
+            if self._is_sweep:
+                remembered = _sweep_file(self._id)
+                remembered.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                remembered.write_text(json.dumps({"directory": self._directory}))
             anywhere = tempfile.gettempdir()  # the program knows the directory, and reports if it is gone
             return _program.call(self._connection, {"options": {"attach": [self._id]}}, anywhere, self._say)

@@ -15,6 +15,7 @@ from urllib.parse import unquote
 import requests
 
 from . import _download, _tables
+from ._delivery import Delivery
 from ._errors import ConsortError, Failed, suggestion, warn
 from ._http import Json, new_key, path, read_body
 from ._job import Job
@@ -102,6 +103,7 @@ class Sweep(Task):
         return self._renewed()
 
     def _renewed(self) -> Sweep:
+        self._delivery = self._delivery or Delivery.again(self._connection, self.id)
         self._refresh()
         renewed = Sweep(self._client, self._info, self._where)
         renewed._delivery = self._delivery

@@ -42,6 +42,8 @@ class Task(concurrent.futures.Future[Any]):
         self._awaits_watcher = False
         self.id: str = info["id"]
         self._delivery = Delivery.find(self._connection, self.id)
+        if not self._delivery and info.get("counts") and not self._has_ended():
+            self._delivery = Delivery.again(self._connection, self.id)
         self._awaits_files = False  # it has ended, and the delivery will end the future
         _fork.register(self)
 
