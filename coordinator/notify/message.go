@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/script"
+	"consort/shared/study"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -172,12 +173,12 @@ func jobText(j *state.Job, pages string) (subject, body string) {
 	return fmt.Sprintf("Consort: %s %s", title(j), outcome(j)), b.String()
 }
 
-// title returns the code and the label of a job.
+// title returns the code and the label of a job. Mails pass through relays, so they have no keys.
 func title(j *state.Job) string {
 	if j.Label == "" {
 		return j.Definition
 	}
-	return fmt.Sprintf("%s \"%s\"", j.Definition, plain(j.Label))
+	return fmt.Sprintf("%s \"%s\"", j.Definition, plain(study.TitleWithoutKeys(j.Label)))
 }
 
 // firstLine returns the first line of why a job did not complete.

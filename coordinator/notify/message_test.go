@@ -73,3 +73,10 @@ func jobBody(label, message string) string {
 	}, "https://c")
 	return body
 }
+
+func TestMailHasNoKeys(t *testing.T) {
+	job := &state.Job{Definition: "fit.sh", Phase: "COMPLETED", Label: "fit.sh 'http://u:HIDDEN@host/a?token=HIDDEN'"}
+	if subject, body := newDigest(job).text("https://c"); strings.Contains(subject+body, "HIDDEN") {
+		t.Errorf("want no keys in the mail:\n%s\n%s", subject, body)
+	}
+}
