@@ -105,6 +105,7 @@ func (s *Server) startBackground(context.Context) error {
 	b.start("serve SFTP", func(ctx context.Context) error { return sftp.Serve(ctx, s.sftp) })
 	b.eraser = b.newTask("erasures", s.runErasures)
 	b.startLoop(s.resumable.Run)
+	b.startLoop(s.running.Run)
 	b.startLoop(s.allFiles.Run)
 	b.start("checks of stored files", s.files.RunChecks)
 	if s.metrics != nil {

@@ -352,6 +352,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.running = running.New(running.Config{
 		Node: s.identity.Node, State: s.state, Jobs: s.jobs, Presence: s.presence, Questions: jobQuestions,
 		Uploads: s.uploads, Disk: s.files, Replica: s.replica, Port: s.port, Hub: s.hub,
+		Logger: s.cfg.Logger.With("part", "running"),
 	})
 
 	s.attempts = attempts.New(attempts.Config{

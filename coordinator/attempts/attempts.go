@@ -70,12 +70,6 @@ type Uploads interface {
 	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error
 }
 
-// Snapshots are the uploads with files of running jobs.
-type Snapshots interface {
-	sftpserver.Leases
-	HasExpired(ctx context.Context, upload uint64) bool
-}
-
 // Config is the configuration of a Service.
 type Config struct {
 	Log         command.Log
@@ -119,7 +113,7 @@ type Config struct {
 	Questions *sites.Questions
 
 	JobQuestions *sites.JobQuestions
-	Snapshots    Snapshots
+	Snapshots    sftpserver.Leases // for the files of running jobs
 }
 
 // Service is safe for concurrent use.

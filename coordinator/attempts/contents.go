@@ -184,7 +184,10 @@ func (n *neededFiles) describe(sha256 string) (*MissingFile, error) {
 	}
 	for _, f := range saved {
 		if f.Sha256 == sha256 && !f.IsFolder() {
-			return &MissingFile{Name: fmt.Sprintf("file %.100s of the checkpoint", f.Path)}, nil
+			return &MissingFile{
+				Name: fmt.Sprintf("file %.100s of the checkpoint", f.Path),
+				Why:  "is missing or damaged on the coordinator; run the job again when the operator has restored it, or abort the job",
+			}, nil
 		}
 	}
 	return nil, fmt.Errorf("%w: the lease names no such content", command.ErrNotFound)

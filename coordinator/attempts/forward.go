@@ -166,7 +166,7 @@ func (s *Service) DiscardEnded(ctx context.Context) {
 // hasEnded reports whether an attempt has certainly ended.
 func (s *Service) hasEnded(ctx context.Context, job string, epoch uint64) bool {
 	if epoch >= command.FirstSnapshotUpload {
-		return s.cfg.Snapshots.HasExpired(ctx, epoch)
+		return false // package running deletes it
 	}
 	if isStayUpload(epoch) {
 		_, err := s.wantedStay(ctx, Attempt{Job: job, Epoch: epoch})

@@ -121,7 +121,7 @@ func (h *Housekeeper) removeFile(ctx context.Context, sum string, storedBefore t
 // mayUpload reports whether an attempt is open at this moment. It is called for each one, because attempts begin while
 // removeStray runs.
 func (h *Housekeeper) mayUpload(job string, epoch uint64) bool {
-	if epoch >= command.FirstSnapshotUpload { // attempts.Service.DiscardEnded removes it
+	if epoch >= command.FirstSnapshotUpload { // package running deletes it
 		return true
 	}
 	if epoch >= command.FirstStayUpload {

@@ -15,6 +15,7 @@ const (
 	requestBurst      = 100
 	requestsAtOnce    = 8
 	transfersAtOnce   = 8
+	keptSnapshots     = 200 // each has an open directory
 
 	bytesPerHour = 6 << 30
 	byteBurst    = 3 << 30

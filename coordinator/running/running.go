@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path"
 	"strings"
 	"sync"
@@ -59,6 +60,7 @@ type Config struct {
 	Replica   *replica.Replica
 	Port      *peer.Port
 	Hub       *watch.Hub
+	Logger    *slog.Logger
 }
 
 // Service is safe for concurrent use. Callers have checked that the user may read the job.
@@ -70,6 +72,8 @@ type Service struct {
 	grant func(context.Context, uint64) (grant, error)
 	drop  func(context.Context, uint64) (struct{}, error)
 
+	leased chan struct{} // wakes Run
+
 	// Only the leader uses these.
 	mu        sync.Mutex
 	transfers map[uint64]*transfer // by upload
@@ -79,6 +83,7 @@ type Service struct {
 // New returns a Service, which answers the other nodes.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, transfers: map[uint64]*transfer{}, budgets: map[string]*budget{}}
+	s.leased = make(chan struct{}, 1)
 	s.ask = replica.AtLeader(cfg.Replica, "running/ask", s.askAsLeader)
 	s.take = replica.AtLeader(cfg.Replica, "running/take", s.takeAsLeader)
 	s.find = replica.AtLeader(cfg.Replica, "running/find", s.findAsLeader)
@@ -125,7 +130,7 @@ func (s *Service) newRequest(p auth.Principal, j *jobs.Job, about, file string) 
 func (s *Service) checkJob(p auth.Principal, j *jobs.Job, about string) error {
 	switch {
 	case uws.Phase(j.Phase).Final():
-		return refuse(ErrUnavailable, "the job has ended; list its files with: consort job results ls %s", j.Id)
+		return refuse(ErrUnavailable, "the job has ended; download its files with: consort job results get %s", j.Id)
 	case !IsRunning(j):
 		return refuse(ErrUnavailable, "the job is not running at the moment: it is %s", j.Phase)
 	case s.cfg.State.Level() < command.LevelFourthRelease:
@@ -160,7 +165,8 @@ func (s *Service) Use(ctx context.Context, p auth.Principal, j *jobs.Job) (*user
 
 	use := &userapi.RunningUse{
 		MemoryBytes: measured.MemoryBytes, PeakMemoryBytes: measured.PeakMemoryBytes, BusyCores: measured.BusyCores,
-		Partial: measured.Partial,
+		Partial: measured.Partial, FromSlurm: measured.FromSlurm,
+		RequestedCores: measured.Cores, RequestedMemoryBytes: measured.ReservedBytes,
 	}
 	if j.Definition == nil || !j.Definition.IsLeftToSlurm() {
 		asked := shape.Resources(j.Spec.ResourcesWith(j.Attempt.GetRaisedMemory()))

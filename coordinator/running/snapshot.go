@@ -155,6 +155,7 @@ func (s *Service) joinOrBegin(ctx context.Context, w wish) (*transfer, error) {
 	defer s.mu.Unlock()
 
 	underWay := 0
+	kept := 0
 	for _, t := range s.transfers {
 		isAwaited := t.ended.IsZero() || !t.isCollected && time.Since(t.ended) < collectWithin
 		if t.request == w.Request && isAwaited {
@@ -162,9 +163,16 @@ func (s *Service) joinOrBegin(ctx context.Context, w wish) (*transfer, error) {
 			t.giveUp.Reset(keptFor)
 			return t, nil
 		}
-		if t.ended.IsZero() && t.request.Account == w.Request.Account {
+		if t.request.Account != w.Request.Account {
+			continue
+		}
+		kept++
+		if t.ended.IsZero() {
 			underWay++
 		}
+	}
+	if kept >= keptSnapshots {
+		return nil, refuse(ErrTooOften, "you can request %d snapshots per minute; try again in a minute", keptSnapshots)
 	}
 	if underWay >= transfersAtOnce {
 		return nil, refuse(ErrTooOften, "you have %d snapshots on their way; try again when one has arrived", underWay)

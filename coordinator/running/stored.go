@@ -8,11 +8,13 @@ import (
 	"path"
 	"time"
 
+	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/filestore"
 	"consort/coordinator/jobs"
 	"consort/coordinator/sftpserver"
 	"consort/shared/definition"
+	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -52,16 +54,46 @@ func (s *Service) UploadLease(ctx context.Context, site, job string, upload uint
 	if g.Site != site || g.Job != job || g.MaxBytes == 0 {
 		return sftpserver.Lease{}, sftpserver.ErrNoLease
 	}
+	select {
+	case s.leased <- struct{}{}:
+	default:
+	}
+
 	noRoom := s.cfg.Disk.CheckRoom(g.MaxBytes)
 	return sftpserver.Lease{
 		Job: job, Epoch: upload, MaxFiles: 1, MaxBytes: g.MaxBytes, Count: func(int64) error { return noRoom },
 	}, nil
 }
 
-// HasExpired reports whether the upload of a snapshot can be deleted. Downloads that have begun keep the file open.
-func (s *Service) HasExpired(ctx context.Context, upload uint64) bool {
-	g, err := s.grant(ctx, upload)
-	return err == nil && g == grant{}
+// Run deletes expired snapshots from this node's disk, also those of an earlier process, until ctx ends. Downloads that
+// have begun keep their files open.
+func (s *Service) Run(ctx context.Context) {
+	const discardEvery = 20 * time.Second
+	for retry.Sleep(ctx, discardEvery) == nil {
+		if s.discardExpired(ctx) {
+			continue
+		}
+		select {
+		case <-s.leased:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *Service) discardExpired(ctx context.Context) (someAreLeft bool) {
+	err := s.cfg.Uploads.DiscardExcept(ctx, func(_ string, upload uint64) bool {
+		if upload < command.FirstSnapshotUpload {
+			return true
+		}
+		g, err := s.grant(ctx, upload)
+		isWanted := err != nil || g != grant{}
+		someAreLeft = someAreLeft || isWanted
+		return isWanted
+	})
+	if err != nil && ctx.Err() == nil {
+		s.cfg.Logger.Warn("delete expired snapshots; will try again", "error", err)
+	}
+	return someAreLeft || err != nil
 }
 
 // Open opens a snapshot. The caller closes it.

@@ -56,6 +56,11 @@ type CurrentUse struct {
 	PeakMemoryBytes int64   `json:"peakMemoryBytes"`
 	BusyCores       float64 `json:"busyCores"`
 	Partial         bool    `json:"partial,omitempty"` // tasks of srun, or those on other nodes, are missing
+
+	// Slurm also knows what the batch job has reserved on all its nodes.
+	FromSlurm     bool  `json:"fromSlurm,omitempty"`
+	Cores         int   `json:"cores,omitempty"`
+	ReservedBytes int64 `json:"reservedBytes,omitempty"`
 }
 
 // WrittenFile is a file that would become a result if its job ended now.

@@ -34,13 +34,14 @@ type RunningFile struct {
 
 // RunningUse compares the last measurement of a running job with its request, over all its nodes.
 type RunningUse struct {
-	MemoryBytes     int64   `json:"memoryBytes"`       // of all processes together
-	PeakMemoryBytes int64   `json:"peakMemoryBytes"`   // the highest measurement of this attempt
-	BusyCores       float64 `json:"busyCores"`         // CPU time divided by elapsed time
-	Partial         bool    `json:"partial,omitempty"` // tasks of srun, or those on other nodes, are not counted
+	MemoryBytes     int64   `json:"memoryBytes"`         // of all processes together
+	PeakMemoryBytes int64   `json:"peakMemoryBytes"`     // the highest measurement of this attempt
+	BusyCores       float64 `json:"busyCores"`           // CPU time divided by elapsed time
+	Partial         bool    `json:"partial,omitempty"`   // tasks of srun, or those on other nodes, are not counted
+	FromSlurm       bool    `json:"fromSlurm,omitempty"` // Slurm may count shared memory once for each process
 
-	RequestedMemoryBytes int64 `json:"requestedMemoryBytes"` // 0: only Slurm knows
-	RequestedCores       int   `json:"requestedCores"`       // 0: only Slurm knows
+	RequestedMemoryBytes int64 `json:"requestedMemoryBytes"` // 0: unknown
+	RequestedCores       int   `json:"requestedCores"`       // 0: unknown
 }
 
 // MemoryText returns a text such as "1.2 GiB of 4 GiB now, peak 2 GiB".
@@ -49,7 +50,11 @@ func (u *RunningUse) MemoryText() string {
 	if u.RequestedMemoryBytes > 0 {
 		text += " of " + config.Size(u.RequestedMemoryBytes).Text()
 	}
-	return text + " now, peak " + config.Size(u.PeakMemoryBytes).Text() + u.partialText()
+	text += " now, peak " + config.Size(u.PeakMemoryBytes).Text()
+	if u.FromSlurm {
+		text += " (may count shared pages repeatedly)"
+	}
+	return text + u.partialText()
 }
 
 // CoresText returns a text such as "7.6 of 8 cores busy".

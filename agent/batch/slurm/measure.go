@@ -2,6 +2,7 @@ package slurm
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,14 +14,18 @@ func (s *System) Measure(ctx context.Context, id string) *siteapi.CurrentUse {
 	if id == "" || s.settings.Cluster != "" { // sstat knows only its own cluster
 		return nil
 	}
-	if strings.Contains(id, "_") { // sstat needs the member's own number
-		number, err := s.query(ctx, "squeue", "--noheader", "--jobs="+id, "--format=%A")
-		if err != nil {
-			return nil
-		}
-		return s.measureSteps(ctx, id, strings.TrimSpace(number))
+	job, err := s.query(ctx, "squeue", "--noheader", "--jobs="+id, "--Format=JobID:30,tres-alloc:500")
+	fields := strings.Fields(job)
+	if err != nil || len(fields) < 2 {
+		return nil
 	}
-	return s.measureSteps(ctx, id, id)
+	use := s.measureSteps(ctx, id, fields[0]) // sstat needs the own number of an array's member
+	if use != nil {
+		reserved := parseFields(strings.Split(fields[1], ","))
+		use.Cores, _ = strconv.Atoi(reserved["cpu"]) // 0 means unknown
+		use.ReservedBytes = parseSize(reserved["mem"])
+	}
+	return use
 }
 
 func (s *System) measureSteps(ctx context.Context, id, number string) *siteapi.CurrentUse {
@@ -45,7 +50,7 @@ func parseUse(used, times string) *siteapi.CurrentUse {
 		elapsed[step], _ = parseDuration(text)
 	}
 
-	use := new(siteapi.CurrentUse)
+	use := &siteapi.CurrentUse{FromSlurm: true}
 	for line := range strings.Lines(used) {
 		fields := strings.Split(strings.TrimSpace(line), "|")
 		_, step, _ := strings.Cut(fields[0], ".")

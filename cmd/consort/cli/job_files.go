@@ -93,6 +93,11 @@ func (a *App) printRunningFiles(list *userapi.RunningFiles) error {
 }
 
 func (a *App) getSnapshot(ctx context.Context, c *userapi.Client, job, file, to string) error {
+	if strings.HasSuffix(filepath.ToSlash(to), "/") {
+		if err := os.MkdirAll(to, 0o777); err != nil {
+			return err
+		}
+	}
 	info, err := os.Stat(to)
 	isDirectory := err == nil && info.IsDir()
 	if err == nil && !isDirectory && to != "-" {
@@ -163,13 +168,19 @@ func (a *App) placeNumbered(staged, dir, job, name string) (string, error) {
 	if strings.HasSuffix(name, ".gz") {
 		ending += ".gz"
 	}
+	const maxStem, maxEnding = 220, 20 // bytes; a name has at most 255
+	if ending == name || len(ending) > maxEnding {
+		ending = ""
+	}
+	stem := strings.TrimSuffix(name, ending)
+	stem = strings.ToValidUTF8(stem[:min(len(stem), maxStem)], "")
 
 	to := filepath.Join(dir, name)
 	for number := 2; ; number++ {
 		if err := moveToNew(staged, to); !errors.Is(err, fs.ErrExist) {
 			return to, err
 		}
-		to = filepath.Join(dir, fmt.Sprintf("%s-%d%s", strings.TrimSuffix(name, ending), number, ending))
+		to = filepath.Join(dir, fmt.Sprintf("%s-%d%s", stem, number, ending))
 	}
 }
 

@@ -52,6 +52,7 @@ func TestFilesOfRunningJob(t *testing.T) {
 	for _, hidden := range []string{"given", "link", "linked/b", "inner", "pipe", "../../../../../../../../../home/token", place + "/given"} {
 		u.want(1, files+" "+hidden, "has not written")
 	}
+	u.ok(files+" figs/b --to new/", "new/b")
 	u.want(1, files+" plot.txt --to given", "never overwrites")
 	u.until("consort job get " + job + " | grep -q 'now, peak'")
 
@@ -68,7 +69,7 @@ func TestFilesOfRunningJob(t *testing.T) {
 	u.ok("rm " + place + "/large")
 
 	u.watchWriter(job, place, func(file string) { u.ok("touch " + file) })
-	u.want(1, files, "has ended", "job results ls")
+	u.want(1, files, "has ended", "job results get")
 	u.ok("consort run --dry-run writer.sh", "snapshots of a running job")
 }
 

@@ -53,19 +53,5 @@ func (h *Handlers) getSnapshot(c *fiber.Ctx) error {
 	if err != nil {
 		return httperror.HideForbidden(err)
 	}
-	ctx := request.Context(c)
-	snapshot, err := h.Running.Take(ctx, request.Principal(c), j, userapi.RunningFile{Path: c.Query("path")})
-	if err != nil {
-		return err
-	}
-	f, err := h.Running.Open(ctx, snapshot)
-	if err != nil {
-		return err
-	}
-
-	if snapshot.Changed {
-		c.Set(userapi.SnapshotChangedHeader, "1")
-	}
-	c.Set(fiber.HeaderCacheControl, "no-store")
-	return response.SendFile(c, f)
+	return response.SendSnapshot(c, h.Running, j)
 }

@@ -99,7 +99,7 @@ func (v *jobView) lookAt(ctx context.Context, j *jobs.Job) *runningView {
 	}
 	view.More = list.More
 	for _, f := range list.Files {
-		address := v.root + userapi.APIPrefix + request.EscapePath("jobs", v.id, "files", "content")
+		address := v.path("jobs", v.id, "snapshot") // the visitors of a link cannot use the JSON API
 		view.Files = append(view.Files, writtenView{RunningFile: f, URL: address + "?path=" + url.QueryEscape(f.Path)})
 	}
 	v.addImages(ctx, j, view)
@@ -159,6 +159,13 @@ func asMember(f writtenView) *command.File {
 func (h *Handlers) getSnapshot(c *fiber.Ctx) error {
 	j, err := h.readJob(c)
 	if err != nil {
+		return err
+	}
+	if c.Query("snapshot") == "" {
+		err := response.SendSnapshot(c, h.Running, j)
+		if errors.Is(err, running.ErrOnItsWay) {
+			c.Set("Refresh", "2")
+		}
 		return err
 	}
 	f, err := h.openSnapshot(c, j)
