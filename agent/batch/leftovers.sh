@@ -58,6 +58,7 @@ read_clock() {
 await_leftovers() {
 	read_clock
 	last_work=$now deadline=$((now + most_busy)) bytes=0 ticks=0 at_deadline=busy
+	saved_by=$((now + 30000)) # the longest definition.ScriptNotice
 	while [ -z "$why" ]; do
 		sleep 0.1 2>/dev/null || [ "$?" -gt 128 ] || sleep 1
 		find_leftovers || find_leftovers || return 0 # one look misses a process whose parent starts it and ends
@@ -65,6 +66,8 @@ await_leftovers() {
 		! leftovers_work || last_work=$now
 		if [ "$cause" != - ] || [ -e "$dir/limit" ] || [ "$status" = 137 ] || [ "$status" = 143 ]; then
 			[ "$deadline" -le $((now + most_idle)) ] || deadline=$((now + most_idle)) at_deadline=stopped
+		elif [ -e "$dir/to-group" ] && [ "$now" -lt "$saved_by" ]; then # they were interrupted, and may pause while they save
+			last_work=$now deadline=$saved_by
 		fi
 		[ "$now" -lt "$deadline" ] || why=$at_deadline
 		[ "$now" -lt $((last_work + most_idle)) ] || why=idle

@@ -35,6 +35,11 @@ func (j *Job) CodedNotes() siteapi.Notes {
 	if j.Attempt != nil {
 		ofSite = j.Attempt.GetFacts().CodedNotes()
 	}
+	for _, note := range j.ResultsPart.GetFacts().CodedNotes() {
+		if !slices.Contains(ofSite, note) {
+			ofSite = append(ofSite, note)
+		}
+	}
 	ofTests := siteapi.JoinNotes(j.Attempt.TestNotes(), nil)
 	ofValues := siteapi.JoinNotes(j.Results.GetValueNotes(), nil)
 	notes = slices.Concat(notes, ofTests, ofSite, ofValues)

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"strings"
@@ -26,7 +27,7 @@ func (s *Service) Home(p auth.Principal, j *Job) *command.HomeArchive {
 	if !s.hasOwnFiles(p, j) {
 		return nil
 	}
-	return j.Attempt.GetFacts().GetFiles().GetHome()
+	return cmp.Or(j.Attempt.GetFacts().GetFiles().GetHome(), j.ResultsPart.GetFacts().GetFiles().GetHome())
 }
 
 // OpenHome opens Home as a tar file. The caller closes it.

@@ -30,6 +30,9 @@ type Job struct {
 	Attempt    *state.Attempt    // the newest one; nil before the first lease
 	Hidden     Sources           // what the caller may not know
 
+	// ResultsPart is the earlier part of a script whose files are the results, because Attempt has brought none; or nil.
+	ResultsPart *state.Attempt
+
 	keyedURLs    map[int]string // by their index in Spec.Inputs, which has them without their keys; see InputURL
 	noTransfers  bool           // its reader may not have results sent that stay at their site
 	hidesSources bool           // its reader may not know Spec.Sources, which is a hash of what other jobs have made
@@ -140,6 +143,11 @@ func (s *Service) load(counted *meter.Meter, v *state.View, h *state.Job) (*Job,
 	j.wholeSpec = j.Spec
 	if j.Epoch > 0 {
 		if j.Attempt, err = v.Attempt(h.Id, j.Epoch); err != nil {
+			return nil, err
+		}
+	}
+	if j.ResultsEpoch > 0 && j.ResultsEpoch == j.Attempt.GetContinues() {
+		if j.ResultsPart, err = v.Attempt(h.Id, j.ResultsEpoch); err != nil {
 			return nil, err
 		}
 	}

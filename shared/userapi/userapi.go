@@ -55,6 +55,10 @@ type Job struct {
 	MoreMemory *bool `json:"moreMemory,omitempty"`
 	// After has the dependencies of the job, such as afterok:ID. Readers of a shared job do not see them.
 	After []string `json:"after,omitempty"`
+	// MaxParts is set for a script with checkpoints. RunLimitSeconds then applies to each part.
+	MaxParts int `json:"maxParts,omitempty"`
+	// ResultsFrom is the epoch of the attempt whose files are the results, if that is not the newest attempt.
+	ResultsFrom uint64 `json:"resultsFrom,omitempty"`
 	// LeftToSlurm means that Resources are an estimate, and that Slurm chooses the limit if RunLimitSeconds is 0.
 	LeftToSlurm bool `json:"leftToSlurm,omitempty"`
 	// RaisedMemoryBytes is the memory per node that the job has got in place of the memory in Resources. A note says why.
@@ -85,6 +89,16 @@ type Job struct {
 	ReasonCode string `json:"reasonCode,omitempty"`
 	// one for each note: input, doubt, used-site, removed or ""; absent if no note has a code, as with older agents
 	NoteCodes []string `json:"noteCodes,omitempty"`
+}
+
+// ResultsAttempt returns the attempt whose files are the results, or else the newest one, or else the zero value.
+func (j *Job) ResultsAttempt() (found Attempt) {
+	for _, found = range j.Attempts {
+		if j.ResultsFrom > 0 && found.Epoch == j.ResultsFrom {
+			break
+		}
+	}
+	return found
 }
 
 // Warnings returns the notes of a job, except those that only record what the job was asked to use at its site, and

@@ -191,13 +191,16 @@ func (a *App) printJob(j *userapi.Job, now *userapi.RunningUse) error {
 		a.printSection("Stages", []string{"NO", "WAITING", "STAGING", "BATCH QUEUE", "RUNNING", "UPLOAD"},
 			stageRows(j.Attempts)),
 		a.printSection(results, resultHeading, resultRows(j.Results)),
-		a.printNotes(append(earlierNotes(j.Attempts), j.Notes...)),
+		a.printNotes(append(earlierNotes(j), j.Notes...)),
 	)
 }
 
-// earlierNotes returns the notes of all attempts but the newest, whose notes are those of the job.
-func earlierNotes(attempts []userapi.Attempt) (notes []string) {
-	for _, t := range attempts[:max(0, len(attempts)-1)] {
+// earlierNotes returns the notes of all attempts whose notes are not those of the job.
+func earlierNotes(j *userapi.Job) (notes []string) {
+	for _, t := range j.Attempts[:max(0, len(j.Attempts)-1)] {
+		if t.Epoch == j.ResultsFrom {
+			continue
+		}
 		for _, note := range t.Notes {
 			notes = append(notes, fmt.Sprintf("attempt %d: %s", t.Epoch, note))
 		}

@@ -60,6 +60,9 @@ func (a *App) printLog(ctx context.Context, c *userapi.Client, job string, f log
 	if f.stderr {
 		stream = "stderr"
 	}
+	if f.attempt == 0 {
+		a.mentionEarlierParts(ctx, c, job)
+	}
 	out, closeOut := forLog(a.Out)
 	if err := a.copyLog(ctx, c, job, stream, f, out); err != nil {
 		_ = closeOut() // it restores the terminal; the first error counts
@@ -69,6 +72,16 @@ func (a *App) printLog(ctx context.Context, c *userapi.Client, job string, f log
 		return err
 	}
 	return closeOut()
+}
+
+func (a *App) mentionEarlierParts(ctx context.Context, c *userapi.Client, id string) {
+	job, err := c.Job(ctx, id)
+	if err != nil { // the request for the log reports it
+		return
+	}
+	if last := lastAttempt(job); last.Part > 1 {
+		a.notify("(this is the log of part %d; for earlier parts, add --attempt with a number below %d)", last.Part, last.Epoch)
+	}
 }
 
 // copyLog copies a log from its beginning. With follow, it continues until the log is complete. Attempt 0 is the newest.

@@ -40,6 +40,13 @@ func resourceRows(j *userapi.Job, now *userapi.RunningUse) [][]string {
 	} else if j.LeftToSlurm {
 		limit = "chosen by Slurm"
 	}
+	wallTime := secondsText(used.EarlierSeconds + used.WallSeconds)
+	if j.MaxParts > 0 {
+		limit += " per part"
+	}
+	if j.MaxParts > 0 && used.EarlierSeconds > 0 {
+		wallTime += " in all parts"
+	}
 	memory := config.Size(asked.MemoryBytes).Text()
 	if asked.Nodes > 1 {
 		memory += " per node"
@@ -54,7 +61,7 @@ func resourceRows(j *userapi.Job, now *userapi.RunningUse) [][]string {
 		usedMemory = now.MemoryText()
 	}
 	rows := [][]string{
-		{"wall time", limit, secondsText(used.EarlierSeconds + used.WallSeconds)},
+		{"wall time", limit, wallTime},
 		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), usedCores},
 		{"memory", memory, usedMemory},
 		{"nodes", strconv.Itoa(asked.Nodes), used.Node},

@@ -98,8 +98,8 @@ func (r *scriptRun) grantText(j *userapi.Job) string {
 		cores = fmt.Sprint(n, " cores")
 	}
 	limit := secondsText(float64(j.RunLimitSeconds))
-	if r.asked.Parts.Patterns != nil {
-		limit += fmt.Sprintf(" for each part (at most %d)", r.asked.Parts.Most)
+	if j.MaxParts > 0 {
+		limit += fmt.Sprintf(" for each part (at most %d)", j.MaxParts)
 	}
 	return fmt.Sprintf("%s, %s of memory and a run limit of %s", cores, sizeText(j.Resources.MemoryBytes), limit)
 }
@@ -258,6 +258,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 	if r.python != nil && job.Phase != string(uws.Archived) { // Python reports a failure of the script itself
 		return nil
 	}
+	if job.MaxParts > 0 && job.Phase == string(uws.Aborted) {
+		return &advice{endOfScript(job), adviceAfterParts(job, origin)}
+	}
 	return endOfScript(job)
 }
 
@@ -387,7 +390,7 @@ func endOfScript(job *userapi.Job) error {
 	err := fmt.Errorf("job %s is %s: %s", job.ID, job.Phase, why.Message)
 	code := siteapi.FailureCode(cmp.Or(job.ReasonCode, why.Code), why.Message, "")
 	switch {
-	case code == siteapi.FailureRunLimit:
+	case code == siteapi.FailureRunLimit && job.MaxParts == 0:
 		return &advice{err, "Give it more time with --duration. A script that saves its state can run in parts, with " +
 			"--checkpoint PATTERN and --max-parts."}
 	case code == siteapi.FailureMemory:

@@ -119,7 +119,7 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 				mark := r.account.FolderOf(job.Row) + "/" + definition.RowMark
 				used[mark] = append(used[mark], siteUse{row: &row, isMark: true})
 			}
-			for _, f := range job.Attempts[len(job.Attempts)-1].SiteFiles {
+			for _, f := range job.ResultsAttempt().SiteFiles {
 				if slices.Contains(paths, f.Path) {
 					used[f.Path] = append(used[f.Path], siteUse{SiteFile: f, row: &row})
 				}

@@ -2,10 +2,13 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -60,4 +63,44 @@ func (r *scriptRun) refuseOlderForParts(answers *userapi.SiteAnswers, err error)
 		return fmt.Errorf("--checkpoint needs an upgrade of the agent of %s, and no other site can run the job", answers.Sites[i].Site)
 	}
 	return nil
+}
+
+const rowsStartAfresh = "A row that runs again starts afresh. To continue a row, copy its checkpoint files into the working " +
+	"directory, and run the script as a single job with that row's values."
+
+// adviceAfterParts says how to go on after a script with checkpoints was aborted.
+func adviceAfterParts(job *userapi.Job, origin *ownscript.Origin) string {
+	text := "To continue from the checkpoint files, run the same command again."
+	switch {
+	case origin.Results != origin.Here:
+		text = fmt.Sprintf("The same command would start afresh. To continue, copy the checkpoint files from %s into the "+
+			"working directory, and add them with --with.", origin.Shown(origin.Results))
+	case origin.IsRepeatable:
+		text = "To continue, submit a new job, and add the checkpoint files with --with."
+	}
+
+	switch {
+	case job.ReasonCode != siteapi.FailureRunLimit:
+		return text
+	case max(1, lastAttempt(job).Part) < job.MaxParts:
+		return "Check that the script saves the files that --checkpoint names, or give each part more time with --duration.\n" + text
+	}
+	return text + " A greater --max-parts or --duration gives a job more time."
+}
+
+// doubtsOfParts returns the doubts about earlier parts, because the results build on the files of these parts.
+func doubtsOfParts(job *userapi.Job) (warnings []string) {
+	parts := map[string][]string{}
+	for _, t := range job.Attempts {
+		for _, note := range siteapi.JoinNotes(t.Notes, t.NoteCodes) {
+			if t.Stopped != "" && note.Is(siteapi.NoteDoubt) && !slices.Contains(job.Notes, note.Text) {
+				parts[note.Text] = append(parts[note.Text], fmt.Sprint("part ", t.Part))
+			}
+		}
+	}
+
+	for _, text := range slices.Sorted(maps.Keys(parts)) {
+		warnings = append(warnings, ownscript.Some(parts[text])+": "+text)
+	}
+	return warnings
 }

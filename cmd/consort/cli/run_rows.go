@@ -90,6 +90,9 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		}
 	}
 	lines := append(failureLines(change.Sweep, name), retry)
+	if origin.Checkpoints != nil {
+		lines = append(lines, rowsStartAfresh)
+	}
 	return &advice{fmt.Errorf("not all rows of %s have completed%w", name, first), strings.Join(lines, "\n")}
 }
 

@@ -182,11 +182,11 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 
 // warningsOf returns the notes of a job without those that only record what its command has asked for.
 func (r *scriptRun) warningsOf(job *userapi.Job, exceptCodes ...string) []string {
-	notes := job.Warnings(exceptCodes...)
+	notes := append(doubtsOfParts(job), job.Warnings(exceptCodes...)...)
 	if len(job.Attempts) == 0 || r.quiet {
 		return notes
 	}
-	if last := job.Attempts[len(job.Attempts)-1]; !last.Running.IsZero() && !last.CollectsAll {
+	if last := job.ResultsAttempt(); !last.Running.IsZero() && !last.CollectsAll {
 		notes = append(notes, "the site "+last.Site+" or the server needs an upgrade: files that a script saves above its "+
 			"working directory or in a temporary home directory can be lost, and so can the order of the outputs by time")
 	}

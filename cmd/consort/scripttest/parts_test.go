@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/shared/testenv"
 )
 
 // inParts gives each part 6 s of work, and 3 s to end.
@@ -32,6 +33,7 @@ func TestScriptInParts(t *testing.T) {
 	var cases sync.WaitGroup
 	for name, check := range map[string]func(*user){
 		"continues": continuesInParts, "ends": endsWithoutNextPart, "refusals": refusesParts, "hangs": hangsInPart,
+		"again": continuesInNewJob, "background": leavesProcessInPart,
 	} {
 		cases.Go(func() {
 			t.Run(name, func(t *testing.T) { check(newUser(t, dev.env...)) })
@@ -57,8 +59,19 @@ func endsWithoutNextPart(u *user) {
 
 func hangsInPart(u *user) {
 	u.want(7, inParts+`--checkpoint n sh -c 'test ! -e n || exit 7; trap "" INT; echo saved >n; sleep 600'`,
-		"were killed", "part 2 starts")
+		"Warning: part 1: check the results", "part 2 starts")
 	u.ok("cat n", "saved")
+}
+
+func continuesInNewJob(u *user) {
+	const run = inParts + "--max-parts 1 --checkpoint .n --checkpoint ../out/st " +
+		"sh -c 'cat .n ../out/st && exit; echo hidden >.n; echo outside >../out/st; sleep 600'"
+	u.want(125, "mkdir -p a/out a/work; cd a/work; "+run, "run the same command again", "greater --max-parts", "!PATTERN")
+	u.ok("cd a/work; "+run, "hidden\noutside")
+}
+
+func leavesProcessInPart(u *user) {
+	u.ok(inParts+"--checkpoint n sh -c 'test -e n && exit; echo 1 >n; sleep 600 & wait'", "part 1: check the results")
 }
 
 func refusesParts(u *user) {
@@ -82,8 +95,10 @@ func TestBetweenParts(t *testing.T) {
 	f.allow("--scripts --key " + u.ok("consort key"))
 	u.until("consort run --dry-run true")
 
+	u.ok("echo 1 >gone")
 	firstPart := func(file string) (job string) {
-		job = u.ok("consort run --duration 100s -q --detach --checkpoint " + file + " sh -c 'echo saved | tee -a " + file + "; sleep 600'")
+		job = u.ok("consort run --duration 100s -q --detach --checkpoint " + file +
+			" sh -c 'rm gone; echo 1 >~/note; echo saved | tee -a " + file + "; sleep 600'")
 		u.until("consort job logs " + job + " | grep -q saved")
 		f.operator.ok("consort site drain rome; echo downtime >$(find ~/site -path '*" + job + "*/meta/stop')")
 		u.until("consort job get " + job + " | grep -q 'can continue only at rome'")
@@ -97,8 +112,10 @@ func TestBetweenParts(t *testing.T) {
 
 	job = firstPart("refused")
 	f.operator.ok("rm -r ~/site/state/parts/" + job + "; consort site resume rome")
-	u.want(125, "consort run --attach "+job, "saved", "has not recorded that checkpoint for this job")
+	u.want(125, "consort run --attach "+job, "saved", "has not recorded that checkpoint for this job", `"gone"`)
 	u.ok("cat refused", "saved")
+	u.ok("consort job home " + job + " -d home && test -s home/note")
+	u.ok("consort job get "+job+"; consort job logs "+job, "per part", "this is the log of part 2")
 }
 
 // TestPreemptedScriptContinues uses Slurm's default, which has no grace time.
@@ -117,4 +134,26 @@ func TestPreemptedScriptContinues(t *testing.T) {
 	u.until("consort job logs " + job + " | grep -q saved")
 	c.Run("sbatch", "-p", "strong", "-c", "4", "--mem=100", "-o", "/dev/null", "--wrap", "true")
 	u.ok("consort run --attach "+job+"; grep saved found; consort job get "+job, "a file may be incomplete")
+}
+
+// TestSlowSaving pauses for longer than nbclient waits for a kernel, and than an idle process may usually stay.
+func TestSlowSaving(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Need(t, "/usr/bin/python3")
+	f := newFederation(t)
+	u := f.alice
+	f.allow("--scripts --key " + u.ok("consort key"))
+	u.until("consort run --dry-run true")
+
+	const code = `import time\ntry: print('begun', flush=True); time.sleep(600)\nfinally: time.sleep(6); print('has', 'saved')`
+	u.ok(`printf "` + code + `" >slow.py; cat >slow.ipynb <<'END'
+{"nbformat": 4, "nbformat_minor": 4, "metadata": {}, "cells": [
+{"cell_type": "code", "metadata": {}, "outputs": [], "execution_count": null, "source": "` + code + `"}]}
+END`)
+	for _, command := range []string{"slow.ipynb", "sh -c 'echo 1 | xargs python3 slow.py; echo x'"} {
+		job := u.ok("consort run -q --detach --checkpoint n " + command)
+		u.until("consort job logs " + job + " | grep -q begun")
+		f.operator.ok("echo wall-time >$(find ~/site -path '*" + job + "*/meta/stop')")
+		u.want(125, "consort run --attach "+job, "has saved", "!were killed")
+	}
 }

@@ -45,6 +45,10 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.Results, view.Attempts = []userapi.Result{}, []userapi.Attempt{}
 	view.Values, view.Checkpoint = j.Returned(), checkpointView(j.Checkpoint)
 	view.RaisedMemoryBytes = j.RaisedMemory.GetBytes()
+	view.ResultsFrom = j.ResultsPart.GetEpoch()
+	if d := j.Definition; d != nil && d.IsScriptInParts() {
+		view.MaxParts = d.Checkpoint.Parts
+	}
 	addInputURLs(&view)
 	if j.Failure != nil {
 		view.Error = &userapi.Error{Class: j.Failure.Class, Code: j.Failure.Code, Message: j.Failure.Message}

@@ -71,13 +71,13 @@ func Family(path string) string {
 	return filepath.Join(filepath.Dir(path), "*"+strings.ToLower(filepath.Ext(path)))
 }
 
-// Observe notes what a job has read in its last attempt, and in the parts which that attempt continues.
+// Observe notes what a job has read in the attempt with its results, and in the parts which that attempt continues.
 func (in *Inputs) Observe(job *userapi.Job) {
 	if len(job.Attempts) == 0 {
 		in.addReport(nil, "")
 		return
 	}
-	wanted := job.Attempts[len(job.Attempts)-1].Epoch
+	wanted := job.ResultsAttempt().Epoch
 	for _, a := range slices.Backward(job.Attempts) {
 		if a.Epoch == wanted {
 			in.addReport(a.Reads, a.Unobserved)

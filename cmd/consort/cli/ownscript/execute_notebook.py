@@ -1,8 +1,10 @@
 """Executes the notebook NAME.ipynb in its directory, and saves it with its outputs as NAME.executed.ipynb."""
 
+import asyncio
 import importlib.util
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -55,6 +57,29 @@ def show(message: Any) -> None:
         print(re.sub(r"\x1b\[[0-9;]*m", "", "\n".join(content["traceback"])), file=sys.stderr, flush=True)
 
 
+def signals_reach_kernel() -> bool:
+    """The kernel has its own process group, but Consort's first process in a container signals all processes."""
+    try:
+        with open("/proc/1/environ", "rb") as file:
+            return b"CONSORT_LIFELINE=" in file.read()
+    except OSError:
+        return False
+
+
+def forward_interrupt(client: Any) -> None:
+    """Makes SIGINT interrupt the cell once. nbclient's own handler would kill the kernel while the cell saves."""
+    sent: list[Any] = []
+
+    def interrupt() -> None:
+        if not sent and not signals_reach_kernel():
+            sent.append(asyncio.ensure_future(client.km.interrupt_kernel()))
+
+    def replace_handler(**_: Any) -> None:
+        asyncio.get_running_loop().add_signal_handler(signal.SIGINT, interrupt)
+
+    client.on_cell_start = replace_handler
+
+
 def execute(path: str, scratch: str) -> None:
     import nbclient
     import nbformat
@@ -75,12 +100,15 @@ def execute(path: str, scratch: str) -> None:
         return record(message, *place)
 
     client.process_message = show_and_record
+    forward_interrupt(client)
 
     # The kernel's own streams repeat what subprocesses of cells print, so they only matter after a crash.
     with tempfile.TemporaryFile() as log:
         try:
             client.execute(stdout=log, stderr=subprocess.STDOUT)
         except nbclient.exceptions.CellExecutionError as error:
+            if error.ename == "KeyboardInterrupt":
+                fail("The notebook was interrupted.")
             fail(f"{error.ename}: {error.evalue}")
         except AssertionError:  # after a signal, nbclient stops the kernel twice
             fail("The notebook was interrupted.")

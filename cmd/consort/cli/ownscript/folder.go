@@ -155,11 +155,20 @@ func (s *Script) addNamed(ctx context.Context, p string) error {
 		return fmt.Errorf("%s is on another drive; copy it to this one", p)
 	}
 	s.visited[p], s.Origin.Named = true, append(s.Origin.Named, p)
+	return s.addWhole(ctx, p)
+}
+
+func (s *Script) addParents(p string) {
 	for dir := range withFolders(path.Dir(p)) {
 		if info, err := os.Stat(s.local(dir)); err == nil && info.IsDir() && s.files[dir] == nil {
 			s.files[dir] = &file{info: info}
 		}
 	}
+}
+
+// addWhole is addNamed without an effect on the names of the results.
+func (s *Script) addWhole(ctx context.Context, p string) error {
+	s.addParents(p)
 	if !s.exists(p) {
 		return nil
 	}

@@ -48,6 +48,8 @@ type Origin struct {
 	IsRepeatable bool   `json:"isRepeatable,omitempty"` // see Command
 	Federation   string `json:"federation,omitempty"`   // the id of the cluster that has the job
 
+	Checkpoints []string `json:"checkpoints,omitempty"` // the patterns of --checkpoint, as paths
+
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 
 	InPlace string               `json:"inPlace,omitempty"` // SITE:/path in which the job runs; no file comes back
@@ -97,7 +99,7 @@ func (o *Origin) addCode(p string) {
 
 // isNamed reports whether the command names a path, its folder, or the stem of its name as in "--out ../chain".
 func (o *Origin) isNamed(p string) bool {
-	return o.Sent[p] != "" || slices.ContainsFunc(o.Named, func(named string) bool {
+	return o.Sent[p] != "" || o.namesCheckpoint(p) || slices.ContainsFunc(o.Named, func(named string) bool {
 		_, existed := o.Sent[named]
 		rest, begins := strings.CutPrefix(p, named)
 		return begins && !isAncestor(named) && (isWithin(p, named) || !existed && afterStem.MatchString(rest))
@@ -161,7 +163,7 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 
 	switch {
 	case o.isAsked(p):
-	case isHiddenOutput(p):
+	case isHiddenOutput(p) && !o.namesCheckpoint(p):
 		return local, whyHidden
 	case dir == o.Here && levelsUp(p) > o.ProjectLevels && !o.isNamed(p), o.hasOtherLink(dir, local):
 		return local, whyOutside

@@ -105,9 +105,7 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 
 func (o *Origin) newDelivery(dir string, job *userapi.Job) *delivery.Delivery {
 	d := &delivery.Delivery{Job: job.ID, Dir: dir, LeftOut: map[string]bool{}, Remembered: o.rememberedHash}
-	if n := len(job.Attempts); n > 0 {
-		d.HasWholeDatasets = job.Attempts[n-1].CollectsAll
-	}
+	d.HasWholeDatasets = job.ResultsAttempt().CollectsAll
 	if dir == o.Here { // in another directory, an output does not take the place of the file that the job got
 		d.Received = make(map[string]string, len(o.Sent))
 		for p, sum := range o.Sent {

@@ -9,7 +9,8 @@
 //   - extras.go, search.go: the rest of the project; produced.go, steps.go: what earlier jobs have made
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
-//   - program.go: how the script is started, and what is its code; definition.go: its definition; parts.go: checkpoints
+//   - program.go: how the script is started, and what is its code; definition.go: its definition
+//   - parts.go: the option --checkpoint; checkpointfiles.go: the local files that match it
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
 //   - listsecrets.go: keys and variables in lists
 //   - variables.go, pythonpath.go, secrets.go: its environment; notebook.go: how a notebook is executed
@@ -190,8 +191,9 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 			s.hashFiles, s.readSecrets, s.findDependencies)
 	} else {
 		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.addFolder, s.readArguments, s.addShellWords,
-			s.bindOptions, s.spool, s.bindJobScript, s.addRows, s.chooseDirectory, s.addModules, s.addOutputDirs,
-			s.findExtras, s.limitExtras, s.checkLinks, s.hashFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
+			s.bindOptions, s.spool, s.bindJobScript, s.addRows, s.readCheckpoints, s.addCheckpoints, s.chooseDirectory,
+			s.addModules, s.addOutputDirs, s.findExtras, s.settleCheckpoints, s.limitExtras, s.checkLinks,
+			s.hashFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
 	}
 	if err != nil {
 		return nil, err

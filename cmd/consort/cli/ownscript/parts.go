@@ -1,6 +1,7 @@
 package ownscript
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 )
 
@@ -32,7 +34,11 @@ func (s *Script) checkParts() error {
 	case s.Account.Results != "":
 		return errors.New("--checkpoint cannot be used with -d SITE:PATH, because the server stores the files of each part")
 	}
+	return nil
+}
 
+// readCheckpoints sets Origin.Checkpoints.
+func (s *Script) readCheckpoints(context.Context) error {
 	for _, typed := range s.Parts.Patterns {
 		p := s.relative(typed)
 		isAboveHere := p != "." && isAncestor(p)
@@ -40,8 +46,27 @@ func (s *Script) checkParts() error {
 			return fmt.Errorf("--checkpoint %s must name files that the script writes, relative to the working directory",
 				shellword.Quote(typed))
 		}
+		if p == "." {
+			p = "**"
+		}
+		s.Origin.Checkpoints = append(s.Origin.Checkpoints, s.Rows.forAnyRow(p))
 	}
 	return nil
+}
+
+var markedColumns = lazyregexp.New(`\**\x00[*\x00]*`)
+
+// forAnyRow replaces the placeholders of columns in a pattern by wildcards.
+func (r *Rows) forAnyRow(pattern string) string {
+	for _, c := range r.columns {
+		name := "{" + c.name + "}"
+		hasPaths := slices.ContainsFunc(c.cells, func(cell string) bool { return strings.Contains(cell, "/") })
+		if hasPaths && strings.HasPrefix(pattern, name) {
+			pattern = "**/" + pattern
+		}
+		pattern = strings.ReplaceAll(pattern, name, "\x00")
+	}
+	return markedColumns.ReplaceAllString(pattern, "*") // {a}{b} must not become **
 }
 
 var escapePattern = strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]")
@@ -50,11 +75,7 @@ var escapePattern = strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]")
 func (s *Script) checkpointTable() table {
 	literal := Origin{Directory: escapePattern.Replace(s.Origin.Directory)}
 	var patterns []string
-	for _, typed := range s.Parts.Patterns {
-		p := s.relative(typed)
-		if p == "." {
-			p = "**"
-		}
+	for _, p := range s.Origin.Checkpoints {
 		patterns = append(patterns, literal.stored(p))
 	}
 	slices.Sort(patterns)

@@ -27,7 +27,7 @@ func (o *Origin) removedBy(job *userapi.Job, dir string) (paths []string) {
 		return nil
 	}
 
-	removed := job.Attempts[len(job.Attempts)-1].Removed
+	removed := job.ResultsAttempt().Removed
 	if len(removed) == 0 {
 		return nil
 	}

@@ -69,6 +69,11 @@ func (s *Script) trialOutputs() map[string]bool {
 			isOutput[part] = isOwn && (soFar || !isSeen)
 		}
 	}
+	for p := range s.files {
+		if _, hasFiles := isOutput[p]; !hasFiles { // settleCheckpoints may have emptied this directory
+			isOutput[p] = s.Origin.isCheckpoint(p)
+		}
+	}
 	return isOutput
 }
 

@@ -1,0 +1,175 @@
+package ownscript
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"consort/shared/definition"
+	"consort/shared/delivery"
+	"consort/shared/lazyregexp"
+)
+
+// This file decides which local checkpoint files a job gets, and which come back.
+
+var wildcards = lazyregexp.New(`\[[^]]*\]|[*?./]`)
+
+// isSpecific reports whether a pattern spells out some part of a name, unlike "**" and ".*".
+func isSpecific(pattern string) bool { return wildcards.ReplaceAllString(pattern, "") != "" }
+
+// covers matches like the site does.
+func covers(pattern, p string) bool {
+	c := definition.Checkpoint{Files: []string{pattern}}
+	return !isAncestor(p) && levelsUp(pattern) == levelsUp(p) && c.Covers(p)
+}
+
+func (o *Origin) isCheckpoint(p string) bool {
+	return slices.ContainsFunc(o.Checkpoints, func(pattern string) bool { return covers(pattern, p) })
+}
+
+// namesCheckpoint reports whether a pattern asks for a path clearly enough to transfer a file that would otherwise stay.
+func (o *Origin) namesCheckpoint(p string) bool {
+	return slices.ContainsFunc(o.Checkpoints, func(pattern string) bool {
+		return isSpecific(pattern) && covers(pattern, p) && spellsHiddenNames(pattern, p)
+	})
+}
+
+func spellsHiddenNames(pattern, p string) bool {
+	for name := range strings.SplitSeq(p, "/") {
+		lower := strings.ToLower(name)
+		if strings.HasPrefix(lower, ".git") || strings.HasPrefix(lower, definition.ReservedDir) {
+			return false
+		}
+		spells := func(part string) bool { return isHidden(part) && isSpecific(part) && covers(part, name) }
+		if isHiddenOutput(name) && !slices.ContainsFunc(strings.Split(pattern, "/"), spells) {
+			return false
+		}
+	}
+	return true
+}
+
+// addCheckpoints lets a single job continue from files that are hidden, ignored by git or outside the project.
+func (s *Script) addCheckpoints(ctx context.Context) error {
+	if s.isVariation() || s.IsRepeatable {
+		return nil
+	}
+	for _, pattern := range s.Origin.Checkpoints {
+		if !isSpecific(pattern) {
+			continue
+		}
+		s.addParents(pattern)
+		if levels := levelsUp(pattern); levels > s.Origin.ProjectLevels {
+			s.Origin.Named = append(s.Origin.Named, up(levels))
+		}
+
+		for _, p := range s.findCheckpoints(pattern) {
+			if err := s.addWhole(ctx, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Script) findCheckpoints(pattern string) []string {
+	base, rest := doublestar.SplitPattern(pattern)
+	found, _ := doublestar.Glob(os.DirFS(s.local(base)), rest, doublestar.WithNoFollow()) // the definition checks patterns
+	for i, below := range found {
+		found[i] = s.relative(path.Join(base, below))
+	}
+	if s.exists(pattern) {
+		found = append(found, pattern)
+	}
+	return slices.DeleteFunc(found, func(p string) bool {
+		return !s.Origin.namesCheckpoint(p) || s.isExcluded(p) || s.isForeign(p)
+	})
+}
+
+// isForeign reports whether a path is code, or belongs to an environment or to another job.
+func (s *Script) isForeign(p string) bool {
+	for dir := range withFolders(p) {
+		isCopy := s.exists(dir+"/"+HomeMarker) || s.exists(dir+"/"+SnapshotMarker)
+		if isCopy || isEnvironment(s.local(dir)) || ReadRowFolder(s.local(dir)).Sweep != "" {
+			return true
+		}
+	}
+	return isCode(p, false)
+}
+
+// settleCheckpoints keeps the rows of a sweep from resuming a trial run, and names the checkpoint files that remain.
+func (s *Script) settleCheckpoints(context.Context) error {
+	if s.Origin.Checkpoints == nil {
+		return nil
+	}
+
+	var given, leftOut []string
+	for _, p := range slices.Sorted(maps.Keys(s.files)) {
+		switch {
+		case !s.isSavedState(p):
+		case s.Sweep == "" || s.files[p].isNamed:
+			given = append(given, p)
+		default:
+			leftOut = append(leftOut, p)
+		}
+	}
+
+	if leftOut != nil {
+		s.leaveOutState(leftOut)
+		s.warnf("The rows start without these files, which match --checkpoint; add an input with --with: %s", Some(leftOut))
+	}
+	switch {
+	case given == nil:
+	case s.isVariation():
+		s.warnf("Each job starts with these files, which match --checkpoint; leave them out with --without: %s", Some(given))
+	default:
+		s.Notef("The job starts with these files, which match --checkpoint: %s", Some(given))
+	}
+	return nil
+}
+
+func (s *Script) isSavedState(p string) bool {
+	if s.files[p].info.IsDir() || p == s.main || !s.Origin.isCheckpoint(p) {
+		return false
+	}
+	start, _ := readStart(s.local(p), 4) // hashFiles reports an unreadable file
+	return !isCode(p, definition.IsProgram(start)) && !s.Origin.isDependencyList(p)
+}
+
+// leaveOutState also removes the emptied directories that would look like a checkpoint, such as state/step_100. The
+// outermost directory stays unless it is a dataset, because the script may write into it.
+func (s *Script) leaveOutState(paths []string) {
+	remove := func(p string) {
+		delete(s.files, p)
+		delete(s.extras, p)
+	}
+
+	emptied := map[string]bool{}
+	for _, p := range paths {
+		remove(p)
+		for _, suffix := range delivery.JournalSuffixes {
+			remove(p + suffix)
+		}
+		for dir := range withFolders(path.Dir(p)) {
+			emptied[dir] = true
+		}
+	}
+	for p := range s.files {
+		if emptied[p] {
+			continue
+		}
+		for dir := range withFolders(path.Dir(p)) {
+			delete(emptied, dir)
+		}
+	}
+
+	for dir := range emptied {
+		if s.Origin.isCheckpoint(path.Dir(dir)) || s.isInDataset(dir) {
+			remove(dir)
+		}
+	}
+}

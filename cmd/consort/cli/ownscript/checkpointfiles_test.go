@@ -1,0 +1,67 @@
+package ownscript
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestCheckpointUploads(t *testing.T) {
+	p := newProject(t, `mkdir -p ../out st/1; echo '*.h5' >.gitignore; touch .env .state c.h5 a.ck m.py st/1/x ../out/{st,other}`)
+	for _, c := range []struct {
+		pattern       string
+		command       Command
+		sent, lacking string
+	}{
+		{".state", Command{}, ".state", ".env c.h5"},
+		{"**/*.h5", Command{}, "c.h5", ".env"},
+		{"../out/st", Command{}, "../out/st", "../out/other"},
+		{".", Command{}, "a.ck", ".env c.h5"},
+		{".*", Command{}, "a.ck", ".env"},
+		{"*e*", Command{}, "a.ck", ".env"},
+		{"c.h5", Command{Without: []string{"c.h5"}}, "a.ck", "c.h5"},
+		{"c.h5", Command{Results: "res"}, "a.ck", "c.h5"},
+		{"*", Command{Sweep: "s"}, "m.py st", "a.ck c.h5 st/1 st/1/x"},
+		{"*", Command{Sweep: "s", With: []string{"st"}, Words: []string{"cat", "a.ck"}}, "a.ck st/1/x", "c.h5"},
+	} {
+		c.command.Parts.Patterns = []string{c.pattern}
+		s := p.mustRead(c.command)
+		for name := range strings.FieldsSeq(c.sent + " " + c.lacking) {
+			_, got := s.Origin.Sent[name]
+			if want := slices.Contains(strings.Fields(c.sent), name); got != want {
+				t.Errorf("--checkpoint %s, sweep %q: %s is uploaded: %v, want %v", c.pattern, c.command.Sweep, name, got, want)
+			}
+		}
+	}
+	if want := "add an input with --with: a.ck, st/1/x"; !strings.Contains(p.notes, want) {
+		t.Errorf("the messages lack %q:\n%s", want, p.notes)
+	}
+}
+
+func TestCheckpointDownloads(t *testing.T) {
+	p := newProject(t, "touch fit.py")
+	for _, c := range []struct{ pattern, output, why string }{
+		{".state", ".state/n", ""},
+		{".state", ".state/.envrc", whyHidden},
+		{".*", ".envrc", whyHidden},
+		{".g*", ".git/config", whyHidden},
+		{"fit*", "fit.py", whyCode},
+		{"../out/st", "../out/st", ""},
+		{"../out/st", "../out/other", whyOutside},
+		{"../*", "../other", whyOutside},
+	} {
+		o := p.mustRead(Command{Parts: Parts{Patterns: []string{c.pattern}}}).Origin
+		if _, why := o.Target(o.Here, o.stored(c.output)); why != c.why {
+			t.Errorf("--checkpoint %s withholds %s because %q, want %q", c.pattern, c.output, why, c.why)
+		}
+	}
+}
+
+func TestCheckpointPlaceholders(t *testing.T) {
+	rows := Rows{columns: []*column{{name: "k"}, {name: "f", cells: []string{"@data/a"}}}}
+	for pattern, want := range map[string]string{"st_{k}": "st_*", "**/{k}{k}*": "**/*", "{f}.ck": "**/*.ck", "{x}": "{x}"} {
+		if got := rows.forAnyRow(pattern); got != want {
+			t.Errorf("%s becomes %s, want %s", pattern, got, want)
+		}
+	}
+}
