@@ -2,7 +2,7 @@ package definitions
 
 import (
 	"errors"
-	"maps"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -10,12 +10,14 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/script"
 	"consort/shared/study"
+	"consort/shared/userapi"
 )
 
-// ShownName returns script.ShownName of a version. It is for readers of that version, or of one of its jobs.
+// ShownName returns script.ListedName of a version. It is for readers of that version, or of one of its jobs.
 func (s *Service) ShownName(name, version string) string {
 	return shownName(name, s.command(name, version))
 }
@@ -29,7 +31,7 @@ func (s *Service) ScriptName(name, version string) string {
 }
 
 func shownName(name, command string) string {
-	return script.ShownName(name, study.TitleWithoutKeys(command))
+	return script.ListedName(name, study.TitleWithoutKeys(command))
 }
 
 // Command returns the command of a script for a reader of one of its jobs, or "" for a published code.
@@ -99,11 +101,11 @@ func (s *Service) FindTyped(p auth.Principal, ref string) (*Published, error) {
 
 	file, version, _ := strings.Cut(ref, "@")
 	file = path.Base(file)
-	for _, name := range []string{script.Name(file), script.ReproductionName(script.Name(file))} {
+	for _, name := range script.NamesFor(file) {
 		stored := ""
 		err := s.eachVersion(ids.ScriptName(p.Owner(), name), func(record *state.Definition) bool {
 			isWanted := version == "" || version == record.Version
-			if isWanted && s.shownNameOf(record) == file && s.mayRead(p, record) {
+			if isWanted && script.IsMeant(s.shownNameOf(record), file, version) && s.mayRead(p, record) {
 				stored = record.Ref()
 			}
 			return stored == ""
@@ -130,9 +132,6 @@ func (s *Service) NameOfAllVersions(p auth.Principal, name string) string {
 	files, err := s.recentFiles(name)
 	if err != nil || files == nil {
 		return shownName(name, "")
-	}
-	if script.Name(files[0]) != ids.ShortName(name) {
-		return strings.Join(files, ", ") + " (reproduced)"
 	}
 	return strings.Join(files, ", ")
 }
@@ -183,40 +182,26 @@ func (s *Service) OwnScripts(p auth.Principal) (all []string, _ error) {
 	return slices.Compact(all), nil
 }
 
-// BeforeLastEdit returns the newest earlier version of a script that has other source files. Other arguments or data
-// make a version too, so if the source was never edited, it returns the previous version. Without one, it returns "".
-func (s *Service) BeforeLastEdit(p auth.Principal, current *state.Definition) (version string, err error) {
-	if !ids.IsScript(current.Name) {
-		return "", nil
-	}
-
-	file := s.shownNameOf(current)
-	source := sourceHashes(current)
-	isEarlier := false
-	err = s.eachVersion(current.Name, func(record *state.Definition) bool {
-		if !isEarlier {
-			isEarlier = record.Version == current.Version
-			return true
+// VersionsOfFile returns the versions of a script that have the same file name as one of them, newest first.
+func (s *Service) VersionsOfFile(p auth.Principal, one *state.Definition) (all []userapi.ScriptVersion, err error) {
+	file := s.shownNameOf(one)
+	err = s.eachVersion(one.Name, func(record *state.Definition) bool {
+		if s.shownNameOf(record) == file && s.mayRead(p, record) {
+			all = append(all, userapi.ScriptVersion{
+				Version: record.Version, Published: state.Time(record.PublishedUs), Title: record.Title, Source: sourceHash(record),
+			})
 		}
-		if s.shownNameOf(record) != file || !s.mayRead(p, record) {
-			return true
-		}
-
-		isEdited := !maps.Equal(source, sourceHashes(record))
-		if isEdited || version == "" {
-			version = record.Version
-		}
-		return !isEdited
+		return true
 	})
-	return version, err
+	return all, err
 }
 
-func sourceHashes(record *state.Definition) map[string]string {
+func sourceHash(record *state.Definition) string {
 	hashes := map[string]string{}
 	for _, f := range record.Files {
 		if f.Path != definition.MainFile && f.Path != definition.FolderFile {
 			hashes[f.Path] = f.Sha256
 		}
 	}
-	return hashes
+	return filelist.Hash(fmt.Appendf(nil, "%q", hashes))
 }

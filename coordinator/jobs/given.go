@@ -3,13 +3,16 @@ package jobs
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/prov"
+	"consort/shared/script"
 	"consort/shared/study"
+	"consort/shared/usertext"
 )
 
 // Given is what distinguishes a job from others of its code in a list.
@@ -19,6 +22,18 @@ type Given struct {
 	// Files are the names of the files of its main input. A file that is not fetched yet has its URL.
 	Files []string
 }
+
+// Fill puts the parameters into the command of a script.
+func (g Given) Fill(commandLine string) string {
+	values := map[string]string{}
+	for _, p := range g.Parameters {
+		values[p.Name] = usertext.Shorten(strings.Join(p.Values, " "), maxListedValue)
+	}
+	return usertext.Shorten(script.FillCommand(commandLine, values), maxListedCommand)
+}
+
+// The lengths in a list, in characters.
+const maxListedValue, maxListedCommand = 200, 4000
 
 // Given returns what users gave for the jobs of a list, by job id. The caller has checked that p may read them.
 func (s *Service) Given(p auth.Principal, list []*state.Job) (map[string]Given, error) {

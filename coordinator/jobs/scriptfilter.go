@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"path"
+	"slices"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
@@ -19,9 +20,10 @@ func (s *Service) selectScripts(p auth.Principal, q *Query, query *state.ListQue
 		return nil
 	}
 
+	meant := script.NamesFor(q.Definition)
 	hasManyOwners := query.AllOwners || q.Shared
 	names, err := s.cfg.Definitions.StoredScripts(func(name string) bool {
-		return script.IsNamedAfter(name, q.Definition) && (hasManyOwners || ids.IsScriptOf(name, query.Owner))
+		return slices.Contains(meant, ids.ShortName(name)) && (hasManyOwners || ids.IsScriptOf(name, query.Owner))
 	})
 	if err != nil || names == nil {
 		return err
@@ -41,7 +43,7 @@ func (s *Service) selectScripts(p auth.Principal, q *Query, query *state.ListQue
 
 // isOtherScript tells fit.sh from fit.py, which are versions of one stored name.
 func (s *Service) isOtherScript(q *Query, name, version string) bool {
-	return q.scriptFile != "" && s.ShownName(name, version) != q.scriptFile
+	return q.scriptFile != "" && !script.IsMeant(s.ShownName(name, version), q.scriptFile, q.Version)
 }
 
 // Version returns the stored version of the code of a job that the caller has read.

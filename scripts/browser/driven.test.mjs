@@ -151,6 +151,8 @@ play("a long command and its figure fit the screen, and a page only repeats it",
     await page.setViewportSize(screen);
     await page.goto("/jobs?definition=draw.sh");
     assert.ok(await overflow() <= 0, `the list must fit ${screen.width} px`);
+    const name = await page.locator("#rows .name", { hasText: "draw.sh '{a}'" }).boundingBox();
+    assert.ok(name.width > 140, `the sweep and its command need more than ${name.width} px`);
 
     await page.getByRole("link", { name: "draw.sh --walkers" }).click();
     const figure = page.getByAltText("The figure trace.svg");

@@ -37,7 +37,7 @@ func NewScriptNames(g *Graph) ScriptNames {
 	for id, command := range commands {
 		for _, kind := range []Kind{Activity, Entity} {
 			if st, ok := g.Get(kind, id); ok && ids.IsScript(attrText(st, nameName)) {
-				names[id] = script.ShownName(attrText(st, nameName), command)
+				names[id] = script.ListedName(attrText(st, nameName), command)
 			}
 		}
 	}
@@ -70,7 +70,7 @@ func nameScripts(lines []string) (name string) {
 		command, isCommand := strings.CutPrefix(lines[i], "command: ")
 		if isCode && isCommand {
 			short, rest, _ := strings.Cut(code, " ")
-			name = script.ShownName(ids.ScriptName("", short), command)
+			name = script.ListedName(ids.ScriptName("", short), command)
 			lines[i-1] = "code: " + name + " " + rest
 		}
 	}

@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // Compare returns how two versions of a script differ, for people: the edits of the source, the changes of the command
-// and its options, and the names of the other files that differ. Salts and hashes are left out.
+// and its options, and the names of the other files that differ. Keys, salts and hashes are left out.
 func Compare(before, after *definition.Bundle) (string, error) {
 	a, err := newComparedVersion(before)
 	if err != nil {
@@ -28,13 +29,14 @@ func Compare(before, after *definition.Bundle) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	options, err := filediff.Compare(a.options, b.options, nil)
+	options, err := compareOptions(a.options, b.options)
 	return edits + options + compareData(a.data, b.data), err
 }
 
 type comparedVersion struct {
-	source, options map[string]definition.File
-	data            map[string]File // the other files of the folder, by their paths from the working directory
+	source  map[string]definition.File
+	options map[string]any
+	data    map[string]File // the other files of the folder, by their paths from the working directory
 }
 
 func newComparedVersion(b *definition.Bundle) (*comparedVersion, error) {
@@ -60,14 +62,42 @@ func newComparedVersion(b *definition.Bundle) (*comparedVersion, error) {
 		return nil, err
 	}
 	table, _ := doc["script"].(map[string]any)
+	delete(table, "key")
 	delete(table, "seal")
 	delete(table, "named")
 	delete(doc, "files")
 	delete(doc, "title")
 
-	text, err := toml.Marshal(doc)
-	v.options = definition.NewFiles(map[string][]byte{definition.MainFile: text})
-	return v, err
+	v.options = doc
+	return v, nil
+}
+
+// compareOptions shows only the changed entries of the generated definition.
+func compareOptions(before, after map[string]any) (string, error) {
+	deleteEqual(before, after)
+
+	var sides []map[string]definition.File
+	for _, doc := range []map[string]any{before, after} {
+		text, err := toml.Marshal(doc)
+		if err != nil {
+			return "", err
+		}
+		sides = append(sides, definition.NewFiles(map[string][]byte{definition.MainFile: text}))
+	}
+	return filediff.Compare(sides[0], sides[1], nil)
+}
+
+func deleteEqual(a, b map[string]any) {
+	for key := range a {
+		if reflect.DeepEqual(a[key], b[key]) {
+			delete(a, key)
+			delete(b, key)
+			continue
+		}
+		tableA, _ := a[key].(map[string]any)
+		tableB, _ := b[key].(map[string]any)
+		deleteEqual(tableA, tableB)
+	}
 }
 
 func compareData(before, after map[string]File) string {

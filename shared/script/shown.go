@@ -2,6 +2,7 @@ package script
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -29,7 +30,7 @@ func ShownName(stored, command string) string {
 	for _, word := range quotedWord.FindAllString(command, -1) {
 		file := path.Base(withoutQuotes(word))
 		isOption := strings.HasPrefix(word, "-") || !strings.ContainsFunc(file, unicode.IsLetter)
-		if !isOption && IsNamedAfter(stored, file) {
+		if !isOption && isNamedAfter(stored, file) {
 			return file
 		}
 	}
@@ -39,8 +40,29 @@ func ShownName(stored, command string) string {
 // ShownNameOf is ShownName for a definition that a coordinator has stored.
 func ShownNameOf(d *definition.Definition) string { return ShownName(d.Name, d.CommandLine()) }
 
-// IsNamedAfter reports whether a file gives a script, or its reproduction, this stored name. fit.py and fit.sh share one.
-func IsNamedAfter(stored, file string) bool {
+// ListedName is ShownName for a name that stands beside a version. The reproductions of fit.py have their own series
+// of versions, so they are re-fit.py.
+func ListedName(stored, command string) string {
+	file := ShownName(stored, command)
+	if short := ids.ShortName(stored); ids.IsScript(stored) && file != short && Name(file) != short {
+		return ReproductionPrefix + file
+	}
+	return file
+}
+
+// NamesFor returns the names, without an owner, of the definitions that a typed file can mean.
+func NamesFor(file string) []string {
+	original := strings.TrimPrefix(path.Base(file), ReproductionPrefix)
+	return slices.Compact([]string{Name(file), ReproductionName(Name(original)), ReproductionName(Name(file))})
+}
+
+// IsMeant reports whether a typed file means a ListedName. Without a version, fit.py includes its reproductions.
+func IsMeant(listed, file, version string) bool {
+	return listed == file || version == "" && listed == ReproductionPrefix+file
+}
+
+// isNamedAfter reports whether a file gives a script, or its reproduction, this stored name. fit.py and fit.sh share one.
+func isNamedAfter(stored, file string) bool {
 	name := Name(file)
 	return ids.ShortName(stored) == name || ids.ShortName(stored) == ReproductionName(name)
 }

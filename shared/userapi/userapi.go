@@ -170,7 +170,7 @@ type Summary struct {
 	Value      *Value    `json:"value,omitempty"`    // the first that the code has returned
 
 	Script  string `json:"script,omitempty"`  // the name that people know a script by, such as fit.py
-	Command string `json:"command,omitempty"` // of a script, as it was typed
+	Command string `json:"command,omitempty"` // of a script; lists fill in the parameters of a sweep's row
 }
 
 // JobList is one page of GET /api/v1/jobs, newest first. Query parameters: those of JobQuery in lower case, with phase
@@ -455,8 +455,16 @@ type Definition struct {
 
 	Installations []Installation `json:"installations,omitempty"` // of its packages; only for its authors
 
-	Script     string `json:"script,omitempty"`     // the name that people know a script by, such as fit.py
-	BeforeEdit string `json:"beforeEdit,omitempty"` // of a script: the version before the last edit of its source
+	Script         string          `json:"script,omitempty"`         // the name that people know a script by, such as fit.py
+	ScriptVersions []ScriptVersion `json:"scriptVersions,omitempty"` // newest first; only if the request names the script's file
+}
+
+// ScriptVersion is one version of a script.
+type ScriptVersion struct {
+	Version   string    `json:"version"`
+	Published time.Time `json:"published"`
+	Title     string    `json:"title"`  // the start of the command
+	Source    string    `json:"source"` // a hash that changes with each edit of the script or its modules
 }
 
 // DefinitionFile is one file of a definition.

@@ -191,6 +191,13 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 
 func (a *App) printVersions(d *userapi.Definition) error {
 	var rows [][]string
+	if d.ScriptVersions != nil {
+		for _, v := range d.ScriptVersions {
+			rows = append(rows, []string{v.Version, timeText(v.Published), v.Title})
+		}
+		return a.printSection("Versions", []string{"VERSION", "UPLOADED (UTC)", "COMMAND"}, rows)
+	}
+
 	for _, v := range d.Versions {
 		reason := v.Reason
 		if reason == "" && !v.Expires.IsZero() {

@@ -25,7 +25,8 @@ func (a *App) definitionDiffCommand() *cobra.Command {
 		`Show how two job definitions differ. Each is a folder, or NAME[@VERSION] on the server. Without OLD, compare with the
 version that users get now.
 
-NAME can be a script that you have run, such as fit.py. Without OLD, show the last edit of the script or its modules.
+NAME can be a script that you have run, such as fit.py. Without OLD, show the last edit of the script or its modules
+that you have run in this project. "consort definition show fit.py" lists the versions.
 
 The exit status is 0 if all files are the same, and 1 if not.`,
 		`  consort definition diff ./light-curve
@@ -59,23 +60,17 @@ func (a *App) compareDefinitions(ctx context.Context, args []string) (diff strin
 	switch {
 	case len(args) == 2:
 		before, _, err = a.readVersion(ctx, args[0])
-	case stored == nil || stored.Script == "":
+	case stored == nil || stored.ScriptVersions == nil:
 		before, _, err = a.fetchVersion(ctx, after.Definition.Name)
-	case stored.BeforeEdit == "":
-		a.noteUnsentEdit(newer, stored)
-		a.notify("The server has no version of %s before version %s.", stored.Script, stored.Version)
-		return "", nil
 	default:
-		a.noteUnsentEdit(newer, stored)
-		a.notify("Comparing %s@%s with %[1]s@%[3]s.", stored.Script, stored.BeforeEdit, stored.Version)
-		before, _, err = a.fetchVersion(ctx, stored.Name+"@"+stored.BeforeEdit)
+		return a.compareLastEdit(ctx, newer, stored)
 	}
 	if err != nil {
 		return "", err
 	}
 
 	areScripts := stored != nil && before.Definition.Script != nil && after.Definition.Script != nil
-	isForProgram := len(args) == 2 && ids.ValidStoredName(nameOfRef(newer)) && ids.IsScript(newer)
+	isForProgram := ids.ValidStoredName(nameOfRef(newer)) && ids.IsScript(newer)
 	if areScripts && (isTerminal(a.Out) || !isForProgram) {
 		diff, err = script.Compare(before, after)
 	} else {

@@ -237,7 +237,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"definition", a.codeName(j.Definition, j.Script) + " " + j.DefinitionVersion},
 		{"warning", j.DefinitionNotice},
 		{"newer version", j.NewerVersion},
-		{"command", j.Command},
+		{"command", a.jobCommandLine(j)},
 		{"git commit", j.Git.Text()},
 		{"label", j.Label},
 		{"owner", j.Owner},
@@ -266,6 +266,14 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"kept until", timeText(j.Destruction)},
 		{"url", a.jobAddress(j)},
 	})
+}
+
+// jobCommandLine returns the command of a script. For a row of a sweep, pipes get the command of the sweep.
+func (a *App) jobCommandLine(j *userapi.Job) string {
+	if isTerminal(a.Out) {
+		return j.OwnCommand()
+	}
+	return j.Command
 }
 
 // jobAddress returns the URL of a job. For a script, a terminal gets the page, whose address lacks the stored name.

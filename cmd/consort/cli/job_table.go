@@ -25,7 +25,7 @@ type jobTable struct {
 type jobColumn struct {
 	cells []string
 	width int
-	least int // the width to which it is cut before spare columns are left out; 0: it is never cut
+	least int // the width to which it is cut before SITE is left out, and to half of which before AGE is; 0: it is never cut
 }
 
 const (
@@ -108,10 +108,14 @@ func (t jobTable) fit(columns []*jobColumn) []*jobColumn {
 		return total - t.width
 	}
 
-	for _, spare := range []string{"SITE", "AGE"} {
-		if excess(func(c *jobColumn) int { return min(c.width, cmp.Or(c.least, c.width)) }) > 0 {
-			columns = slices.DeleteFunc(columns, func(c *jobColumn) bool { return c.cells[0] == spare })
-		}
+	leaveOut := func(heading string) {
+		columns = slices.DeleteFunc(columns, func(c *jobColumn) bool { return c.cells[0] == heading })
+	}
+	if excess(func(c *jobColumn) int { return min(c.width, cmp.Or(c.least, c.width)) }) > 0 {
+		leaveOut("SITE")
+	}
+	if excess(func(c *jobColumn) int { return min(c.width, cmp.Or(c.least/2, c.width)) }) > 0 {
+		leaveOut("AGE")
 	}
 
 	const narrowest = 5

@@ -14,7 +14,8 @@ func TestJobTableFits(t *testing.T) {
 	now := time.Now()
 	start := now.Add(-187 * time.Minute)
 	jobs := []userapi.Summary{
-		{ID: "j01ke5nzv00aaaaab0000000000", Phase: "EXECUTING", Started: start, Command: "fit.py " + strings.Repeat("星", 60)},
+		{ID: "j01ke5nzv00aaaaab0000000000", Phase: "EXECUTING", Created: start, Started: start,
+			Command: "fit.py " + strings.Repeat("星", 60)},
 		{ID: "j01ke5nzv00aaaaac0000000000", Phase: "ERROR", Definition: "fold", Label: "\x1b[2J", Reason: strings.Repeat("why ", 40)},
 	}
 	table := jobTable{width: 100, now: now}.draw(jobs)
@@ -24,7 +25,7 @@ func TestJobTableFits(t *testing.T) {
 			t.Errorf("want at most 100 columns and no escape sequence: %q", line)
 		}
 	}
-	for _, want := range []string{"j01ke5nzv00aaaaab ", "3h07m", "fit.py 星星", "fold", "why why"} {
+	for _, want := range []string{"j01ke5nzv00aaaaab ", "AGE", "3h07m", "fit.py 星星", "fold", "why why"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("want %q in\n%s", want, table)
 		}

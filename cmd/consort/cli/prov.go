@@ -95,7 +95,7 @@ func (a *App) printTree(ctx context.Context, c *userapi.Client, job *userapi.Job
 	}
 
 	var tree bytes.Buffer
-	tree.WriteString(a.commandHeading(job.Command))
+	tree.WriteString(a.commandHeading(job.OwnCommand()))
 	err = prov.WriteTree(&tree, graph, root, a.treeOptions(graph, ascii))
 	if errors.Is(err, prov.ErrNotFound) {
 		return &advice{

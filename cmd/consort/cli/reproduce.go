@@ -155,6 +155,7 @@ func (r *reproduction) start(ctx context.Context, name string) (err error) {
 	}
 	defer run.Files.Close()
 	run.Client, run.Server, run.Notef, run.As.Key = r.c, &r.scriptServer, r.notifyLine, r.key.Public()
+	run.ShowsFiles = isTerminal(r.Out) && r.output != jsonFormat
 
 	whole, _ := filepath.Abs(name) // it was opened
 	crate := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")

@@ -138,6 +138,8 @@ func (r *scriptRun) recordJob(id string) {
 	origin.Step.ID = id
 	if origin.HasOtherFiles {
 		origin.Step.Inputs = &history.Inputs{Unobserved: "--key has found a job that received other files"}
+	} else {
+		_, origin.Step.Version, _ = strings.Cut(r.job.Definition, "@")
 	}
 	r.saveStep(r.record, origin.Step)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/flagvalue"
+	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
@@ -86,7 +87,7 @@ func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) er
 
 func runsCode(s *userapi.Sweep, ref string) bool {
 	name, version, hasVersion := strings.Cut(ref, "@")
-	hasName := name == s.Definition || filepath.Base(name) == s.Script
+	hasName := name == s.Definition || script.IsMeant(s.Script, filepath.Base(name), version)
 	return hasName && (!hasVersion || version == s.DefinitionVersion)
 }
 

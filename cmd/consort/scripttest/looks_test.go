@@ -78,6 +78,9 @@ func TestScriptsAreShownByTheirFiles(t *testing.T) {
 	u.ok("consort job ls --search fig3.txt", first)
 	u.ok("consort job ls --search fit.sh", first)
 	u.onTerminal("consort sweep ls --definition fit.sh; consort sweep get scan", "fit.sh@4", "fit.sh '{a}'", "!No sweep")
+	row := u.ok(`consort job ls -p a=1 | tail -1 | cut -d' ' -f1`)
+	u.onTerminal("consort job get "+row, "fit.sh 1", "!{a}")
+	u.onTerminal("consort prov show "+row, "$ fit.sh 1")
 	u.ok("consort sweep ls --definition fit.bash", "No sweep")
 	u.want(1, "consort definition diff fit.sh", "fit.sh@1 with fit.sh@4", "-echo one", "+echo two", "!seal", "!salt", "!folder.list",
 		"!fit.sh differ")
@@ -89,7 +92,11 @@ func TestScriptsAreShownByTheirFiles(t *testing.T) {
 		t.Error("want the command at the start of prov show")
 	}
 
-	u.onTerminal("cd ..; consort reproduce --yes --site local paper.zip; consort sweep ls", "re-paper-")
+	u.onTerminal("cd ..; consort reproduce --yes --site local paper.zip; consort sweep ls", "re-paper-",
+		"re-fit.sh@1", "job of fit.sh")
+	u.ok("consort sweep ls --definition fit.sh@1", "No sweep")
+	u.ok("consort job ls --definition fit.sh@1", first, "!re-fit")
+	u.ok("consort job ls --definition re-fit.sh@1", "re-fit", "!"+first)
 	u.ok("cd ..; mv paper.zip moved.zip; consort reproduce --yes --site local moved.zip", "continues with", "!re-moved")
 	u.onTerminal(`J=` + short + `; for words in "job ls" "job get $J" "job why $J" "job logs $J" "job wait $J" "job results ls $J" \
 		"prov lineage $J --forth" "prov verify $J" "prov cite $J" "prov footprint $J" "sweep table scan" \
@@ -117,5 +124,39 @@ func TestScriptsAreShownByTheirFiles(t *testing.T) {
 	}
 	if !strings.Contains(pages["/sweeps/scan"], "<code>fit.sh ") {
 		t.Error("want the command on the page of the sweep")
+	}
+}
+
+func TestScriptsOfTwoProjects(t *testing.T) {
+	u := atDev(t)
+	u.ok(`mkdir ../q; echo 'echo %PDF-1.4 one > f.pdf' > fit.sh; consort run fit.sh`)
+	u.ok(`cd ../q; cat > fit.sh <<'END'
+printf '%-8s= %20s%50s' SIMPLE T '' BITPIX 8 '' NAXIS 2 '' NAXIS1 2 '' NAXIS2 2 '' > m.fits
+printf '%-2480s%-2880s' END abcd >> m.fits
+END
+consort run --label map fit.sh other`)
+	const lastJob = `consort job ls --limit 1 | tail -1 | cut -d' ' -f1`
+	image := u.ok(lastJob)
+	u.ok("consort definition diff fit.sh", "This project has no version of fit.sh before version 1", "!differs")
+
+	u.ok(`echo 'echo %PDF-1.4 two > f.pdf' > fit.sh; consort run --name scan --each a=7 fit.sh {a}`)
+	row := u.ok(lastJob)
+	u.want(1, "consort definition diff fit.sh", "fit.sh@1 with fit.sh@3", "+echo %PDF-1.4 two", "!printf", "!ed25519")
+	u.want(1, "cd ..; consort definition diff fit.sh", "other projects", "fit.sh@2 with fit.sh@3")
+	u.ok("consort definition show fit.sh", "COMMAND", "fit.sh other")
+	u.ok("consort job get "+row, "fit.sh '{a}'")
+	u.ok("consort job ls -o json", "fit.sh 7")
+
+	pages := u.readPages("/jobs", "/jobs/"+row)
+	for path, texts := range map[string][]string{
+		"/jobs":          {">fit.sh other<", ">fit.sh '{a}'<"},
+		"/jobs/" + row:   {">fit.sh 7<", "#toolbar=0&navpanes=0&view=Fit"},
+		"/jobs/" + image: {"The figure m.fits"},
+	} {
+		for _, want := range texts {
+			if !strings.Contains(html.UnescapeString(pages[path]), want) {
+				t.Errorf("%s: want %q", path, want)
+			}
+		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/meter"
 	"consort/shared/userapi"
 	"consort/shared/value"
@@ -110,7 +111,7 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 	d := userapi.Definition{DefinitionSummary: definitionView(c, e), Content: e.Definition, Source: string(source)}
 	d.NewerVersion = h.Definitions.Newer(request.Principal(c), d.Name, d.Version)
 	d.Script = h.Definitions.ScriptName(d.Name, d.Version)
-	if d.BeforeEdit, err = h.Definitions.BeforeLastEdit(request.Principal(c), e.Record); err != nil {
+	if d.ScriptVersions, err = h.scriptVersions(c, e.Record); err != nil {
 		return err
 	}
 	for _, f := range e.Record.Files {
@@ -130,6 +131,20 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 		return err
 	}
 	return c.JSON(d)
+}
+
+// scriptVersions is nil for a request with the stored name: "consort run" sends those, and needs no list.
+func (h *Handlers) scriptVersions(c *fiber.Ctx, record *state.Definition) ([]userapi.ScriptVersion, error) {
+	if !ids.IsScript(record.Name) || strings.Contains(c.Path(), record.Name) {
+		return nil, nil
+	}
+	all, err := h.Definitions.VersionsOfFile(request.Principal(c), record)
+	if err != nil {
+		return nil, err
+	}
+
+	const bytesOfEach = 2048 // in the list and in the answer
+	return all, request.Meter(c).Take(bytesOfEach * len(all))
 }
 
 func (h *Handlers) getDefinitionFile(c *fiber.Ctx) error {

@@ -18,6 +18,8 @@ import (
 	"consort/coordinator/api/route"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
@@ -72,9 +74,16 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	scripts := slices.DeleteFunc(slices.Clone(page.Jobs), func(j *state.Job) bool { return !ids.IsScript(j.Definition) })
+	given, err := h.Jobs.Given(request.Principal(c), scripts)
+	if err != nil {
+		return err
+	}
+
 	for i, j := range page.Jobs {
 		list.Jobs = append(list.Jobs, h.summaryView(request.Principal(c), request.Base(c), j))
 		list.Jobs[i].Value = values[j.Id]
+		list.Jobs[i].Command = given[j.Id].Fill(list.Jobs[i].Command)
 	}
 	return c.JSON(list)
 }

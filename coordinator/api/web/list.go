@@ -79,6 +79,7 @@ type row struct {
 	Code, Site, Owner              string
 	Created                        time.Time
 	Waited, Ran                    template.HTML
+	Command                        string // of a script, unless the title has it
 	Input, Outcome                 string
 	Progress                       progress.Report
 	Failed, CanChange, IsSweep     bool
@@ -264,6 +265,7 @@ func (l *jobList) rows(list []*state.Job) ([]row, error) {
 	for _, j := range list {
 		r := l.row(j)
 		r.Input = filesText(given[j.Id].Files)
+		r.addCommand(given[j.Id].Fill(l.Definitions.Command(l.user, j.Definition, j.DefinitionVersion)))
 		if uws.Phase(j.Phase) == uws.Completed || r.Outcome == "" {
 			r.Outcome = valuesText(given[j.Id].Parameters)
 		}
@@ -273,6 +275,14 @@ func (l *jobList) rows(list []*state.Job) ([]row, error) {
 		rows = append(rows, r)
 	}
 	return rows, nil
+}
+
+func (r *row) addCommand(line string) {
+	start, isCut := strings.CutSuffix(r.Title, "…")
+	isInTitle := line == r.Title || isCut && strings.HasPrefix(line, start)
+	if !isInTitle {
+		r.Command = usertext.Shorten(line, maxValues)
+	}
 }
 
 // filesText returns the files of an input as one line, such as "night-1.fits and 39 more".

@@ -38,6 +38,7 @@ func (l *jobList) sweepRow(s *state.Sweep) row {
 		Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
 		Input: sweepInput(s), Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
 	}
+	r.addCommand(l.Definitions.Command(l.user, s.Definition, s.DefinitionVersion))
 	if l.allOwners() || s.Owner != l.user.Owner() {
 		r.Owner = s.Owner
 	}

@@ -34,7 +34,7 @@ type Step struct {
 	Federation string `json:"federation"`
 	ID         string `json:"id"` // of the job or sweep
 	Sweep      string `json:"sweep,omitempty"`
-	Version    string `json:"version,omitempty"` // of a sweep's script
+	Version    string `json:"version,omitempty"` // of the script; older clients record it only for sweeps
 	Title      string `json:"title,omitempty"`   // unless Kind is Run; it can come from a server
 
 	Dir     string   `json:"dir"`

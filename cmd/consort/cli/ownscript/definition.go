@@ -164,14 +164,14 @@ func (s *Script) document() table {
 	for _, c := range s.Rows.columns {
 		switch c.kind {
 		case ofValues:
-			t := table{"name": field(c.name), "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()}
+			t := table{"name": script.Field(c.name), "type": c.values, "unit": c.unit, "verbatim": c.values.Numeric()}
 			if add("parameter", t); c.isAtSite {
 				t["ucd"] = definition.SitePathUCD
 			}
 		case ofFiles:
-			add("input", table{"name": field(c.name), "file": "./", "writable": true, "from": []string{"upload"}})
+			add("input", table{"name": script.Field(c.name), "file": "./", "writable": true, "from": []string{"upload"}})
 		case ofResults:
-			add("input", s.earlierInput(field(c.name), c.cells[0]))
+			add("input", s.earlierInput(script.Field(c.name), c.cells[0]))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {

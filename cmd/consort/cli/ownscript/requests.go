@@ -98,9 +98,9 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 		for _, c := range s.Rows.columns {
 			switch cell := s.Rows.cell(c, row); c.kind {
 			case ofValues:
-				values = append(values, siteapi.Parameter{Name: field(c.name), Values: []string{cell}})
+				values = append(values, siteapi.Parameter{Name: script.Field(c.name), Values: []string{cell}})
 			case ofFiles:
-				inputs = append(inputs, siteapi.Input{Name: field(c.name), SHA256: lists[cell].SHA256, ListSize: lists[cell].ListSize})
+				inputs = append(inputs, siteapi.Input{Name: script.Field(c.name), SHA256: lists[cell].SHA256, ListSize: lists[cell].ListSize})
 			}
 		}
 		for name := range d.Script.Secrets {

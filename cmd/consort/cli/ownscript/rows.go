@@ -13,6 +13,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
+	"consort/shared/script"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 )
@@ -46,14 +47,6 @@ type column struct {
 }
 
 var placeholder = lazyregexp.New(`\{[A-Za-z]\w*(:[\w.+]+)?\}`)
-
-// field returns the name for the server. UWS has taken some, such as "phase".
-func field(name string) string {
-	if definition.IsReservedField(name) && !strings.HasPrefix(name, definition.ResourcePrefix) {
-		return "my_" + name
-	}
-	return name
-}
 
 func (r *Rows) column(name string) *column {
 	name = strings.Trim(name, "{}")
@@ -130,14 +123,14 @@ func (r *Rows) AddFiles(name string, paths []string) error {
 	for i := range paths {
 		paths[i] = "@" + paths[i]
 	}
-	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: paths})
+	r.Each = append(r.Each, userapi.Each{Name: script.Field(name), Values: paths})
 	return r.addAxis(len(paths), &column{name: name, cells: paths})
 }
 
 // AddValues adds an axis of values, of ranges, or of the results of other jobs. It returns a doubt for the user.
 func (r *Rows) AddValues(ctx context.Context, name, text string) (doubt string, _ error) {
 	if strings.HasPrefix(text, definition.SweepScheme) || strings.HasPrefix(text, definition.EachScheme) {
-		r.Each = append(r.Each, userapi.Each{Name: field(name), Text: text})
+		r.Each = append(r.Each, userapi.Each{Name: script.Field(name), Text: text})
 		return "", r.addAxis(1, &column{name: name, kind: ofResults, cells: []string{text}})
 	}
 	c := &column{name: name}
@@ -151,7 +144,7 @@ func (r *Rows) AddValues(ctx context.Context, name, text string) (doubt string, 
 	if strings.Contains(text, ":") { // more steps of this range need not be whole numbers
 		c.values = definition.Double
 	}
-	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: c.cells})
+	r.Each = append(r.Each, userapi.Each{Name: script.Field(name), Values: c.cells})
 	return list.Doubt(), r.addAxis(len(c.cells), c)
 }
 
@@ -161,7 +154,7 @@ func (r *Rows) AddList(name, list string) error {
 	if json.Unmarshal([]byte(list), &c.cells) != nil {
 		return errors.New(`expected a JSON list of texts after :=, such as ["1,2", "3,4"]`)
 	}
-	r.Each = append(r.Each, userapi.Each{Name: field(name), Values: c.cells})
+	r.Each = append(r.Each, userapi.Each{Name: script.Field(name), Values: c.cells})
 	return r.addAxis(len(c.cells), c)
 }
 
@@ -182,7 +175,7 @@ func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 		for _, line := range t.Rows {
 			c.cells = append(c.cells, line.Cells[i])
 		}
-		columns, t.Columns[i] = append(columns, c), field(name)
+		columns, t.Columns[i] = append(columns, c), script.Field(name)
 	}
 	if r.Table = t; columns == nil {
 		return fmt.Errorf("no argument has a column as {NAME}; the columns are %s", Some(t.Columns))
@@ -220,9 +213,9 @@ func (r *Rows) template(argument string) string {
 			continue
 		}
 		if c.kind == ofValues {
-			pairs = append(pairs, "{"+c.name+"}", "{param."+field(c.name)+"}")
+			pairs = append(pairs, "{"+c.name+"}", "{param."+script.Field(c.name)+"}")
 		} else if c.kind != ofResources {
-			pairs = append(pairs, "{"+c.name+"}", "{input."+field(c.name)+"}")
+			pairs = append(pairs, "{"+c.name+"}", "{input."+script.Field(c.name)+"}")
 		}
 	}
 	return strings.NewReplacer(append(pairs, "{", escape("{"))...).Replace(argument)
@@ -260,7 +253,7 @@ func (r *Rows) instances(text string) map[string]bool {
 // setCell changes a cell, also for the server. The values of Each are the cells themselves.
 func (r *Rows) setCell(c *column, row int, text string) {
 	if c.cells[row] = text; r.Table != nil && c.axis == 0 {
-		r.Table.Rows[row].Cells[slices.Index(r.Table.Columns, field(c.name))] = text
+		r.Table.Rows[row].Cells[slices.Index(r.Table.Columns, script.Field(c.name))] = text
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
@@ -182,7 +183,7 @@ func (s *Script) SitePaths() func(cells map[string]string) []string {
 	columns := slices.DeleteFunc(slices.Clone(s.Rows.columns), func(c *column) bool { return c.kind != ofValues })
 	keyOf := func(cells map[string]string) (key string) {
 		for _, c := range columns {
-			cell := cells[field(c.name)]
+			cell := cells[script.Field(c.name)]
 			if x, err := strconv.ParseFloat(cell, 64); err == nil && c.values == definition.Double { // the server writes it anew
 				cell = fmt.Sprint(x)
 			}
@@ -194,7 +195,7 @@ func (s *Script) SitePaths() func(cells map[string]string) []string {
 	for row := range s.Rows.Len() {
 		cells := map[string]string{}
 		for _, c := range columns {
-			cells[field(c.name)] = s.Rows.cell(c, row)
+			cells[script.Field(c.name)] = s.Rows.cell(c, row)
 		}
 		all[keyOf(cells)] = append([]string{}, s.Account.PathsWith(cells)...)
 	}

@@ -46,6 +46,8 @@ type Run struct {
 	Secrets   map[string]string // the reader's own, by the names of their variables
 	Tolerance float64           // see samedata.Options
 
+	ShowsFiles bool // titles say fit.py; programs rely on the titles of the crate
+
 	Steps []*Step
 
 	since    [2]time.Time // see samedata.Options
@@ -214,9 +216,21 @@ func (r *Run) sample() (map[string]bool, error) {
 	return chosen, nil
 }
 
+func (r *Run) title(step *userapi.Step) string {
+	if !r.ShowsFiles || step.Sweep != "" {
+		return study.Title(step)
+	}
+	for _, code := range r.Crate.Codes {
+		if step.Codes[code.Ref] > 0 && code.Command != "" {
+			return "job of " + study.Label(&code)
+		}
+	}
+	return study.Title(step)
+}
+
 func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error {
 	about := &r.Crate.Steps[i]
-	step, sites := &Step{Title: study.Title(about), Jobs: about.Jobs, Verdict: Verdict{Word: NotRun}}, map[string]bool{}
+	step, sites := &Step{Title: r.title(about), Jobs: about.Jobs, Verdict: Verdict{Word: NotRun}}, map[string]bool{}
 	step.isNoted = map[[2]string]bool{}
 	var obstacles tally
 	var made []string

@@ -36,9 +36,9 @@ func (v *jobView) mainFigure(ctx context.Context, d *jobData) *mainFigure {
 	f, err := v.Jobs.OpenListed(d.Job, m)
 	query := url.Values{"result": {script.FilesResult}, "path": {m.Path}}
 	if p := v.preview(ctx, time.Now().Add(previewTime), f, err, 0, figure.URL, query); p != nil {
-		figure.ImageURL = galleryImage(p, m)
-		if p.Document == preview.PDF {
-			figure.FrameURL = p.FrameURL
+		figure.ImageURL = strings.TrimSuffix(galleryImage(p, m), "&size=gallery")
+		if p.Document == preview.PDF && p.FrameURL != "" {
+			figure.FrameURL = p.FrameURL + "#toolbar=0&navpanes=0&view=Fit"
 		}
 	}
 
@@ -58,8 +58,9 @@ func (v *jobView) bestFigure(ctx context.Context, d *jobData) (best *command.Fil
 	defer cancel()
 
 	highest := 0
+	commandLine := d.ownCommand()
 	_ = v.Jobs.Members(ctx, d.Job, o, func(m *command.File) error { // the list of results reports an error
-		rank := figureRank(m, d.Definition.CommandLine())
+		rank := figureRank(m, commandLine)
 		if rank > highest || rank > 0 && rank == highest && m.ModifiedNs > best.ModifiedNs {
 			best = m
 			highest = rank
@@ -69,15 +70,20 @@ func (v *jobView) bestFigure(ctx context.Context, d *jobData) (best *command.Fil
 	return best
 }
 
-// figureRank prefers a file that the command names, and then an image to a PDF. It is 0 if the file is no figure.
+// figureRank prefers a file that the command names, and then an image to a PDF. A FITS file, which may have no image,
+// comes last. The rank is 0 if the file is no figure.
 func figureRank(m *command.File, commandLine string) (rank int) {
 	switch mediaType := pictureType(m.Path, m.ContentType); {
-	case m.IsFolder(), m.Size == 0, m.Size > maxPicture:
+	case m.IsFolder(), m.Size == 0:
 		return 0
-	case strings.HasPrefix(mediaType, "image/") && !strings.HasSuffix(mediaType, "/fits"):
-		rank = 2
+	case isFITS(m):
+		return 1
+	case m.Size > maxPicture:
+		return 0
+	case strings.HasPrefix(mediaType, "image/"):
+		rank = 3
 	case preview.DocumentByName(m.Path, m.ContentType) == preview.PDF:
-		rank = 1
+		rank = 2
 	default:
 		return 0
 	}

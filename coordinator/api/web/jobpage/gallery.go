@@ -49,9 +49,11 @@ func (v *jobView) addMember(ctx context.Context, until time.Time, d *jobData, r 
 }
 
 func mayBePicture(m *command.File) bool {
-	mediaType := pictureType(m.Path, m.ContentType)
-	return strings.HasSuffix(mediaType, "/fits") || strings.HasSuffix(definition.TypeByEnding(m.Path), "/fits") ||
-		strings.HasPrefix(mediaType, "image/") && m.Size <= maxPicture
+	return isFITS(m) || strings.HasPrefix(pictureType(m.Path, m.ContentType), "image/") && m.Size <= maxPicture
+}
+
+func isFITS(m *command.File) bool {
+	return strings.HasSuffix(pictureType(m.Path, m.ContentType), "/fits") || strings.HasSuffix(definition.TypeByEnding(m.Path), "/fits")
 }
 
 // galleryImage returns the address of the picture of a file, or "". Browsers show SVG only under its own media type.

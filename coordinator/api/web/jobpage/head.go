@@ -51,6 +51,14 @@ func (d *jobData) title() string {
 	return cmp.Or(sweep.ShortName(d.Row), d.Label, d.Definition.Title, d.Job.Job.Definition)
 }
 
+func (d *jobData) ownCommand() string {
+	if d.Definition.Script == nil {
+		return ""
+	}
+	asked := d.Asked()
+	return asked.OwnCommand()
+}
+
 func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	code := d.Job.Job.Definition
 	h := jobHead{
@@ -58,7 +66,7 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"), CodeNotice: v.Jobs.DefinitionNotice(d.Job),
 		Relatives: v.relatives(ctx, d), Code: v.Jobs.ShownName(code, d.DefinitionVersion), IsSigned: d.Definition.IsPrivate(),
 	}
-	if line := d.Definition.CommandLine(); line != h.Title {
+	if line := d.ownCommand(); line != h.Title {
 		h.Command = line
 	}
 	h.Newer = v.Jobs.NewerVersion(v.user, d.Job)

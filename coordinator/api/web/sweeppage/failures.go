@@ -108,7 +108,7 @@ var lacksMemory = regexp.MustCompile(`(?i)` + siteapi.MemoryPrefix + `|out of me
 // explain adds why a group of rows failed, and what to do.
 func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.SweepFailure) {
 	rows := page.Count(group.Rows, "row")
-	f.Title, f.Reason, f.Shared = rows+" ended with", page.PlainError(group.Reason), sharedText(group)
+	f.Title, f.Reason, f.Shared = rows+" failed:", page.PlainError(group.Reason), sharedText(group)
 	if group.Job != "" {
 		f.Row, f.JobURL = sweep.ShortName(group.Row), v.path("jobs", group.Job)
 	}
