@@ -11,7 +11,7 @@ import (
 	"consort/shared/siteapi"
 )
 
-// measureGap is the least time between two questions to a batch system about the use of one job.
+// measureGap is the usual time between two questions to a batch system about the use of one job.
 const measureGap = 30 * time.Second
 
 // Measurer is implemented by a System that knows what a running batch job uses.
@@ -53,7 +53,11 @@ func (j *Job) CurrentUse(ctx context.Context) *siteapi.CurrentUse {
 func (last *lastMeasurement) renew(ctx context.Context, system Measurer, id string) *siteapi.CurrentUse {
 	last.mu.Lock()
 	defer last.mu.Unlock()
-	if time.Since(last.time) < measureGap {
+	gap := measureGap
+	if last.use == nil { // the job may have just started
+		gap /= 3
+	}
+	if time.Since(last.time) < gap {
 		return last.use
 	}
 	use := system.Measure(ctx, id)

@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
+
+func TestMain(m *testing.M) { testenv.Main(m).Run() }
 
 func TestBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

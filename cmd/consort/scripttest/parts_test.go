@@ -118,11 +118,11 @@ func TestBetweenParts(t *testing.T) {
 	u.ok("consort job get "+job+"; consort job logs "+job, "per part", "this is the log of part 2")
 }
 
-// TestPreemptedScriptContinues uses Slurm's default, which has no grace time.
+// TestPreemptedScriptContinues has no grace time, and Slurm sends TERM to all processes.
 func TestPreemptedScriptContinues(t *testing.T) {
 	t.Parallel()
 	c := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Lines: []string{
-		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100",
+		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100", "ProctrackType=proctrack/linuxproc",
 		"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
 	}})
 	u := newSiteOwner(t, "SLURM_CONF="+c.ConfFile)

@@ -111,8 +111,8 @@ func TestReadsInSlurm(t *testing.T) {
 		u.ok("consort run --attach " + job)
 		u.wantAccess(job, map[string]string{"job.sh": "read", "a": "read"})
 
-		job = u.ok(`printf '#!/bin/sh\n#SBATCH -t 9 --mem=150M\nsleep 500\n' >idle.sh; ` + submitStep + "idle.sh")
-		u.until("consort job get " + job + " | grep -q 'of 150 MiB now, peak'") // from sstat
+		job = u.ok(`printf '#!/bin/sh\n#SBATCH -t 9\nsleep 500\n' >idle.sh; ` + submitStep + "idle.sh")
+		u.until("consort job get " + job + " | grep -q 'of 200 MiB now, peak'") // from sstat
 		u.ok("consort job abort " + job)
 
 		// Only the first attempt runs the step.
