@@ -61,7 +61,7 @@ var contents = map[string]string{
 	"1.2": "a520a2c9937ff9ea",
 	"1.3": "b61f9abb15aed851",
 	"1.4": "98524d45eef365d8",
-	"1.5": "f637074fa9fd49f9",
+	"1.5": "34141d73df57bf85",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }

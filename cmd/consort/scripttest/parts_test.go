@@ -64,7 +64,7 @@ func hangsInPart(u *user) {
 }
 
 func continuesInNewJob(u *user) {
-	const run = inParts + "--max-parts 1 --checkpoint .n --checkpoint ../out/st " +
+	const run = inParts + "--max-parts 1 --checkpoint '.n*' --checkpoint '../out/s?' " +
 		"sh -c 'cat .n ../out/st && exit; echo hidden >.n; echo outside >../out/st; sleep 600'"
 	u.want(125, "mkdir -p a/out a/work; cd a/work; "+run, "run the same command again", "greater --max-parts", "!PATTERN")
 	u.ok("cd a/work; "+run, "hidden\noutside")
@@ -75,14 +75,15 @@ func leavesProcessInPart(u *user) {
 }
 
 func refusesParts(u *user) {
-	u.ok(`printf '#!/bin/sh\n#SBATCH -t 5\n' >job.sh`)
+	u.ok(`printf '#!/bin/sh\n#SBATCH -t 5\n' >job.sh; echo trial >st_1`)
 	for words, message := range map[string]string{
-		"--max-parts 3 true":                "needs --checkpoint",
-		"--checkpoint n --max-parts 0 true": "from 1 to 1000",
-		"--checkpoint n --duration 1s true": "at least 3s",
-		"--checkpoint /scratch/n true":      "relative to the working directory",
-		"--checkpoint '[' true":             "not a valid pattern",
-		"--checkpoint n job.sh":             "replace the #SBATCH lines",
+		"--max-parts 3 true":                                       "needs --checkpoint",
+		"--checkpoint n --max-parts 0 true":                        "from 1 to 1000",
+		"--checkpoint n --duration 1s true":                        "at least 3s",
+		"--checkpoint /scratch/n true":                             "relative to the working directory",
+		"--checkpoint '[' true":                                    "not a valid pattern",
+		"--checkpoint 'st_{k}' --name s --each k=1,2 cat 'st_{k}'": "would resume from",
+		"--checkpoint n job.sh":                                    "replace the #SBATCH lines",
 	} {
 		u.want(125, "consort run "+words, message)
 	}

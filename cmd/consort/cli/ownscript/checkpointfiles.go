@@ -2,13 +2,11 @@ package ownscript
 
 import (
 	"context"
+	"fmt"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
-
-	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -76,14 +74,15 @@ func (s *Script) addCheckpoints(ctx context.Context) error {
 	return nil
 }
 
+// findCheckpoints lets a wildcard match only what jobs have delivered, because *.json also matches secrets.json.
 func (s *Script) findCheckpoints(pattern string) []string {
-	base, rest := doublestar.SplitPattern(pattern)
-	found, _ := doublestar.Glob(os.DirFS(s.local(base)), rest, doublestar.WithNoFollow()) // the definition checks patterns
-	for i, below := range found {
-		found[i] = s.relative(path.Join(base, below))
-	}
-	if s.exists(pattern) {
-		found = append(found, pattern)
+	found := []string{pattern}
+	if !s.exists(pattern) {
+		for local := range s.Origin.products.files() {
+			found = append(found, s.relative(local))
+		}
+		found = slices.DeleteFunc(found, func(p string) bool { return !covers(pattern, p) || !s.isFile(p) })
+		slices.Sort(found)
 	}
 	return slices.DeleteFunc(found, func(p string) bool {
 		return !s.Origin.namesCheckpoint(p) || s.isExcluded(p) || s.isForeign(p)
@@ -107,17 +106,23 @@ func (s *Script) settleCheckpoints(context.Context) error {
 		return nil
 	}
 
-	var given, leftOut []string
+	var given, leftOut, unclear []string
 	for _, p := range slices.Sorted(maps.Keys(s.files)) {
 		switch {
 		case !s.isSavedState(p):
-		case s.Sweep == "" || s.files[p].isNamed:
+		case s.Sweep == "" || s.isNamedByWith(p):
 			given = append(given, p)
+		case s.files[p].isNamed:
+			unclear = append(unclear, p)
 		default:
 			leftOut = append(leftOut, p)
 		}
 	}
 
+	if unclear != nil {
+		return fmt.Errorf("the rows would resume from these files, which match --checkpoint: %s. "+
+			"Move the files away to start afresh, or add them with --with if the rows need them", Some(unclear))
+	}
 	if leftOut != nil {
 		s.leaveOutState(leftOut)
 		s.warnf("The rows start without these files, which match --checkpoint; add an input with --with: %s", Some(leftOut))

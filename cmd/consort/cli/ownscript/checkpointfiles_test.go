@@ -14,7 +14,9 @@ func TestCheckpointUploads(t *testing.T) {
 		sent, lacking string
 	}{
 		{".state", Command{}, ".state", ".env c.h5"},
-		{"**/*.h5", Command{}, "c.h5", ".env"},
+		{"c.h5", Command{}, "c.h5", ".env"},
+		{"**/*.h5", Command{}, "a.ck", "c.h5"},
+		{"../out/o*", Command{}, "a.ck", "../out/other"},
 		{"../out/st", Command{}, "../out/st", "../out/other"},
 		{".", Command{}, "a.ck", ".env c.h5"},
 		{".*", Command{}, "a.ck", ".env"},
@@ -22,7 +24,7 @@ func TestCheckpointUploads(t *testing.T) {
 		{"c.h5", Command{Without: []string{"c.h5"}}, "a.ck", "c.h5"},
 		{"c.h5", Command{Results: "res"}, "a.ck", "c.h5"},
 		{"*", Command{Sweep: "s"}, "m.py st", "a.ck c.h5 st/1 st/1/x"},
-		{"*", Command{Sweep: "s", With: []string{"st"}, Words: []string{"cat", "a.ck"}}, "a.ck st/1/x", "c.h5"},
+		{"*", Command{Sweep: "s", With: []string{"st", "*.ck"}, Words: []string{"cat", "a.ck"}}, "a.ck st/1/x", "c.h5"},
 	} {
 		c.command.Parts.Patterns = []string{c.pattern}
 		s := p.mustRead(c.command)

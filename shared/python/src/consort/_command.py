@@ -44,6 +44,8 @@ def _words(value: object) -> list[str]:
 
 
 def _text(name: str, value: Any) -> str:
+    if is_a(value, "numpy.ndarray") and value.ndim == 0:
+        value = value[()]
     if isinstance(value, os.PathLike):
         return os.path.expanduser(os.fsdecode(value))
     if isinstance(value, SweepResult):
