@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -121,7 +122,7 @@ func (s *Script) settleCheckpoints(context.Context) error {
 
 	if unclear != nil {
 		return fmt.Errorf("the rows would resume from these files, which match --checkpoint: %s. "+
-			"Move the files away to start afresh, or add them with --with if the rows need them", Some(unclear))
+			"Leave the files out with --without, or add them with --with if the rows need them", Some(unclear))
 	}
 	if leftOut != nil {
 		s.leaveOutState(leftOut)
@@ -137,8 +138,17 @@ func (s *Script) settleCheckpoints(context.Context) error {
 	return nil
 }
 
+// leadsToCheckpoint also follows symbolic links, because a job gets a copy of their target.
+func (s *Script) leadsToCheckpoint(p string) bool {
+	if s.Origin.isCheckpoint(p) {
+		return true
+	}
+	target, err := filepath.EvalSymlinks(s.local(p))
+	return err == nil && s.Origin.isCheckpoint(s.relative(target))
+}
+
 func (s *Script) isSavedState(p string) bool {
-	if s.files[p].info.IsDir() || p == s.main || !s.Origin.isCheckpoint(p) {
+	if s.files[p].info.IsDir() || p == s.main || !s.leadsToCheckpoint(p) {
 		return false
 	}
 	start, _ := readStart(s.local(p), 4) // hashFiles reports an unreadable file

@@ -35,6 +35,11 @@ func TestCheckpointUploads(t *testing.T) {
 			}
 		}
 	}
+	p.shell("ln -s st latest")
+	_, err := p.read(Command{Sweep: "s", Words: []string{"cat", "latest/1/x"}, Parts: Parts{Patterns: []string{"st"}}})
+	if err == nil || !strings.Contains(err.Error(), "would resume") {
+		t.Errorf("a sweep that names a checkpoint through a link: %v, want a refusal", err)
+	}
 	if want := "add an input with --with: a.ck, st/1/x"; !strings.Contains(p.notes, want) {
 		t.Errorf("the messages lack %q:\n%s", want, p.notes)
 	}
