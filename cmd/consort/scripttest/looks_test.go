@@ -31,19 +31,26 @@ func (u *user) onTerminal(lines string, words ...string) string {
 // readPages returns the pages with these paths, and the pages of jobs, sweeps and scripts to which their links lead.
 func (u *user) readPages(paths ...string) map[string]string {
 	server := u.ok("echo $CONSORT_SERVER")
+	// While this process serves another account in a parallel test, consort dev takes it for a proxy.
+	token := u.ok("cat ~/.local/state/consort/dev/coordinator/owner-token")
 	pages := map[string]string{}
 	for i := 0; i < len(paths); i++ {
 		if pages[paths[i]] != "" {
 			continue
 		}
-		answer, err := http.Get(server + paths[i])
+		request, err := http.NewRequestWithContext(u.Context(), http.MethodGet, server+paths[i], nil)
+		if err != nil {
+			u.Fatal(err)
+		}
+		request.Header.Set("Authorization", "Bearer "+token)
+		answer, err := http.DefaultClient.Do(request)
 		if err != nil {
 			u.Fatal(err)
 		}
 		text, err := io.ReadAll(answer.Body)
 		answer.Body.Close()
 		if err != nil || answer.StatusCode != http.StatusOK {
-			u.Fatalf("%s: %s, %v; want a page", paths[i], answer.Status, err)
+			u.Fatalf("%s: %s, %v; want a page\n%s", paths[i], answer.Status, err, text)
 		}
 
 		pages[paths[i]] = string(text)
