@@ -146,7 +146,7 @@ func idleAfterKill(t *testing.T, s packSite) {
 
 // steps: the tasks of srun are no descendants of the wrapper.
 func steps(t *testing.T, s packSite) {
-	const task = `{ head -c 20m /dev/zero; until awk "\$2 < 20480 || \$4 == 0 { exit 1 }" ../usage; do sleep 0.1; done; }`
+	const task = `{ head -c 20m /dev/zero; until awk "{ exit (\$2 < 20480 || \$4 == 0) }" ../usage; do sleep 0.1; done; }`
 	script := "srun sh -c '" + task + " | tail -c 20m >/dev/null'"
 	for _, j := range s.SubmitAll(s.withSlurm(t, script, script)...) {
 		if r := j.WaitEnd(batch.Exited); !r.Succeeded() || r.CPUSeconds != 0 || r.NodeMemoryBytes < 20<<20 {
