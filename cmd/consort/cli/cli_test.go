@@ -281,7 +281,7 @@ func TestResultsGet(t *testing.T) {
 	}
 	w.wrongContent = true
 	if o := w.run("job", "results", "get", fold, "result", "-d", dir, "--replace"); o.status != 1 ||
-		!strings.Contains(o.err, "not what was announced") {
+		!strings.Contains(o.err, "differs from what the server announced") {
 		t.Errorf("%+v", o)
 	}
 	if text, _ := os.ReadFile(mine); string(text) != "mine" {

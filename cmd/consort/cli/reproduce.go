@@ -236,7 +236,7 @@ func (r *reproduction) agree(ctx context.Context) error {
 	crate, planned, sites := r.run.Crate, 0, []string{}
 	r.say("")
 	for _, code := range crate.Codes {
-		r.say("Code %s (%.12s): %s", study.CodeName(code.Ref), code.Digest, cmp.Or(code.Command, code.Title))
+		r.say("Code %s (%.12s): %s", r.run.CodeName(code.Ref), code.Digest, cmp.Or(code.Command, code.Title))
 		r.say("  software: %s", r.run.Software(code.Ref))
 	}
 	for i, step := range r.run.Steps {

@@ -147,14 +147,14 @@ func (r *reader) decode(n *yaml.Node, into any, problem string) bool {
 
 func (r *reader) isPlaceholder(n *yaml.Node, text string) bool {
 	if placeholders[text] {
-		r.report(n, fmt.Sprintf("%q is the placeholder of a template", text))
+		r.report(n, fmt.Sprintf("%q is a placeholder from a template", text))
 	}
 	return placeholders[text]
 }
 
 func (r *reader) text(n *yaml.Node) string {
 	var text string
-	if !r.decode(n, &text, "the value must be a text") || r.isPlaceholder(n, text) {
+	if !r.decode(n, &text, "the value must be a string") || r.isPlaceholder(n, text) {
 		return ""
 	}
 	return OneLine(text)
@@ -177,7 +177,7 @@ func withoutMail(texts ...string) string {
 }
 
 func (r *reader) author(n *yaml.Node) (a study.Author, isUsable bool) {
-	const rule = "each author needs one family-names and given-names, or the name of an organisation"
+	const rule = "each author needs family-names and given-names, once each, or the name of an organisation"
 	var p party
 	if !r.decode(n, &p, rule) {
 		return a, false

@@ -52,7 +52,7 @@ func ParseAuthor(text string) (study.Author, error) {
 	case !strings.ContainsFunc(a.Name, unicode.IsLetter):
 		return a, errors.New("the name is missing")
 	case mailAddress.MatchString(a.Name):
-		return a, errors.New("a crate is public, so leave out the e-mail address")
+		return a, errors.New("a crate is public, so leave out the email address")
 	case strings.HasPrefix(a.Name, "{") && strings.HasSuffix(a.Name, "}"):
 		a.Name = strings.Trim(a.Name, "{ }")
 		a.IsOrganisation = true

@@ -115,7 +115,7 @@ func (s *scan) add(f Finding) {
 	}
 }
 
-var tooMany = Finding{What: "more findings than are listed"}
+var tooMany = Finding{What: "further findings that are not listed"}
 
 // An errorKeeper tells a file that cannot be read from an archive that is damaged.
 type errorKeeper struct {

@@ -71,7 +71,7 @@ func (m *mover) chooseName(ctx context.Context, c *code, taken map[string]bool) 
 		}
 		_, c.hadRule = m.rules[c.name]
 		if taken[c.name] = true; n > 1 {
-			m.note("code", c.old, "is called %s here, because %s is another code", c.name, base)
+			m.note("code", c.old, "is named %s in Consort, because another code already has the name %s", c.name, base)
 		}
 		return have, nil
 	}
@@ -190,11 +190,13 @@ func (m *mover) publish(ctx context.Context, c *code, v *version, have []stored)
 	v.number, v.definition = number, converted.Bundle.Definition
 	switch {
 	case v.Path == placeholderPath:
-		m.note("code", c.old, "has jobs, but no description that can be read; they belong to the withdrawn %s@%s",
+		m.note("code", c.old, "has jobs, but no readable description; the jobs are attached to the withdrawn "+
+			"version %s@%s",
 			c.name, number)
 	case v.Kind == installation.Current:
 		if number != own {
-			m.note("code", c.old, "is published as version %s, because %s or a later one exists with other content", number, own)
+			m.note("code", c.old, "is published as version %s, because %s or a later version already exists with "+
+				"different content", number, own)
 		}
 		for _, line := range converted.Report {
 			m.note("code", c.old, "%s", line)

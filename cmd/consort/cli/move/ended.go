@@ -18,7 +18,8 @@ func (m *mover) endAccounts(ctx context.Context) error {
 	earlier, err := m.To.EarlierImports(ctx)
 	var p *userapi.Problem
 	if errors.As(err, &p) && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed) {
-		m.note("user", "all", "tokens and users that OPUS has ended since an earlier run stay; the server needs an upgrade")
+		m.note("user", "all", "tokens and users that were removed in OPUS since an earlier import remain active; "+
+			"the server needs an upgrade")
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("list the imported accounts: %w", err)
@@ -42,7 +43,8 @@ func (m *mover) endAccounts(ctx context.Context) error {
 		case isListed[u.Name]:
 			err = m.endTokens(ctx, "user", u.Name, u.Tokens, "OPUS has replaced or deleted the token of "+u.ID)
 		case u.Operator:
-			err = m.endTokens(ctx, "user", u.Name, u.Tokens, "was deleted in OPUS, but "+u.ID+" is an operator, and stays")
+			err = m.endTokens(ctx, "user", u.Name, u.Tokens, "was deleted in OPUS, but "+u.ID+
+				" is an operator, and is kept")
 		default:
 			if a != nil {
 				a.Disabled = true
@@ -50,7 +52,7 @@ func (m *mover) endAccounts(ctx context.Context) error {
 			err = m.disable(ctx, u, account)
 		}
 		if err != nil {
-			return fmt.Errorf("end the account %s: %w", u.ID, err)
+			return fmt.Errorf("disable the account %s: %w", u.ID, err)
 		}
 	}
 	return m.endApplications(ctx, earlier.Applications)
@@ -98,7 +100,7 @@ func (m *mover) disable(ctx context.Context, u userapi.EarlierUser, account stri
 		}
 	}
 	m.DisabledUsers++
-	m.note("user", u.Name, "was deleted in OPUS, so the user %s is disabled; its jobs stay", u.ID)
+	m.note("user", u.Name, "was deleted in OPUS, so the user %s is disabled; the user's jobs are kept", u.ID)
 	return nil
 }
 
@@ -113,7 +115,7 @@ func (m *mover) endTokens(ctx context.Context, kind, name string, tokens []usera
 			}
 		}
 		m.EndedTokens++
-		m.note(kind, name, "%s; the imported token %s ends, with the tokens that were made with it", why, t.ID)
+		m.note(kind, name, "%s; the imported token %s is revoked, along with the tokens that were created with it", why, t.ID)
 	}
 	return nil
 }
@@ -132,10 +134,11 @@ func (m *mover) endApplications(ctx context.Context, tokens []userapi.EarlierTok
 		case isKnown[t.Application]:
 			const why = "OPUS has replaced or switched off a token"
 			if err := m.endTokens(ctx, "application", t.Application, []userapi.EarlierToken{t}, why); err != nil {
-				return fmt.Errorf("end a token of the application %s: %w", t.Application, err)
+				return fmt.Errorf("revoke a token of the application %s: %w", t.Application, err)
 			}
 		default:
-			m.note("application", t.Application, "is not in APP_TOKENS; to end its imported token: consort token revoke %s", t.ID)
+			m.note("application", t.Application, "is not in APP_TOKENS; to revoke its imported token, run: "+
+				"consort token revoke %s", t.ID)
 		}
 	}
 	return nil

@@ -58,7 +58,7 @@ func (r *jobReader) readFile(ctx context.Context, name, at string, e installatio
 		r.changed++
 		r.note("%s differs from the hash that OPUS stored, %s; it is imported as it is now", at, e.Hash)
 	case e.Hash != "" && len(e.Hash) != len(old):
-		r.note("%s was not compared: its hash %s is not of the kind SHA_ALGO names", at, e.Hash)
+		r.note("%s was not verified: its hash %s does not match the algorithm in SHA_ALGO", at, e.Hash)
 	}
 	return userapi.ImportedFile{Name: name, FileName: path.Base(at), SHA256: sum, ContentType: e.ContentType,
 		FormerID: e.ID, FormerHash: e.Hash}, nil
@@ -126,7 +126,7 @@ func (r *jobReader) noteUnlisted(known map[string]bool) error {
 		return nil
 	}
 	if names = slices.DeleteFunc(names, func(name string) bool { return known[folder+"/"+name] }); len(names) > 0 {
-		r.note("%s has files that are no results in the database, and that are not imported: %s", folder, some(names))
+		r.note("%s has files that the database does not list as results, so they are not imported: %s", folder, some(names))
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func (r *jobReader) noteUnlisted(known map[string]bool) error {
 func (m *mover) noteLooseFiles(ctx context.Context) error {
 	ids, err := m.From.LooseEntities(ctx)
 	if len(ids) > 0 {
-		m.note("file", some(ids), "no job has used or made it, so it is not imported")
+		m.note("file", some(ids), "no job has used or produced it, so it is not imported")
 	}
 	return err
 }

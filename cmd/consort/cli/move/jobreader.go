@@ -136,7 +136,7 @@ var webAddress = regexp.MustCompile(`(?i)\b(https?|ftp)://\S+`)
 func (r *jobReader) withoutKeys(name, text string) string {
 	public := webAddress.ReplaceAllStringFunc(text, prov.PublicURL)
 	if public != text {
-		r.note("%s is imported without the key in its URL, because all readers of the job would see it", name)
+		r.note("%s is imported without the key in its URL, because everybody who can read the job would see the key", name)
 	}
 	return public
 }

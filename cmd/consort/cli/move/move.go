@@ -106,7 +106,7 @@ func Run(ctx context.Context, c Config) (*Summary, error) {
 func (m *mover) checkServer(ctx context.Context) error {
 	_, err := m.To.CheckImport(ctx, m.source, []string{"0"})
 	if userapi.IsNotFound(err) {
-		return fmt.Errorf("%s cannot import; upgrade it first: %w", m.To.Server(), err)
+		return fmt.Errorf("%s does not support imports; upgrade it first: %w", m.To.Server(), err)
 	}
 	return err
 }

@@ -54,11 +54,11 @@ func (m *mover) limitJobs(ctx context.Context) error {
 	if limit == 0 || limit == group.MaxJobs {
 		return nil
 	} else if group.MaxJobs != 0 {
-		m.note("group", "users", "keeps its limit of jobs; NJOBS_MAX is %d", limit)
+		m.note("group", "users", "keeps its current job limit, although NJOBS_MAX is %d", limit)
 		return nil
 	}
-	m.note("group", "users", "gets a limit of %d waiting or running jobs for each user, from NJOBS_MAX. "+
-		"It counts the jobs of all codes together", limit)
+	m.note("group", "users", "gets a limit of %d waiting or running jobs per user, from NJOBS_MAX. The limit "+
+		"applies to the jobs of all codes together", limit)
 	switch {
 	case m.DryRun:
 		return nil
@@ -93,7 +93,8 @@ func (m *mover) closeAhead(ctx context.Context, c *code) error {
 	if c.exists || !errors.As(err, &p) || p.Status >= http.StatusInternalServerError || userapi.IsTemporary(err) {
 		return err
 	}
-	m.note("code", c.old, "gets its access rule only after it is published; if this import stops, repeat it at once (%v)", p)
+	m.note("code", c.old, "gets its access rule only after it is published; if this import is interrupted, repeat "+
+		"it immediately (%v)", p)
 	return nil
 }
 
@@ -134,10 +135,10 @@ func (m *mover) restrict(ctx context.Context, c *code) error {
 	if c.hadRule {
 		before, after := slices.Concat(old.Users, old.Groups), slices.Concat(rule.Users, rule.Groups)
 		if added := without(after, before); len(added) > 0 {
-			m.note("code", c.old, "its access rule follows the roles in OPUS, and now also lets in: %s", some(added))
+			m.note("code", c.old, "its access rule follows the roles in OPUS, and now also allows: %s", some(added))
 		}
 		if removed := without(before, after); len(removed) > 0 {
-			m.note("code", c.old, "its access rule follows the roles in OPUS, and no longer names: %s", some(removed))
+			m.note("code", c.old, "its access rule follows the roles in OPUS, and no longer lists: %s", some(removed))
 		}
 	}
 	return m.setRule(ctx, rule)

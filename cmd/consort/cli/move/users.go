@@ -106,22 +106,23 @@ func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
 		u.Groups = []string{allCodesGroup}
 	}
 	if slices.Contains([]string{m.From.Settings.AdminName, "job_event", "maintenance", "test_"}, a.Name) {
-		m.note("user", a.Name, "could do everything in OPUS, and is an ordinary user here")
+		m.note("user", a.Name, "had all permissions in OPUS, but is an ordinary user in Consort")
 	}
 	if slices.Contains(weakTokens, a.Token) {
-		m.note("user", a.Name, "its token %q is known to everybody, and was not imported", a.Token)
+		m.note("user", a.Name, "its token %q is publicly known, so it was not imported", a.Token)
 		return u
 	}
 	if m.hasEnded(a) {
 		if !m.imported[a] {
-			m.note("user", a.Name, "is not a user of OPUS any more, so an account without a token keeps its jobs")
+			m.note("user", a.Name, "is no longer an OPUS user, so the user's jobs are imported into an account "+
+				"without a token")
 		}
 		return u
 	}
 	u.TokenSHA256 = hashOf(a.Token)
 	if computedToken.MatchString(a.Token) {
 		u.TokenExpires = time.Now().AddDate(0, 0, computedTokenDays)
-		m.note("user", a.Name, "others can compute its token, which therefore ends %d days after its first import",
+		m.note("user", a.Name, "others can compute this user's token, so it expires %d days after its first import",
 			computedTokenDays)
 	}
 	return u

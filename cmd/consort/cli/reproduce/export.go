@@ -96,7 +96,7 @@ func (e *Export) prepareFrom(ctx context.Context, q userapi.StudyQuery, targets 
 			return e.prepareFiles(ctx, use)
 		}
 
-		e.Notef("Left out: %s whose outputs you have excluded, and no job is known to have read.", study.Count(len(excluded), "step"))
+		e.Notef("Left out: %s whose outputs you excluded, and which no job is known to have read.", study.Count(len(excluded), "step"))
 		q.Without = excluded
 		return e.prepareFrom(ctx, q, targets, use)
 	})
@@ -131,7 +131,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 func (e *Export) completeStudy(ctx context.Context) error {
 	s := e.study
 	if len(s.Steps) == 0 || slices.ContainsFunc(s.Steps, func(step userapi.Step) bool { return step.Jobs == 0 }) {
-		return errors.New("no job of it has completed")
+		return errors.New("none of its jobs has completed")
 	}
 
 	s.Expires, s.Bytes = time.Time{}, 0 // they are about the server
@@ -158,11 +158,11 @@ func (e *Export) readSource(ctx context.Context, code *userapi.StudyCode) error 
 	case err != nil:
 		return err
 	case code.Files == nil:
-		e.leftOutCodes.add("the source of codes that the maker of the crate may not read", name)
+		e.leftOutCodes.add("the source of codes that the crate's author may not read", name)
 	case code.Restricted && !e.Restricted:
-		e.leftOutCodes.add("the source of restricted codes and drafts (--restricted)", name)
+		e.leftOutCodes.add("the source of restricted codes and drafts (add with --restricted)", name)
 	case study.HasKeys(string(files[definition.MainFile])) && !e.Restricted:
-		e.leftOutCodes.add("the source of codes whose definition has a key in a URL (--restricted)", name)
+		e.leftOutCodes.add("the source of codes whose definition has a key in a URL (add with --restricted)", name)
 		code.Credit.Title = study.TitleWithoutKeys(code.Credit.Title)
 		code.Credit.Command = study.TitleWithoutKeys(code.Credit.Command)
 	default:
@@ -231,7 +231,7 @@ func (e *Export) addOwn(ctx context.Context, w *rocrate.StudyWriter, item rocrat
 	}
 	f, err := e.Files.download(ctx, item.Input)
 	if err != nil {
-		failed.add("inputs that could not be fetched again (--input)", err.Error())
+		failed.add("inputs that could not be downloaded again (add with --input)", err.Error())
 		return ctx.Err()
 	}
 	defer f.Close()

@@ -24,14 +24,14 @@ const repeatedBytes = 64 << 10
 
 // Reasons why files are left out.
 const (
-	noData   = "inputs and results (--data)"
-	expired  = "files that have expired, and are neither in the project nor in git (--input)"
-	withKeys = "tables that have keys in URLs"
+	noData   = "inputs and results (add with --data)"
+	expired  = "files that have expired, and are neither in the project nor in git (add with --input)"
+	withKeys = "tables that contain URLs with keys"
 
 	// The crate only counts these files.
-	unread        = "of the project that no job has read (--with)"
+	unread        = "of the project that no job has read (add with --with)"
 	withheld      = "that the author has excluded (--without)"
-	namedWithKeys = "whose names have keys of URLs"
+	namedWithKeys = "whose names contain keys from URLs"
 
 	elsewhere = "the crate has it for another step"
 )
@@ -163,9 +163,9 @@ func (e *Export) whyNotOfPackage(code *userapi.StudyCode, item rocrate.Item) (wh
 	isWanted := e.patterns.addsPackage(item.Name) || e.Packages
 	switch {
 	case !isWanted && isOwn:
-		whyNot = "packages that were built on your machine (--with or --packages)"
+		whyNot = "packages that were built on your machine (add with --with or --packages)"
 	case !isWanted:
-		whyNot = "packages, which readers get from their channels (--packages)"
+		whyNot = "packages, which readers download from their channels (add with --packages)"
 	case e.patterns.excludes(item.Name):
 		e.withheldOfJobs[item.Name] = true
 		whyNot = withheld
@@ -219,7 +219,8 @@ func (e *Export) chooseOfJob(j rocrate.JobItems, take takeFunc) error {
 		whyNot := e.whyNotOfJob(j.JobRecord, item, isAdded, isLarge(item))
 		if e.patterns.excludes(names...) {
 			if e.isSubject(j, item) {
-				return fmt.Errorf("--without matches %s, for which the crate is made; keep that file with --with", item.Name)
+				return fmt.Errorf("--without matches %s, which is a result that the crate is meant to reproduce; "+
+					"keep that file with --with", item.Name)
 			}
 			e.withheldOfJobs[item.Name] = true
 			e.noteExcluded(item.Name, item.SHA256)
@@ -304,10 +305,10 @@ func (e *Export) whyNotOfJob(j *userapi.JobRecord, item rocrate.Item, isAdded, i
 	case !e.Data && !isAdded:
 		return noData
 	case in.Private:
-		return "inputs that were fetched with a credential or a key (--input)"
+		return "inputs that were downloaded with a credential or a key (add with --input)"
 	case in.URL != "":
 	case isLarge && !isAdded:
-		return "large intermediate files, which are named by SHA-256 (--all-files)"
+		return "large intermediate files, of which only the SHA-256 is recorded (add with --all-files)"
 	case in.Stayed, hasExpired(j, item.Output):
 		return expired
 	}
@@ -351,18 +352,18 @@ func (e *Export) noteJob(j rocrate.JobItems) error {
 		}
 	}
 	if j.Redacted {
-		e.leftOut.add("keys in URLs, unless a code has written them into its results", "values"+where)
+		e.leftOut.add("keys in URLs, except where a code wrote them into its results", "values"+where)
 	}
 	for _, item := range j.Items {
 		if j.Redacted && item.Kind == rocrate.OfResult && study.HasKeys(strings.ReplaceAll(item.Path, "=", "=x")) {
-			e.leftOut.add("keys in the names of results, which readers of the job on the server still see", item.Path)
+			e.leftOut.add("keys in the names of results (people who can read the job on the server still see them)", item.Path)
 		}
 	}
 	if j.Signed == "" {
-		e.leftOut.add("signatures that do not exist, or that would show what is left out", "job "+j.ID)
+		e.leftOut.add("site signatures that do not exist, or that would reveal omitted information", "job "+j.ID)
 	}
 	if source := e.study.Source(j.Code); source != nil && whatOfSite(source.Definition) != "" {
-		e.leftOut.add("what scripts have used at a personal site", whatOfSite(source.Definition))
+		e.leftOut.add("files and software that scripts used at a personal site", whatOfSite(source.Definition))
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (e *Export) parsePatterns(flag string, texts []string) (all []*pattern, _ e
 		_, err := os.Lstat(local)
 		isLiteral := err == nil
 		if typed == "" || !isLiteral && !doublestar.ValidatePattern(typed) {
-			return nil, fmt.Errorf("--%s %q is no valid path or pattern", flag, text)
+			return nil, fmt.Errorf("--%s %q is not a valid path or pattern", flag, text)
 		}
 
 		fromTop, _ := filepath.Rel(e.Project, local) // a path on another drive matches nothing

@@ -57,8 +57,8 @@ func (e *Export) announce() error {
 		return fmt.Errorf("it has %d files, which is too many for a crate; leave some out with --without", files)
 	}
 	if missing := unused(e.patterns.with); missing != nil {
-		return fmt.Errorf("--with %s matches no file that the jobs have received or written; "+
-			"add a newer file to the finished zip file instead", missing[0])
+		return fmt.Errorf("--with %s matches no file that the jobs received or wrote; to include a newer file, "+
+			"add it to the finished zip file", missing[0])
 	}
 
 	jobs := 0
@@ -80,9 +80,9 @@ func (e *Export) announce() error {
 		e.Warnf("Warning: --without %s matches no file of the jobs. --dry-run lists the files.", typed)
 		e.Report.Unmatched = append(e.Report.Unmatched, typed)
 	}
-	sayNames(e.Warnf, "Warning: the crate has the content of an excluded file under another name", copies)
-	sayNames(e.Warnf, "Warning: --without may also mean these files, which have the name or the content of an excluded file; "+
-		"they stay unless you exclude their file names", e.meant)
+	sayNames(e.Warnf, "Warning: the crate contains a copy of an excluded file under another name", copies)
+	sayNames(e.Warnf, "Warning: these files have the same name or content as a file excluded by --without; they "+
+		"stay in the crate unless you exclude them by file name too", e.meant)
 	e.Report.Copies = append(copies.sorted(), e.meant.sorted()...)
 
 	for _, sha := range slices.Sorted(maps.Keys(e.expired)) {
@@ -116,7 +116,7 @@ func (e *Export) reportDirectories() {
 			}
 		}
 	}
-	sayNames(e.Notef, "Left out for the steps that wrote nothing there: empty directories (--with)", hidden)
+	sayNames(e.Notef, "Left out: empty directories, for the steps that wrote nothing into them (add with --with)", hidden)
 }
 
 // reportSoftware is about a gap that the author's own reproduction does not reveal.
@@ -126,9 +126,11 @@ func (e *Export) reportSoftware() {
 		return
 	}
 
-	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software of the site")
-	e.Notef("Warning: readers must install the dependencies of %s themselves, because the jobs used the software of the site. "+
-		"To lock them, run these steps with a list of dependencies, or with --packages current.", labels)
+	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software "+
+		"installed at the site")
+	e.Notef("Warning: readers must install the dependencies of %s themselves, because the jobs used the software "+
+		"installed at the site. To record the exact versions, run these steps with a dependency list, or with "+
+		"--packages current.", labels)
 }
 
 // isOfAuthor is false for packages, and for the files that describe a code.
@@ -182,7 +184,7 @@ func (e *Export) reportProjects(contents set) {
 		return notRead[f.name] && contents[f.SHA256] && script.IsDistinctive(f.Size)
 	})
 	maps.DeleteFunc(notRead, func(name string, _ bool) bool { return copied[name] })
-	sayNames(e.Notef, "No job has read these files, but the crate has their content as other inputs or results", copied)
+	sayNames(e.Notef, "No job has read these files, but the crate contains identical files as other inputs or results", copied)
 
 	excluded := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld })
 	maps.Copy(excluded, e.withheldOfJobs)
@@ -193,10 +195,11 @@ func (e *Export) reportProjects(contents set) {
 
 	signed := e.namesWhere(func(ref string, f *projectFile) bool { return f.whyNot == withheld && e.projects[ref].mustBeListed(f) })
 	maps.Copy(signed, e.withheldOfJobs)
-	sayNames(e.Warnf, "Warning: the records still have the names and checksums of these excluded files", signed)
+	sayNames(e.Warnf, "Warning: the records still contain the names and checksums of these excluded files", signed)
 
 	needed := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld && f.use == script.Read })
-	sayNames(e.Warnf, "Warning: a job has read these excluded files, so the crate names them, and may not run", needed)
+	sayNames(e.Warnf, "Warning: a job has read these excluded files, so their names appear in the crate, and the "+
+		"crate may not run without them", needed)
 	if len(e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == namedWithKeys && f.use == script.Read })) > 0 {
 		e.Warnf("Warning: a job has read a file with a key in its name, so the crate may not run. Rename the file, and run the step again.")
 	}
@@ -216,8 +219,8 @@ func (e *Export) reportProjects(contents set) {
 		e.Report.Unknown = extra.sorted()
 		e.Report.Empty = empty.sorted()
 	} else if e.Data {
-		sayNames(e.Warnf, `With --data, the crate has the whole folder of each script, so look at it before you publish it, `+
-			`or use "consort crate". No job is known to have read`, extra)
+		sayNames(e.Warnf, "With --data, the crate contains each script's whole directory, so check it before you "+
+			`publish it, or use "consort crate". No job is known to have read these files`, extra)
 	}
 
 	e.Report.Named = e.namesWhere(func(ref string, f *projectFile) bool {

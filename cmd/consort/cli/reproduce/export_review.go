@@ -70,8 +70,9 @@ func (e *Export) Preview(ctx context.Context) (*Review, error) {
 	}
 	defer crate.Close()
 
-	sayNames(e.Warnf, "Remote files, files over "+config.Size(mostOfFile).Decimal()+" and all after the first "+
-		config.Size(mostInAll).Decimal()+" are searched for secrets only when the crate is written to a file", names)
+	sayNames(e.Warnf, "Remote files, files over "+config.Size(mostOfFile).Decimal()+", and everything beyond "+
+		"the first "+config.Size(mostInAll).Decimal()+" are searched for secrets only when the crate is "+
+		"written to a file", names)
 	return e.review(ctx, crate.Name(), skipped)
 }
 
@@ -106,7 +107,8 @@ func (e *Export) review(ctx context.Context, file string, skipped set) (*Review,
 		}
 	}
 	for _, name := range e.ownPackages.sorted() {
-		found.Obstacles = append(found.Obstacles, "it lacks "+name+", which no channel has; add --with "+name)
+		found.Obstacles = append(found.Obstacles, "the package "+name+" is missing, and no channel has it; "+
+			"add --with "+name)
 	}
 	return found, nil
 }
@@ -124,7 +126,8 @@ func (e *Export) prepareScanner() error {
 	e.Scanner.Variables = variables.sorted()
 	for _, name := range e.Scanner.Variables {
 		if os.Getenv(name) == "" {
-			e.Warnf("Warning: a job had the secret %s. Set that variable, so that the results can be searched for its value.", name)
+			e.Warnf("Warning: a job used the secret %s. Set that environment variable, so that the results can be "+
+				"searched for its value.", name)
 		}
 	}
 	e.Scanner.Excludes = func(member string) bool { return e.patterns.excludes(member) || e.hasExcludedName(member) }

@@ -120,8 +120,8 @@ func (e *Export) findSavedTables() error {
 	gaps := set{}
 	try := func(name, sha string) {
 		if sweep := e.SweepOfTable(sha); sweep != "" && sha != ids.EmptySHA256 {
-			gaps[fmt.Sprintf("a step is missing: %s is a saved table of the sweep %s; to link the sweep, "+
-				"give the job sweep:%[2]s", study.WithoutKeys(name), sweep)] = true
+			gaps[fmt.Sprintf("a step is missing: %s is a saved table of the sweep %s; to link the sweep, give the "+
+				"job sweep:%[2]s as its input", study.WithoutKeys(name), sweep)] = true
 		}
 	}
 

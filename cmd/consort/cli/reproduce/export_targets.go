@@ -65,8 +65,8 @@ func (e *Export) findSubjects(targets []Target) error {
 	for _, t := range targets {
 		subject, isFound := found[t]
 		if !isFound && len(targets) > 1 {
-			return errors.New("the server has not sent the steps behind " + t.Name +
-				"; an older server needs an upgrade for a crate of several jobs")
+			return errors.New("the server did not return the steps that led to " + t.Name + "; an older server needs " +
+				"an upgrade to export a crate of several jobs")
 		}
 		if isFound && !slices.Contains(e.study.Subjects, subject) {
 			e.study.Subjects = append(e.study.Subjects, subject)

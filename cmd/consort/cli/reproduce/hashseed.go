@@ -66,6 +66,6 @@ func seedCircumstances(before, now string) []string {
 	if before == now && before != "" && before != definition.RandomHashSeed {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: %s, now %s; Python's sets may have another order",
+	return []string{fmt.Sprintf("%s: %s, now %s; Python's sets may be in a different order",
 		definition.HashSeedVariable, cmp.Or(before, "not recorded"), cmp.Or(now, "not recorded"))}
 }

@@ -117,12 +117,12 @@ func (r *Run) has(sha string) bool {
 }
 
 func (r *Run) newCode(ref string) *code {
-	source, name := r.Crate.Source(ref), study.CodeName(ref)
+	source, name := r.Crate.Source(ref), r.CodeName(ref)
 	if source == nil {
-		return &code{obstacle: "the crate lacks the source of " + name}
+		return &code{obstacle: "the crate does not contain the source of " + name}
 	}
 	if used := whatOfSite(source.Definition); used != "" {
-		return &code{obstacle: name + " has used what only its owner's site has (" + used + ")"}
+		return &code{obstacle: name + " used files or software that only its owner's site has (" + used + ")"}
 	}
 	for _, p := range source.Definition.Parameters {
 		if variable := source.Definition.SecretVariable(p.Name); variable != "" && r.Secrets[variable] == "" {
@@ -131,7 +131,7 @@ func (r *Run) newCode(ref string) *code {
 	}
 	b, err := ownBundle(source, r.As, source.Folder)
 	if err != nil {
-		return &code{obstacle: fmt.Sprintf("%s cannot become a script: %.300s", name, err)}
+		return &code{obstacle: fmt.Sprintf("%s cannot be run as a script: %.300s", name, err)}
 	}
 	project := &solve.Project{Dir: r.Files.dir, Bundle: b, Note: func(text string) { r.Notef("%s", text) }}
 	return &code{project: project, absent: r.findAbsent(ref), sites: map[string]siteChoice{}}
@@ -145,11 +145,11 @@ func (r *Run) Software(ref string) string {
 	d, texts := r.Crate.Source(ref).Definition, []string{}
 	switch missing := slices.DeleteFunc(d.Lock.All(), func(p packages.Package) bool { return r.has(p.SHA256) }); {
 	case d.Lock == nil:
-		texts = append(texts, "no packages, so it gets the programs that the site has")
+		texts = append(texts, "no packages, so it uses the programs installed at the site")
 	case len(missing) > 0:
 		channels := map[string]bool{}
 		for _, p := range missing {
-			channels[cmp.Or(p.Channel, "an index of wheels")] = true
+			channels[cmp.Or(p.Channel, "a Python package index")] = true
 		}
 		texts = append(texts, packages.Count(missing)+" from your channels, or else from "+
 			strings.Join(slices.Sorted(maps.Keys(channels)), ", "))
@@ -160,7 +160,7 @@ func (r *Run) Software(ref string) string {
 		texts = append(texts, strings.TrimSpace("the site must have "+s.Name+" "+s.Version))
 	}
 	if d.Limits.Network && !r.As.Unconfined {
-		texts = append(texts, "it asks for a network, and gets none without --site and --unconfined")
+		texts = append(texts, "it asks for network access, which it gets only with --site and --unconfined")
 	}
 	return strings.Join(texts, "; ")
 }
@@ -214,6 +214,16 @@ func (r *Run) sample() (map[string]bool, error) {
 		}
 	}
 	return chosen, nil
+}
+
+// CodeName returns the name of one of the crate's codes. With ShowsFiles, a script is named by its file.
+func (r *Run) CodeName(ref string) string {
+	for _, code := range r.Crate.Codes {
+		if r.ShowsFiles && code.Ref == ref {
+			return study.Label(&code)
+		}
+	}
+	return study.CodeName(ref)
 }
 
 func (r *Run) title(step *userapi.Step) string {
@@ -280,10 +290,10 @@ func rowText(step *userapi.Step, j *userapi.JobRecord) string {
 func (r *Run) obstacle(j *userapi.JobRecord) string {
 	source := r.Crate.Source(j.Code)
 	if source == nil || j.Redacted {
-		return "a value had a key in a URL"
+		return "a value contained a URL with a key, which the crate leaves out"
 	}
 	if path := r.lackingFile(j); path != "" {
-		return "the crate lacks files of the folder of " + study.CodeName(j.Code) + ", such as " + path + " (--input)"
+		return "files that " + r.CodeName(j.Code) + " needs are missing from the crate, such as " + path + " (supply them with --input)"
 	}
 	for _, p := range slices.Concat(j.Values, j.Defaults) {
 		in := source.Definition.Input(p.Name)
@@ -293,7 +303,7 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 		if p.Secret && source.Definition.SecretVariable(p.Name) == "" {
 			return "it needs the secret " + p.Name
 		} else if source.Definition.ParameterOfValue(p.Name) == nil || slices.ContainsFunc(p.Values, isFile) {
-			return "its code cannot take the value of " + p.Name
+			return "its code does not accept the value of " + p.Name
 		}
 	}
 	for _, in := range j.Inputs {
@@ -311,7 +321,8 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 		}
 		for _, f := range files {
 			if f.SHA256 != "" && !r.has(f.SHA256) && !r.willMake[f.SHA256] {
-				return "the crate lacks its input " + strings.TrimSpace(in.Name+" "+in.URL) + " (--input)"
+				return "the job's input " + strings.TrimSpace(in.Name+" "+in.URL) + " is missing from the crate " +
+					"(supply it with --input)"
 			}
 		}
 	}
@@ -366,8 +377,8 @@ func (r *Run) FetchPackages(ctx context.Context) error {
 		}
 		if err != nil {
 			text, _, _ := strings.Cut(err.Error(), solve.UpdateAdvice)
-			return cmp.Or(ctx.Err(), fmt.Errorf("the packages of %s: %s\nNothing was started. A crate that was written with "+
-				"--packages needs no channel", study.CodeName(about.Ref), text))
+			return cmp.Or(ctx.Err(), fmt.Errorf("the packages of %s: %s\nNothing was started. A crate that was "+
+				"written with --packages does not need the package channels", r.CodeName(about.Ref), text))
 		}
 	}
 	return nil

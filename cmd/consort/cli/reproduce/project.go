@@ -101,7 +101,7 @@ func (r *Run) newVersion(f *userapi.GroupFile) (_ filelist.Entry, job, whyNot st
 	maker := r.remade[f.Job]
 	switch {
 	case f.Untraced:
-		return recorded, "", "the crate lacks the step that wrote the file"
+		return recorded, "", "the step that wrote the file is not in the crate"
 	case f.Job == "":
 		return recorded, "", ""
 	case !r.willRun[f.Job]:
@@ -112,7 +112,7 @@ func (r *Run) newVersion(f *userapi.GroupFile) (_ filelist.Entry, job, whyNot st
 
 	now := maker.files[f.Result]
 	if !ids.ValidSHA256(now.SHA256) {
-		return recorded, "", "the earlier step has not written the file again"
+		return recorded, "", "the earlier step did not write the file this time"
 	}
 	if now.SHA256 != f.SHA256 && r.As.Trusted && ownscript.IsLoadedUnasked(f.Path) { // the server could choose the code
 		return recorded, "", "a changed module or dependency list is passed on only in a sandbox, without --site"
@@ -147,7 +147,8 @@ func (r *Run) checkReads(s *submission, j *row) error {
 		for i := range g.Files {
 			f := &g.Files[i]
 			if f.Replaced {
-				s.step.note("runs without an earlier run's output, which the original replaced and may have read", r.Crate.NameOf(j.Code, f.Path))
+				s.step.note("runs without an output of an earlier run, which the original job replaced and may "+
+					"have read", r.Crate.NameOf(j.Code, f.Path))
 				j.lacksReplaced = true
 				continue
 			}
@@ -158,7 +159,7 @@ func (r *Run) checkReads(s *submission, j *row) error {
 				continue
 			}
 			if !r.canSend(now.SHA256) {
-				return fmt.Errorf("the crate lacks its input %s, and %s", r.Crate.NameOf(j.Code, f.Path), whyNot)
+				return fmt.Errorf("the job's input %s is missing from the crate, and %s", r.Crate.NameOf(j.Code, f.Path), whyNot)
 			}
 			if whyNot != "" {
 				s.step.note("uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
@@ -203,7 +204,8 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 			leftOut = append(leftOut, f.Path)
 		case f.Size > 0 && !r.canSend(f.SHA256):
 			if name := r.Crate.NameOf(code, f.Path); !s.step.isNoted[[2]string{withoutInputs, name}] {
-				s.step.note("runs without files that the crate lacks, and that the original did not read (--input)", name)
+				s.step.note("runs without files that are missing from the crate, and that the original job did "+
+					"not read (supply them with --input)", name)
 			}
 			leftOut = append(leftOut, f.Path)
 		default:

@@ -55,7 +55,8 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 			name = strings.TrimSuffix(name, path.Ext(name)) + "." + f.Job + path.Ext(name)
 		}
 		if name != usual {
-			renamed.add("Saved under another name, because its own is taken or hidden", name)
+			renamed.add("Saved under another name, because the original name is already in use or is that of a "+
+				"hidden file", name)
 		}
 		if sum, _ := hashIn(root, name); sum != f.SHA256 {
 			asked, names = append(asked, f.StudyFile), append(names, name)
@@ -78,7 +79,7 @@ func (r *Run) separateSteps() {
 		name := notInName.ReplaceAllString(study.StepName(&r.Crate.Steps[f.step]), "_")
 		r.last[i].place = fmt.Sprintf("%d-%.40s/%s", f.step+1, name, f.place)
 	}
-	r.Notef("Two steps have results with the same name, so each step gets a folder of its own.")
+	r.Notef("Two steps have results with the same name, so each step gets its own directory.")
 }
 
 // haveCollision reports whether one step's file is another step's file or directory, also on a disk that ignores case.
@@ -143,7 +144,7 @@ func saveFile(root *os.Root, name, sha string, from io.Reader) error {
 	sum := sha256.New()
 	_, err = io.Copy(io.MultiWriter(f, sum), from)
 	if err = cmp.Or(err, f.Close()); err != nil || fmt.Sprintf("%x", sum.Sum(nil)) != sha {
-		return errors.Join(cmp.Or(err, errors.New(name+" was damaged on its way from the server")), root.Remove(name))
+		return errors.Join(cmp.Or(err, errors.New(name+" was damaged during the download")), root.Remove(name))
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (r *Run) addInput(s *submission, d *definition.Definition, key string, in *
 			continue
 		}
 		if !r.canSend(f.SHA256) {
-			return fmt.Errorf("an earlier step has not made its input %s, and the crate lacks it", in.Name)
+			return fmt.Errorf("an earlier step did not produce the job's input %s, and the crate does not contain it", in.Name)
 		}
 		s.contents[f.SHA256] = f.Size
 	}
@@ -303,10 +303,10 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 
 	change, err := r.Client.SubmitSweep(ctx, s.SubmitSweep)
 	if step.Sweeps = append(step.Sweeps, g.name); err == nil && change.Kept > 0 {
-		r.Notef("%s continues with %s of an earlier command. To begin anew, give another --name.", g.name, study.Count(change.Kept, "row"))
+		r.Notef("%s reuses %s from an earlier command. To start from scratch, give another --name.", g.name, study.Count(change.Kept, "row"))
 	}
 	if err == nil && change.Replaced > 0 {
-		r.Notef("%s repeats %s of an earlier command, which had other inputs or trusted sites.", g.name, study.Count(change.Replaced, "row"))
+		r.Notef("%s reruns %s from an earlier command, which had different inputs or trusted sites.", g.name, study.Count(change.Replaced, "row"))
 	}
 	return err
 }
@@ -349,7 +349,7 @@ func (r *Run) fetch(ctx context.Context, f userapi.StudyFile) (*temporary, error
 	got, err := r.Files.write(func(to io.Writer) error { return r.Client.ReadStudyFiles(ctx, []userapi.StudyFile{f}, to) })
 	if err == nil && got.SHA256 != f.SHA256 {
 		got.Close()
-		return nil, fmt.Errorf("a result of job %s was damaged on its way from the server", f.Job)
+		return nil, fmt.Errorf("a result of job %s was damaged during the download", f.Job)
 	}
 	return got, err
 }

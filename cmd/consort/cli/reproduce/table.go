@@ -76,8 +76,8 @@ func (e *Export) reportColumns(step *userapi.Step, private set) {
 		sayNames(e.Notef, "Left out: columns of the sweep "+step.Sweep+" that are excluded, or that no job has received", private)
 		return
 	}
-	e.Warnf("Warning: a job has received the table of the sweep %s, so the crate has all its values and columns, "+
-		"also the excluded and unused ones.", step.Sweep)
+	e.Warnf("Warning: a job received the table of the sweep %s, so the crate contains all its values and columns, "+
+		"including excluded and unused ones.", step.Sweep)
 	e.Report.Copies = append(e.Report.Copies, definition.SweepScheme+step.Sweep)
 }
 

@@ -102,7 +102,7 @@ func (v *Verdict) addFile(f FileVerdict) {
 
 func (v *Verdict) addCompleted(old *row, j *userapi.JobRecord, files []FileVerdict) {
 	word := NotCompared
-	example := "no result file has any content, and printed output is not compared"
+	example := "all result files are empty or absent, and printed output is not compared"
 	for _, f := range files {
 		v.addFile(f)
 		if f.Word.outranks(word) {
@@ -141,15 +141,15 @@ func (r *Run) addFailed(step int, old *row, why string, obstacles *tally) {
 }
 
 func (j *row) lacksText() string {
-	return "the crate lacks files that the original may have read (" + ownscript.Some(j.lacks) + ")"
+	return "files that the original job may have read are missing from the crate (" + ownscript.Some(j.lacks) + ")"
 }
 
 func (j *row) hiddenText() []string {
 	if !j.hadHiddenFiles {
 		return nil
 	}
-	return []string{"the original had further files or directories that the crate leaves out; " +
-		"if the script needs one of them to exist, its author can add it with --with"}
+	return []string{"the original job had more files or directories, which the crate leaves out; if the script " +
+		"needs one of them to exist, the author can add it with --with"}
 }
 
 // judge compares the rows of a sweep that has ended, and notes their results for later steps.
@@ -239,7 +239,7 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 		return strings.TrimSpace(text + " " + f.Image)
 	}
 	if old.hasNewInputs {
-		all = append(all, "inputs: earlier steps have made other bytes")
+		all = append(all, "inputs: earlier steps produced different files")
 	}
 	if len(old.lacks) > 0 {
 		all = append(all, "inputs: "+old.lacksText())
@@ -248,7 +248,7 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 		all = append(all, "inputs: your files from --input may differ from the author's")
 	}
 	if old.lacksReplaced {
-		all = append(all, "inputs: the original had the output of an earlier run, and the crate lacks that run")
+		all = append(all, "inputs: the original job had the output of an earlier run, which is not in the crate")
 	}
 	facts := j.Payload().Facts
 	add("processor", old.facts.Processor, facts.Processor)
@@ -256,7 +256,8 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	add("cores", fmt.Sprint(old.Resources.TotalCores()), fmt.Sprint(j.Resources.TotalCores()))
 	add("site", old.Site, j.Site)
 	if len(all) == 0 || strings.HasPrefix(all[0], "site") {
-		all = append(all, "inputs, processor and recorded software are the same; it may use the clock, random numbers, or its path")
+		all = append(all, "inputs, processor and recorded software are the same; the code may depend on the "+
+			"clock, random numbers, or its path")
 	}
 	return slices.Concat(all, seedCircumstances(old.facts.HashSeed, facts.HashSeed), old.hiddenText())
 }

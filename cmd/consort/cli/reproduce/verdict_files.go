@@ -128,21 +128,24 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		case filelist.IsFolder(a.Path) && slices.Contains(source.Folder, script.File{Entry: filelist.Entry{Path: a.Path}}):
 			continue // older agents took some of the received directories for results
 		case a.Path == "" && wasUncollected(b):
-			f = f.with(NotCompared, "the crate has no record of it, and the original's site may not have collected it")
+			f = f.with(NotCompared, "the crate has no record of it, and the original job's site may not have "+
+				"collected it")
 		case a.Path == "":
-			f = f.with(Different, "only the new job has made it")
+			f = f.with(Different, "only the new job produced it")
 		case b.Path == "":
-			f = f.with(Different, "the new job has not made it")
+			f = f.with(Different, "the new job did not produce it")
 		case a.SHA256 == b.SHA256 && a.Size == 0:
-			f = f.with(Empty, "both files have no bytes to compare")
+			f = f.with(Empty, "both files are empty")
 		case a.SHA256 == "" && b.SHA256 == "":
 			f = f.with(NotCompared, "its checksum is not recorded")
 		case a.SHA256 == b.SHA256:
 			f.Word = Identical
 		case j.Expired || b.SHA256 == "":
-			f = f.with(Different, "the bytes differ; the data are not compared, because the server lacks the new file (--name runs anew)")
+			f = f.with(Different, "the bytes differ; the data are not compared, because the server does not have "+
+				"the new file (use another --name to run again)")
 		case !r.has(a.SHA256):
-			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only its SHA-256 (--input adds the original)")
+			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only the "+
+				"file's SHA-256 (supply the original with --input)")
 		default:
 			if err := r.compareFiles(ctx, &f, old, j, b); err != nil {
 				return nil, err
@@ -186,7 +189,7 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.
 	}
 
 	f.Word = wordOf[result.Verdict]
-	f.Reason = cmp.Or(result.Reason, "only the time or the form of writing differs")
+	f.Reason = cmp.Or(result.Reason, "only timestamps or formatting differ")
 	f.Relative = result.Relative
 	f.gap = result.Largest
 	if f.gap.Exceeds(samedata.Gap{}) {

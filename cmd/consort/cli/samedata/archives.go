@@ -57,7 +57,7 @@ func (c *comparer) compareMembers(a, b []member) (Result, error) {
 	slices.SortStableFunc(b, byName)
 
 	const lonely = "only one archive has %.200s"
-	result := remarks{"the times or the packing of members"}.result()
+	result := remarks{"the timestamps or compression of the archived files"}.result()
 	for i := range max(len(a), len(b)) {
 		switch {
 		case i == len(a):
@@ -136,7 +136,7 @@ func (c *comparer) listZip(s *source, to *spool) (all []member, _ error) {
 	}
 	directory.isDone = true
 	if !isOneZip(file, archive) {
-		return nil, unreadableError("the file has data besides one zip archive")
+		return nil, unreadableError("the file has extra data outside the zip archive")
 	}
 
 	for _, f := range archive.File {

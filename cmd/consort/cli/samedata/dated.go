@@ -44,5 +44,5 @@ func compareDrawings(x, y *source, dates *lazyregexp.Regexp) Result {
 	if undated(x) != undated(y) || !haveSameRest(x, y) {
 		return bytesDiffer
 	}
-	return remarks{"the date of creation"}.result()
+	return remarks{"the creation date"}.result()
 }

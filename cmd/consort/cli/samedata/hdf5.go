@@ -61,7 +61,7 @@ func (d *dump) stop() {
 // finish is called after the last line.
 func (d *dump) finish() error {
 	if d.Err() != nil || d.cmd.Wait() != nil {
-		return unreadableError("h5dump cannot read the file without plugins, or within its limits of time and memory")
+		return unreadableError("h5dump cannot read the file without plugins, or within its time and memory limits")
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (c *comparer) compareDumps(ctx context.Context, fileA, fileB string) (Resul
 	}
 	defer b.stop()
 
-	result := remarks{"the times or the storage of objects"}.result()
+	result := remarks{"the timestamps or storage layout of objects"}.result()
 	object := `group "/"`
 	isSingle := false
 	for a.Scan() {
@@ -142,7 +142,7 @@ func (c *comparer) compareDumps(ctx context.Context, fileA, fileB string) (Resul
 			continue
 		}
 		if !c.compareDumped(a.Text(), b.Text(), isSingle) {
-			return different("the structure or a text differs, at or after %.200s", object), nil
+			return different("the structure or a string differs, at or after %.200s", object), nil
 		}
 		if result.Verdict == SameData {
 			result = changed(true, "numbers differ in %.200s", object)

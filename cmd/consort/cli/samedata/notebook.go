@@ -65,7 +65,7 @@ func (c *comparer) compareNotebooks(x, y *source) Result {
 		return bytesDiffer
 	}
 
-	result := remarks{"the ids and times of cells, or memory addresses"}.result()
+	result := remarks{"cell ids, timestamps or memory addresses"}.result()
 	for i := range a {
 		hasChanged := false
 		onlyNumbers := equalJSON(a[i], b[i], func(p, q string) bool {
@@ -77,7 +77,7 @@ func (c *comparer) compareNotebooks(x, y *source) Result {
 		switch {
 		case onlyNumbers && !hasChanged:
 		case i == len(a)-1:
-			result.worsen(different("the metadata of the notebooks differ"))
+			result.worsen(different("the notebooks' metadata differ"))
 		default:
 			result.worsen(changed(onlyNumbers, "cell %d differs", i+1))
 		}

@@ -226,7 +226,7 @@ func TestRealPrograms(t *testing.T) {
 		{"t.*", "changed", 0, "0.5 (0.25, now 0.75)"},
 		{"t.*", "rounded", 0, "different"},
 		{"t.*", "rounded", 1e-9, "within tolerance"},
-		{"t.*", "star", 1e-9, "whole numbers have no tolerance"},
+		{"t.*", "star", 1e-9, "the tolerance does not apply to whole numbers"},
 		{"virtual.h5", "repeated", 0, "refers to other files"},
 		{"storage.h5", "repeated", 0, "refers to other files"},
 		{"link.h5", "repeated", 0, "refers to other files"},

@@ -28,7 +28,7 @@ func (s *source) beginsWith(start string) bool {
 func readPNG(s *source) (size image.Point, pixels iter.Seq[[]uint32], _ error) {
 	head, _ := s.Peek(table.SniffBytes)
 	if len(head) < 24 || uint64(binary.BigEndian.Uint32(head[16:]))*uint64(binary.BigEndian.Uint32(head[20:])) > maxPixels {
-		return size, nil, malformed("the picture is too large to be compared")
+		return size, nil, malformed("the image is too large to be compared")
 	}
 	if strings.Contains(string(head), "\x00\x00\x00\x08acTL") {
 		return size, nil, malformed("only the first frame of an animation can be read")
@@ -59,7 +59,7 @@ func comparePNG(x, y *source) Result {
 	if errA != nil || errB != nil {
 		return bytesDiffer
 	} else if sizeA != sizeB {
-		return different("the pictures have different sizes")
+		return different("the images have different sizes")
 	}
 	next, stop := iter.Pull(b)
 	defer stop()
@@ -113,7 +113,7 @@ func compareSVG(x, y *source) Result {
 		case hasA != hasB || idsA.numbered(a.Text()) != idsB.numbered(b.Text()):
 			return different("the bytes differ in line %d", n)
 		case !hasA:
-			return remarks{"random ids, the date or line ends"}.result()
+			return remarks{"random ids, the date or line endings"}.result()
 		}
 	}
 }

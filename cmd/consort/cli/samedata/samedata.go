@@ -159,7 +159,7 @@ func (o Options) Compare(ctx context.Context, a, b io.Reader) (Result, error) {
 // withoutTolerance tells a user who has given a tolerance why it has no effect.
 func (c *comparer) withoutTolerance(r Result, things string) Result {
 	if c.Tolerance > 0 && r.Verdict == Different {
-		r.Reason += "; " + things + " have no tolerance"
+		r.Reason += "; the tolerance does not apply to " + things
 	}
 	return r
 }

@@ -33,7 +33,7 @@ func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 		p, errA := a.Next()
 		q, errB := b.Next()
 		if a.End() != b.End() {
-			found.add("line ends")
+			found.add("line endings")
 		}
 		inHead = inHead && (p == "" || p[0] == '#')
 		switch {
@@ -55,12 +55,12 @@ func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 			return result, nil
 		case p == q:
 		case result.Verdict != Different && rows.haveSameCells(p, q):
-			found.add("the quotes or separators of cells")
+			found.add("the quoting or separators of cells")
 		case c.isWritingTime(p, inHead) && c.isWritingTime(q, inHead) && withoutTimes(p) == withoutTimes(q):
-			found.add(fmt.Sprintf("the date in the comment of line %d", n))
+			found.add(fmt.Sprintf("the date in the comment on line %d", n))
 		default:
 			result.worsen(c.compareLines(p, q, n, logs))
-			found.add("the times of log lines") // any other change is worse
+			found.add("the timestamps of log lines") // any other change is worse
 		}
 		rows.hasOpenQuote = rows.hasOpenQuote || strings.Count(p, `"`)%2 != 0
 	}

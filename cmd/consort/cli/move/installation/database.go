@@ -48,7 +48,7 @@ func (in *Installation) openDatabase(ctx context.Context, name string) (_ *datab
 	}
 	f, err := open(name)
 	if err != nil {
-		return nil, fmt.Errorf("open the database (--database names another): %w", err)
+		return nil, fmt.Errorf("open the database (use --database to give another one): %w", err)
 	}
 	defer f.Close()
 	r := bufio.NewReader(f)
@@ -119,7 +119,7 @@ func copySQLite(ctx context.Context, open func(string) (*os.File, error), from, 
 			return ctx.Err()
 		}
 	}
-	return errors.New("it changes all the time; stop OPUS, or name a copy with --database")
+	return errors.New("it keeps changing; stop OPUS, or give a copy with --database")
 }
 
 func copyFile(open func(string) (*os.File, error), from, to string) error {

@@ -77,7 +77,7 @@ func (d *dump) load(ctx context.Context) error {
 		case strings.HasPrefix(line, "INSERT INTO ") && begun:
 			return fmt.Errorf("line %d is an INSERT; run pg_dump without --inserts and --column-inserts", d.line)
 		case strings.HasPrefix(line, "INSERT INTO "):
-			return errors.New(`is text, not a SQLite database; make one with "sqlite3 opus.db < FILE"`)
+			return errors.New(`is text, not a SQLite database; create one with "sqlite3 opus.db < FILE"`)
 		case m != nil:
 			if err := d.copyRows(ctx, m[1], strings.Split(strings.ReplaceAll(m[2], `"`, ""), ",")); err != nil {
 				return err

@@ -81,9 +81,9 @@ func (in *Installation) checkFolders() error {
 		_, err := in.stat(name)
 		switch {
 		case errors.Is(err, ErrLink):
-			return fmt.Errorf("%s/%w; put the folder there with mount --bind", in.root.Name(), err)
+			return fmt.Errorf("%s/%w; use mount --bind to put the directory there", in.root.Name(), err)
 		case errors.Is(err, fs.ErrNotExist):
-			return fmt.Errorf("%s has no folder %q; name the folder that is VAR_PATH in the settings of OPUS",
+			return fmt.Errorf("%s has no directory %q; give the directory that VAR_PATH names in the OPUS settings",
 				in.root.Name(), name)
 		case err != nil:
 			return err

@@ -68,8 +68,8 @@ func ParseSettings(data []byte) (Settings, error) {
 		return s, err
 	}
 	if len(found) == 0 {
-		return s, errors.New("has no setting of OPUS; expected its .env, with lines such as OPUS_BASE_URL=…, " +
-			"or its settings_local.py")
+		return s, errors.New("contains no OPUS setting; expected the .env file of OPUS, with lines such as " +
+			"OPUS_BASE_URL=…, or its settings_local.py")
 	}
 	var manager, storage string
 	sbatch := map[string]string{"nodes": "1", "ntasks-per-node": "16", "mem": "1gb"}
@@ -90,7 +90,8 @@ func ParseSettings(data []byte) (Settings, error) {
 	}
 	s.BaseURL, s.Endpoint = strings.TrimRight(s.BaseURL, "/"), "/"+strings.Trim(s.Endpoint, "/")
 	if u, err := url.Parse(s.BaseURL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return s, fmt.Errorf("line %d: BASE_URL is %q; expected the old address, such as https://opus.example.org",
+		return s, fmt.Errorf("line %d: BASE_URL is %q; expected the URL of the OPUS server, such as "+
+			"https://opus.example.org",
 			found["BASE_URL"].line, s.BaseURL)
 	}
 	if !slices.Contains([]string{"1", "224", "256", "384", "512"}, s.Hash) {
@@ -201,7 +202,7 @@ func parseEnv(text string) (map[string]setting, error) {
 		m := envAssignment.FindStringSubmatch(text)
 		if m == nil {
 			if strings.Contains(strings.ToUpper(first), "OPUS_") && !strings.HasPrefix(usertext.Trim(first), "#") {
-				return nil, fmt.Errorf("line %d is not NAME=value; check its quotes and blanks", line)
+				return nil, fmt.Errorf("line %d is not NAME=value; check its quotes and spaces", line)
 			}
 			text, line = rest, line+1
 			continue
@@ -221,6 +222,7 @@ func parseEnv(text string) (map[string]setting, error) {
 }
 
 func computed(line int, name string) error {
-	return fmt.Errorf("line %d: %s is not set to a plain value; write its value into a copy of the file, and name the copy",
+	return fmt.Errorf("line %d: %s is not set to a plain value; write the value into a copy of the file, and use "+
+		"that copy",
 		line, name)
 }

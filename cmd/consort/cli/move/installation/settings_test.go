@@ -87,13 +87,13 @@ func TestSettingsAreNeverGuessed(t *testing.T) {
 		"BASE_URL = f'https://{HOST}'":              "BASE_URL is not set to a plain value",
 		"BASE_URL = 'https://a\nCHECK_OWNER = True": "line 1: a quote is not closed",
 		"X = [1,\nCHECK_OWNER = True\n":             "line 1: a bracket is not closed",
-		"BASE_URL = 'opus.example.org'":             "expected the old address",
+		"BASE_URL = 'opus.example.org'":             "expected the URL of the OPUS server",
 		"OPUS_CHECK_OWNER=${STRICT}":                "CHECK_OWNER is not set to a plain value",
 		"OPUS_CHECK_OWNER=maybe":                    `line 1: CHECK_OWNER is "maybe"`,
 		"OPUS_NJOBS_MAX=1\nOPUS_CHECK_OWNER 'true":  "line 2 is not NAME=value",
 		"OPUS_APP_TOKENS={'secret': 1}":             "APP_TOKENS is not a table in JSON",
 		"OPUS_SHA_ALGO=3":                           "expected 1, 224",
-		"<VOTABLE/>":                                "has no setting of OPUS",
+		"<VOTABLE/>":                                "contains no OPUS setting",
 	} {
 		if _, err := ParseSettings([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %q", text, err, want)
