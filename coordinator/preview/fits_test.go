@@ -120,7 +120,7 @@ func cubeOf(width, height, planes string) string {
 func TestDamagedFITS(t *testing.T) {
 	const max = "9223372036854775807"
 	for name, c := range map[string]struct{ file, note string }{
-		"no end":             {"SIMPLE  = T", "HDU 0: header: the file is cut short"},
+		"no end":             {"SIMPLE  = T", "HDU 0: header: the file is truncated"},
 		"endless header":     {"SIMPLE  = T" + strings.Repeat(" ", 3*maxHeader), "too much of the file"},
 		"no axes":            {hduOf("", "SIMPLE  = T"), "HDU 0: the size of the data is invalid"},
 		"negative size":      {imageOf(16, -5, 5, ""), "HDU 0: the size"},
@@ -128,12 +128,12 @@ func TestDamagedFITS(t *testing.T) {
 		"huge heap":          {imageOf(8, 5, 5, "", "PCOUNT  = "+max), "HDU 0: the size"},
 		"negative groups":    {imageOf(8, 5, 5, "", "GCOUNT  = -1"), "HDU 0: the size"},
 		"unknown BITPIX":     {imageOf(7, 5, 5, ""), "HDU 0: the size"},
-		"huge image":         {imageOf(8, 1<<30, 1<<29, ""), "HDU 0: the file is cut short"},
+		"huge image":         {imageOf(8, 1<<30, 1<<29, ""), "HDU 0: the file is truncated"},
 		"column too wide":    {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '5A'"), "HDU 1: column 1 is outside"},
 		"unknown column":     {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '5'"), "HDU 1: TFORM1 has"},
 		"huge column":        {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '"+max+"D'"), "HDU 1: TFORM1 has"},
-		"table cut short":    {binaryTable(4000, 3, "1234", "TFIELDS = 1", "TFORM1  = '4A'"), "HDU 1: the file is cut short"},
-		"second is cut":      {primary + "XTENSION= 'IMAGE'", "HDU 1: header: the file is cut short"},
+		"table cut short":    {binaryTable(4000, 3, "1234", "TFIELDS = 1", "TFORM1  = '4A'"), "HDU 1: the file is truncated"},
+		"second is cut":      {primary + "XTENSION= 'IMAGE'", "HDU 1: header: the file is truncated"},
 		"negative in a cube": {cubeOf("1", "1", "-1"), "HDU 0: the size"},
 	} {
 		p := mustMake(t, fitsFileOf(c.file), 8)

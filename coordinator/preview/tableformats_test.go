@@ -20,7 +20,7 @@ func TestTablesOfFixedWidth(t *testing.T) {
 		"name    ra\n----------\nM 31 10.68\nVega  279.\n":                  {`name="ra" datatype="double"`, row},
 		"| name | ra |\n|:--|--:|\n| M 31 | 10.68 |\n":                      {`name="ra" datatype="double"`, "<TR>" + row + "</TR>"},
 		"name    ra\n       deg\n---- -----\nM 31 10.68\nPolaris 37.9\n":    {`unit="deg"`, row, "<TD>Polaris</TD><TD>37.9</TD>"},
-		"a b\n-- --\n" + strings.Repeat("1  2\n", 200) + "one and a half\n": {"line 203: the cells are not in the places"},
+		"a b\n-- --\n" + strings.Repeat("1  2\n", 200) + "one and a half\n": {"line 203: the cells are not aligned"},
 		"name    ra\n---- -----\nM 31 10.68\n  --    --\nVega   279\n":      {row + "</TR>\n<TR><TD>--</TD>"},
 	} {
 		checkHas(t, "the VOTable of "+text[:15], votableOf(t, fileOf("a.txt", "", text)), want...)

@@ -33,7 +33,7 @@ func TestVariants(t *testing.T) {
 		"hash-rows.csv": {"id¦mag\n#1¦12.1\n#2¦13.5\n3¦14.0",
 			"Line 2 begins with # and is read as a row, not as a comment (2 such lines)."},
 		"lone-quote.tsv": {"name¦band¦mag\nVega¦V¦0.03\nDeneb¦\"¦1.25\nRigel¦B¦0.1",
-			"Line 3 has a quote that encloses no cell, and is read as text."},
+			"Line 3 has a quotation mark that does not enclose a cell, so the mark is read as text."},
 		"numeric-names.csv": {"name¦z¦250¦350\nM31¦0.001¦1.1¦2.2", ""},
 		"blanks.csv":        {"time¦flux\n1.0e+00¦2.0e+00\n2.0e+00¦3.0e+00", ""},
 		"pipe-in-name.csv":  {"name¦|b|¦mag\nVega¦19.2¦0.03", ""},

@@ -358,7 +358,7 @@ func TestClientBeginsAgainElsewhere(t *testing.T) {
 				}
 			},
 		})
-	if err != nil || !strings.Contains(fmt.Sprint(notes), "stays away") {
+	if err != nil || !strings.Contains(fmt.Sprint(notes), "is still unreachable") {
 		t.Fatalf("error %v and the notes %q; want a success, and a note about the coordinator that stays away", err, notes)
 	}
 	other := alice(t, nodes[2])
@@ -378,7 +378,7 @@ func TestClientComparesTheHash(t *testing.T) {
 			t.Fatalf("got %+v and error %v, want the SHA-256 of the file", done, err)
 		}
 	}
-	if len(notes) != 1 || !strings.Contains(notes[0], "begins again") {
+	if len(notes) != 1 || !strings.Contains(notes[0], "Restarting the upload") {
 		t.Errorf("the notes are %q, want one that the upload begins again", notes)
 	}
 }

@@ -29,7 +29,7 @@ func ReadList(list io.Reader, use func(File) error) error {
 		sum, text, _ := strings.Cut(lines.Text(), " ")
 		size, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || size < 0 || !ids.ValidSHA256(sum) {
-			return fmt.Errorf("%w: its list of files has the line %.100q", ErrDamaged, lines.Text())
+			return fmt.Errorf("%w: its file list has the invalid line %.100q", ErrDamaged, lines.Text())
 		}
 		if err := use(File{sum, size}); err != nil {
 			return err

@@ -17,7 +17,7 @@ var (
 	// ErrDamaged means that a backup is not as it was written, or that its writer did not finish it.
 	ErrDamaged = errors.New("the backup is incomplete or damaged")
 
-	errNoBackup = errors.New(`this is not a file of "consort cluster backup"`)
+	errNoBackup = errors.New(`this file was not written by "consort cluster backup"`)
 )
 
 // Reader reads a backup: first State, then Files. Nothing that it returns is checked before Files has succeeded.
@@ -75,12 +75,18 @@ func (r stateReader) Read(p []byte) (int, error) {
 
 // Files calls save for each stored file. Then it checks the checksum of the whole backup.
 func (r *Reader) Files(save func(sum string, size int64, content io.Reader) error) (Summary, error) {
-	return r.readRest(save, func(File) error { return errors.New("the backup only lists its files") })
+	return r.readRest(save, func(File) error {
+		return errors.New("this backup only lists the stored files, and " +
+			"does not contain them")
+	})
 }
 
 // ListedFiles is Files for a backup of FormatListed.
 func (r *Reader) ListedFiles(use func(File) error) (Summary, error) {
-	return r.readRest(func(string, int64, io.Reader) error { return fmt.Errorf("%w: it has a file", ErrDamaged) }, use)
+	return r.readRest(func(string, int64, io.Reader) error {
+		return fmt.Errorf("%w: it contains a file, although "+
+			"it should only list files", ErrDamaged)
+	}, use)
 }
 
 func (r *Reader) readRest(save func(string, int64, io.Reader) error, listed func(File) error) (s Summary, err error) {

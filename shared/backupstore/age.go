@@ -27,7 +27,7 @@ func ParseRecipients(texts []string) (r Recipients, err error) {
 		//lint:ignore SA1019 age prefers post-quantum keys, but the age-keygen of Debian 12 cannot make them
 		keys, err := age.ParseRecipients(strings.NewReader(text))
 		if err != nil || len(keys) != 1 { // the text is not shown, because it could be a secret key
-			return r, errors.New(`expected a public key of age, which begins with age1; "age-keygen -y FILE" prints it`)
+			return r, errors.New(`expected an age public key, which begins with age1; "age-keygen -y FILE" prints it`)
 		}
 		r.texts, r.keys = append(r.texts, strings.TrimSpace(text)), append(r.keys, keys[0])
 	}
@@ -72,7 +72,7 @@ func ReadIdentities(path string) (Identities, error) {
 	defer f.Close()
 	keys, err := age.ParseIdentities(f)
 	if err != nil {
-		return nil, fmt.Errorf("%s is not a file of age-keygen: %w", path, err)
+		return nil, fmt.Errorf("%s is not a key file from age-keygen: %w", path, err)
 	}
 	return keys, nil
 }
@@ -85,11 +85,11 @@ func isEncrypted(r *bufio.Reader) bool {
 
 func (keys Identities) decrypt(r io.Reader) (io.Reader, error) {
 	if len(keys) == 0 {
-		return nil, errors.New("the backup is encrypted; name the file with its secret key by --identity")
+		return nil, errors.New("the backup is encrypted; use --identity to give the file with its secret key")
 	}
 	plain, err := age.Decrypt(r, keys...)
 	if wrong := new(age.NoIdentityMatchError); errors.As(err, &wrong) {
-		return nil, errors.New("it is encrypted for a key that --identity does not have")
+		return nil, errors.New("it is encrypted for a key that is not in the --identity file")
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: %w", backupfile.ErrDamaged, err)
 	}

@@ -63,7 +63,7 @@ func Open(path string, keys Identities) (*Backup, error) {
 			return nil, err
 		}
 		if len(names) == 0 {
-			return nil, fmt.Errorf("the folder %s has no complete backup", path)
+			return nil, fmt.Errorf("the directory %s has no complete backup", path)
 		}
 		path = names[len(names)-1] + backupEnding
 	}
@@ -99,7 +99,8 @@ func (b *Backup) Files(save func(sum string, size int64, content io.Reader) erro
 	dir := folder(filepath.Dir(b.Path))
 	settings, err := dir.settings()
 	if err != nil {
-		return backupfile.Summary{}, fmt.Errorf("an incremental backup must stay in the folder with its files: %w", err)
+		return backupfile.Summary{}, fmt.Errorf("an incremental backup must stay in the directory that holds its "+
+			"files: %w", err)
 	}
 	var lost backupfile.Summary
 	s, err := b.ListedFiles(func(f backupfile.File) error {

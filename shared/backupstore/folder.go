@@ -58,11 +58,11 @@ func (dir folder) claim(want settings) error {
 	case err != nil:
 		return err
 	case has.Cluster != want.Cluster:
-		return fmt.Errorf("%s has the backups of another cluster; choose another folder", dir)
+		return fmt.Errorf("%s contains the backups of another cluster; choose another directory", dir)
 	case len(has.Recipients) == 0 && len(want.Recipients) > 0:
-		return fmt.Errorf("the backups in %s are not encrypted; choose a new folder", dir)
+		return fmt.Errorf("the backups in %s are not encrypted; choose a new directory", dir)
 	case !slices.Equal(has.Recipients, want.Recipients):
-		return fmt.Errorf("the backups in %s are encrypted to %s; name the same keys, or choose a new folder", dir,
+		return fmt.Errorf("the backups in %s are encrypted to %s; give the same keys, or choose a new directory", dir,
 			strings.Join(has.Recipients, " and "))
 	}
 	return nil
@@ -75,7 +75,7 @@ func (dir folder) begin(s settings) error {
 	}
 	for _, e := range entries {
 		if name := e.Name(); name != lockFile && name != "lost+found" && !isTemporary(name) {
-			return fmt.Errorf("%s has other files, and no %s; choose an empty folder", dir, settingsFile)
+			return fmt.Errorf("%s contains other files and no %s; choose an empty directory", dir, settingsFile)
 		}
 	}
 	text, err := json.Marshal(s)

@@ -79,11 +79,11 @@ func (in Incremental) Save(ctx context.Context, from Source) (Saved, error) {
 	}
 
 	if err := from.RecordBackup(ctx, s.Summary); err != nil {
-		return s.Saved, fmt.Errorf("%s is saved, but the cluster does not know it: %w", s.Path, err)
+		return s.Saved, fmt.Errorf("%s was saved, but the cluster could not record the backup: %w", s.Path, err)
 	}
 	if in.Keep > 0 {
 		if s.Deleted, err = s.dir.keepOnly(in.Keep, name); err != nil {
-			return s.Saved, fmt.Errorf("%s is saved, but older backups are not deleted: %w", s.Path, err)
+			return s.Saved, fmt.Errorf("%s was saved, but older backups could not be deleted: %w", s.Path, err)
 		}
 	}
 	return s.Saved, nil
@@ -138,7 +138,7 @@ func (s *saver) saveFiles(ctx context.Context) error {
 	}
 	save := func(sum string, size int64, content io.Reader) error {
 		if !ids.ValidSHA256(sum) {
-			return fmt.Errorf("%w: it has the file %.100q", backupfile.ErrDamaged, sum)
+			return fmt.Errorf("%w: it contains the unexpected file %.100q", backupfile.ErrDamaged, sum)
 		}
 		err := s.Recipients.write(s.dir.pathOf(sum), func(w io.Writer) error {
 			return backupfile.CopyFile(w, content, backupfile.File{SHA256: sum, Size: size})

@@ -51,7 +51,8 @@ func ParseDuration(s string) (Duration, error) {
 	} else if m := slurmDays.FindStringSubmatch(text); m != nil {
 		text = m[1] + "d" + m[2] + "h" + cmp.Or(m[3], "0") + "m" + cmp.Or(m[4], "0") + "s"
 	} else if twoPartClock.MatchString(text) {
-		return 0, fmt.Errorf(`%s can be minutes and seconds, or hours and minutes; write "00:30:00" or "30m"`, quote(s))
+		return 0, fmt.Errorf("%s is ambiguous: it can mean minutes and seconds, or hours and minutes; write it "+
+			`like "00:30:00" or "30m"`, quote(s))
 	} else if text == "0" {
 		return 0, nil
 	}

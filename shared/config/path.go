@@ -47,7 +47,7 @@ func expandHome(path string) (string, error) {
 		account, err = user.Lookup(name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot find the home folder %s; write the whole path", first)
+		return "", fmt.Errorf("cannot find the home directory %s; write the full path", first)
 	}
 	return account.HomeDir + path[len(first):], nil
 }
@@ -68,8 +68,8 @@ func (p *Paths) Resolve(key string, path *string) {
 	}
 	if part := NeedsShell(*path); part != "" {
 		if _, err := os.Lstat(p.join(*path)); err == nil {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %s: %s is not expanded, because %s exists and stays in use; "+
-				"move it to the place that was meant while the program is stopped", p.File, key, part, p.join(*path)))
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %s: %s is not expanded, because the literal path %s "+
+				"already exists and remains in use; stop the program, and move it to the intended place", p.File, key, part, p.join(*path)))
 		} else if *path, err = expand(*path); err != nil {
 			p.errs = append(p.errs, &Error{File: p.File, Key: key, Problem: err.Error()})
 		}
@@ -92,7 +92,7 @@ func expand(path string) (string, error) {
 	path, err := expandHome(variablePattern.ReplaceAllStringFunc(path, func(written string) string {
 		v := os.Getenv(strings.Trim(written, "${}"))
 		if v == "" {
-			unset = fmt.Errorf("the variable %s is not set for this program; write the whole path", written)
+			unset = fmt.Errorf("the variable %s is not set for this program; write the full path", written)
 		}
 		return v
 	}))

@@ -37,9 +37,9 @@ func TestPaths(t *testing.T) {
 		{"~/consort", "/home/ada/consort", ""},
 		{"$SCRATCH/a/${SCRATCH}", "/scratch/a//scratch", ""},
 		{"/a~/5$", "/a~/5$", ""},
-		{"~/old", dir + "/~/old", "c.toml: data: ~ is not expanded, because " + dir + "/~/old exists and stays in use"},
+		{"~/old", dir + "/~/old", "c.toml: data: ~ is not expanded, because the literal path " + dir + "/~/old already exists and remains in use"},
 		{"$UNSET/a", "", "c.toml: data: the variable $UNSET is not set"},
-		{"~no-such-account/a", "", "cannot find the home folder ~no-such-account"},
+		{"~no-such-account/a", "", "cannot find the home directory ~no-such-account"},
 	} {
 		p, got := Paths{File: "c.toml", Dir: dir}, c.path
 		p.Resolve("data", &got)

@@ -52,7 +52,8 @@ func (p *Positions) LaTeX(file string) Errors {
 			line, column := p.position(e.offset)
 			all = append(all, &Error{
 				File: file, Line: line, Column: column, Key: pathString(e.path),
-				Problem: fmt.Sprintf("in double quotes, %s is a control character followed by %q; write LaTeX in single quotes",
+				Problem: fmt.Sprintf("in double quotes, %s is read as a control character followed by %q; write "+
+					"LaTeX in single quotes",
 					e.latex, e.latex[2:]),
 			})
 		}

@@ -113,7 +113,7 @@ func loadFolder(fsys fs.FS, dir string, strict bool) (*Bundle, error) {
 		}
 		data, err := readFile(fsys, dir, name, MaxFileSize)
 		if errors.Is(err, fs.ErrNotExist) {
-			l.add(l.fileKey(i), "%q does not exist in the definition's folder", name)
+			l.add(l.fileKey(i), "%q does not exist in the definition's directory", name)
 			continue
 		}
 		if err != nil {
@@ -121,7 +121,7 @@ func loadFolder(fsys fs.FS, dir string, strict bool) (*Bundle, error) {
 			continue
 		}
 		if total += len(data); total > MaxTotalSize {
-			l.add("files", "together are larger than %s", config.Size(MaxTotalSize))
+			l.add("files", "are larger than %s in total", config.Size(MaxTotalSize))
 			break
 		}
 		contents[name] = data
@@ -193,7 +193,7 @@ func fromFiles(files map[string]File, deleteOthers, isNew bool) (*Bundle, error)
 	}
 
 	if total > MaxTotalSize {
-		l.add("files", "together are larger than %s", config.Size(MaxTotalSize))
+		l.add("files", "are larger than %s in total", config.Size(MaxTotalSize))
 	}
 
 	for _, name := range sortedKeys(files) {
@@ -202,7 +202,7 @@ func fromFiles(files map[string]File, deleteOthers, isNew bool) (*Bundle, error)
 		case deleteOthers:
 			delete(files, name)
 		default:
-			l.add("files", "does not list %q, which was sent with the definition", clip(name))
+			l.add("files", "does not list %q, which was uploaded with the definition", clip(name))
 		}
 	}
 	return l.newBundle(d, files)
@@ -321,7 +321,7 @@ func checkRegular(fsys fs.FS, dir, name string) error {
 		}
 		last := i == len(elements)-1
 		if last && !info.Mode().IsRegular() || !last && !info.IsDir() {
-			return fmt.Errorf("%s is not a regular file in the definition's folder; links are not followed", name)
+			return fmt.Errorf("%s is not a regular file in the definition's directory; symbolic links are not followed", name)
 		}
 	}
 	return nil

@@ -83,7 +83,7 @@ func TestLoadErrors(t *testing.T) {
 		fsys fstest.MapFS
 		want string
 	}{
-		{missing, "d/definition.toml:1: files[0]: \"run.sh\" does not exist in the definition's folder"},
+		{missing, "d/definition.toml:1: files[0]: \"run.sh\" does not exist in the definition's directory"},
 		{change("run.sh", "echo\n"), `d/definition.toml:8: run.script: run.sh must begin with "#!" and an absolute path, such as "#!/bin/sh"`},
 		{change("run.sh", "#!sh\n"), `run.script: run.sh must begin with "#!"`},
 		{change("conf/t.in", "{param.x}"),
@@ -91,7 +91,7 @@ func TestLoadErrors(t *testing.T) {
 		{change("conf/t.in", "{param.s}"),
 			`conf/t.in: {param.s} is secret; the code must read it from the file $CONSORT_SECRETS`},
 		{change("conf/t.in", "a {param.free} b {param.free}"),
-			`conf/t.in: {param.free} is free text; configuration files support only text with options or a pattern`},
+			`conf/t.in: {param.free} can be any text; in configuration files, a text parameter needs options or a pattern`},
 		{change("conf/t.in", "{oops}"), `conf/t.in: "{oops}" is not a placeholder`},
 		{change("definition.toml", "x"), `d/definition.toml:1: `},
 		{change("definition.toml", strings.Repeat("#", config.MaxFile+1)), `definition.toml is larger than 1 MiB`},
@@ -132,10 +132,10 @@ func TestLoadFollowsNoLinks(t *testing.T) {
 
 func TestFromFilesErrors(t *testing.T) {
 	for want, contents := range map[string]map[string][]byte{
-		"definition.toml: is missing":              nil,
-		`files[0]: "a" is missing`:                 {MainFile: []byte("files=['a']\n" + with(""))},
-		`files: does not list "b", which was sent`: {MainFile: []byte(with("")), "b": nil},
-		`definition.toml:1: format: must be an `:   {MainFile: []byte("format = 'x'")},
+		"definition.toml: is missing":                  nil,
+		`files[0]: "a" is missing`:                     {MainFile: []byte("files=['a']\n" + with(""))},
+		`files: does not list "b", which was uploaded`: {MainFile: []byte(with("")), "b": nil},
+		`definition.toml:1: format: must be an `:       {MainFile: []byte("format = 'x'")},
 	} {
 		if _, err := FromFiles(contents); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)

@@ -374,7 +374,7 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 		return &InputValue{Name: in.Name, References: []Reference{in.ParseReference(in.Default)}, Default: true}, nil
 	}
 	if slices.ContainsFunc(given, func(r Reference) bool { return in.IsText(r) != in.IsText(given[0]) }) {
-		return nil, []Problem{{Name: in.Name, Why: "takes files or text, but not both"}}
+		return nil, []Problem{{Name: in.Name, Why: "accepts files or text, but not both"}}
 	}
 	if !in.allowsReferences(given) {
 		return nil, []Problem{{Name: in.Name, Why: fmt.Sprintf("given %d times; allowed: %s", len(given), in.Multiplicity)}}
@@ -402,8 +402,8 @@ func (in *Input) referenceProblem(r Reference) string {
 	case r.Kind == FromJob:
 		// It may be an input of the earlier job. Whoever finds the file checks where that came from.
 	case r.Kind == FromID && in.Takes(FromUpload):
-		return fmt.Sprintf("is neither a file nor a reference; supported: %s; "+
-			"to send a file, write %s=@FILE in consort or curl", strings.Join(texts(in.From), ", "), in.Name)
+		return fmt.Sprintf("is neither a file nor a reference; supported: %s; to upload a file, write %s=@FILE in "+
+			"consort or curl", strings.Join(texts(in.From), ", "), in.Name)
 	default:
 		return fmt.Sprintf("source %q is not supported; supported: %s", r.Kind, strings.Join(texts(in.From), ", "))
 	}
@@ -415,7 +415,8 @@ func (in *Input) referenceProblem(r Reference) string {
 	switch r.Kind {
 	case FromJob:
 		if _, ok := r.Sweep(); r.NamesSweep() && !ok {
-			return "must be sweep:<name>/<result>, or sweep:<name> for its table; add " + PartialSuffix + " if rows may be missing"
+			return "must be sweep:<name>/<result>, or sweep:<name> for the sweep's table; add " + PartialSuffix +
+				" to allow missing rows"
 		}
 		if _, _, _, ok := r.JobResult(); !ok && !r.NamesSweep() {
 			return "must be consort:<job>/<result>"
@@ -429,7 +430,7 @@ func (in *Input) referenceProblem(r Reference) string {
 			return ""
 		}
 		if usertext.Trim(r.Ref) == "" {
-			return "must be an identifier, and is blank"
+			return "must be an identifier, but is blank"
 		}
 		if len(r.Ref) > int(4*config.KiB) {
 			return "must be an identifier of at most 4096 bytes"

@@ -125,7 +125,7 @@ func TestCheckRefuses(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"threshold", "0", `threshold: "0": must be at least 0.1`},
 		{"threshold", "1e3", `threshold: "1e3": must be at most 100`},
-		{"threshold", "1,5", `threshold: "1,5": must have a point instead of the comma, such as 2.5`},
+		{"threshold", "1,5", `threshold: "1,5": must use a decimal point instead of a comma, such as 2.5`},
 		{"threshold", "NaN", `threshold: "NaN": must be a number, such as 1.5 or 2e-3`},
 		{"threshold", "0x10", `threshold: "0x10": must be a number without "x10"; the parameter has no unit`},
 		{"threshold", "1e999", `threshold: "1e999": must be a number that fits into 64 bits`},
@@ -245,7 +245,7 @@ func TestCheckInputs(t *testing.T) {
 		{map[string][]Reference{"image": {ParseReference("HTTPS://x.example/a\tb")}}, true, `must be one URI`},
 		{map[string][]Reference{"image": {ParseReference("M31")}}, true,
 			`image: "M31": is neither a file nor a reference; supported: upload, url, job; to send a file, write image=@FILE in consort or curl`},
-		{map[string][]Reference{"extra": {{Kind: FromID}}}, false, `extra: must be an identifier, and is blank`},
+		{map[string][]Reference{"extra": {{Kind: FromID}}}, false, `extra: must be an identifier, but is blank`},
 		{map[string][]Reference{"extra": {{Kind: FromID, Ref: "a\x01"}}}, false, `extra: "a\x01": must not contain the control character U+0001`},
 		{map[string][]Reference{"extra": make([]Reference, 3)}, false, `extra: given 3 times; allowed: 0..2`},
 		{map[string][]Reference{"zz": nil}, false, `zz: unknown input; available: image, extra`},

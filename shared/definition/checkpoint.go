@@ -62,7 +62,8 @@ func (l *lint) checkCheckpoint(d *Definition) {
 	l.checkCheckpointFiles(d)
 
 	if c.Signal = strings.TrimPrefix(strings.ToUpper(c.Signal), "SIG"); c.Signal == "" {
-		l.add("checkpoint.signal", `must be set: the signal at which the code saves its state and ends, such as "USR1"`)
+		l.add("checkpoint.signal", "must be set to the signal that makes the code save its state and exit, such "+
+			`as "USR1"`)
 	} else {
 		l.checkEnum("checkpoint.signal", c.Signal, CheckpointSignals)
 	}
@@ -71,7 +72,7 @@ func (l *lint) checkCheckpoint(d *Definition) {
 		c.Notice = config.Duration(5 * time.Minute)
 	}
 	if notice := c.Notice.Std(); notice < time.Second || notice > 12*time.Hour || notice%time.Second != 0 {
-		l.add("checkpoint.notice", "must be whole seconds, from 1s to 12h")
+		l.add("checkpoint.notice", "must be a whole number of seconds, from 1s to 12h")
 	}
 
 	l.checkScriptParts(d)
@@ -79,7 +80,7 @@ func (l *lint) checkCheckpoint(d *Definition) {
 	switch exit := d.Run.Exit; {
 	case !l.where.Has("checkpoint.exit"):
 	case c.Exit < 1 || c.Exit > 125:
-		l.add("checkpoint.exit", "must be from 1 to 125; leave it out if the code ends with 0 after it has saved")
+		l.add("checkpoint.exit", "must be from 1 to 125; leave it out if the code exits with 0 after saving its state")
 	case slices.Contains(slices.Concat(exit.OK, exit.User, exit.Transient), c.Exit):
 		l.add("checkpoint.exit", "exit code %d has another meaning in run.exit", c.Exit)
 	}
@@ -99,7 +100,8 @@ func (l *lint) checkCheckpointFiles(d *Definition) {
 		if problem := patternProblem(files[i]); problem != "" {
 			l.add(key, "%s", problem)
 		} else if d.Format >= 2 && given.skipGiven(candidate{path: files[i]}, new(Match)) {
-			l.add(key, "%q is a file of the definition, or an input without writable = true", clip(files[i]))
+			l.add(key, "%q cannot be a checkpoint file: it is one of the definition's files, or an input without "+
+				"writable = true", clip(files[i]))
 		}
 	}
 }
@@ -123,7 +125,7 @@ func (d *Definition) CheckCheckpointPaths(paths []string, endings map[string]str
 	for _, p := range paths {
 		p = strings.TrimSuffix(p, "/")
 		if d.Checkpoint == nil || !d.Checkpoint.Covers(p) || given.skipGiven(candidate{path: p}, new(Match)) {
-			return fmt.Errorf("%q is not among the checkpoint files of the definition", clip(p))
+			return fmt.Errorf("%q is not one of the definition's checkpoint files", clip(p))
 		}
 	}
 	return nil

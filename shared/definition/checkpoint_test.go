@@ -26,7 +26,7 @@ func TestCheckpointKeys(t *testing.T) {
 		signal:                               "checkpoint.files: must name",
 		signal + "files = ['../s']":          "checkpoint.files[0]",
 		signal + "files = ['in.dat']":        "an input without writable",
-		signal + "files = ['lib/run.py']":    "a file of the definition",
+		signal + "files = ['lib/run.py']":    "one of the definition's files",
 		files:                                "checkpoint.signal: must be set",
 		files + "signal = 'KILL'":            "supported: USR1",
 		files + signal + "notice = '0s'":     "checkpoint.notice",

@@ -39,7 +39,7 @@ func TestFlagWithoutValue(t *testing.T) {
 
 	for element, want := range map[string]string{
 		`{ when = "lag", arguments = ["-l"] }`:        `run.command[1].when: unknown parameter "lag"`,
-		`{ when = "base", arguments = ["-l"] }`:       "type boolean",
+		`{ when = "base", arguments = ["-l"] }`:       "must be a boolean",
 		`{ when = "many", arguments = ["-l"] }`:       "one value",
 		`{ when = "hidden", arguments = ["-l"] }`:     "not be secret",
 		`{ when = "log", arguments = ["{param.x}"] }`: "unknown parameter",

@@ -33,7 +33,7 @@ var (
 	ErrUnreadable = errors.New("cannot read the working directory")
 	// ErrArgument is returned for a value that cannot be a program argument: it begins with "-", contains a NUL character
 	// or is too long.
-	ErrArgument = errors.New("a value cannot be a program argument")
+	ErrArgument = errors.New("a value cannot be passed as a program argument")
 	// ErrNotRenderable is returned for a value that cannot be written into a configuration file in its style.
 	ErrNotRenderable = errors.New("a value cannot be written into a configuration file")
 )
@@ -393,7 +393,8 @@ func (d *Definition) DerivedFrom(o *Output) []string {
 func (d *Definition) FolderProblem(in *Input) string {
 	switch {
 	case d.Format < 2:
-		return "this code takes only files, because its definition has format 1; pack it, for example with tar"
+		return "this code accepts only files, because its definition has format 1; pack the folder, for example " +
+			"with tar"
 	case d.Run.Stdin == "{input."+in.Name+"}":
 		return "the code reads this input as its standard input"
 	}

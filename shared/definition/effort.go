@@ -30,7 +30,8 @@ func (l *lint) countPlaceholders(key string, parts []part) bool {
 // countPattern reports whether the pattern of a parameter may still be compiled.
 func (l *lint) countPattern(key string, p *Parameter) bool {
 	if l.patternClasses += CostOfPattern(p.Pattern).Classes; l.isNew && l.patternClasses > maxClasses {
-		l.add(key, `the patterns have more than %d Unicode classes such as \pL; with (?i), a wide range counts as 100`,
+		l.add(key, "the patterns have more than %d Unicode classes such as \\pL; with (?i), a wide character range "+
+			"counts as 100 classes",
 			maxClasses)
 		return false
 	}
@@ -41,6 +42,6 @@ func (l *lint) countPattern(key string, p *Parameter) bool {
 			return true
 		}
 	}
-	l.add(key, "is longer than %d bytes, or the patterns repeat too much; use max_length for long texts", maxPattern)
+	l.add(key, "is longer than %d bytes, or the patterns have too many repetitions; use max_length to limit long texts", maxPattern)
 	return false
 }

@@ -15,13 +15,13 @@ func TestEffortIsLimited(t *testing.T) {
 	const head = "format = 1\nname = 'a'\nversion = '1'\ntitle = 'A'\n"
 	template := make([]byte, maxTemplates+1)
 	for want, text := range map[string]string{
-		"keys and values":    "files = [" + strings.Repeat("'a',", 40_000) + "]",
-		"a key is longer":    strings.Repeat("a", 2000) + " = 1",
-		"a list has more":    "output = [" + strings.Repeat("{},", 3000) + "]",
-		"output[0].name":     "output = [" + strings.Repeat("{},", 900) + "]",
-		"10000 placeholders": "run.command = ['" + strings.Repeat("{script}", 10_001) + "']",
-		"repeat too much":    "parameter = [{ name = 'p', pattern = '" + strings.Repeat(".{1000}", 201) + "' }]",
-		"templates together": "files = ['t']\nconfig = [{ file = 'c', template = 't' }]",
+		"keys and values":      "files = [" + strings.Repeat("'a',", 40_000) + "]",
+		"a key is longer":      strings.Repeat("a", 2000) + " = 1",
+		"a list has more":      "output = [" + strings.Repeat("{},", 3000) + "]",
+		"output[0].name":       "output = [" + strings.Repeat("{},", 900) + "]",
+		"10000 placeholders":   "run.command = ['" + strings.Repeat("{script}", 10_001) + "']",
+		"too many repetitions": "parameter = [{ name = 'p', pattern = '" + strings.Repeat(".{1000}", 201) + "' }]",
+		"templates together":   "files = ['t']\nconfig = [{ file = 'c', template = 't' }]",
 	} {
 		_, err := FromFiles(map[string][]byte{MainFile: []byte(head + text), "t": template})
 		if err == nil || !strings.Contains(err.Error(), want) || len(config.List(err)) > maxProblems {
@@ -83,7 +83,7 @@ multiplicity = "*"
 		_, problems = d.CheckInputs(map[string][]Reference{"in": slices.Repeat([]Reference{{Kind: FromJob}}, 5000)}, false)
 		expect("in: and 4990 more values", problems)
 		_, problems = d.Resources(map[string][]string{ResourcePrefix + "cores": many("1")})
-		expect("must be given once", problems)
+		expect("must be given only once", problems)
 	})
 }
 
@@ -96,7 +96,7 @@ func TestPatternsAreCountedFirst(t *testing.T) {
 		return NewFiles(map[string][]byte{MainFile: []byte(with(tables))})
 	}
 	for pattern, want := range map[string]string{
-		"(?:" + strings.Repeat("a", 1900) + "){1000}": "repeat too much",
+		"(?:" + strings.Repeat("a", 1900) + "){1000}": "too many repetitions",
 		"(?i)" + strings.Repeat(`[B-\x{1e942}]`, 100): "Unicode classes",
 	} {
 		testenv.CheckAllocations(t, 2<<20, func() {

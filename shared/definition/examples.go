@@ -38,19 +38,19 @@ func EditedText(data []byte) (string, bool) {
 func (l *lint) checkExampleKeys(key string, d *Definition, in *Input) {
 	for _, named := range [][2]string{{".example", in.Example}, {".schema", in.Schema}} {
 		if named[1] != "" && !slices.Contains(d.Files, named[1]) {
-			l.add(key+named[0], "%q is not one of the files that \"files\" lists", clip(named[1]))
+			l.add(key+named[0], `%q is not listed in "files"`, clip(named[1]))
 		}
 	}
 
 	switch {
 	case in.Example == "":
 	case !in.Takes(FromUpload):
-		l.add(key+".example", "needs upload in from, because a job gets the example as an upload")
+		l.add(key+".example", `needs "upload" in "from", because the example is passed to the job as an upload`)
 	case in.Multiplicity.Min > 1:
 		l.add(key+".example", "is one file, but multiplicity is %s", in.Multiplicity)
 	}
 	if in.Edit && (!in.Takes(FromUpload) || in.Multiplicity.Many() || in.Unpack) {
-		l.add(key+".edit", "needs an input for one file, with upload in from, and without unpack")
+		l.add(key+".edit", `needs a single-file input that has "upload" in "from" and does not use unpack`)
 	}
 	if in.Schema != "" && in.Unpack {
 		l.add(key+".schema", "must not be combined with unpack")
@@ -67,7 +67,7 @@ func (l *lint) checkExampleFile(key string, in *Input, example File) error {
 	}
 	start, err := example.start(MaxEdited + 1)
 	if _, isText := EditedText(start); err == nil && !isText {
-		l.add(key, "%s must be a text of at most %s, because edit is true", in.Example, config.Size(MaxEdited))
+		l.add(key, "%s must be a text file of at most %s, because edit is true", in.Example, config.Size(MaxEdited))
 	}
 	return err
 }
@@ -77,7 +77,7 @@ func (l *lint) checkExampleValue(key string, p *Parameter, format int) {
 		return
 	}
 	if p.Secret || p.Multiplicity.Min > 1 {
-		l.add(key, "is not for a secret, or for a parameter that needs several values")
+		l.add(key, "cannot be set for a secret, or for a parameter that needs several values")
 	} else if _, err := l.checkValue(key, p, format, *p.Example); err != nil {
 		l.add(key, "%q %v", clip(*p.Example), err)
 	}

@@ -15,11 +15,11 @@ func TestKeysOfInputs(t *testing.T) {
 		"edit = false":                           "",
 		"example = 'b.yaml'":                     `:6: input[0].example: "b.yaml" is not one of the files`,
 		"schema = 'b.yaml'":                      `:6: input[0].schema: "b.yaml" is not one of the files`,
-		"example = 'a.yaml', from = ['url']":     ":6: input[0].example: needs upload in from",
+		"example = 'a.yaml', from = ['url']":     ":6: input[0].example: needs \"upload\" in \"from\"",
 		"example = 'a.yaml', multiplicity = '2'": ":6: input[0].example: is one file",
 		"example = 'a.yaml', max_size = '2 B'":   ":6: input[0].example: a.yaml is larger than max_size",
 		"example = 'a.fits', edit = true":        ":6: input[0].example: a.fits must be a text of at most 128 KiB",
-		"edit = true, multiplicity = '*'":        ":6: input[0].edit: needs an input for one file",
+		"edit = true, multiplicity = '*'":        ":6: input[0].edit: needs a single-file input",
 		"schema = 'a.yaml', unpack = true":       ":6: input[0].schema: must not be combined with unpack",
 	} {
 		b, err := FromFiles(map[string][]byte{

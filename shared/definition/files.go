@@ -212,7 +212,7 @@ func (f fileFolder) offer(s *selection) error {
 		case entry.Type().IsRegular():
 			s.addFile(path)
 		case s.mayHaveFilesIn(path):
-			s.leftOut = append(s.leftOut, leftOutFile{path, "not a regular file; links are not followed"})
+			s.leftOut = append(s.leftOut, leftOutFile{path, "not a regular file; symbolic links are not followed"})
 		}
 		return nil
 	})

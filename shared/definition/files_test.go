@@ -34,7 +34,7 @@ func untidyFolder(entries string) fstest.MapFS {
 }
 
 func TestFoldersAndPatternsInFiles(t *testing.T) {
-	const cache, link = `"lib/__pycache__" (cache)`, `"linked/l.py" (not a regular file; links are not followed)`
+	const cache, link = `"lib/__pycache__" (cache)`, `"linked/l.py" (not a regular file; symbolic links are not followed)`
 	for _, c := range []struct {
 		entries, want, leftOut string
 		level                  int
@@ -122,9 +122,9 @@ func TestWindowsLineEnds(t *testing.T) {
 	}{
 		{2, "run", "#!/usr/bin/env bash\r\n", `error: x/definition.toml:5: files[0]: "run" has Windows line ends`},
 		{2, "lib.sh", "a=1\r\n", `error: x/definition.toml:5: files[0]: "lib.sh" has Windows line ends`},
-		{1, "run", "#!/bin/sh -e\r\n", `files: "run" has Windows line ends (CRLF) from line 1, which a shell cannot read`},
-		{2, "run", "#!/bin/sh\necho\r\n", `files: "run" has Windows line ends (CRLF) from line 2`},
-		{2, "fit.py", "#!/usr/bin/python3\r\n", `files: "fit.py" has Windows line ends (CRLF) from line 1, so it cannot be`},
+		{1, "run", "#!/bin/sh -e\r\n", `files: "run" has Windows line endings (CRLF) from line 1, which a shell cannot read`},
+		{2, "run", "#!/bin/sh\necho\r\n", `files: "run" has Windows line endings (CRLF) from line 2`},
+		{2, "fit.py", "#!/usr/bin/python3\r\n", `files: "fit.py" has Windows line endings (CRLF) from line 1, so it cannot be`},
 		{2, "fit.py", "import os\r\n", ""},
 		{2, "packed.sh", "#!/bin/sh\nexit\n\x00\r\n", ""},
 	} {
@@ -145,7 +145,7 @@ func TestDesktopFilesAreNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Join(b.Warnings, "\n"); !strings.Contains(got, `"data/Thumbs.db" is from Finder or Explorer`) ||
+	if got := strings.Join(b.Warnings, "\n"); !strings.Contains(got, `"data/Thumbs.db" was created by Finder or Explorer`) ||
 		b.File("data/Thumbs.db") == nil {
 		t.Errorf("got the files %q and the warnings %q, want Thumbs.db in both", b.Definition.Files, got)
 	}

@@ -53,12 +53,12 @@ func TestKeysForImportedCodes(t *testing.T) {
 		"input = [{ name = 'i', as_text = true }]":                                   ":5: input[0].as_text: needs",
 		"input = [{ name = 'i', file = './' }]":                                      ":5: input[0].file: the working folder",
 		"input = [{ name = 'i' }]\noutput = [{ name = 'o', name_from = 'i' }]":       ":6: output[0].name_from: input i must",
-		"run.command = ['{job.label}']":                                              ":5: run.command[0]: must be the program",
+		"run.command = ['{job.label}']":                                              ":5: run.command[0]: must name the program",
 		"run.environment.A = '{job.label}'":                                          ":5: run.environment.A",
 		"opus.fields.a = 'b'":                                                        "opus.fields.a: is not declared",
 		"opus.name = ''":                                                             ":5: opus.name: must be set",
 
-		"parameter = [{ name = 'a' }, { name = 'b' }]\nopus.fields.a = 'b'": ":6: opus.fields.a: must be a name that nothing",
+		"parameter = [{ name = 'a' }, { name = 'b' }]\nopus.fields.a = 'b'": ":6: opus.fields.a: must be a name that is not empty and not already in use",
 	} {
 		if _, err := withKeys(Format, keys); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", keys, err, want)

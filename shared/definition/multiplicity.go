@@ -41,8 +41,8 @@ func ParseMultiplicity(s string) (Multiplicity, error) {
 	}
 
 	if low > maxCount || high > maxCount || high == 0 || high != Unbounded && high < low {
-		return Multiplicity{}, fmt.Errorf("%q is not a multiplicity: numbers must be from 0 to %d, "+
-			"and the second one at least 1 and at least the first", s, maxCount)
+		return Multiplicity{}, fmt.Errorf("%q is not a multiplicity: the numbers must be from 0 to %d, and the "+
+			"maximum must be at least 1 and not below the minimum", s, maxCount)
 	}
 	return Multiplicity{low, high}, nil
 }

@@ -82,7 +82,7 @@ func (l *lint) checkOldNames(key string, old map[string]string, declared []strin
 		case !isDeclared[name]:
 			l.add(key+"."+name, "is not declared; available: %s", joinNames(declared))
 		case old[name] == "" || isTaken[old[name]]:
-			l.add(key+"."+name, "must be a name that nothing else has")
+			l.add(key+"."+name, "must be a name that is not empty and not already in use")
 		}
 		l.checkLine(key+"."+name, old[name])
 		isTaken[old[name]] = true

@@ -172,7 +172,7 @@ func (m *matcher) match(o *Output, patterns []string, isGlob bool, found *Match)
 	if len(items) > 1 && !o.IsCollection() { // none of them is the result
 		found.Files = nil
 		for _, p := range items {
-			found.leaveOut(p, "output "+o.Name+" takes only one")
+			found.leaveOut(p, "output "+o.Name+" accepts only one file")
 		}
 	}
 	return err
@@ -187,7 +187,8 @@ func (m *matcher) skipMatch(c candidate, o *Output, isGlob bool, found *Match) b
 	case !m.skipGiven(c, found):
 		return false
 	case !isGlob && o.NameFrom != "" && len(found.LeftOut) == before:
-		found.leaveOut(c.path, "it is a read-only input or a file of the code; give "+o.NameFrom+" another value")
+		found.leaveOut(c.path, "it is a read-only input or one of the code's files; give "+o.NameFrom+
+			" another value")
 	}
 	return true
 }
@@ -202,7 +203,7 @@ func (m *matcher) skipGiven(c candidate, found *Match) bool {
 	}
 	in := m.inputOf(c.path)
 	if in != "" && m.work.Inputs != nil && !m.work.Inputs[c.path] {
-		found.leaveOut(c.path, "it is in the place of input "+in)
+		found.leaveOut(c.path, "its path is reserved for input "+in)
 	}
 	return in != "" || m.given[c.path] || c.path == ReservedDir || strings.HasPrefix(c.path, ReservedDir+"/")
 }
@@ -281,7 +282,8 @@ func (m *matcher) addFolder(folder candidate, isItem bool, found *Match) {
 func (m *matcher) addFile(c candidate, found *Match) {
 	isLink := c.info != nil && c.info.Mode()&fs.ModeSymlink != 0
 	if m.d.Format < 2 && c.problem == "" && (isLink || c.real != c.path) {
-		found.leaveOut(c.path, "it is a link, or behind one, which needs format = 2 in the definition")
+		found.leaveOut(c.path, "it is a symbolic link or is reached through one, which needs format = 2 in the "+
+			"definition")
 		return
 	}
 	mayCopy := m.work.CopiesLink != nil && c.real == c.path // not behind another link, which could form a circle
@@ -294,7 +296,7 @@ func (m *matcher) addFile(c candidate, found *Match) {
 	case c.info.IsDir() && mayCopy && m.work.CopiesLink(c.path):
 		m.addFolder(c, false, found)
 	case c.info.IsDir():
-		found.leaveOut(c.path, "it is a link to a folder")
+		found.leaveOut(c.path, "it is a symbolic link to a directory")
 	case !c.info.Mode().IsRegular():
 		found.leaveOut(c.path, "it is a pipe, a socket or a device")
 	case !m.canRead(c):
@@ -309,7 +311,7 @@ func (m *matcher) add(c candidate, found *Match) bool {
 	f := MatchedFile{Path: m.storedPath(c.path)}
 	if filelist.CheckPath(f.Path) != nil {
 		found.leaveOut(c.path,
-			fmt.Sprintf("its path has more than %d bytes or %d parts", filelist.MaxPath, filelist.MaxDepth))
+			fmt.Sprintf("its path has more than %d bytes or %d components", filelist.MaxPath, filelist.MaxDepth))
 		return false
 	}
 	if f.Path != c.path {

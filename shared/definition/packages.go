@@ -48,7 +48,7 @@ func (l *lint) checkPackages(d *Definition, files fileSource) {
 	}
 	d.Packages.Check(func(key, problem string) { l.add(strings.TrimSuffix("packages."+key, "."), "%s", problem) })
 	if d.Packages.Image != "" && d.NeedsContainer() {
-		l.add("packages.image", "cannot be used with software.image, because a code runs in one container")
+		l.add("packages.image", "cannot be used with software.image, because a code can run in only one container")
 	}
 	if l.fileEntries != nil && files.isFile(packages.LockFile) && !slices.Contains(d.Files, packages.LockFile) {
 		d.Files, l.fileEntries = append(d.Files, packages.LockFile), append(l.fileEntries, 0)
@@ -69,7 +69,7 @@ func (l *lint) readLock(d *Definition, files map[string]File) error {
 		return err
 	}
 	if d.Lock, err = packages.ParseLock(text); err != nil {
-		l.add("packages", "%.300s; restore the lock, or delete it to get a new one", err)
+		l.add("packages", "%.300s; restore the lock file, or delete it to get a new one", err)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (l *lint) warnOfInterpreter(d *Definition) {
 		start = d.Run.Command[0].List
 	}
 	if found := ownInterpreter.FindString(strings.Join(start, " ")); found != "" && d.Packages.Image == "" {
-		l.warnings = append(l.warnings, fmt.Sprintf("run: %q does not use the packages of the code; name the interpreter "+
-			`without a folder, as in "#!/usr/bin/env python3"`, found))
+		l.warnings = append(l.warnings, fmt.Sprintf("run: %q does not use the code's packages; name the "+
+			`interpreter without a directory, as in "#!/usr/bin/env python3"`, found))
 	}
 }

@@ -337,7 +337,7 @@ func (l *lint) convertParameter(path string, doc *parameterTOML) Parameter {
 		if values := l.convertDefault(path+".example", &p, doc.Example); len(values) == 1 {
 			p.Example = &values[0]
 		} else if values != nil {
-			l.add(path+".example", "must be one value")
+			l.add(path+".example", "must be a single value")
 		}
 	}
 	p.Min = json.Number(l.convertBound(path+".min", &p, doc.Min))
@@ -421,7 +421,7 @@ func (l *lint) convertDefault(path string, p *Parameter, v any) []string {
 	case isList && p.isArray() && !p.Multiplicity.Many():
 		return []string{strings.Join(texts, " ")}
 	case isList && !p.Multiplicity.Many():
-		l.add(path, "must be one value, because multiplicity is %s", p.Multiplicity)
+		l.add(path, "must be a single value, because multiplicity is %s", p.Multiplicity)
 	}
 	return texts
 }

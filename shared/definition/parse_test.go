@@ -190,9 +190,9 @@ se/definition.toml:8: parameter[0].name: "phase" is reserved; reserved names (in
 		strings.Join(setting.Fields(), ", ") + `, resource_*
 se/definition.toml:9: parameter[0].type: unknown value "dubble"; supported: boolean, int, long, float, double, string, uri
 se/definition.toml:13: parameter[1].default: "1.5" must be a whole number
-se/definition.toml:15: input[0].name: "N" is already the name of another parameter or input (upper and lower case are the same)
+se/definition.toml:15: input[0].name: "N" is already the name of another parameter or input (names are not case-sensitive)
 se/definition.toml:16: input[0].from[0]: unknown value "ftp"; supported: upload, url, job, id
-se/definition.toml:18: run.script: "go.sh" is not one of files
+se/definition.toml:18: run.script: "go.sh" is not listed in "files"
 se/definition.toml:19: output: exactly one output must have main = true, not 0
 se/definition.toml:20: output[0].name: "provx" is reserved; reserved names (in upper or lower case): result, stdout, stderr, rocrate, prov*
 `
@@ -221,15 +221,15 @@ func TestErrors(t *testing.T) {
 	}
 	for _, c := range []struct{ text, want string }{
 		{"", "definition.toml: format: must be set: format = 2"},
-		{"aliases = ['X']\n" + with(""), `aliases[0]: "X" is a duplicate (upper and lower case are the same)`},
+		{"aliases = ['X']\n" + with(""), `aliases[0]: "X" is a duplicate (names are not case-sensitive)`},
 		{"cite = ['foo']\n" + with(""), `cite[0]: must begin with bibcode:, doi: or ascl:`},
-		{"doc = 'javascript:x'\n" + with(""), `doc: must be an http or https address`},
+		{"doc = 'javascript:x'\n" + with(""), `doc: must be an http or https URL`},
 		{"licence = { code = '<b>' }\n" + with(""), `licence.code: must be an SPDX expression, such as "CC-BY-4.0"`},
 		{"people = [{ name = 'A', role = 'Boss' }]\n" + with(""),
 			`people[0].role: unknown value "Boss"; supported: Author, Contributor,`},
 		{"people = [{ name = '', email = 'x' }]\n" + with(""), `people[0].name: must be set`},
 		{"config = [{ file = 'a', template = 'b', style = 'xml' }]\n" + with(""),
-			`config[0].template: "b" is not one of files`},
+			`config[0].template: "b" is not listed in "files"`},
 		{"config = [{ file = 'a', template = 'b', style = 'xml' }]\n" + with(""),
 			`config[0].style: unknown value "xml"; supported: plain, ini, namelist, json, yaml`},
 		{"software = [{ name = 'x y' }]\n" + with(""), `software[0].name: must be letters, digits, . _ + or -`},
@@ -244,7 +244,7 @@ func TestErrors(t *testing.T) {
 		{"resources = { cpus = 5 }\n" + with(""),
 			`resources.cpus: unknown key; allowed: nodes, tasks, cores, gpus, memory, scratch, network`},
 		{"duration = { default = '3h', max = '2h' }\n" + with(""), `duration: default 3h is above max 2h`},
-		{"duration = { default = '5ms' }\n" + with(""), `duration.default: must be whole seconds, from 1s to 366d`},
+		{"duration = { default = '5ms' }\n" + with(""), `duration.default: must be a whole number of seconds, from 1s to 366d`},
 		{"retry = { on = ['user'] }\n" + with(""),
 			`retry.on[0]: unknown value "user"; supported: site-transient, site-config, transfer, preempted, quota`},
 		{"retry = { lost = 'ignore' }\n" + with(""), `retry.lost: unknown value "ignore"; supported: hold, requeue, stop`},
@@ -272,7 +272,7 @@ func TestErrors(t *testing.T) {
 			`parameter[0].default: a secret parameter must not have a default, because definitions are public`},
 		{param("multiplicity='5..1'"), `parameter[0].multiplicity: "5..1" is not a multiplicity`},
 		{param("multiplicity='2..3'\ndefault=['a']"), `parameter[0].default: has 1 values, but multiplicity is 2..3`},
-		{param("default=['a','b']"), `parameter[0].default: must be one value, because multiplicity is 1`},
+		{param("default=['a','b']"), `parameter[0].default: must be a single value, because multiplicity is 1`},
 		{param("type='double'\narraysize='x'"), `parameter[0].arraysize: must be a VOTable arraysize`},
 		{param("type='double'\narraysize='2'\ndefault=[1,2,3]"),
 			`parameter[0].default: "1 2 3" must be values separated by spaces; their number must match arraysize "2"`},
@@ -281,7 +281,7 @@ func TestErrors(t *testing.T) {
 		{param("ucd='a b'"), `parameter[0].ucd: must be a UCD`},
 		{param("group='rare'"), `parameter[0].group: unknown value "rare"; supported: required, common, advanced`},
 		{param("[[parameter]]\nname='P'"),
-			`parameter[1].name: "P" is already the name of another parameter or input (upper and lower case are the same)`},
+			`parameter[1].name: "P" is already the name of another parameter or input (names are not case-sensitive)`},
 		{param("[[parameter]]\nname='resource_cores'"), `parameter[1].name: "resource_cores" is reserved`},
 		{param("[[parameter]]\nname='a-b'"), `parameter[1].name: must be a letter followed by letters, digits or _`},
 		{input("multiplicity='*'\nfile='x'"),
@@ -290,14 +290,14 @@ func TestErrors(t *testing.T) {
 		{input("file='../x'"), `input[0].file: must be a relative path without "..", such as "data/list.txt"`},
 		{input("file='out.txt'"), `output[0].file: "out.txt" is already the path of input i`},
 		{input("from=[]"), `input[0].from: must contain at least one of upload, url, job, id`},
-		{input("from=['id']"), `input[0].url: must be set when from contains id: a URL with {ID}`},
+		{input("from=['id']"), `input[0].url: must be set to a URL with {ID} when "from" contains "id"`},
 		{input("from=['id']\nurl='https://x/'"), `input[0].url: must contain {ID} once`},
-		{input("url='https://x/{ID}'"), `input[0].url: is only supported when from contains id`},
+		{input("url='https://x/{ID}'"), `input[0].url: is only supported when "from" contains "id"`},
 		{input("content_type=['fits']"), `input[0].content_type[0]: must be a media type, such as "image/fits"`},
 		{input("default='consort:x/y'"), `input[0].default: must be consort:<job>/<result>`},
 		{output(""), `output[1]: must set file (a path or pattern in the working directory) or name_from`},
 		{output("file='a/**b'\nmultiplicity='*'"),
-			`output[1].file: "**" must be a whole part of the path, as in "**/*.fits"`},
+			`output[1].file: "**" must be a whole path component, as in "**/*.fits"`},
 		{output("file='[a'"), `output[1].file: is not a valid pattern; supported: "*", "?", "[a-z]" and "**"`},
 		{output("file='a'\nmultiplicity='*'"),
 			`output[1].file: must be a pattern such as "*.fits", because multiplicity is *`},
@@ -311,7 +311,7 @@ func TestErrors(t *testing.T) {
 		{minimal + minimalRun + "[[output]]\nname='STDOUT'\nmain=true\nfile='x'",
 			`output[0].name: "STDOUT" is reserved; reserved names (in upper or lower case): result, stdout, stderr, rocrate, prov*`},
 		{run(""), `run: must set command or script`},
-		{run("command=['{param.p}']"), `run.command[0]: must be the program, without {param.…} and {input.…}`},
+		{run("command=['{param.p}']"), `run.command[0]: must name the program, and must not contain {param.…} or {input.…}`},
 		{run("command=['x', 5]"), `run.command[1]: must be a string or a list of strings`},
 		{run("command=['x', ['a', 5]]"), `run.command[1][1]: must be a string`},
 		{run("command=['x', []]"), `run.command[1]: must not be an empty list`},
@@ -327,12 +327,12 @@ func TestErrors(t *testing.T) {
 		{run("command=['x', ['-s', '{param.s}']]"),
 			`run.command[1][1]: {param.s} is secret; the code must read it from the file $CONSORT_SECRETS`},
 		{run("command=['x', '{script}']"), `run.command[1]: {script}: run.script is not set`},
-		{run("command=['{script}', 'x']\nscript='run.sh'"), `run.command[0]: a script is not a program`},
+		{run("command=['{script}', 'x']\nscript='run.sh'"), `run.command[0]: must begin with the script's interpreter`},
 		{run("command=['x']\nscript='run.sh'"), `run.command: must contain {script}, because run.script is set`},
 		{run("command=['x']\nlauncher='slurm'"), `run.launcher: unknown value "slurm"; supported: mpi`},
-		{run("command=['x']\nstdin='{param.p}'"), `run.stdin: must be "{input.NAME}" with an input of one file`},
+		{run("command=['x']\nstdin='{param.p}'"), `run.stdin: must be "{input.NAME}", where NAME is a single-file input`},
 		{run("command=['x']\nstdin='{input.z}'\n[[input]]\nname='z'\nunpack=true"),
-			"run.stdin: must not be an input with unpack, which is a folder"},
+			"run.stdin: must not be an input with unpack, because such an input is a folder"},
 		{run("command=['x']\nenvironment={PATH='x'}"),
 			`run.environment.PATH: is set by the agent; reserved names: PATH, CONSORT_*`},
 		{run("command=['x']\nenvironment={A='{param.p}'}"),

@@ -19,8 +19,8 @@ func IsProgram(data []byte) bool {
 // firstLineProblem returns why a script has no interpreter.
 func firstLineProblem(script []byte) string {
 	if mark := usertext.Mark(script); mark != "" {
-		return fmt.Sprintf(`begins with the byte-order mark of %s, which editors do not show, so "#!" is not its start; `+
-			"save it as UTF-8 without that mark (BOM)", mark)
+		return fmt.Sprintf(`begins with an invisible %s byte-order mark (BOM) before "#!"; save it as UTF-8 `+
+			"without a BOM", mark)
 	}
 	return `must begin with "#!" and an absolute path, such as "#!/bin/sh"`
 }
@@ -53,8 +53,8 @@ func (l *lint) checkLineEnds(d *Definition, files map[string]File) error {
 		if line == 0 {
 			continue
 		}
-		text := fmt.Sprintf("%q has Windows line ends (CRLF) from line %d", name, line)
-		const advice = "; save it with Unix line ends (LF), for example with dos2unix"
+		text := fmt.Sprintf("%q has Windows line endings (CRLF) from line %d", name, line)
+		const advice = "; save it with Unix line endings (LF), for example with dos2unix"
 
 		switch isShell := d.isShellScript(name, data); {
 		case isShell && line == 1 && d.Format >= 2:

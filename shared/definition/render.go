@@ -193,7 +193,7 @@ func (l *lint) checkTemplate(key string, d *Definition, c ConfigFile, text []byt
 		param := d.ParameterOfValue(p.text)
 		if p.kind == paramRef && param.Type.Textual() && len(param.Options) == 0 && param.Pattern == "" &&
 			(d.Format < 2 || xtypes[param.XType].parse == nil) {
-			l.add(key, "%s: {%s} is free text; configuration files support only text with options or a pattern",
+			l.add(key, "%s: {%s} can be any text; in configuration files, a text parameter needs options or a pattern",
 				c.Template, p.name())
 		}
 	}

@@ -29,9 +29,9 @@ func (r *Reproduction) Distrust(site string) string {
 	case r == nil || !r.Trusted || slices.Contains(r.Sites, site):
 		return ""
 	case len(r.Sites) > 0:
-		return "the job's owner trusts its crate only at " + strings.Join(r.Sites, ", ")
+		return "the job's owner allowed the crate's code to run only at " + strings.Join(r.Sites, ", ")
 	case ids.IsPersonal(site):
-		return "the trust in the job's crate is not signed for this personal site; " +
+		return "the job's owner has not signed a permission to run the crate's code at this personal site; " +
 			"upgrade the client and the server, and use consort reproduce --site " + site
 	}
 	return ""
@@ -93,12 +93,12 @@ func (l *lint) checkReproduction(d *Definition) {
 		l.add("reproduction.key", "%s", userkey.Rule)
 	}
 	if len(d.Name) > ids.MaxScriptName {
-		l.add("reproduction", "can have a name of at most %d characters", ids.MaxScriptName)
+		l.add("reproduction", "needs a definition name of at most %d characters", ids.MaxScriptName)
 	}
 	if slices.ContainsFunc(r.Sites, func(name string) bool { return !r.Trusted || !ids.ValidSite(name) }) {
-		l.add("reproduction.sites", "must have names of sites, and needs trusted")
+		l.add("reproduction.sites", "must list valid site names, and needs trusted = true")
 	}
 	if len(d.Aliases) > 0 || d.OwnSite().Name != "" || r.Unconfined && !r.Trusted {
-		l.add("reproduction", "cannot be used with aliases or script.site, and unconfined needs trusted")
+		l.add("reproduction", "cannot be used with aliases or script.site, and unconfined = true needs trusted = true")
 	}
 }

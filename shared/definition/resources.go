@@ -74,7 +74,7 @@ func (d *Definition) Resources(given map[string][]string) (Resources, []Problem)
 			continue
 		}
 		for _, value := range given[name][:min(len(given[name]), 2)] {
-			problem := "must be given once"
+			problem := "must be given only once"
 			if !seen[key] {
 				problem = r.set(l, key, value)
 			}

@@ -65,7 +65,8 @@ func (l *lint) checkReturned(d *Definition) {
 		d.HasStayKey = d.HasStayKey || o.Stay || l.where.Has(path+".stay")
 		switch {
 		case o.Values && o.Stay:
-			l.add(path+".stay", "cannot be used with values = true, because the coordinators read the values")
+			l.add(path+".stay", "cannot be used with values = true, because the coordinators need the file to "+
+				"read the values")
 		case o.Values && o.Multiplicity.Many():
 			l.add(path+".values", "needs one file, so multiplicity must be 1 or 0..1")
 		case !o.Values && len(o.Described) > 0:

@@ -36,7 +36,7 @@ func TestSavedDefinitions(t *testing.T) {
 		{text: with("[[parameter]]\nname = 'n'\ntype = 'int'\narraysize = '2'\ndefault = '1, 2'"), level: LevelSecondRelease},
 		{text: with("[[parameter]]\nname = 'ra'\nxtype = 'hms'\ndefault = 'none'"), want: "?must be hours", level: LevelFirstRelease},
 		{text: with("[run.environment]\nDATA = '$HOME/data'"), want: "?$HOME is not expanded", level: LevelFirstRelease},
-		{text: script, script: "\ufeff#!/bin/sh\n", want: "run.sh begins with the byte-order mark of UTF-8"},
+		{text: script, script: "\ufeff#!/bin/sh\n", want: "run.sh begins with an invisible UTF-8 byte-order mark"},
 	} {
 		b, err := Load(fstest.MapFS{MainFile: {Data: []byte(c.text)}, "run.sh": {Data: []byte(c.script)}}, ".")
 		if c.level == 0 {

@@ -61,7 +61,7 @@ func (l *lint) checkScript(d *Definition) {
 		l.add("script.directory", `must be a relative path without ".."`)
 	}
 	if s.Place != "" && !ValidPlace(s.Place) {
-		l.add("script.place", `must be a relative path without "..", of at most %d names`, maxPlaceDepth)
+		l.add("script.place", `must be a relative path without "..", with at most %d components`, maxPlaceDepth)
 	}
 	if s.Platform != "" && !ids.ValidName(s.Platform) {
 		l.add("script.platform", "must be a name such as linux-64")
@@ -75,7 +75,7 @@ func (l *lint) checkScript(d *Definition) {
 		}
 	}
 	if len(d.Name) > ids.MaxScriptName {
-		l.add("name", "of a script has at most %d characters", ids.MaxScriptName)
+		l.add("name", "must have at most %d characters for a script", ids.MaxScriptName)
 	}
 	if s.Seal == nil && !slices.Contains(d.Files, FolderFile) || len(d.Files) > MaxScriptFiles {
 		l.add("files", "must list %s, and at most %d files", FolderFile, MaxScriptFiles)

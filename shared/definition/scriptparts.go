@@ -22,7 +22,7 @@ func (l *lint) checkScriptParts(d *Definition) {
 	c := d.Checkpoint
 	if d.Script == nil {
 		if l.where.Has("checkpoint.parts") {
-			l.add("checkpoint.parts", "is only for the scripts of consort run")
+			l.add("checkpoint.parts", "is only for scripts started with consort run")
 		}
 		return
 	}
@@ -31,12 +31,13 @@ func (l *lint) checkScriptParts(d *Definition) {
 		l.add("checkpoint.parts", "must be from 1 to %d", MaxScriptParts)
 	}
 	if c.Signal != "INT" || c.Exit != 0 {
-		l.add("checkpoint", `of a script must have signal = "INT", and no exit code`)
+		l.add("checkpoint", `must have signal = "INT" and no exit code for a script`)
 	}
 
 	site := d.OwnSite()
 	isJobScript := d.JobScript() != nil || site.Slurm != nil
 	if isJobScript || site.InPlace != nil || site.Results != "" {
-		l.add("checkpoint", "cannot be used with a job script, in place, or with results that stay at the site")
+		l.add("checkpoint", "cannot be used with a job script, with a job that runs in place, or with results "+
+			"kept at the site")
 	}
 }

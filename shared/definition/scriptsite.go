@@ -92,7 +92,7 @@ func (l *lint) checkScriptSite(d *Definition) {
 		l.add("script.site.name", "must be the name of a personal site")
 	}
 	if len(s.Paths) > MaxSitePaths {
-		l.add("script.site.paths", "a job can name at most %d paths at its site; use a pattern or a folder", MaxSitePaths)
+		l.add("script.site.paths", "a job can name at most %d paths at its site; use a pattern or a directory", MaxSitePaths)
 	}
 	single := []string{s.Conda, s.Results, s.Partition, s.Account, s.QOS, b.JobName, b.Output, b.Error}
 	for _, text := range slices.Concat(s.Modules, s.Paths, s.Options, single) {

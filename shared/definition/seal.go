@@ -75,7 +75,7 @@ func FromPublic(files map[string]File) (*Bundle, error) {
 		return nil, err
 	}
 	if !d.IsSealed() {
-		return nil, errors.New("it is no sealed script")
+		return nil, errors.New("it is not a sealed script")
 	}
 
 	all := slices.SortedFunc(maps.Values(files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })

@@ -79,7 +79,7 @@ func (l *lint) addTests(d *Definition, docs []testTOML) {
 			l.add(path+".name", "%q is a duplicate", t.Name)
 		}
 		if greatest := d.Duration.Max; greatest > 0 && t.Duration > greatest {
-			l.add(path+".duration", "must be at most %s, which is duration.max", greatest.Text())
+			l.add(path+".duration", "must not exceed duration.max, which is %s", greatest.Text())
 		}
 		l.addTestValues(path+".values", d, &t, doc.Values)
 		l.checkTestJob(path, d, &t, l.addTestInputs(path+".inputs", d, &t, doc.Inputs))
@@ -136,7 +136,7 @@ func (l *lint) addTestValues(path string, d *Definition, t *Test, values map[str
 		texts := l.plainTexts(key, values[name])
 		switch {
 		case d.Input(name) != nil:
-			l.add(key, "is an input; put it into inputs")
+			l.add(key, `is an input; move it to "inputs"`)
 		case p == nil && !strings.HasPrefix(strings.ToLower(name), ResourcePrefix):
 			l.add(key, "unknown parameter; available: %s", joinNames(parameterNames(d)))
 		case p != nil && p.isArray() && !p.Multiplicity.Many():
@@ -165,7 +165,7 @@ func (l *lint) addTestInputs(path string, d *Definition, t *Test, inputs map[str
 			case ref.Kind == FromURL, ref.Kind == FromID && in.Takes(FromID):
 				t.Values[in.Name] = append(t.Values[in.Name], text)
 			default:
-				l.add(key, "%q is neither a file that \"files\" lists nor a URL", clip(text))
+				l.add(key, `%q is neither a URL nor a file listed in "files"`, clip(text))
 				ref = Reference{Kind: FromUpload, Ref: file} // or the input would be reported as missing, too
 			}
 			all[in.Name] = append(all[in.Name], ref)
@@ -195,7 +195,7 @@ func (l *lint) checkTestJob(path string, d *Definition, t *Test, inputs map[stri
 		size += len(name) + len(strings.Join(texts, " "))
 	}
 	if size > maxTestValues {
-		l.add(path+".values", "together have more than %d bytes", maxTestValues)
+		l.add(path+".values", "have more than %d bytes in total", maxTestValues)
 	}
 }
 
@@ -218,7 +218,7 @@ func (l *lint) addExpected(path string, d *Definition, t *Test, expect map[strin
 			if table["tolerance"] != nil {
 				e.Tolerance, _ = l.plainText(key+".tolerance", table["tolerance"])
 				if margin := e.margin(new(big.Rat)); margin == nil || e.Tolerance == "" || e.Tolerance[0] == '-' {
-					l.add(key+".tolerance", `must be a number that is not negative, or a share such as "0.5%%"`)
+					l.add(key+".tolerance", `must be a non-negative number, or a percentage such as "0.5%%"`)
 				}
 			}
 			key, v = key+".value", table["value"]
@@ -290,7 +290,7 @@ func (t *Test) Differences(returned map[string]string) string {
 		if got == "" {
 			got = "missing"
 		}
-		all = append(all, fmt.Sprintf("%s is %s, and the author expects %s", e.Name, clip(got), expected))
+		all = append(all, fmt.Sprintf("%s is %s, but the author expects %s", e.Name, clip(got), expected))
 	}
 	return strings.Join(all, "; ")
 }

@@ -63,16 +63,16 @@ func TestWrongTests(t *testing.T) {
 func TestDifferences(t *testing.T) {
 	for _, c := range []struct{ expect, returned, want string }{
 		{"{ value = 1, tolerance = 0.1 }", "1.1", ""},
-		{"{ value = 1, tolerance = 0.1 }", "0.89", "p is 0.89, and the author expects 1 ± 0.1"},
+		{"{ value = 1, tolerance = 0.1 }", "0.89", "p is 0.89, but the author expects 1 ± 0.1"},
 		{"{ value = -200, tolerance = '1 %' }", "-2.02e2", ""},
-		{"{ value = -200, tolerance = '1%' }", "-202.1", "p is -202.1, and the author expects -200 ± 1%"},
-		{"{ value = 0, tolerance = 1e-9 }", "NaN", "p is NaN, and the author expects 0 ± 1e-9"},
+		{"{ value = -200, tolerance = '1%' }", "-202.1", "p is -202.1, but the author expects -200 ± 1%"},
+		{"{ value = 0, tolerance = 1e-9 }", "NaN", "p is NaN, but the author expects 0 ± 1e-9"},
 		{"3", "3.0", ""},
-		{"9007199254740993", "9007199254740992", "p is 9007199254740992, and the author expects 9007199254740993"},
-		{"3", "1e999999999", "p is 1e999999999, and the author expects 3"},
-		{"3", "", "p is missing, and the author expects 3"},
+		{"9007199254740993", "9007199254740992", "p is 9007199254740992, but the author expects 9007199254740993"},
+		{"3", "1e999999999", "p is 1e999999999, but the author expects 3"},
+		{"3", "", "p is missing, but the author expects 3"},
 		{"true", "true", ""},
-		{"'Vega'", "vega", "p is vega, and the author expects Vega"},
+		{"'Vega'", "vega", "p is vega, but the author expects Vega"},
 	} {
 		d, err := withTest("expect.p = " + c.expect)
 		if err != nil {

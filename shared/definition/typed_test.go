@@ -79,7 +79,7 @@ var typedValues = []struct {
 	{"x", "12°.5", "12.5", false},
 	{"range", "0.3–30", "0.3 30", false},
 	{"x", "1.5 rad", `!in deg, not in "rad"`, false},
-	{"x", "1,5", "!point instead of the comma", false},
+	{"x", "1,5", "!point instead of a comma", false},
 	{"x", "-05:23:28", "!decimal degrees", false},
 	{"x", "inf", "!finite", false},
 	{"part", "0.12345679", "0.123456789", true}, // the limit as the first release showed it
@@ -111,7 +111,7 @@ var typedValues = []struct {
 	{"pos", "83.63, 22.01", "83.63 22.01", false},
 	{"pos", "(83.63°,−22.01°)", "83.63 -22.01", false},
 	{"pos", "83.63 22.01 deg", "83.63 22.01", false},
-	{"pos", "83,63 22,01", "!points in its numbers", false},
+	{"pos", "83,63 22,01", "!decimal points, with spaces between", false},
 	{"pos", "05:35:17.3 -05:23:28", "!decimal degrees", false},
 	{"pixel", "1024 2048", "1024 2048", false},
 	{"cone", "10 20 0.5", "10 20 0.5", false},
@@ -124,7 +124,7 @@ var typedValues = []struct {
 	{"list", "1,2,3", "1 2 3", false},
 	{"list", "1.5×10⁻³; 2", "0.0015 2", false},
 	{"list", "1,,3", "!between two separators", false},
-	{"list", "1,5", "!points in its numbers", false},
+	{"list", "1,5", "!decimal points, with spaces between", false},
 }
 
 func TestTypedValues(t *testing.T) {

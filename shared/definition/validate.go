@@ -94,7 +94,7 @@ func (l *lint) checkIdentity(d *Definition) {
 			l.add(path, "must be letters, digits, _ . or -, at most 64 characters")
 		}
 		if seen[strings.ToLower(alias)] {
-			l.add(path, "%q is a duplicate (upper and lower case are the same)", clip(alias))
+			l.add(path, "%q is a duplicate (names are not case-sensitive)", clip(alias))
 		}
 		seen[strings.ToLower(alias)] = true
 	}
@@ -102,7 +102,7 @@ func (l *lint) checkIdentity(d *Definition) {
 
 func (l *lint) checkTexts(d *Definition) {
 	if strings.TrimSpace(d.Title) == "" {
-		l.add("title", "must be set: a short name of the code")
+		l.add("title", "must be set to a short title for the code")
 	}
 	l.checkLine("title", d.Title)
 	l.checkLongText("description", d.Description)
@@ -185,7 +185,7 @@ func (l *lint) checkDurationRange(key string, r DurationRange, maxDays int) {
 		value time.Duration
 	}{{".default", r.Default.Std()}, {".max", r.Max.Std()}} {
 		if v.value < time.Second || v.value > time.Duration(maxDays)*24*time.Hour || v.value%time.Second != 0 {
-			l.add(key+v.key, "must be whole seconds, from 1s to %dd", maxDays)
+			l.add(key+v.key, "must be a whole number of seconds, from 1s to %dd", maxDays)
 		}
 	}
 	if r.Default > r.Max {
@@ -212,7 +212,7 @@ func (l *lint) checkOutputs(d *Definition) {
 		path := fmt.Sprintf("output[%d]", i)
 		l.checkOutputName(path+".name", o.Name)
 		if seen[strings.ToLower(o.Name)] {
-			l.add(path+".name", "%q is a duplicate (upper and lower case are the same)", clip(o.Name))
+			l.add(path+".name", "%q is a duplicate (names are not case-sensitive)", clip(o.Name))
 		}
 		seen[strings.ToLower(o.Name)] = true
 		if o.Main {
@@ -269,7 +269,7 @@ func (l *lint) checkOutput(path string, d *Definition, o *Output) {
 func (l *lint) checkNameFrom(path string, d *Definition, o *Output) {
 	if in := d.Input(o.NameFrom); in != nil && in.Name == o.NameFrom {
 		if d.Format < 2 || !in.Writable {
-			l.add(path, "input %s must have writable = true, and the definition format = 2", in.Name)
+			l.add(path, "input %s must have writable = true, and the definition must have format = 2", in.Name)
 		} else if in.Multiplicity.Many() && !o.IsCollection() {
 			l.add(path, "input %s can have several files, so multiplicity must allow several too", in.Name)
 		}
@@ -318,7 +318,7 @@ func (l *lint) checkEnum(path, value string, allowed []string) {
 func (l *lint) checkLink(path, s string) {
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" {
-		l.add(path, "must be an http or https address")
+		l.add(path, "must be an http or https URL")
 	}
 }
 

@@ -21,7 +21,7 @@ func (l *lint) checkFieldNames(d *Definition) {
 			l.add(path, "%q is reserved; reserved names (in upper or lower case): %s, %s*",
 				name, strings.Join(reservedFields, ", "), ResourcePrefix)
 		case seen[lower]:
-			l.add(path, "%q is already the name of another parameter or input (upper and lower case are the same)", name)
+			l.add(path, "%q is already the name of another parameter or input (names are not case-sensitive)", name)
 		}
 		seen[lower] = true
 	}
@@ -58,7 +58,7 @@ func (l *lint) checkParameter(path string, p *Parameter, format int) {
 		l.add(path+".split", "needs an array of numbers or booleans: set type and arraysize")
 	}
 	if p.Verbatim && (format < 2 || p.Type.Textual()) {
-		l.add(path+".verbatim", "needs format = 2, and a type of numbers or booleans")
+		l.add(path+".verbatim", "needs format = 2 and a numeric or boolean type")
 		return
 	}
 	if l.checkArrayType(path, p) {
@@ -194,7 +194,8 @@ func (l *lint) checkInput(path string, in *Input, format int) {
 	switch problem := pathProblem(dir); {
 	case in.InWorkFolder():
 		if format < 2 || !in.Writable {
-			l.add(path+".file", "the working folder itself needs format = 2 and writable = true")
+			l.add(path+".file", "placing an input directly in the working directory needs format = 2 and writable "+
+				"= true")
 		}
 	case problem != "":
 		l.add(path+".file", "%s", problem)
@@ -207,12 +208,12 @@ func (l *lint) checkInput(path string, in *Input, format int) {
 	case in.KeepEnding && format < 2:
 		l.add(path+".keep_ending", "needs format = 2")
 	case in.KeepEnding && isDir:
-		l.add(path+".keep_ending", "is not needed: files in the folder %s keep their whole names", clip(in.File))
+		l.add(path+".keep_ending", "is not needed: files in the directory %s keep their full names", clip(in.File))
 	case in.KeepEnding && in.Unpack:
 		l.add(path+".keep_ending", "must not be combined with unpack, which gives the code a folder")
 	}
 	if in.AsText && (format < 2 || !in.Takes(FromID) || in.URL != "") {
-		l.add(path+".as_text", "needs format = 2 and id in from, and must not be combined with url")
+		l.add(path+".as_text", `needs format = 2 and "id" in "from", and must not be combined with url`)
 	}
 	l.checkSources(path, in, format)
 }
@@ -229,9 +230,9 @@ func (l *lint) checkSources(path string, in *Input, format int) {
 	byID, places := in.Takes(FromID), strings.Count(in.URL, "{ID}")
 	switch {
 	case byID && in.URL == "" && !in.AsText:
-		l.add(path+".url", "must be set when from contains id: a URL with {ID}")
+		l.add(path+".url", `must be set to a URL with {ID} when "from" contains "id"`)
 	case !byID && in.URL != "":
-		l.add(path+".url", "is only supported when from contains id")
+		l.add(path+".url", `is only supported when "from" contains "id"`)
 	case in.URL != "" && (places == 0 || places > 1 && format < 2):
 		l.add(path+".url", "must contain {ID} once")
 	case in.URL != "":

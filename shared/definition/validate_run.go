@@ -41,7 +41,7 @@ func patternProblem(p string) string {
 	}
 	for part := range strings.SplitSeq(p, "/") {
 		if part != "**" && strings.Contains(part, "**") {
-			return `"**" must be a whole part of the path, as in "**/*.fits"`
+			return `"**" must be a whole path component, as in "**/*.fits"`
 		}
 	}
 	if _, err := path.Match(p, ""); err != nil {
@@ -77,7 +77,7 @@ func (l *lint) checkFiles(d *Definition) {
 			l.add(key+".file", "%s", problem)
 		}
 		if !slices.Contains(d.Files, c.Template) {
-			l.add(key+".template", "%q is not one of files", clip(c.Template))
+			l.add(key+".template", `%q is not listed in "files"`, clip(c.Template))
 		}
 		l.checkEnum(key+".style", string(c.Style), texts(Styles))
 	}
@@ -96,7 +96,7 @@ func (l *lint) checkPathConflicts(d *Definition) {
 			return
 		}
 		if other, exists := folders[name]; exists {
-			l.add(key, "%q is already the folder with %s", clip(name), other)
+			l.add(key, "%q is already a directory that contains %s", clip(name), other)
 			return
 		}
 		files[name] = description
@@ -145,11 +145,11 @@ func (l *lint) checkRun(d *Definition) {
 	case r.Script == "" && len(r.Command) == 0:
 		l.add("run", "must set command or script")
 	case r.Script != "" && !slices.Contains(d.Files, r.Script):
-		l.add("run.script", "%q is not one of files", clip(r.Script))
+		l.add("run.script", `%q is not listed in "files"`, clip(r.Script))
 	case r.Script != "" && len(r.Command) > 0 && !usesScript(r.Command):
 		l.add("run.command", "must contain {script}, because run.script is set")
 	case len(r.Command) > 0 && len(r.Command[0].List) == 1 && r.Command[0].List[0] == "{script}":
-		l.add("run.command[0]", "a script is not a program: begin with its interpreter, as in [\"python3\", \"{script}\"]")
+		l.add("run.command[0]", `must begin with the script's interpreter, as in ["python3", "{script}"]`)
 	}
 
 	if r.Launcher != "" {
@@ -161,7 +161,7 @@ func (l *lint) checkRun(d *Definition) {
 		l.checkElement(fmt.Sprintf("run.command[%d]", i), d, e)
 	}
 	if len(r.Command) > 0 && !isProgram(r.Command[0]) {
-		l.add("run.command[0]", "must be the program, without {param.…} and {input.…}")
+		l.add("run.command[0]", "must name the program, and must not contain {param.…} or {input.…}")
 	}
 
 	for _, name := range sortedKeys(r.Environment) {
@@ -223,7 +223,7 @@ func (l *lint) checkCondition(key string, d *Definition, name string) {
 	case p == nil || p.Name != name:
 		l.add(key, "unknown parameter %q; available: %s", clip(name), joinNames(parameterNames(d)))
 	case p.Type != Boolean || p.isArray() || p.Multiplicity.Many() || p.Secret:
-		l.add(key, "%s must have the type boolean and one value, and must not be secret", name)
+		l.add(key, "%s must be a boolean with a single value, and must not be secret", name)
 	}
 }
 
@@ -308,7 +308,7 @@ func (l *lint) checkVariable(key string, d *Definition, name, value string) {
 	}
 	l.checkNoNUL(key, value)
 	if part := config.NeedsShell(value); part != "" && d.Script == nil {
-		l.warnings = append(l.warnings, fmt.Sprintf("%s: %s is not expanded; set such a variable in a script", key, part))
+		l.warnings = append(l.warnings, fmt.Sprintf("%s: %s is not expanded; set this variable in a script instead", key, part))
 	}
 	for _, p := range l.parsePlaceholders(key, d, value) {
 		if p.kind == jobRef {
@@ -324,9 +324,9 @@ func (l *lint) checkVariable(key string, d *Definition, name, value string) {
 func (l *lint) checkStdin(d *Definition, s string) {
 	parts := l.parsePlaceholders("run.stdin", d, s)
 	if len(parts) != 1 || parts[0].kind != inputRef || d.canHaveMany(parts[0]) {
-		l.add("run.stdin", `must be "{input.NAME}" with an input of one file`)
+		l.add("run.stdin", `must be "{input.NAME}", where NAME is a single-file input`)
 	} else if in := d.Input(parts[0].text); in != nil && in.Unpack {
-		l.add("run.stdin", "must not be an input with unpack, which is a folder")
+		l.add("run.stdin", "must not be an input with unpack, because such an input is a folder")
 	}
 }
 

@@ -15,10 +15,10 @@ import (
 // Reasons of LeftOut that a walker finds.
 const (
 	unreadable   = "it cannot be read"
-	leadsOutside = "it is a link that leads out of the working folder"
-	leadsNowhere = "it is a link that leads to no file"
-	leadsBack    = "it is a link to a folder that contains it"
-	behindLinks  = "too much was searched behind links already"
+	leadsOutside = "it is a symbolic link that points outside the working directory"
+	leadsNowhere = "it is a broken symbolic link"
+	leadsBack    = "it is a symbolic link to a directory that contains it"
+	behindLinks  = "the limit for searching through symbolic links was reached"
 )
 
 // maxLinks is how many links one path may have, as in Linux.

@@ -19,7 +19,7 @@ func (d *Definition) Warnings() []string {
 	}
 	r, _ := d.Resources(nil)
 	warn(r.GPUs > 0, "resources.gpus: jobs wait for a site with enough GPUs (%d)", r.Tasks*r.GPUs)
-	warn(r.Nodes > 1, "resources.nodes: jobs wait for a site that runs one job on %d nodes", r.Nodes)
+	warn(r.Nodes > 1, "resources.nodes: jobs wait for a site that can run a job on %d nodes", r.Nodes)
 	warn(d.Run.Launcher != "", "run.launcher: jobs wait for a site that can start MPI jobs")
 	warn(d.NeedsContainer(), "software.image: jobs wait for a site that can run containers")
 	return all
@@ -35,23 +35,24 @@ func (d *Definition) formatWarnings() []string {
 	}
 	var all []string
 	if d.Limits.NoNetwork {
-		all = append(all, "format: resources.network = false has no effect; with format = 2 it cuts the network")
+		all = append(all, "format: resources.network = false has no effect; with format = 2, it blocks network access")
 	}
 	for _, p := range d.Parameters {
 		if _, isKnown := xtypes[p.XType]; isKnown {
-			all = append(all, fmt.Sprintf("format: a value of %s that is no %s only gets a warning; format = 2 refuses it",
+			all = append(all, fmt.Sprintf("format: a value of %s that is not a valid %s only causes a warning; "+
+				"with format = 2, it is refused",
 				p.Name, p.XType))
 		}
 	}
 	for _, in := range d.Inputs {
 		if in.Multiplicity.Many() {
-			all = append(all, fmt.Sprintf("format: the files of input %s get a number before their names, as in "+
-				"000-a.fits; with format = 2 they keep their names", in.Name))
+			all = append(all, fmt.Sprintf("format: the file names of input %s get a number as a prefix, as in "+
+				"000-a.fits; with format = 2, the files keep their names", in.Name))
 		}
 	}
 	for _, o := range d.Outputs {
 		if slices.Contains(folderEndings, strings.ToLower(path.Ext(o.File))) {
-			all = append(all, fmt.Sprintf("format: if output %s is a folder, only format = 2 delivers it", o.Name))
+			all = append(all, fmt.Sprintf("format: if output %s is a folder, it is delivered only with format = 2", o.Name))
 		}
 	}
 	return all
@@ -70,8 +71,8 @@ func leftOutWarnings(d *Definition, files []leftOutFile) []string {
 func desktopFileWarnings(d *Definition) (warnings []string) {
 	for _, name := range d.Files {
 		if filelist.IsDesktopFile(path.Base(name)) {
-			warnings = append(warnings, fmt.Sprintf("files: %q is from Finder or Explorer, and would be published "+
-				"with the code; delete it", name))
+			warnings = append(warnings, fmt.Sprintf("files: %q was created by Finder or Explorer, and would be "+
+				"published with the code; delete it", name))
 		}
 	}
 	return warnings

@@ -80,7 +80,7 @@ func (p *Parameter) wouldBeMisread(s string) bool {
 func (p *Parameter) doubt(v string) error {
 	if parse := xtypes[p.XType].parse; parse != nil && p.Pattern == "" && len(p.Options) == 0 {
 		if standard, err := parse(v); err == nil && standard != v && !p.Secret {
-			return fmt.Errorf("is written %s in DALI", standard)
+			return fmt.Errorf("should be written as %s, according to DALI", standard)
 		}
 	}
 	return p.checkXType(v)

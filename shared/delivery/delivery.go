@@ -94,14 +94,16 @@ const (
 // String returns the words that precede the paths with this outcome, in a message for the user.
 func (o Outcome) String() string {
 	return [...]string{
-		Written:         "fetched",
-		Identical:       "written with the same content",
-		BesideEdited:    "files that have changed here meanwhile are kept; the job's versions are",
-		BesideProtected: "links, read-only files and files of another type are kept; the job's versions are",
-		BackedUp:        "the job's outputs have replaced files; the previous versions are",
-		MovedAway:       "files of an earlier run that this job has not written were moved to",
-		Leftover:        "these older files are in the place for the job's outputs, but the job has neither received nor written them",
-		Removed:         "outputs of earlier jobs that the script has removed or renamed were moved to",
+		Written:      "fetched",
+		Identical:    "written with the same content",
+		BesideEdited: "files that changed here while the job ran were kept; the job's versions were saved as",
+		BesideProtected: "symbolic links, read-only files and files of another type were not overwritten; the " +
+			"job's versions were saved as",
+		BackedUp:  "the job's outputs replaced existing files; the previous versions were saved as",
+		MovedAway: "outputs of an earlier run that this job did not write again were moved to",
+		Leftover: "these older files are in the job's output directory, but are neither its inputs nor its " +
+			"outputs",
+		Removed: "outputs of earlier jobs that the script removed or renamed were moved to",
 	}[o]
 }
 
@@ -235,7 +237,8 @@ func (r *run) tell(o Outcome, path string) { r.report[o] = append(r.report[o], p
 func isOwn(name string) bool { return strings.HasPrefix(name, definition.ReservedDir+"-") }
 
 // ErrForeign means that the directory for a row is used for something else.
-var ErrForeign = errors.New("it exists, and has no results of this sweep; choose another folder with -d")
+var ErrForeign = errors.New("it already exists, and contains no results of this sweep; choose another " +
+	"directory with -d")
 
 // CheckUnused returns ErrForeign if a directory has files of the user.
 func CheckUnused(dir string) error {

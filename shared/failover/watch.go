@@ -19,7 +19,7 @@ const (
 const shortBody = 4 << 10
 
 // ErrLeft ends a request that waits at a node that does not work, while another one does.
-var ErrLeft = errors.New("it does not answer, or has no contact with the other coordinators")
+var ErrLeft = errors.New("it does not respond, or has no contact with the other coordinators")
 
 // DoWatched sends a request that is safe to repeat. A node that hangs or is cut off looks like one that has no news. So
 // the server is checked while no data moves, until the body of the answer is closed. The request fails if the server

@@ -50,7 +50,7 @@ func New(entries []Entry) (List, error) {
 		}
 		isPrefix := i+1 < len(l) && strings.HasPrefix(l[i+1].Path, e.Path)
 		if isPrefix && (l[i+1].Path == e.Path || !IsFolder(e.Path) && len(l.Below(e.Path+"/")) > 0) {
-			return nil, fmt.Errorf("%.200q is there twice: %w", e.Path, ErrBadPath)
+			return nil, fmt.Errorf("%.200q is listed twice: %w", e.Path, ErrBadPath)
 		}
 	}
 	return l, nil

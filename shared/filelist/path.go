@@ -23,7 +23,7 @@ var ErrBadPath = errors.New("path not allowed")
 // characters, within the limits above. So an allowed path cannot leave the folder.
 func CheckPath(p string) error {
 	if p == "" || len(p) > MaxPath {
-		return fmt.Errorf("want 1 to %d bytes, got %d: %w", MaxPath, len(p), ErrBadPath)
+		return fmt.Errorf("a path must have 1 to %d bytes, not %d: %w", MaxPath, len(p), ErrBadPath)
 	}
 	if !utf8.ValidString(p) {
 		return fmt.Errorf("not UTF-8: %w", ErrBadPath)
@@ -41,7 +41,7 @@ func CheckPath(p string) error {
 			return fmt.Errorf("component %q: %w", name, ErrBadPath)
 		}
 		if len(name) > MaxName {
-			return fmt.Errorf("component of %d bytes, at most %d: %w", len(name), MaxName, ErrBadPath)
+			return fmt.Errorf("a path component has %d bytes; the limit is %d: %w", len(name), MaxName, ErrBadPath)
 		}
 	}
 	return nil

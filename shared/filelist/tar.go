@@ -19,7 +19,7 @@ import (
 const TarType = "application/vnd.consort.folder+tar"
 
 // ErrBadTar is returned for a tar file that is damaged, or has something else than files and folders.
-var ErrBadTar = errors.New("not a tar file of files and folders")
+var ErrBadTar = errors.New("not a tar file with only regular files and directories")
 
 const tarBlock = 512
 
@@ -227,7 +227,7 @@ func readEntries(r *counter, name string, store func(*Entry, io.Reader) error) (
 		start := padded(r.n)
 		h, err := r.next(archive)
 		if err == io.EOF && min(r.n-start, r.zeros) < 2*tarBlock { // package tar accepts that
-			return nil, fmt.Errorf("%w: it is cut off, because it has no end mark", ErrBadTar)
+			return nil, fmt.Errorf("%w: it is truncated (its end marker is missing)", ErrBadTar)
 		}
 		if err == io.EOF {
 			return found, nil

@@ -31,7 +31,7 @@ const (
 
 var (
 	// ErrShort is returned for a file that ends too early.
-	ErrShort = errors.New("the file is cut short")
+	ErrShort = errors.New("the file is truncated")
 
 	// ErrLongHeader is returned for a header that does not end within the caller's limit.
 	ErrLongHeader = errors.New("the header is too long")

@@ -97,7 +97,7 @@ func describe(k jsonschema.ErrorKind) string {
 	case *kind.Type:
 		return "must be of type " + strings.Join(k.Want, " or ") + ", not " + k.Got
 	case *kind.Required:
-		return usertext.ShortenBytes("lacks the key "+strings.Join(k.Missing, ", "), 300)
+		return usertext.ShortenBytes("is missing the key "+strings.Join(k.Missing, ", "), 300)
 	case *kind.FalseSchema:
 		return "is not allowed here"
 	case *kind.Minimum:
@@ -147,7 +147,7 @@ func firstOf(all []finding) (first []Mistake) {
 			if len(all) == maxFindings {
 				more = "at least " + more
 			}
-			return append(first, Mistake{Line: f.Line, Why: more + " more mistakes begin here"})
+			return append(first, Mistake{Line: f.Line, Why: more + " more errors from here on"})
 		}
 		first = append(first, f.Mistake)
 	}

@@ -29,8 +29,8 @@ const (
 
 var (
 	errSteps   = fmt.Errorf("checking the file against the schema needs more than %d steps", maxSteps)
-	errNesting = fmt.Errorf("checking the file needs more than %d parts of the schema inside of each other", maxNesting)
-	errRoom    = fmt.Errorf("the mistakes of the file need more than %d MiB of memory", maxRoom>>20)
+	errNesting = fmt.Errorf("checking the file needs more than %d levels of nesting in the schema", maxNesting)
+	errRoom    = fmt.Errorf("listing the file's errors needs more than %d MiB of memory", maxRoom>>20)
 )
 
 // stop ends a check. The library has no other way than a panic.
@@ -63,7 +63,7 @@ type explained struct {
 }
 
 func (*explained) KeywordPath() []string                   { return nil }
-func (*explained) LocalizedString(*message.Printer) string { return "does not fit the schema" }
+func (*explained) LocalizedString(*message.Printer) string { return "does not match the schema" }
 
 func (c *check) count(steps int) {
 	if c.steps += steps; c.steps > maxSteps {

@@ -139,7 +139,7 @@ func (l *fileLoader) Load(address string) (any, error) {
 	name, _ = url.PathUnescape(name)
 	file, exists := l.files[name]
 	if !isOurs || !exists {
-		return nil, errors.New(`it is not one of the files that "files" lists`)
+		return nil, errors.New(`it is not listed in "files"`)
 	}
 	data, err := readStart(file)
 	if l.err = err; err != nil {

@@ -79,15 +79,15 @@ func TestYAML(t *testing.T) {
 		"components:\r- name: 1\r":                      "line 2: components[0].name: must be of type string, not number",
 
 		"":                                   "line 1: must be of type object, not null",
-		start + "  name: b\n":                "line 4: name: this key is in line 3 already",
+		start + "  name: b\n":                "line 4: name: this key already appears in line 3",
 		start + "  index: 1\n index: 2\n":    "line 5: not valid YAML: did not find expected key",
 		start + "seed: [1,\n  2\n":           "line 5: not valid YAML: did not find expected ',' or ']'",
 		start + "seed: *nothing\nmode: on\n": "line 4: not valid YAML: unknown anchor 'nothing' referenced",
-		start + "---\na: 1\n":                "line 4: not valid YAML: a second document begins here; the file must have one",
+		start + "---\na: 1\n":                "line 4: not valid YAML: a second YAML document begins here; the file must have only one",
 		"seed:\n\ta: 1\n": "line 2: not valid YAML: found character that cannot start any token; " +
 			"indent with spaces, not with tabs",
 		"a: &a [*a]":                   "line 1: the file has more than 200000 values, or more than 100 levels",
-		strings.Repeat(" ", MaxSize+1): "is larger than 1 MiB, the most that a schema can check",
+		strings.Repeat(" ", MaxSize+1): "is larger than 1 MiB, which is the limit for checking against a schema",
 	} {
 		if got := checked(t, s, text); got != want {
 			t.Errorf("%.100q:\ngot  %s\nwant %s", text, got, want)
@@ -109,7 +109,7 @@ func TestJSON(t *testing.T) {
 		}
 	}
 	many := mistakesOf(t, s, []byte(`{"components": [`+strings.Repeat("1e999999999,\n{},\n", 50)+`{}]}`))
-	if got, want := many[len(many)-1].Error(), "line 22: 41 more mistakes begin here"; len(many) != 11 || got != want {
+	if got, want := many[len(many)-1].Error(), "line 22: 41 more errors from here on"; len(many) != 11 || got != want {
 		t.Errorf("got %d mistakes that end with %q, want 11 and %q", len(many), got, want)
 	}
 }
@@ -151,7 +151,7 @@ func TestLimitsOfACheck(t *testing.T) {
 		{`{"pattern": "(a?){1000}(b?){1000}(c?){1000}x"}`, strings.Repeat("a", 500_000), errSteps.Error()},
 		{`{"$ref": "#/$defs/0", "$defs": {` + chain.String() + `"50": {"items": {"$ref": "#"}}}}`, deep(""), errNesting.Error()},
 		{`{"prefixItems": [{"$ref": "#"}], "items": false}`, deep(strings.Repeat("1,", 25_000) + "1"), errRoom.Error()},
-		{`{"items": false}`, "[" + strings.Repeat("1,", 5000) + "1]", "at least 990 more mistakes begin here"},
+		{`{"items": false}`, "[" + strings.Repeat("1,", 5000) + "1]", "at least 990 more errors from here on"},
 		{`{}`, "[" + strings.Repeat("?,", 500_000) + "]", "to be checked as YAML"},
 	} {
 		s := mustCompile(t, "a", c.schema)
@@ -189,8 +189,8 @@ func TestCheckBundle(t *testing.T) {
 		"{\n\"type\" 1}":                                         "schema.json:2: not valid JSON",
 		`{"allOf": [` + strings.Repeat("{},", maxParts) + "{}]}": "more than 20000 objects",
 		`{"type": "nothing"}`:                                    "schema.json: is not a valid JSON Schema",
-		`{"$ref": "https://schemas.example/a"}`:                  `it is not one of the files that "files" lists`,
-		`{"$ref": "../other.json"}`:                              `it is not one of the files that "files" lists`,
+		`{"$ref": "https://schemas.example/a"}`:                  `it is not listed in "files"`,
+		`{"$ref": "../other.json"}`:                              `it is not listed in "files"`,
 	} {
 		b, err := definition.FromFiles(map[string][]byte{
 			definition.MainFile: []byte(`format = 2

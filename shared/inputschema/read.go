@@ -35,7 +35,8 @@ type place struct {
 // read reads JSON or YAML. If hold fails, so does read.
 func read(hold *meter.Hold, data []byte, isJSON bool) (*document, *Mistake) {
 	if len(data) > MaxSize {
-		return nil, &Mistake{Why: "is larger than " + config.Size(MaxSize).String() + ", the most that a schema can check"}
+		return nil, &Mistake{Why: "is larger than " + config.Size(MaxSize).String() + ", which is the limit for " +
+			"checking against a schema"}
 	}
 	text := []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(usertext.Decode(data)))
 	parse := parseYAML
@@ -129,7 +130,7 @@ func (c *converter) convert(n *yaml.Node, at *place, depth int) any {
 		c.mistake = &Mistake{Line: at.line, Why: tooManyValues}
 	}
 	if c.bytes += len(n.Value); c.mistake == nil && c.bytes > maxText {
-		why := "with each use of an alias, the file has more than " + config.Size(maxText).String() + " of text"
+		why := "with its aliases expanded, the file has more than " + config.Size(maxText).String() + " of text"
 		c.mistake = &Mistake{Line: at.line, Why: why}
 	}
 	if c.mistake != nil {
@@ -171,7 +172,7 @@ func (c *converter) object(n *yaml.Node, at *place, depth int) map[string]any {
 		case key.Tag == "!!merge":
 			merged = append(merged, value)
 		case first != nil:
-			why := fmt.Sprintf("this key is in line %d already", first.line)
+			why := fmt.Sprintf("this key already appears in line %d", first.line)
 			c.mistake = &Mistake{key.Line, usertext.ShortenBytes(key.Value, 100), why}
 		default:
 			child := &place{line: key.Line}

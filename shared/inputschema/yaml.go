@@ -52,7 +52,7 @@ func decodeYAML(text io.Reader) (*yaml.Node, error) {
 		case n == 0:
 			root = next.Content[0]
 		default:
-			return nil, errors.New("a second document begins here; the file must have one")
+			return nil, errors.New("a second YAML document begins here; the file must have only one")
 		}
 	}
 }

@@ -43,7 +43,7 @@ var (
 		MaxMemory>>20)
 	errTime = Limitf("the request needs more than %.0f minutes, which is the limit; split it into smaller ones",
 		MaxWork.Minutes())
-	errLeft = fmt.Errorf("the client has left: %w", context.Canceled)
+	errLeft = fmt.Errorf("the client has disconnected: %w", context.Canceled)
 )
 
 // Stopped reports whether an error is one of a meter, and so no fault of the input that was being read.

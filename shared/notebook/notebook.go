@@ -112,7 +112,7 @@ func Parse(data []byte) (*Notebook, error) {
 		return nil, fmt.Errorf("this is not a Jupyter notebook: %w", err)
 	}
 	if n.Format != 4 {
-		return nil, errors.New("this is not a Jupyter notebook of format 4; open it in Jupyter, and save it again")
+		return nil, errors.New("this is not a Jupyter notebook in format 4; open it in Jupyter, and save it again")
 	}
 	return n, nil
 }

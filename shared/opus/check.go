@@ -26,14 +26,15 @@ func (m *importer) checkScript(script string) {
 			"; if users send them, declare them in "+definition.MainFile+", and add them to run.command")
 	}
 	if callsJobEvent.MatchString(code) {
-		m.changes.add("%s calls a function of OPUS that does not exist here: job_event or copy_results; remove the call",
+		m.changes.add("%s calls an OPUS function that Consort does not have (job_event or copy_results); remove "+
+			"the call",
 			ScriptFile)
 	}
 	if usesHome.MatchString(code) {
-		m.changes.add("%s uses the home folder, which is empty here; write the full path", ScriptFile)
+		m.changes.add("%s uses the home directory, which is empty in Consort; write the full path", ScriptFile)
 	}
 	if readsJobData.MatchString(code) {
-		m.changes.add("%s uses a file that OPUS wrote into $jd; that folder is empty here", ScriptFile)
+		m.changes.add("%s uses a file that OPUS wrote into $jd; that directory is empty in Consort", ScriptFile)
 	}
 	if strings.Contains(script, "#SBATCH") {
 		m.others.add("%s: #SBATCH has no effect; set resources in %s", ScriptFile, definition.MainFile)

@@ -68,7 +68,8 @@ func exportOriginal(b *definition.Bundle) (text []byte, report Report, err error
 	}
 	sum := sha256.Sum256([]byte(withoutCR(job.param("script").Value)))
 	if hex.EncodeToString(sum[:]) != b.File(ScriptFile).SHA256 {
-		report.add("this is the description that was imported; its script differs from %s, which runs", ScriptFile)
+		report.add("this is the description as it was imported; its script differs from %s, which is the script "+
+			"that Consort runs", ScriptFile)
 	}
 	return text, report, nil
 }

@@ -67,7 +67,7 @@ func (m *importer) usable(names []string, kindOf func(name string) string) (kept
 			m.changes.add("%s %s is left out: a variable with this name would change how programs start", kind, name)
 		default:
 			if !isVariable(name) {
-				m.changes.add("%s %.60q sets no variable, because bash does not allow this name", kind, name)
+				m.changes.add("%s %.60q is not set as a variable, because bash does not allow this name", kind, name)
 			}
 			kept = append(kept, name)
 		}
@@ -80,8 +80,8 @@ func (m *importer) addTable(kind, old, name string) *table {
 	t.old = old
 	m.tables = append(m.tables, t)
 	if name != old {
-		m.others.add("%s %.60s is called %s, because its name is reserved or taken; the script and clients of OPUS use "+
-			"the old name", kind, old, name)
+		m.others.add("%s %.60s is renamed to %s, because its name is reserved or already in use; the script and "+
+			"OPUS clients still use the old name", kind, old, name)
 	}
 	return t
 }
@@ -118,7 +118,7 @@ func (m *importer) addInput(g group, p param) {
 		t.setText("url", strings.ReplaceAll(url, "$ID", "{ID}"))
 	default:
 		if url != "" {
-			m.changes.add("input %s: a site cannot fetch %.60q, so the script gets an identifier as it is", t.name, url)
+			m.changes.add("input %s: a site cannot download %.60q, so identifiers are passed to the script unchanged", t.name, url)
 		}
 		t.set("from", allSources)
 		t.set("as_text", "true")
@@ -170,7 +170,7 @@ func (m *importer) setFile(t *table, file string) (many bool) {
 
 	pattern := path.Clean(stars.ReplaceAllString(alternatives.ReplaceAllString(cmp.Or(file, t.name), "*"), "*"))
 	if alternatives.MatchString(file) || strings.Contains(expanded.ReplaceAllString(file, ""), "$") {
-		m.changes.add("result %s has the files that match %q, not %.60q; check this", t.name, pattern, file)
+		m.changes.add("result %s contains the files that match %q, not %.60q; check this", t.name, pattern, file)
 	}
 	if hasSeveral := len(strings.Fields(pattern)) > 1; last > 0 || hasSeveral {
 		t.lateFiles = pattern
@@ -179,7 +179,7 @@ func (m *importer) setFile(t *table, file string) (many bool) {
 	}
 	isSame := func(other *table) bool { return other.values["file"] == quote(pattern) }
 	if i := slices.IndexFunc(m.tables, isSame); i >= 0 && !isPattern(pattern) {
-		m.changes.add("result %s is always missing, because its file is the result %s", t.name, m.tables[i].name)
+		m.changes.add("result %s will always be missing, because its file already belongs to the result %s", t.name, m.tables[i].name)
 		pattern = t.name + ".missing"
 	}
 	t.setText("file", pattern)

@@ -99,11 +99,11 @@ func (m *importer) addHead() {
 	if !strings.EqualFold(name, m.OldName) && !m.NoAlias && definition.ValidAlias(m.OldName) {
 		t.set("aliases", "["+quote(m.OldName)+"]")
 	} else if name != m.OldName {
-		m.others.add("the code is called %s; only clients of OPUS can use the name %.60q", name, m.OldName)
+		m.others.add("the code is named %s; only OPUS clients can use the name %.60q", name, m.OldName)
 	}
 	version := cmp.Or(m.Version, strings.TrimSpace(job.param("version").Value), "1")
 	if !ids.ValidVersion(version) {
-		m.others.add("version: %.60q became 1, because a version has one to three numbers", version)
+		m.others.add("version: %.60q became 1, because a version must consist of one to three numbers", version)
 		version = "1"
 	}
 
@@ -136,7 +136,7 @@ func (m *importer) addDuration() {
 		if seconds, err := typed.ParseWhole(text, 32); err == nil && seconds >= 0 {
 			usual = time.Duration(seconds) * time.Second
 		} else {
-			m.changes.add("executionDuration %.60q is no number of seconds; jobs get a run limit of %s", text,
+			m.changes.add("executionDuration %.60q is not a number of seconds; jobs get a time limit of %s", text,
 				config.Duration(usual))
 		}
 	}

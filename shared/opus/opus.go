@@ -95,7 +95,8 @@ func readJob(description []byte) (group, error) {
 		return group{}, fmt.Errorf("read the job description, which must be a VOTable: %w", err)
 	}
 	if len(doc.Resources) != 1 || doc.Resources[0].UType != descriptionType {
-		return group{}, errors.New("this is no job description of OPUS: it needs one RESOURCE of utype " + descriptionType)
+		return group{}, errors.New("this is not an OPUS job description: it needs one RESOURCE of utype " +
+			descriptionType)
 	}
 
 	job := doc.Resources[0]

@@ -114,7 +114,7 @@ func TestTimeAndResources(t *testing.T) {
 		{"", Options{DefaultDuration: time.Minute}, "1m 1d", nil},
 		{"0", Options{MaxDuration: time.Hour}, "1h 1h", nil},
 		{"7200", Options{MaxDuration: time.Hour}, "1h 1h", []string{"jobs are stopped after 1h"}},
-		{"long", Options{}, "2m 1d", []string{"no number of seconds"}},
+		{"long", Options{}, "2m 1d", []string{"not a number of seconds"}},
 	} {
 		b, report := mustConvert(t, description(`<PARAM name="executionDuration" value="`+c.seconds+`"/>`), c.Options)
 		checkReport(t, report, c.report...)
@@ -181,7 +181,7 @@ cat <<END
 it's $in_document, key=$key
 END
 job_event ERROR "$last"`)})
-	checkReport(t, report, "unset variables: JOBNAME, in_document, key, last, obs_ids, offset;", "not expanded", "stays text",
+	checkReport(t, report, "unset variables: JOBNAME, in_document, key, last, obs_ids, offset;", "not expanded", "treats it as text",
 		"job_event", "phase is called phase_", "parameter n can be any text")
 }
 

@@ -64,14 +64,15 @@ func (m *importer) addParameter(p param, pattern string) {
 
 	m.checkDefault(t, p.Value)
 	if definition.ParseReference(p.Value).Kind == definition.FromURL {
-		m.changes.add("parameter %s: OPUS would fetch the URL in its default; here it stays text. For a file, make it an input",
+		m.changes.add("parameter %s: OPUS would download the URL in its default, but Consort treats it as text. "+
+			"For a file, make it an input",
 			t.name)
 	}
 
 	kind := p.kind()
 	if !kind.Textual() && p.Value != "" && !p.hasType(p.Value) { // such as INDEF
-		m.changes.add("parameter %s became text, because its default %.60q does not have its type; min and max are "+
-			"not checked", t.name, p.Value)
+		m.changes.add("parameter %s became a string, because its default %.60q does not match its type; min and "+
+			"max are not checked", t.name, p.Value)
 		if p.options() == nil {
 			pattern = regexp.QuoteMeta(p.Value) + "|" + typePatterns[kind]
 		}
@@ -138,7 +139,7 @@ func (m *importer) setLimit(t *table, key string, limit *value, usual string, be
 	text := limit.Text
 	bound, err := typed.ParseNumber(text)
 	if n, usualErr := typed.ParseNumber(usual); err == nil && usualErr == nil && n.Compare(bound) == beyond {
-		m.changes.add("parameter %s: %s became %s, because the default was outside of it", t.name, key, usual)
+		m.changes.add("parameter %s: %s was changed to %s, because the default was out of range", t.name, key, usual)
 		text = usual
 	}
 	t.set(key, number(text))

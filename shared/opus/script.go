@@ -30,7 +30,7 @@ func exportScript(b *definition.Bundle, report *Report) (string, error) {
 	if script != nil && script.Size <= maxImported && d.Opus != nil {
 		for _, name := range d.Files {
 			if name != ScriptFile && name != runnerFile && name != DescriptionFile {
-				report.add("the file %s is left out: OPUS has only the script", name)
+				report.add("the file %s is left out: OPUS stores only the script", name)
 			}
 		}
 	}
@@ -94,11 +94,11 @@ func writeFile(out *strings.Builder, f *definition.File, report *Report) (err er
 		}
 	}
 	if !fits || !uws.LegalXML(string(data)) {
-		report.add("the file %s is left out: it is no text, or too large for the script", name)
+		report.add("the file %s is left out: it is not text, or is too large to embed in the script", name)
 		return nil
 	}
 	if bytes.Contains(data, []byte("CONSORT_")) {
-		report.add("the file %s uses variables CONSORT_*, which OPUS does not set", name)
+		report.add("the file %s uses CONSORT_* variables, which OPUS does not set", name)
 	}
 	if dir := path.Dir(name); dir != "." {
 		fmt.Fprintf(out, "mkdir -p %s\n", shellQuote(dir))

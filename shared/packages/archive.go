@@ -30,7 +30,7 @@ func WalkConda(path string, p Package, visit func(*tar.Header, io.Reader) error)
 	}
 	names, _ := fs.Glob(outer, "pkg-*.tar.zst") // the pattern is valid
 	if len(names) != 1 {
-		return fmt.Errorf("%s is no conda package", p.File)
+		return fmt.Errorf("%s is not a conda package", p.File)
 	}
 	packed, err := outer.Open(names[0])
 	if err != nil {

@@ -26,16 +26,17 @@ func (o *Offer) Refusal(l *Lock) string {
 		return ""
 	}
 	if o == nil {
-		return "it does not install the packages of codes; its administrator can add [packages] to its policy"
+		return "it does not install packages for codes; its administrator can add [packages] to the site's policy"
 	}
 	switch e := l.For(o.Platform); {
 	case e == nil:
-		return fmt.Sprintf("it is %.20s, and the code has packages only for %s; see platforms in [packages]",
+		return fmt.Sprintf("its platform is %.20s, but the code has packages only for %s; see platforms in [packages]",
 			o.Platform, l.Environments[0].Platform)
 	case e.IsImage() && !o.Images:
-		return "it has no Apptainer for the image of the code; a policy can name it as [software.apptainer]"
+		return "it has no Apptainer to run the code's image; its administrator can add [software.apptainer] to " +
+			"the site's policy"
 	case o.Glibc < e.Glibc:
-		return fmt.Sprintf("the packages of the code need glibc %s, and it has %.10s; see glibc in [packages]",
+		return fmt.Sprintf("the code's packages need glibc %s, but the site has %.10s; see glibc in [packages]",
 			e.Glibc, cmp.Or(o.Glibc, "none"))
 	default:
 		return o.Excess(e.Bytes, e.Files)
@@ -46,10 +47,11 @@ func (o *Offer) Refusal(l *Lock) string {
 func (o *Offer) Excess(bytes, files int64) string {
 	switch {
 	case bytes > o.MaxBytes:
-		return fmt.Sprintf("the packages of the code need %s, and the site's limit is %s",
+		return fmt.Sprintf("the code's packages need %s, but the site's limit is %s",
 			config.Size(bytes).Decimal(), config.Size(o.MaxBytes).Decimal())
 	case files > o.MaxFiles:
-		return fmt.Sprintf("the packages of the code have %d files, and the site's limit is %d; an image is only one file",
+		return fmt.Sprintf("the code's packages have %d files, but the site's limit is %d; a container image "+
+			"counts as only one file",
 			files, o.MaxFiles)
 	}
 	return ""

@@ -70,7 +70,7 @@ func (t *Table) Check(report func(key, problem string)) {
 	case t.Image != "" && lists+len(t.Channels)+len(t.Platforms)+len(t.Glibc)+len(t.CUDA) > 0:
 		report("image", "cannot be used with other keys; install the packages in the image")
 	case strings.Contains(t.Image, "://"):
-		report("image", "must be a SIF file; make one with: apptainer pull image.sif ADDRESS")
+		report("image", "must be a SIF file; create one with: apptainer pull image.sif ADDRESS")
 	}
 	for i, name := range t.Platforms {
 		if Machines[name] == "" || slices.Contains(t.Platforms[:i], name) {
@@ -78,7 +78,7 @@ func (t *Table) Check(report func(key, problem string)) {
 		}
 	}
 	if t.Glibc != "" && (!ValidGlibc(t.Glibc) || t.Glibc < "2.17") {
-		report("glibc", `must be a version from "2.17"`)
+		report("glibc", `must be a version, "2.17" or later`)
 	}
 	if t.CUDA != "" && !cudaVersion.MatchString(t.CUDA) {
 		report("cuda", `must be a version such as "12.4"`)
@@ -89,8 +89,8 @@ func (t *Table) Check(report func(key, problem string)) {
 }
 
 // LoginProblem is for a published text for which HasLogin is true.
-const LoginProblem = "a URL has a login, which all users of the code could read; " +
-	"use ${VARIABLE}, micromamba auth login, or ~/.netrc"
+const LoginProblem = "a URL contains a login, which all users of the code could read; use ${VARIABLE}, micromamba " +
+	"auth login, or ~/.netrc"
 
 // HasLogin reports whether a text has a URL with a password or token that is not a variable.
 func HasLogin(text string) bool {

@@ -145,7 +145,7 @@ func (s *Status) coresText(hasTurnover bool) string {
 	case *s.IdleCores == 0 || s.State != Busy:
 		return text
 	case hasTurnover:
-		return text + ", but lately only some jobs have started on them"
+		return text + ", but only some recent jobs have started on them"
 	}
 	return text + ", but jobs do not start on them"
 }

@@ -58,7 +58,8 @@ func readMembers(in *json.Decoder) (*Set, error) {
 
 		name, _ := key.(string)
 		if member = onlyElement(member); member[0] == '{' || member[0] == '[' {
-			s.notef("%.70q is left out: a value is a number, a text, true, false or null, not a list or an object", name)
+			s.notef("%.70q is left out: a value must be a number, a string, true, false or null, not a list or an "+
+				"object", name)
 			continue
 		}
 		v := scalar(string(member))

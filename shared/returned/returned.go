@@ -118,7 +118,7 @@ func (s *Set) notef(format string, args ...any) {
 	case len(s.Notes) < maxNotes:
 		s.Notes = append(s.Notes, strings.Join(strings.Fields(fmt.Sprintf("%.*s", maxNote, validText(note))), " "))
 	case len(s.Notes) == maxNotes:
-		s.Notes = append(s.Notes, "there are more notes about the values")
+		s.Notes = append(s.Notes, "further notes about the values are not shown")
 	}
 }
 
@@ -136,7 +136,7 @@ func parse(d *definition.Definition, data []byte, hold *meter.Hold) (*Set, error
 	case err != nil:
 		return nil, err
 	case len(data) > maxFile:
-		return nil, fmt.Errorf("the file is larger than %s; values have at most %s", config.Size(maxFile),
+		return nil, fmt.Errorf("the file is larger than %s; returned values are limited to %s", config.Size(maxFile),
 			config.Size(MaxBytes))
 	case text == "":
 		return nil, errors.New("the file is empty")
@@ -173,7 +173,7 @@ func (s *Set) completeUnits(d *definition.Definition) {
 	for i, v := range s.Values {
 		declared, _, _ := d.Returned(v.Name)
 		if v.Unit != "" && declared != "" && !units.Same(v.Unit, declared) {
-			s.notef("%s has the unit %s of its file, but the definition declares %s", v.Name, v.Unit, declared)
+			s.notef("%s has the unit %s in the file, but the definition declares %s", v.Name, v.Unit, declared)
 		}
 
 		of := slices.IndexFunc(s.Values, func(other Value) bool { return other.Name+definition.ErrorSuffix == v.Name })

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	errNames = errors.New("a table needs a line with names, and one line with values below it")
+	errNames = errors.New("a table needs one line with column names, followed by one line with values")
 
 	decimalComma = regexp.MustCompile(`^[-+]?\d*,\d+([eE][-+]?\d+)?$`)
 )
@@ -79,7 +79,7 @@ func (s *Set) addCell(index int, c table.Column, cell string) error {
 	v := Value{Name: name, Unit: validText(c.Unit)}
 	v.Text, v.Type = ParseCell(c, cell)
 	if c.Datatype == "" && decimalComma.MatchString(cell) {
-		s.notef("%s is read as text: write the number %.30s with a point, and without commas", name, cell)
+		s.notef("%s is read as text: write the number %.30s with a decimal point and no commas", name, cell)
 	}
 	s.Values = append(s.Values, v)
 	return nil

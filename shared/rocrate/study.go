@@ -155,7 +155,7 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 			}
 		}
 		if lines.Scan() || lines.Err() != nil {
-			yield(nil, fmt.Errorf("%s has more jobs than its step, or is damaged", s.jobsFile(step)))
+			yield(nil, fmt.Errorf("%s has more jobs than its step declares, or is damaged", s.jobsFile(step)))
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (c *checker) checkItem(item Item, to io.Writer) error {
 		return err
 	}
 	if n, _ := f.Read(c.buffer); n > 0 {
-		return fmt.Errorf("%s is longer than the record states", item.Place)
+		return fmt.Errorf("%s is larger than its record states", item.Place)
 	}
 	c.seen[item.Place] = true
 	c.add(item)
@@ -121,7 +121,7 @@ func (c *checker) checkItem(item Item, to io.Writer) error {
 func (c *checker) checkCode(i int) error {
 	code, files := &c.Codes[i], map[string][]byte{}
 	if c.digests[code.Ref] != "" || !ids.ValidSHA256(code.Digest) {
-		return fmt.Errorf("the code %s is there twice, or has no digest", code.Ref)
+		return fmt.Errorf("the code %s is listed twice, or has no digest", code.Ref)
 	}
 	if c.digests[code.Ref] = code.Digest; code.Files == nil {
 		return nil
@@ -154,7 +154,7 @@ func (c *checker) checkCode(i int) error {
 	name, version := study.SplitRef(code.Ref)
 	version, _ = ids.SplitDraft(version)
 	if !sameJSON(study.ExpectedCredit(d, code.Credit), code.Credit) || name != d.Name || version != d.Version && !d.IsPrivate() {
-		return fmt.Errorf("%s describes the code %s otherwise than its definition", studyFile, code.Ref)
+		return fmt.Errorf("%s describes the code %s in a way that contradicts its definition", studyFile, code.Ref)
 	}
 	for _, item := range c.CodeItems(i) {
 		if err := c.checkItem(item, io.Discard); err != nil {
@@ -184,14 +184,14 @@ func (c *checker) checkStep(ctx context.Context, step int) error {
 		return ctx.Err()
 	})
 	if err == nil && !sameJSON(summary.Facts(), c.Steps[step].StepFacts) {
-		return fmt.Errorf("%s describes the %s otherwise than the records of its jobs", studyFile, title)
+		return fmt.Errorf("%s describes the %s in a way that contradicts the records of its jobs", studyFile, title)
 	}
 	return cmp.Or(err, c.checkTable(c.TableFile(step), true))
 }
 
 func (c *checker) checkJob(j JobItems) error {
 	if _, isKnown := c.results[j.ID]; isKnown || !ids.ValidJob(j.ID) || c.digests[j.Code] == "" || j.Unfinished {
-		return errors.New("it is there twice, has no code, or has not completed")
+		return errors.New("the job is listed twice, has no code, or has not completed")
 	}
 	c.Report.Jobs++
 	c.items += len(j.Inputs)
@@ -228,7 +228,8 @@ func (c *checker) checkInput(in *userapi.RecordInput) error {
 	}
 	for _, results := range []study.Results{nil, c.results} {
 		if files, err := results.Input(in); err != nil || study.Hash(in, files) != in.SHA256 {
-			return cmp.Or(err, fmt.Errorf("its input %s is not what its list has, or what the earlier jobs have made", in.Name))
+			return cmp.Or(err, fmt.Errorf("its input %s does not match its file list, or the results of the "+
+				"earlier jobs", in.Name))
 		}
 	}
 	if in.IsTable() {
@@ -242,7 +243,7 @@ func checkDefaults(d *definition.Definition, j *userapi.JobRecord) error {
 		p := d.ParameterOfValue(v.Name)
 		isGiven := slices.ContainsFunc(j.Values, func(given siteapi.Parameter) bool { return given.Name == v.Name })
 		if p == nil || p.Name != v.Name || isGiven || !j.Redacted && !slices.Equal(p.Default, v.Values) {
-			return fmt.Errorf("the value of %s is not the default of its code", v.Name)
+			return fmt.Errorf("the value of %s differs from the code's default", v.Name)
 		}
 	}
 	return nil
@@ -265,7 +266,7 @@ func (c *checker) checkReturned(d *definition.Definition, j JobItems) error {
 	}
 	for _, v := range set.Values {
 		if text, has := j.Returned[v.Name]; has && study.AreOtherNumbers(text, v.Text) {
-			return fmt.Errorf("it has returned %s = %s, and the record has %s", v.Name, v.Text, text)
+			return fmt.Errorf("the job returned %s = %s, but its record has %s", v.Name, v.Text, text)
 		}
 	}
 	return nil
@@ -292,7 +293,7 @@ func (c *checker) checkTable(place string, isOfStep bool) error {
 				text = cmp.Or(row.Fixed[cell.Name], text)
 			}
 			if study.AreOtherNumbers(text, cell.Text) {
-				return fmt.Errorf("row %s has %s = %s, and its job has %s", row.Cell("row"), cell.Name, text, cell.Text)
+				return fmt.Errorf("row %s has %s = %s, but its job has %s", row.Cell("row"), cell.Name, text, cell.Text)
 			}
 		}
 		return nil

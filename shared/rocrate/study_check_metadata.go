@@ -37,7 +37,7 @@ func (c *checker) checkMetadata() (warning string, err error) {
 		err = m.checkAdditions(c.hasPlace)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s does not fit the other files: %w", metadataFile, err)
+		return "", fmt.Errorf("%s does not match the crate's other files: %w", metadataFile, err)
 	}
 
 	if m.edit == "" {
@@ -75,7 +75,7 @@ func (m *metadataCheck) compare(want entity) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(got)) {
 		if slices.Contains(recordedProperties, key) && len(valuesOf(got[key])) > 0 {
-			return fmt.Errorf("%.200q has the property %q, but the records have no such fact", id, key)
+			return fmt.Errorf("%.200q has the property %q, but the records do not support it", id, key)
 		}
 		m.noteEdit("the property %.100q of %.200q", key, id)
 	}
@@ -89,7 +89,7 @@ func (m *metadataCheck) checkAbsent(want entity) error {
 		m.noteEdit("the removal of %q", want.id())
 		return nil
 	case want["@type"] == "File":
-		return fmt.Errorf("the file %.200q was added to the crate or removed from it, or its entity was removed", want["name"])
+		return fmt.Errorf("the file %.200q was added to or removed from the crate, or its metadata entry was removed", want["name"])
 	}
 	return fmt.Errorf("the entity %.200q is missing", want.id())
 }

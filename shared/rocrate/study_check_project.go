@@ -45,7 +45,7 @@ func (c *checker) checkProject(j JobItems) error {
 	case source == nil:
 		return nil
 	case source.Definition.Script == nil && j.Project != nil:
-		return errors.New("it has a project, but its code is no script")
+		return errors.New("its record lists project files, but its code is not a script")
 	case source.Definition.Script == nil:
 		return nil
 	case c.folders[j.Code] == nil:
@@ -76,7 +76,7 @@ func (c *checker) checkGroup(g *userapi.FileGroup, step int) error {
 		}
 		made, err := c.results.File(f.Job, f.Result)
 		if err != nil || made.SHA256 != f.SHA256 || c.stepOf[f.Job] == step {
-			return fmt.Errorf("its input %.200q is not what an earlier step has made", f.Path)
+			return fmt.Errorf("its input %.200q does not match the result of an earlier step", f.Path)
 		}
 	}
 	return nil
@@ -94,7 +94,7 @@ func (folder *folderCheck) listed(j *userapi.JobRecord) ([]*userapi.GroupFile, e
 				isReceived = ofRow[e] || !areKnown
 			}
 			if !isReceived {
-				return nil, fmt.Errorf("it has not received the file %.200q that its record names", f.Path)
+				return nil, fmt.Errorf("its record names the file %.200q, which the job did not receive", f.Path)
 			}
 
 			if i, isInFolder := folder.positions[f.Path]; isInFolder {
@@ -131,7 +131,7 @@ func (c *checker) checkReads(j *userapi.JobRecord, listed []*userapi.GroupFile) 
 	}
 	signed, isReported := folder.index.Reads(p.Facts.Files.Reads)
 	if !isReported && p.Facts.Files.Reads != nil && c.sources[j.Code].HasHidden() {
-		return errors.New("the reads that its site has signed do not fit the list of its files")
+		return errors.New("the site's signed list of the files that the job read does not match the job's file list")
 	}
 	if !isReported {
 		return nil
@@ -149,9 +149,10 @@ func (c *checker) checkReads(j *userapi.JobRecord, listed []*userapi.GroupFile) 
 		case f == nil && mayOmit:
 			omits = true
 		case f == nil:
-			return fmt.Errorf("its site has signed the input %.200q, which its record lacks", path)
+			return fmt.Errorf("the site's signed statement lists the input %.200q, which is missing from the "+
+				"job's record", path)
 		case isWhole && !f.OfRow && signed[i] != AccessOf(f):
-			return fmt.Errorf("its site has signed another use of %.200q than its record states", path)
+			return fmt.Errorf("the site's signed statement and the job's record disagree on whether %.200q was read", path)
 		}
 	}
 	if omits {

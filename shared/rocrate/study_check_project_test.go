@@ -35,11 +35,11 @@ func TestRecordedReads(t *testing.T) {
 	}{
 		{"as signed", 1, files{chain}, ""},
 		{"with the reads of an earlier attempt", 2, files{chain, notes}, ""},
-		{"an input removed", 2, nil, "which its record lacks"},
-		{"an input added", 1, files{chain, notes}, "another use"},
-		{"an input in doubt", 1, files{{Path: "chain", SHA256: sha, Maybe: true}}, "another use"},
-		{"another content", 1, files{{Path: "chain", SHA256: other}}, "has not received"},
-		{"a file of no row", 1, files{chain, {Path: "x", SHA256: sha, OfRow: true}}, "has not received"},
+		{"an input removed", 2, nil, "which is missing from the job's record"},
+		{"an input added", 1, files{chain, notes}, "disagree on whether"},
+		{"an input in doubt", 1, files{{Path: "chain", SHA256: sha, Maybe: true}}, "disagree on whether"},
+		{"another content", 1, files{{Path: "chain", SHA256: other}}, "did not receive"},
+		{"a file of no row", 1, files{chain, {Path: "x", SHA256: sha, OfRow: true}}, "did not receive"},
 		{"another result", 1, files{{Path: "chain", SHA256: sha, Job: "fit", Result: "files/log"}}, "an earlier step"},
 		{"an absent job", 1, files{{Path: "chain", SHA256: sha, Job: "none", Result: "files/chain"}}, "an earlier step"},
 	} {

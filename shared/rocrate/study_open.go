@@ -24,8 +24,8 @@ const (
 	freeBytes  = 256 << 20 // that any zip file may have unpacked
 )
 
-var errNoStudy = errors.New("it is no crate of a whole study; such a crate is written by: " +
-	"consort crate FILE, or consort prov export JOB --format rocrate --depth all --data")
+var errNoStudy = errors.New("it is not a crate with all steps of a study; create one with: consort crate FILE, or " +
+	"consort prov export JOB --format rocrate --depth all --data")
 
 // Archive is the crate of a study, which may come from anybody. None of its paths is ever used to write a file.
 type Archive struct {
@@ -52,7 +52,7 @@ func Open(name string) (*Archive, error) {
 	case info.Mode().IsRegular():
 		err = a.listZip(name, info.Size())
 	default:
-		err = errors.New("it is neither a file nor a folder")
+		err = errors.New("it is neither a file nor a directory")
 	}
 	if err == nil {
 		err = a.readStudy()
@@ -70,9 +70,9 @@ func (a *Archive) addEntry(name string, mode fs.FileMode, f *zip.File) error {
 	case mode.IsDir() || strings.HasPrefix(name, "__MACOSX/") && strings.HasPrefix(base, "._"):
 		return nil
 	case !fs.ValidPath(name) || strings.ContainsAny(name, `\:`) || !mode.IsRegular():
-		return fmt.Errorf("%.200q is a link, or its path could leave the folder", name)
+		return fmt.Errorf("%.200q is a symbolic link, or its path could point outside the crate", name)
 	case a.hasPlace(name):
-		return fmt.Errorf("it has %.200q twice", name)
+		return fmt.Errorf("it contains %.200q twice", name)
 	case len(a.entries) == MaxEntries:
 		return fmt.Errorf("it has more than %d files", MaxEntries)
 	}
@@ -103,7 +103,7 @@ func (a *Archive) listZip(name string, size int64) (err error) {
 	a.Closer = a.zipFile
 	z, err := zip.NewReader(a.zipFile, size)
 	if err != nil {
-		return fmt.Errorf("it is no zip file, or its download is not complete: %w", err)
+		return fmt.Errorf("it is not a zip file, or its download is incomplete: %w", err)
 	}
 	top, most := "", uint64(max(freeBytes, maxRatio*size))
 	for _, f := range z.File { // people pack the folder, not its content
@@ -114,8 +114,8 @@ func (a *Archive) listZip(name string, size int64) (err error) {
 	left := most
 	for _, f := range z.File {
 		if f.UncompressedSize64 > left {
-			return fmt.Errorf("unpacked, it has more than %s, which is the limit for its size; if you trust it, unpack it "+
-				"and name its folder", config.Size(most).Decimal())
+			return fmt.Errorf("it unpacks to more than %s, which is the limit for a zip file of its size; if you "+
+				"trust it, unpack it and give the directory instead", config.Size(most).Decimal())
 		}
 		left -= f.UncompressedSize64
 		if err := a.addEntry(strings.TrimPrefix(strings.TrimPrefix(f.Name, top), "./"), f.Mode(), f); err != nil {
@@ -162,7 +162,7 @@ func (a *Archive) readStudy() error {
 	jobs := 0
 	for _, step := range a.Steps {
 		if jobs += min(step.Jobs, study.MaxJobs+1); step.Jobs < 1 || step.Sweep == "" && (step.Jobs > 1 || len(step.Codes) > 1) {
-			return fmt.Errorf("%s: a step has a wrong number of jobs", studyFile)
+			return fmt.Errorf("%s: a step has the wrong number of jobs", studyFile)
 		}
 	}
 	if jobs > study.MaxJobs || max(len(a.Steps), len(a.Codes)) > study.MaxSteps {

@@ -129,7 +129,7 @@ func (f *pageFigure) show(start []byte) {
 		f.PDFShape = shapeOfPDF(start)
 	case f.isNotebook():
 		f.Images = picturesOfNotebook(start)
-		f.Note = "Open the notebook in Jupyter to see all its cells and pictures."
+		f.Note = "Open the notebook in Jupyter to see all its cells and plots."
 	case isPlainText(start):
 		f.showText(start)
 	default:

@@ -23,29 +23,29 @@ func (c *checker) checkSignature(j *userapi.JobRecord) error {
 	}
 	key, err := ssh.NewPublicKey(ed25519.PublicKey(j.SiteKey))
 	if err != nil || !ed25519.Verify(j.SiteKey, []byte(j.Signed), j.Signature) {
-		return errors.New("the signature of its site is not valid")
+		return errors.New("the site's signature is not valid")
 	}
 	c.Keys[j.Site+" "+ssh.FingerprintSHA256(key)]++
 
 	p, other := j.Payload(), ""
 	switch {
 	case p.Job != cmp.Or(j.ReusedFrom, j.ID) || p.Site != j.Site || p.ClusterID != c.ClusterID || p.Outcome != "committed":
-		other = "another job"
+		other = "a different job"
 	case p.Digest != c.digests[j.Code]:
-		other = "another code"
+		other = "a different code"
 	case p.ManifestHash != manifestHash(j):
-		other = "other results"
+		other = "different results"
 	case !hasInputs(p, j):
-		other = "other inputs"
+		other = "different inputs"
 	case j.Redacted, p.Request != "" && p.Request != requestHash(j), p.Request == "" && !hasArguments(p, c.sources[j.Code], j):
-		other = "other values"
+		other = "different values"
 	case slices.ContainsFunc(p.Facts.Notes, func(note string) bool { return isDropped(note, j.Notes) }):
-		other = "a note that is missing"
+		other = "a note that is missing from the record"
 	case p.Request == "":
 		c.ByOld++
 	}
 	if other != "" {
-		return fmt.Errorf("its site has signed %s", other)
+		return fmt.Errorf("the site's signed statement names %s", other)
 	}
 	return nil
 }

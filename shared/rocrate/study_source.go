@@ -32,7 +32,7 @@ func (s *Study) AddSource(code *userapi.StudyCode, files map[string]definition.F
 		source, err = readDisclosed(files)
 	}
 	if err == nil && source.Digest != code.Digest {
-		err = errors.New("its files do not have its digest")
+		err = errors.New("its files do not match its digest")
 	}
 	if err != nil {
 		return fmt.Errorf("the code %s: %w", code.Ref, err)

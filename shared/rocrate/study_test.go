@@ -97,7 +97,7 @@ func TestForgedRecords(t *testing.T) {
 		{"another code", func(j job) { j.Code = "total@1" }},
 		{"not valid", func(j job) { j.Signed += " " }},
 		{"not valid", func(j job) { j.SiteKey = j.SiteKey[1:] }},
-		{"earlier jobs have made", func(j job) { j.Signed, j.Results[0] = "", j.Results[0][:len(j.Results[0])-1] }},
+		{"the results of the earlier jobs", func(j job) { j.Signed, j.Results[0] = "", j.Results[0][:len(j.Results[0])-1] }},
 	} {
 		if _, err := forged(t, c.change); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("change %d: %v; want %q", i, err, c.want)
@@ -122,10 +122,10 @@ func TestEditedCrates(t *testing.T) {
 		{table, `"2" 2 4`, `"2" 2 5`, "has y = 5"},
 		{table, "k = 0.1", "k = 0.2", "has k = 0.2"},
 		{metadataFile, "0.123", "0.124", "does not fit"},
-		{studyFile, "0.123", "0.124", "otherwise than the records"},
+		{studyFile, "0.123", "0.124", "contradicts the records"},
 		{studyFile, `"format":1`, `"format":3`, "newer consort"},
 		{studyFile, `"steps":[`, `"steps":[` + strings.Repeat("0,", 30_000), "too large"},
-		{"../../x", "", "x", "could leave"},
+		{"../../x", "", "x", "could point outside"},
 		{"link", "", "/etc/passwd", "is a link"},
 	} {
 		r, err := checkCrate(t, func(to io.Writer) {

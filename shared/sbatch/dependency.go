@@ -29,7 +29,7 @@ func SplitDependency(text string, sweepOf func(id string) string) (forSlurm stri
 
 		all := strings.Split(targets, ":")
 		if slices.Contains(all, "") {
-			return "", nil, errors.New("the id of a job is missing")
+			return "", nil, errors.New("the job id is missing")
 		}
 		for _, target := range all {
 			target, err := resolveArray(target, sweepOf)
@@ -50,7 +50,7 @@ func SplitDependency(text string, sweepOf func(id string) string) (forSlurm stri
 	case !strings.Contains(text, "?"):
 		return strings.Join(ofSlurm, ","), forConsort, nil
 	case ofSlurm != nil || strings.Contains(text, ","):
-		return "", nil, errors.New(`with "?", name only jobs of Consort or only jobs of Slurm, and use no ","`)
+		return "", nil, errors.New(`with "?", name either only Consort jobs or only Slurm jobs, and do not use ","`)
 	}
 	return "", []string{strings.Join(forConsort, "?")}, nil
 }
@@ -66,5 +66,5 @@ func resolveArray(target string, sweepOf func(id string) string) (string, error)
 	if sweep := sweepOf(m[1]); sweep != "" {
 		return sweep + m[2], nil
 	}
-	return "", fmt.Errorf("%s is no job of this cluster; use the whole id that consort sbatch has printed", m[1])
+	return "", fmt.Errorf("%s is not a job of this cluster; use the full id that consort sbatch printed", m[1])
 }

@@ -40,9 +40,9 @@ var (
 func (o Option) WhyRefused() string {
 	switch o.Name {
 	case "uid", "gid":
-		return "the agent could not follow the job of another account; remove it"
+		return "the agent cannot track a job that runs under another account; remove this option"
 	case "help", "usage", "version", "wrap":
-		return "sbatch would not run the script; remove it"
+		return "with this option, sbatch would not run the script; remove it"
 	}
 	return ""
 }

@@ -168,7 +168,7 @@ func endOfDocument(line string) string {
 func parseLine(text string, line int) (all []Option, _ error) {
 	words, isClosed := split(text)
 	if !isClosed {
-		return nil, fmt.Errorf("line %d: a quote of this #SBATCH line is not closed", line)
+		return nil, fmt.Errorf("line %d: a quote in this #SBATCH line is not closed", line)
 	}
 	r := optionReader{words: words, line: line}
 	for len(r.words) > 0 {
@@ -177,7 +177,7 @@ func parseLine(text string, line int) (all []Option, _ error) {
 			return append(all, Option{Name: NextComponent, Line: line}), nil
 		}
 		if !isOption(word) {
-			return nil, fmt.Errorf("line %d: #SBATCH: %q is no option", line, word)
+			return nil, fmt.Errorf("line %d: #SBATCH: %q is not an option", line, word)
 		}
 		o, err := r.next()
 		if err != nil {

@@ -98,9 +98,9 @@ func TestSplitDependency(t *testing.T) {
 		"afterok:a:12,singleton":   "afterok:12,singleton[afterok:a]",
 		"a":                        "[afterany:a]",
 		"afterok:a?afternotok:b":   "[afterok:a?afternotok:b]",
-		"afterok:a?afterok:12":     "name only jobs of",
+		"afterok:a?afterok:12":     "name either only Consort jobs",
 		"afterok:1234567890_2:a_*": "[afterok:scan_2 afterok:a]",
-		"afterok:0174":             "use the whole id",
+		"afterok:0174":             "use the full id",
 		"afterok:":                 "missing",
 	} {
 		if got := fmt.Sprint(SplitDependency(text, sweepOf)); !strings.Contains(got, want) {

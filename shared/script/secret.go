@@ -12,7 +12,8 @@ import (
 const MaxSecret = 32 << 10
 
 // SecretAdvice says how the job of a script with a secret is repeated.
-const SecretAdvice = "only its owner's machine can sign the secret of a script, so repeat the command consort run --secret"
+const SecretAdvice = "a script's secret can be signed only on its owner's machine, so repeat the consort run " +
+	"--secret command"
 
 const secretPrefix = "signed-secret"
 

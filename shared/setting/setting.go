@@ -68,41 +68,43 @@ type Setting struct {
 // All is the table. It has one row for each field of Values.
 var All = []Setting{
 	{
-		Field: LabelField, Flag: "label", Alias: "run-id", Usage: "`text` by which you find the job again",
-		Title: "Label", About: "To find the job again. Jobs may share a label.",
+		Field: LabelField, Flag: "label", Alias: "run-id", Usage: "a `text` that helps you find the job later",
+		Title: "Label", About: "Helps you find the job later. Several jobs can have the same label.",
 		access: one(func(v *Values) **string { return &v.Label }, infallible(asIs), asIs),
 	},
 	{
 		Field: RunLimitField, Flag: "duration",
-		Usage: "run limit: the longest `time` that the code may run, such as 30m or 2h",
-		Title: "Run limit", About: "The code is stopped after this time.",
+		Usage: "time limit: the longest `time` that the code may run, such as 30m or 2h",
+		Title: "Time limit", About: "The code is stopped after this time.",
 		access: one(func(v *Values) **int64 { return &v.RunLimit }, parseRunLimit, formatWhole),
 		typed:  typedRunLimit,
 	},
 	{
 		Field: MoreMemoryField, Flag: "more-memory", Switch: true,
-		Usage: "after a kill for memory, try again with twice as much; =false if the code asks for that and you do not",
-		Title: "More memory if needed", About: "If the job is killed for memory, it is tried again with twice as much.",
+		Usage: "if the job runs out of memory, try again with twice as much; use =false to turn this off for a " +
+			"code that enables it",
+		Title: "More memory if needed", About: "If the job runs out of memory, it is tried again with twice as much.",
 		access: one(func(v *Values) **bool { return &v.MoreMemory }, parseMoreMemory, strconv.FormatBool),
 	},
 	{
 		Field: DestroyField, Flag: "destruction",
-		Usage: "delete the job's files at this `time`, such as 2031-01-31; earlier if the code does not allow it",
-		Title: "Keep files until", About: "A date, such as 2031-01-31. They are deleted earlier if the code demands it.",
+		Usage: "delete the job's files at this `time`, such as 2031-01-31, or earlier if the code sets a shorter limit",
+		Title: "Keep files until", About: "A date, such as 2031-01-31. The files are deleted earlier if the code " +
+			"sets a shorter limit.",
 		Once:   true,
 		access: one(func(v *Values) **time.Time { return &v.Destroy }, uws.ParseTime, formatTime),
 		typed:  typedTime,
 	},
 	{
-		Field: NotifyField, Flag: "notify", Usage: "`how` you hear that the job is done: mail or webhook",
+		Field: NotifyField, Flag: "notify", Usage: "`how` to notify you when the job is done: mail or webhook",
 		Title:    "Notice",
 		Personal: true,
 		access:   one(func(v *Values) **string { return &v.Notify }, infallible(ParseNotify), asIs),
 	},
 	{
 		Field: PriorityField, Flag: "priority",
-		Usage: "-10 to 10: of your own jobs, those with a greater `number` start first",
-		Title: "Priority", About: "-10 to 10. Of your own jobs, those with a greater number start first.",
+		Usage: "-10 to 10: among your own jobs, those with a higher `number` start first",
+		Title: "Priority", About: "-10 to 10. Among your own jobs, those with a higher number start first.",
 		Fallback: "0",
 		access:   one(func(v *Values) **int32 { return &v.Priority }, ParsePriority, formatWhole),
 		typed:    typedPriority,
@@ -110,14 +112,15 @@ var All = []Setting{
 	{
 		Field: SiteField, Flag: "site",
 		Usage: "run only at the site with this `name`, or at sites with this tag; repeatable",
-		Title: "Only at", About: "Names of sites, or of their tags.",
+		Title: "Only at", About: "Site names or tags.",
 		Group:  "sites",
 		access: list(func(v *Values) *[]string { return &v.Sites }),
 		typed:  typedNames,
 	},
 	{
-		Field: AvoidSiteField, Flag: "avoid-site", Usage: "do not run at the site or tag with this `name`; repeatable",
-		Title: "Not at", About: "Names of sites, or of their tags.",
+		Field: AvoidSiteField, Flag: "avoid-site", Usage: "do not run at the site with this `name`, or at sites " +
+			"with this tag; repeatable",
+		Title: "Not at", About: "Site names or tags.",
 		Group:  "sites",
 		access: list(func(v *Values) *[]string { return &v.AvoidSites }),
 		typed:  typedNames,
@@ -125,7 +128,7 @@ var All = []Setting{
 	{
 		Field: AfterField, Flag: "after",
 		Usage: "start when this `job` or sweep has completed; afterany:JOB and afternotok:JOB as in Slurm; repeatable",
-		Title: "Start after", About: "Ids of jobs, or names of sweeps, that must complete first.",
+		Title: "Start after", About: "Job ids or sweep names. These jobs must complete first.",
 		Once:   true,
 		access: list(func(v *Values) *[]string { return &v.After }),
 		typed:  typedNames,

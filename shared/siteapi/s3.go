@@ -42,11 +42,13 @@ func parseS3(text string) (*url.URL, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: it is malformed; write a percent sign as %%25", ErrURL)
 	case u.User != nil:
-		return nil, fmt.Errorf("%w: it must not contain keys, because it is recorded; store them as a credential", ErrURL)
+		return nil, fmt.Errorf("%w: it must not contain access keys, because the URL is recorded; store them as a "+
+			"credential", ErrURL)
 	case !bucketName.MatchString(u.Host):
-		return nil, fmt.Errorf("%w: s3:// must be followed by the name of a bucket; a credential names the server", ErrURL)
+		return nil, fmt.Errorf("%w: s3:// must be followed by a bucket name; the server is set in the credential", ErrURL)
 	case strings.Contains(text, "#"), u.ForceQuery, u.RawQuery != "" && !strings.HasPrefix(u.RawQuery, "versionId="):
-		return nil, fmt.Errorf(`%w: in a key, write "#" as %%23 and "?" as %%3F; the only query is ?versionId=`, ErrURL)
+		return nil, fmt.Errorf(`%w: in an object key, write "#" as %%23 and "?" as %%3F; the only query allowed `+
+			"is ?versionId=", ErrURL)
 	case strings.Contains(u.Path, `\`) || slices.ContainsFunc(strings.Split(u.Path, "/"), isDots):
 		return nil, fmt.Errorf(`%w: its key must not contain "\", "." or ".."`, ErrURL)
 	case u.Path == "":

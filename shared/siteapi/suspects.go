@@ -29,6 +29,7 @@ func (s Suspect) Details() string {
 	if !s.Until.IsZero() {
 		state = "it is avoided until " + s.Until.UTC().Format("2006-01-02 15:04 UTC")
 	}
-	return fmt.Sprintf("%d jobs of %.100s failed there in a row, such as %.40s, while equal ones succeeded elsewhere; %s",
+	return fmt.Sprintf("%d jobs of %.100s failed there in a row, such as %.40s, while similar jobs succeeded "+
+		"elsewhere; %s",
 		s.Failed, s.Code, s.Job, state)
 }

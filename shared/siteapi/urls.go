@@ -48,7 +48,7 @@ func ParseURL(text string) (*url.URL, error) {
 	case u.Scheme != "http" && u.Scheme != "https":
 		return nil, fmt.Errorf("%w: it must begin with https:// or http://", ErrURL)
 	case u.User != nil:
-		return nil, fmt.Errorf("%w: it must not contain a user name or a password, because it is recorded", ErrURL)
+		return nil, fmt.Errorf("%w: it must not contain a user name or a password, because the URL is recorded", ErrURL)
 	case u.Opaque != "":
 		return nil, fmt.Errorf("%w: it has no host", ErrURL)
 	}
@@ -189,7 +189,7 @@ func ParseURLPattern(pattern string) (URLPattern, error) {
 		p.ports[0], _ = strconv.Atoi(m[4])
 		p.ports[1], _ = strconv.Atoi(m[5])
 		if p.ports[0] < 1 || p.ports[0] > p.ports[1] || p.ports[1] > maxPort || u.Port() != "" {
-			return URLPattern{}, fmt.Errorf("%w: a range of ports must rise and lie in 1-%d", ErrURL, maxPort)
+			return URLPattern{}, fmt.Errorf("%w: a port range must be ascending and within 1-%d", ErrURL, maxPort)
 		}
 	}
 	return p, nil
@@ -219,7 +219,7 @@ func (p URLPattern) Matches(u *url.URL) bool {
 func ParseDataURL(text string) (URLPattern, error) {
 	p, err := ParseURLPattern(text)
 	if err == nil && (p.Host == AnyHost || !strings.HasSuffix(p.path, "/")) {
-		err = errors.New(`the URL of a data folder must name its host and end in "/", without a range of ports`)
+		err = errors.New(`the URL of a data directory must name its host, end in "/", and have no port range`)
 	}
 	return p, err
 }

@@ -63,15 +63,15 @@ func Methods(s *userapi.Study) string {
 		text += " Input data came from " + InWords(shortAddresses(s.Addresses)) + "."
 	}
 	if sites = slices.Compact(slices.Sorted(slices.Values(sites))); len(sites) > 0 {
-		text += " The computations ran through Consort" + sitesText(sites) + "."
+		text += " The computations were run with Consort" + sitesText(sites) + "."
 	}
 	return text + useText(&s.Footprint.Total)
 }
 
-// sitesText leaves out the site of "consort dev", whose name means nothing in a paper.
+// sitesText does not name the site of "consort dev", whose name means nothing in a paper.
 func sitesText(sites []string) string {
 	if slices.Equal(sites, []string{"local"}) {
-		return ""
+		return " on a local machine"
 	}
 	return " at " + InWords(sites)
 }
@@ -144,7 +144,8 @@ func useText(u *userapi.Use) string {
 		text += " and " + usagetext.Hours(u.GPUHours) + " GPU hours"
 	}
 	if u.EnergyKWh != nil {
-		text += fmt.Sprintf(". By the factors that the sites state, their energy was %s and their footprint %s CO2e",
+		text += fmt.Sprintf(". Based on the factors stated by the sites, their energy use was %s and their carbon "+
+			"footprint %s CO2e",
 			usagetext.Energy(u), usagetext.CO2e(u))
 	}
 	return inFull(text) + "."
@@ -164,9 +165,9 @@ func CitationURL(cite string) string {
 
 // CostText says what the files of a study use of a quota.
 func CostText(bytes, limit int64) string {
-	text := "The inputs and results of your jobs behind it have " + config.Size(bytes).Decimal()
+	text := "The inputs and results of your jobs in these steps use " + config.Size(bytes).Decimal()
 	if limit == 0 {
-		return text + ". You have no quota."
+		return text + ". Your storage is not limited."
 	}
 	return fmt.Sprintf("%s, which is %.1f %% of your quota of %s.", text, 100*float64(bytes)/float64(limit),
 		config.Size(limit).Decimal())

@@ -46,7 +46,7 @@ func (r Results) Input(in *userapi.RecordInput) (filelist.List, error) {
 	case !in.IsList:
 		return filelist.List{{Path: in.FileName, SHA256: in.SHA256, Size: in.Size}}, nil
 	case in.Files == nil:
-		return nil, fmt.Errorf("the list of the files of its input %s had expired, or showed keys", in.Name)
+		return nil, fmt.Errorf("the file list of its input %s had expired, or contained secret keys", in.Name)
 	}
 
 	entries, isReplaced := make([]filelist.Entry, 0, len(in.Files)), map[string]bool{}
@@ -103,7 +103,7 @@ func (r Results) find(from userapi.RecordSource, isList bool) (filelist.List, er
 	}
 	switch {
 	case found == nil || !isList && (len(found) > 1 || found[0].SHA256 == ""):
-		return nil, fmt.Errorf("job %s has not made %s", from.Job, from.Result)
+		return nil, fmt.Errorf("job %s did not produce %s", from.Job, from.Result)
 	case isList && member != "" && !isListed:
 		found = slices.Insert(found, 0, filelist.Entry{Path: member})
 	}

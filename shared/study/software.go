@@ -147,11 +147,12 @@ func softwareText(codes []userapi.StudyCode) string {
 func SoftwareNote(s *userapi.Study) string {
 	var notes []string
 	if labels := LabelsWhere(s.Codes, func(c userapi.StudyCode) bool { return c.OnlyImports }); labels != "" {
-		notes = append(notes, "For "+labels+", the paragraph names the imported packages, because the list of dependencies "+
-			"is frozen or is not on the server. Add any other program that the code starts.")
+		notes = append(notes, "For "+labels+", the paragraph names only the imported packages, because the "+
+			"dependency list is frozen or is not on the server. Add any other program that the code runs.")
 	}
 	if labels := LabelsWhere(s.Codes, LacksLock); labels != "" {
-		notes = append(notes, "The paragraph has no dependencies for "+labels+", which used the software of the site. Add them yourself.")
+		notes = append(notes, "The paragraph lists no dependencies for "+labels+", which used the software "+
+			"installed at the site. Add them yourself.")
 	}
 	return strings.Join(notes, " ")
 }

@@ -58,7 +58,7 @@ func EditTable(to io.Writer, from io.Reader, edit func(Row) error) error {
 				row.columns[unquote(name)] = i
 			}
 		case len(row.cells) != width:
-			return errors.New("a line of the table has a wrong number of cells")
+			return errors.New("a line of the table has the wrong number of cells")
 		default:
 			if err := edit(row); err == ErrSkipRow {
 				continue

@@ -38,7 +38,7 @@ func ParseColumns(texts []string) (map[string]string, error) {
 			return nil, fmt.Errorf("%.80q: expected NAME=COLUMN, such as ra=RA_ICRS", text)
 		}
 		if _, isKnown := columns[name]; isKnown {
-			return nil, fmt.Errorf("%.80s gets two columns", name)
+			return nil, fmt.Errorf("%.80s is assigned two columns", name)
 		}
 		columns[name] = usertext.Trim(column)
 	}
@@ -83,7 +83,7 @@ func (c Choice) Apply(t *userapi.RowsTable) (*userapi.RowsTable, []string, error
 	}
 	for n, line := range t.Rows {
 		if len(line.Cells) != len(t.Columns) {
-			return nil, nil, fmt.Errorf("%s has %d cells, and the table has %d columns", line.Place(n), len(line.Cells),
+			return nil, nil, fmt.Errorf("%s has %d cells, but the table has %d columns", line.Place(n), len(line.Cells),
 				len(t.Columns))
 		}
 		s.add(line)
@@ -124,7 +124,8 @@ func (c Choice) choose(from *userapi.RowsTable) (*selection, error) {
 		}
 		if s.isKnown(name) {
 			name = KeptPrefix + name
-			s.notes = append(s.notes, fmt.Sprintf("column %s is kept as %s, because the code has its name", from.Columns[i], name))
+			s.notes = append(s.notes, fmt.Sprintf("column %s is renamed to %s, because the code has a parameter "+
+				"or input with that name", from.Columns[i], name))
 		}
 		s.take(i, name)
 		s.table.Keep = append(s.table.Keep, name)
@@ -208,7 +209,8 @@ func (s *selection) takeOthers(kept []int) {
 		return
 	}
 	if taken != nil {
-		s.notes = append(s.notes, "these columns are also used, because the code has their names: "+listNames(taken))
+		s.notes = append(s.notes, "these columns are also used, because they match the code's parameters or inputs: "+
+			listNames(taken))
 	}
 	if left = append(left, s.from.Others...); left != nil {
 		s.notes = append(s.notes, "these columns are left out: "+listNames(left))
@@ -216,7 +218,8 @@ func (s *selection) takeOthers(kept []int) {
 	for _, name := range s.names() {
 		i := slices.IndexFunc(left[:min(len(left), maxChosen)], func(column string) bool { return isMisspelt(column, name) })
 		if i >= 0 && !hasName(s.Given, name) && !hasName(taken, name) {
-			s.notes = append(s.notes, fmt.Sprintf("%s gets no value from the table; if column %s is meant, choose %[1]s=%[2]s",
+			s.notes = append(s.notes, fmt.Sprintf("%s gets no value from the table; if you meant column %s, "+
+				"choose %[1]s=%[2]s",
 				name, left[i]))
 		}
 	}
@@ -260,7 +263,8 @@ func (s *selection) finish() []string {
 			}
 		}
 		if empty > 0 {
-			s.notes = append(s.notes, fmt.Sprintf("%d of %d rows have no value for %s and get its default, such as %s",
+			s.notes = append(s.notes, fmt.Sprintf("%d of %d rows have no value for %s and use its default; the "+
+				"first is %s",
 				empty, len(s.table.Rows), name, first))
 		}
 	}

@@ -57,12 +57,13 @@ func ParseList(ctx context.Context, text string, ofNumbers bool) (*List, error) 
 		counted.Release(copies * len(typed))
 		switch {
 		case isRange && !ofNumbers:
-			return nil, fmt.Errorf("%.60q is a range, and ranges are for numbers; list the values, or use a table of rows",
+			return nil, fmt.Errorf("%.60q is a range, but ranges work only for numbers; list the values, or use a "+
+				"table of rows",
 				typed)
 		case err != nil:
 			return nil, fmt.Errorf("%.60q: %w", typed, err)
 		case usertext.Trim(typed) == "":
-			return nil, errors.New("a value is empty; write values with one comma between them, such as g,r,i")
+			return nil, errors.New("a value is empty; separate values with single commas, such as g,r,i")
 		case !isRange:
 			p = part{text: usertext.Trim(typed), count: 1}
 		default:
@@ -123,7 +124,7 @@ func (l *List) Values(ctx context.Context) ([]string, error) {
 			}
 			v := p.value(i)
 			if i > 0 && v == values[len(values)-1] {
-				return nil, fmt.Errorf("%.60q: FROM and TO are too close for so many different values", p.text)
+				return nil, fmt.Errorf("%.60q: FROM and TO are too close together for that many distinct values", p.text)
 			}
 			values = append(values, v)
 		}
@@ -144,7 +145,7 @@ func parseRange(text string) (p part, isRange bool, err error) {
 	return p, true, err
 }
 
-var errLongEnd = fmt.Errorf("FROM and TO have at most %d characters", maxEndLength)
+var errLongEnd = fmt.Errorf("FROM and TO can have at most %d characters", maxEndLength)
 
 func wholeNumbers(fromText, toText string) (p part, err error) {
 	if max(len(fromText), len(toText)) > maxEndLength {
@@ -178,7 +179,8 @@ func steps(kind string, parts []string) (p part, err error) {
 	case errFrom != nil || errTo != nil || math.IsInf(a, 0) || math.IsInf(b, 0):
 		return p, errors.New("FROM and TO must be numbers")
 	case errCount != nil || count < 2:
-		return p, errors.New("the last part is the number of values, not the step; it must be a whole number from 2")
+		return p, errors.New("the last part is the number of values, not the step; it must be a whole number, 2 " +
+			"or more")
 	case count > MaxRows:
 		return p, errTooMany
 	case kind == "log" && (a == 0 || b == 0 || a < 0 != (b < 0)):

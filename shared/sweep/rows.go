@@ -57,7 +57,8 @@ func ReadRows(ctx context.Context, file io.Reader, choice Choice) (rows *userapi
 
 // valueOf returns a cell without what only its format needs.
 func (s *selection) valueOf(r *table.Reader, c table.Column, cell string) string {
-	const note = "the apostrophe before = + - or @ is removed; it keeps spreadsheets from computing such a cell"
+	const note = "the apostrophe before = + - or @ was removed; it only stops spreadsheets from treating the cell " +
+		"as a formula"
 	if c.Numeric && (c.Datatype != "" || len(s.Column) > 0) && (strings.EqualFold(cell, "nan") || cell == "null") {
 		return ""
 	}
@@ -84,7 +85,7 @@ func (t *tableSize) add(counted *meter.Meter, cells []string) error {
 		bytes += len(cell)
 	}
 	if *t += tableSize(bytes + separators*len(cells)); *t > MaxTableBytes {
-		return meter.Limitf("the cells of the table have more than %d MiB, which is the limit", MaxTableBytes>>20)
+		return meter.Limitf("the table's cells exceed the limit of %d MiB", MaxTableBytes>>20)
 	}
 	return counted.Take(rowMemory + cellMemory*len(cells) + bytes)
 }

@@ -16,7 +16,7 @@ const ecsvStart = "# %ECSV"
 // maxECSVTree is the most bytes that the header may need as a tree. A real one of the largest size needs half of it.
 const maxECSVTree = 128 << 20
 
-var errECSVNames = errors.New("the names of the columns are not those of the ECSV header")
+var errECSVNames = errors.New("the column names differ from those in the ECSV header")
 
 // parseECSV returns the columns and the separator that the comments of an ECSV file declare.
 func parseECSV(comments []string, hold *meter.Hold) ([]Column, string, error) {

@@ -127,7 +127,7 @@ func (r *forwardReader) ReadAt(p []byte, offset int64) (int, error) {
 	case offset < r.start:
 		return 0, fits.ErrSize
 	case end > maxBuffered:
-		return 0, fmt.Errorf("%w: a table with arrays of variable length may have %d bytes", ErrUnsupported, maxBuffered)
+		return 0, fmt.Errorf("%w: a table with variable-length arrays can have at most %d bytes", ErrUnsupported, maxBuffered)
 	}
 	for have := len(r.buffer); int64(have) < end; have = len(r.buffer) {
 		n := min(int(end)-have, 1<<20) // the file may end long before

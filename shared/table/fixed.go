@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	errNotFixed  = errors.New("the text has no columns of fixed width")
-	errMisplaced = errors.New("the cells are not in the places of the columns")
+	errNotFixed  = errors.New("the text has no fixed-width columns")
+	errMisplaced = errors.New("the cells are not aligned with the columns")
 )
 
 // NewFixedReader reads a text whose columns have fixed places, so that cells can be empty or have blanks. The Format of

@@ -189,7 +189,7 @@ func (r *Reader) FinalNotes() []string {
 	var further []string
 	err := r.NextTable()
 	if err == nil {
-		further = []string{"the file has further tables, which are left out"}
+		further = []string{"the file has more than one table; the others are ignored"}
 	}
 	for err == nil && r.Format == VOTable {
 		err = r.NextTable()

@@ -85,7 +85,7 @@ var samples = map[string]struct{ content, want string }{
 	"blank, then quote": {"a, b\n1, \"x, y\" \n", "a¦b • 2:1¦x, y"},
 	"lines in a cell":   {"a,b\n1,\"\nx\n\n#y\"\n2,z\n", "a¦b • 2:1¦\nx\n\n#y • 6:2¦z"},
 	"ditto marks": {"a\tb\tc\n1\t\"\t2\n3\t\"\t4\n", `a¦b¦c • 2:1¦"¦2 • 3:3¦"¦4 • ` +
-		"line 2 has a quote that encloses no cell, and is read as text (2 such lines)"},
+		"line 2 has a quotation mark that does not enclose a cell, so the mark is read as text (2 such lines)"},
 	"one column of names": {"target\nM 31\nNGC 224\nVega\n", "target • 2:M 31 • 3:NGC 224 • 4:Vega"},
 	"one column, commas": {"flux\n1,5\n2,5\n",
 		"flux • 2:1,5 • 3:2,5 • the file is read as one column, because no separator fits all its lines"},
@@ -104,7 +104,7 @@ var samples = map[string]struct{ content, want string }{
 		"line 4, column 2: wrong number of cells: 1 instead of 2"},
 	"separators at the end": {"a,b,\n1,2,\n3,,\n", "a¦b • 2:1¦2 • 3:3¦"},
 	"units in a row": {"a,b\nd,Jy\n1,2\n3,4\n", "a¦b • 2:d¦Jy • 3:1¦2 • 4:3¦4 • " +
-		"the first row has text above numbers; it may be a part of the header"},
+		"the first row has text in columns of numbers; it may be part of the header"},
 	"title and footer": {"Stars\na,b\n1,2\n3,4\nend\n", "a¦b • 3:1¦2 • 4:3¦4 • " +
 		"line 5, column 2: wrong number of cells: 1 instead of 2 • line 1 is skipped as a title"},
 	"tabs in cells":  {"a,b\n1,x\ty\n2,3\t4\n5,6\t7\n", "a¦b • 2:1¦x\ty • 3:2¦3\t4 • 4:5¦6\t7"},
@@ -124,17 +124,17 @@ var samples = map[string]struct{ content, want string }{
 	"IPAC": {"\\a = 1\n|name |  ra|\n|char |real|\n|     | deg|\n|null | -99|\n M 31   1.5\n #2     -99\n",
 		"name¦ra/deg • 6:M 31¦1.5 • 7:#2¦"},
 	"TOPCAT's text":    {"+------+---+\n| name | n |\n+------+---+\n| M 31 |   |\n+------+---+\n", "name¦n • 4:M 31¦"},
-	"one rule":         {"a b\n-----\n1 2\n", "a¦b • 3:1¦2 • line 2 is skipped as a rule"},
+	"one rule":         {"a b\n-----\n1 2\n", "a¦b • 3:1¦2 • line 2 is skipped as a separator line"},
 	"hyphens as cells": {"a,b\n1,2\n---,---\n3,4\n", "a¦b • 2:1¦2 • 3:---¦--- • 4:3¦4"},
 	"row as a comment": {"t,ra\nM 31,10.6\n# M 33,23.4\n#M 81,1\n", "t¦ra • 2:M 31¦10.6 • 4:#M 81¦1 • " +
 		"line 3 is skipped as a comment • line 4 begins with # and is read as a row, not as a comment"},
 	"guessed names": {"# t flux\n# made today\n1.0 2.0\n",
-		"made¦today • 3:1.0¦2.0 • the names of the columns are guessed from line 2"},
+		"made¦today • 3:1.0¦2.0 • the column names are guessed from line 2"},
 	"only names": {"M 31\nM 33\n", " • 1:M 31 • 2:M 33 • the file is read as one column of names • " +
-		"the first line is read as data, not as the names of the columns"},
+		"the first line is read as data, not as column names"},
 
 	"ECSV":             {ecsv + "a,2\n1.50,x y\n", "a/km / s/pos¦2 • 12:1.50¦x y"},
-	"ECSV, other name": {ecsv + "a,3\n", "line 11, column 2: the names of the columns are not those of the ECSV header"},
+	"ECSV, other name": {ecsv + "a,3\n", "line 11, column 2: the column names differ from those in the ECSV header"},
 
 	"VOTable": {"<VOTABLE><TABLE><FIELD name='a' datatype='int'/><DATA><BINARY><STREAM encoding='base64'>\nAAAAAQ==\n" +
 		"</STREAM></BINARY></DATA></TABLE><TABLE><FIELD name='b' unit='m'/><DATA><TABLEDATA>\n<TR><TD>1.50</TD></TR>\n" +
@@ -149,7 +149,7 @@ var samples = map[string]struct{ content, want string }{
 	"FITS text": {fitsOf("TABLE", 5, 3, " 1.50  150  ***", "TFIELDS = 1", "TFORM1  = 'F5.2'", "TBCOL1  = 1",
 		"TNULL1  = '***'"), "a • 0:1.50 • 0:1.5 • 0:"},
 	"FITS cut": {fitsOf("BINTABLE", 1, 2, "\x01", "TFIELDS = 1", "TFORM1  = 'B'"),
-		"a • 0:1 • row 2, column 1: the file is cut short"},
+		"a • 0:1 • row 2, column 1: the file is truncated"},
 }
 
 func TestSamples(t *testing.T) {

@@ -45,10 +45,10 @@ func (o *occurrences) note(what string) []string {
 func (t *textFile) notes() []string {
 	return slices.Concat(t.remarks,
 		t.comments.note("is skipped as a comment"),
-		t.rules.note("is skipped as a rule"),
+		t.rules.note("is skipped as a separator line"),
 		t.hashRows.note(`begins with # and is read as a row, not as a comment`),
 		t.empty.note("is skipped: it has no values"),
-		t.loneQuotes.note("has a quote that encloses no cell, and is read as text"))
+		t.loneQuotes.note("has a quotation mark that does not enclose a cell, so the mark is read as text"))
 }
 
 func (t *textFile) nextTable(r *Reader) error {
@@ -141,15 +141,15 @@ func (t *textFile) readHeader(r *Reader, l *layout, comments []string) error {
 		columns, rows, t.hasHeader = namedColumns(first[:l.width()]), rows[1:], true
 		t.width = len(columns)
 		if len(rows) > 2 && namedNumbers(rows) > 0 {
-			t.remarks = append(t.remarks, "the first row has text above numbers; it may be a part of the header")
+			t.remarks = append(t.remarks, "the first row has text in columns of numbers; it may be part of the header")
 		}
 	} else if columns == nil {
 		columns = make([]Column, t.width)
 		if slices.ContainsFunc(first, func(cell string) bool { return !isNumber(cell) && !isMissing(cell) }) {
-			t.remarks = append(t.remarks, "the first line is read as data, not as the names of the columns")
+			t.remarks = append(t.remarks, "the first line is read as data, not as column names")
 		}
 	} else if !isCertain && len(comments) > 1 {
-		t.remarks = append(t.remarks, fmt.Sprintf("the names of the columns are guessed from line %d", t.lastComment))
+		t.remarks = append(t.remarks, fmt.Sprintf("the column names are guessed from line %d", t.lastComment))
 	}
 
 	for i := range columns {

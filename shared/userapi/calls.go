@@ -47,7 +47,7 @@ func (c *Client) getJSON(ctx context.Context, path string, query url.Values, int
 func (c *Client) decodeInto(into any) func(*http.Response) error {
 	return func(resp *http.Response) error {
 		if media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); media != "application/json" {
-			return fmt.Errorf("%s answered with %.80q instead of JSON: is it a Consort server?",
+			return fmt.Errorf("%s responded with %.80q instead of JSON: is it a Consort server?",
 				c.base, resp.Header.Get("Content-Type"))
 		}
 		body, err := readBounded(resp.Body)
@@ -57,7 +57,7 @@ func (c *Client) decodeInto(into any) func(*http.Response) error {
 		d := json.NewDecoder(bytes.NewReader(body))
 		d.UseNumber()
 		if err := d.Decode(into); err != nil {
-			return fmt.Errorf("read the answer of %s: %w", c.base, err)
+			return fmt.Errorf("read the response of %s: %w", c.base, err)
 		}
 		return nil
 	}
@@ -69,7 +69,7 @@ func readBounded(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if len(body) > maxJSON {
-		return nil, fmt.Errorf("the answer is larger than %d MiB", maxJSON>>20)
+		return nil, fmt.Errorf("the response is larger than %d MiB", maxJSON>>20)
 	}
 	return body, nil
 }
@@ -163,7 +163,8 @@ func (c *Client) FindID(ctx context.Context, text string) (string, error) {
 		return prefix, nil
 	}
 	if len(prefix) < MinPrefix || len(prefix) >= ids.JobLen || prefix[0] != 'j' {
-		return "", fmt.Errorf("%.100q is not a job id; write the %d characters that begin with j, or at least the first %d",
+		return "", fmt.Errorf("%.100q is not a job id; an id has %d characters and begins with j; give at least "+
+			"the first %d",
 			text, ids.JobLen, MinPrefix)
 	}
 	return c.findPrefix(ctx, prefix)
@@ -185,7 +186,7 @@ func (c *Client) findPrefix(ctx context.Context, prefix string) (string, error) 
 			return "", err
 		}
 		if len(found) > 1 {
-			return "", fmt.Errorf("%s: %w, such as %s; write more characters",
+			return "", fmt.Errorf("%s: %w, such as %s; give more characters of the id",
 				prefix, ErrAmbiguous, strings.Join(found[:2], " and "))
 		}
 	}
@@ -195,7 +196,7 @@ func (c *Client) findPrefix(ctx context.Context, prefix string) (string, error) 
 	}
 	return "", &Problem{
 		Title: "not found", Status: http.StatusNotFound, Code: "not-found",
-		Detail: fmt.Sprintf("no job that you may read begins with %s", prefix),
+		Detail: fmt.Sprintf("no job that you can see has an id that begins with %s", prefix),
 	}
 }
 
@@ -338,11 +339,11 @@ func (c *Client) AttemptLog(
 			}
 			next, err := strconv.ParseInt(resp.Header.Get(LogNextHeader), 10, 64)
 			if err != nil || next < int64(len(data)) {
-				return fmt.Errorf("the response of %s has no valid header %s", c.base, LogNextHeader)
+				return fmt.Errorf("the response of %s has no valid %s header", c.base, LogNextHeader)
 			}
 			epoch, _ := strconv.ParseUint(resp.Header.Get(LogEpochHeader), 10, 64) // 0 before the first attempt
 			if attempt > 0 && epoch != attempt {
-				return fmt.Errorf("%s gives only the log of the newest attempt; it needs an upgrade", c.base)
+				return fmt.Errorf("%s can return only the log of the newest attempt; the server needs an upgrade", c.base)
 			}
 			chunk = &LogChunk{
 				Epoch: epoch,

@@ -355,7 +355,7 @@ func TestProblems(t *testing.T) {
 	}{
 		{"problem", "not yours", problem, true, false},
 		{"plain", "token expired", plain, true, false},
-		{"html error", "the server answered 404 Not Found", html, false, true},
+		{"html error", "the server returned 404 Not Found", html, false, true},
 		{"html page", "instead of JSON", page, false, false},
 		{"broken", "read the answer", broken, false, false},
 	} {

@@ -22,9 +22,9 @@ import (
 
 var (
 	// ErrHash is returned if the downloaded content has another size or SHA-256 than announced.
-	ErrHash = errors.New("the content is not what was announced")
+	ErrHash = errors.New("the downloaded content differs from what the server announced")
 	// ErrExists is returned if there is already another file with that name.
-	ErrExists = errors.New("a file with other content exists already")
+	ErrExists = errors.New("a file with different content already exists")
 	// ErrLocked is returned if another process is downloading the same file.
 	ErrLocked = errors.New("another download of this file is running")
 )
@@ -67,7 +67,7 @@ func (c *Client) Download(ctx context.Context, dir *os.Root, d Download) (fetche
 	}
 	if parent := path.Dir(name); parent != "." {
 		if err := dir.MkdirAll(parent, 0o777); err != nil {
-			return false, fmt.Errorf("create the folder of %s: %w", name, err)
+			return false, fmt.Errorf("create the directory for %s: %w", name, err)
 		}
 	}
 
@@ -112,7 +112,7 @@ func isDownloaded(dir *os.Root, name string, d Download) (bool, error) {
 		return false, fmt.Errorf("look at %s: %w", name, err)
 	}
 	if info.IsDir() {
-		return false, fmt.Errorf("%s: %w: it is a folder", name, ErrExists)
+		return false, fmt.Errorf("%s: %w: it is a directory", name, ErrExists)
 	}
 	if info.Mode().IsRegular() && d.SHA256 != "" && (d.Size < 0 || info.Size() == d.Size) {
 		f, err := dir.Open(name)

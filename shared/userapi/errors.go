@@ -180,7 +180,7 @@ func newProblem(resp *http.Response) *Problem {
 
 	p.Status = resp.StatusCode
 	if p.Title == "" {
-		p.Title = fmt.Sprintf("the server answered %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+		p.Title = fmt.Sprintf("the server returned %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	}
 	if p.Code == "" {
 		p.Code = defaultCode(resp.StatusCode)

@@ -44,7 +44,8 @@ func (c *Client) submitWithFolders(ctx context.Context, s Submission) (submitted
 		if err == nil || hasCode(err, codeFilesGone) {
 			c.ReleaseFiles(ctx, holder)
 		} else {
-			s.Transfer.note("What has arrived of the folder is kept for a day. To free its space now: consort upload rm %s", holder)
+			s.Transfer.note("The files of the folder that were already uploaded are kept for a day. To free their "+
+				"space now: consort upload rm %s", holder)
 		}
 	}
 	return submitted, err
@@ -63,7 +64,7 @@ func (c *Client) sendFolders(ctx context.Context, s *Submission, salt string, ho
 		}
 		f.holder = FolderPrefix + filelist.Hash([]byte(fmt.Sprint(u.FileName, " ", i, salt)))[:16]
 		if err = c.sendFolder(ctx, s, f); errors.Is(err, errNotResumable) {
-			s.Transfer.note("%s is sent as a whole, which cannot be resumed: %v.", u.FileName, err)
+			s.Transfer.note("%s is uploaded in one request, which cannot be resumed: %v.", u.FileName, err)
 			continue
 		}
 		if holders[f.holder] = true; err != nil {
@@ -157,10 +158,10 @@ func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder)
 	}
 	if !c.hasRoom(ctx, s.Definition, needed+bytes) { // the files count until the job has the folder
 		c.ReleaseFiles(ctx, f.holder)
-		return notResumable{errors.New("that would need its size twice in your space")}
+		return notResumable{errors.New("a resumable upload would need twice its size of your storage quota")}
 	}
 	if len(missing) < len(f.files) {
-		s.Transfer.note("Sending %d of the %d files of %s; the server has the others.", len(missing), len(f.files), f.FileName)
+		s.Transfer.note("Uploading %d of the %d files of %s; the server already has the others.", len(missing), len(f.files), f.FileName)
 	}
 
 	return c.SendFiles(ctx, f.held(), missing, f.list.Size()-bytes, s.Transfer)

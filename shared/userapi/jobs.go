@@ -137,7 +137,7 @@ func (t *Texts) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-const errTexts FieldError = "values that vary, and cells, must be arrays of strings, numbers, true or false"
+const errTexts FieldError = "varied values and table cells must be arrays of strings, numbers, true or false"
 
 // FieldProblem is what is wrong with one parameter, input or resource.
 type FieldProblem struct {

@@ -184,7 +184,7 @@ func (c *folderCache) open(d Download) (*os.Root, string, error) {
 	if folder := path.Dir(name); c.last == nil || folder != c.path {
 		c.close()
 		if err := c.root.MkdirAll(folder, 0o777); err != nil {
-			return nil, "", fmt.Errorf("create the folder of %s: %w", name, err)
+			return nil, "", fmt.Errorf("create the directory for %s: %w", name, err)
 		}
 		if c.last, err = c.root.OpenRoot(folder); err != nil {
 			return nil, "", err

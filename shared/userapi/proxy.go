@@ -89,7 +89,7 @@ func (c *Client) doWithUpload(ctx context.Context, r request, private int64) err
 	}
 	rest, err := c.uploadStream(ctx, body)
 	if err != nil {
-		return fmt.Errorf("send the request in pieces, because it did not pass as a whole: %w", err)
+		return fmt.Errorf("send the request in pieces, because sending it whole failed: %w", err)
 	}
 
 	r.body, r.length = func() io.Reader { return bytes.NewReader(start) }, private
@@ -141,4 +141,4 @@ func (c *Client) checkNoSecretVaries(ctx context.Context, s *SubmitSweep) error 
 }
 
 // SecretCannotVary is why a sweep is refused that has a secret parameter in its rows.
-const SecretCannotVary = "a secret cannot vary, because the table would show it"
+const SecretCannotVary = "a secret cannot be varied, because the sweep's table would show it"

@@ -19,9 +19,9 @@ func (c *Client) Remove(ctx context.Context, r Removal) error {
 // Effect says what a removal does, for the question before it.
 func (r Removal) Effect() string {
 	return map[string]string{
-		"user": "The user cannot log in any more. Full name, address, password, credentials, roles and groups are deleted, " +
-			"and tokens that the user has made for others end. ",
-		"site":       "The key of the site is revoked, and the site is in no list any more. ",
-		"definition": "The code takes no new jobs or versions, and is in no list any more. ",
-	}[r.Kind] + "The jobs stay, with their provenance. The name cannot be used again, and this cannot be undone."
+		"user": "The user can no longer log in. The user's full name, email address, password, credentials, roles and " +
+			"group memberships are deleted, and tokens that the user created for others are revoked. ",
+		"site":       "The site's key is revoked, and the site is no longer listed. ",
+		"definition": "The code accepts no new jobs or versions, and is no longer listed. ",
+	}[r.Kind] + "Existing jobs are kept, with their provenance. The name cannot be used again, and this cannot be undone."
 }

@@ -98,7 +98,7 @@ func (c *Client) Upload(ctx context.Context, u Upload, t UploadOptions) (*Resuma
 	}
 	if now, err := fingerprint(u); err != nil || now != key {
 		_ = c.DeleteUpload(ctx, done.ID) // or it expires
-		return nil, fmt.Errorf("%s has changed while it was sent; send it again", u.FileName)
+		return nil, fmt.Errorf("%s changed while it was being uploaded; upload it again", u.FileName)
 	}
 	return done, nil
 }
@@ -212,9 +212,9 @@ func (s *sender) read(ctx context.Context) error {
 		return err
 	}
 	if s.sent == 0 && s.reached == 0 && upload.Offset > 0 && upload.State == UploadReceiving {
-		s.note("Continuing the upload of %s after %s.", s.name, config.Size(upload.Offset).Decimal())
+		s.note("Resuming the upload of %s after %s.", s.name, config.Size(upload.Offset).Decimal())
 	}
-	if problem := cmp.Or(upload.Problem, "it is being copied, so that it is safe"); s.isCurrent &&
+	if problem := cmp.Or(upload.Problem, "the server is making a safe copy of it"); s.isCurrent &&
 		upload.State == UploadStoring && problem != s.problem {
 		s.problem = problem
 		s.note("%s has arrived; %s.", s.name, problem)
@@ -275,7 +275,7 @@ func (s *sender) hashUpTo(ctx context.Context, offset int64) error {
 			return err
 		}
 		if from += int64(n); s.Progress != nil {
-			s.Progress("checking what was sent of "+s.name, from, offset)
+			s.Progress("checking the uploaded part of "+s.name, from, offset)
 		}
 	}
 	return nil
@@ -289,7 +289,7 @@ func (s *sender) compare(ctx context.Context) (isDone bool, err error) {
 	if s.upload.SHA256 == s.file.sum() {
 		return true, nil
 	}
-	why := fmt.Sprintf("the server has bytes with the SHA-256 %s, and the file has %s", s.upload.SHA256, s.file.sum())
+	why := fmt.Sprintf("the data on the server has the SHA-256 %s, but the file has %s", s.upload.SHA256, s.file.sum())
 	return false, s.beginAgain(ctx, why)
 }
 
@@ -298,9 +298,9 @@ func (s *sender) beginAgain(ctx context.Context, why string) error {
 		return err
 	}
 	if s.beginnings >= maxBeginnings {
-		return fmt.Errorf("it was begun %d times; %s", s.beginnings, why)
+		return fmt.Errorf("the upload was started %d times; %s", s.beginnings, why)
 	}
-	s.note("The upload of %s begins again at %s: %s.", s.name, s.client.servers.Current(), why)
+	s.note("Restarting the upload of %s at %s: %s.", s.name, s.client.servers.Current(), why)
 	s.upload, s.failedAt, s.awaySince = nil, time.Time{}, time.Time{}
 	s.file.reset()
 	return nil
@@ -315,7 +315,7 @@ func (s *sender) recoverFrom(ctx context.Context, err error) error {
 	if s.failedAt.IsZero() {
 		s.failedAt = time.Now()
 		if !isStatus(err, http.StatusConflict) { // another process has sent these bytes
-			s.note("The upload of %s waits: %v.", s.name, err)
+			s.note("The upload of %s is waiting: %v.", s.name, err)
 		}
 	}
 	if hasCode(err, "upload-away") && s.awaySince.IsZero() {
@@ -324,9 +324,9 @@ func (s *sender) recoverFrom(ctx context.Context, err error) error {
 
 	switch {
 	case s.upload != nil && IsNotFound(err):
-		err = s.beginAgain(ctx, "the server does not have its first part any more")
+		err = s.beginAgain(ctx, "the server no longer has the part that was already uploaded")
 	case hasCode(err, "upload-away") && time.Since(s.awaySince) >= cmp.Or(s.AwayFor, defaultAwayFor):
-		err = s.beginAgain(ctx, "the coordinator with its first part stays away")
+		err = s.beginAgain(ctx, "the coordinator that has the uploaded part is still unreachable")
 	}
 	_, isUnreachable := errors.AsType[*Unreachable](err) // also an unknown name: a laptop that wakes up has no network yet
 	mayPass := isUnreachable || IsTemporary(err) || isStatus(err, http.StatusConflict) || isStatus(err, http.StatusLocked)
@@ -430,11 +430,11 @@ func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64,
 }
 
 func (t UploadOptions) noteOneRequest(name string, refusal error) {
-	why := "the server has no resumable uploads"
+	why := "the server does not support resumable uploads"
 	if hasCode(refusal, "over-limit") {
-		why = "your space has no room for it as a new file"
+		why = "your storage quota has no space for it as a new file"
 	}
-	t.note("%s is sent in one request, which cannot be resumed: %s.", name, why)
+	t.note("%s is uploaded in one request, which cannot be resumed: %s.", name, why)
 }
 
 // SendSweepFile is UploadSweepFile, but it sends a large file as a resumable upload. name is for messages.

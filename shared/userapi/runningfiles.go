@@ -100,7 +100,7 @@ func (c *Client) Snapshot(ctx context.Context, job, path string, to *os.File) (c
 		}
 		etag := resp.Header.Get("ETag") // proxies can add to it, or remove it
 		if etag != "" && !strings.Contains(etag, hex.EncodeToString(sum.Sum(nil))) {
-			return errors.New("the snapshot was damaged on its way; try again")
+			return errors.New("the snapshot was damaged during the download; try again")
 		}
 		changed = resp.Header.Get(SnapshotChangedHeader) == "1"
 		return nil

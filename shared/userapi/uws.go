@@ -120,7 +120,7 @@ func (c *Client) submitRequest(s *Submission, form *form, submitted *Submitted) 
 		consume: func(resp *http.Response) error {
 			location, err := resp.Location()
 			if err != nil {
-				return fmt.Errorf("%s answered %d without the URL of the new job: is it a Consort server?",
+				return fmt.Errorf("%s returned %d without the URL of the new job: is it a Consort server?",
 					c.base, resp.StatusCode)
 			}
 			if submitted.ID = path.Base(location.Path); !ids.ValidJob(submitted.ID) {

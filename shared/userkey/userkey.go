@@ -23,7 +23,7 @@ import (
 const prefix = "ed25519:"
 
 // Rule completes a sentence about a text that is no public key.
-const Rule = `must be what "consort key" prints: "` + prefix + `" and 43 characters`
+const Rule = `must be a key as printed by "consort key": "` + prefix + `" followed by 43 characters`
 
 // Placeholder is a valid public key for a definition that is only checked, and never signed.
 const Placeholder = prefix + "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
@@ -36,7 +36,7 @@ func Open(path string) (*Key, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := create(path); err != nil && !errors.Is(err, fs.ErrExist) {
-			return nil, fmt.Errorf("make your key: %w", err)
+			return nil, fmt.Errorf("create your key: %w", err)
 		}
 	} else if err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
 		return nil, fmt.Errorf("other users can read your key; run: chmod 600 %s", path)
@@ -52,7 +52,8 @@ func Open(path string) (*Key, error) {
 			return &Key{private}, nil
 		}
 	}
-	return nil, fmt.Errorf("%s has no key; restore it, or delete it to get a new key, which sites must allow again", path)
+	return nil, fmt.Errorf("%s contains no key; restore the file, or delete it to get a new key, which sites must "+
+		"then allow again", path)
 }
 
 func create(path string) error {

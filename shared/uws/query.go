@@ -53,7 +53,7 @@ func (f *Filter) addPhase(value string) error {
 func parseLast(value string) (int, error) {
 	n, ok := parseCount(value)
 	if !ok || n == 0 {
-		return 0, invalid("LAST", value, "a whole number from 1")
+		return 0, invalid("LAST", value, "a whole number, 1 or more")
 	}
 	return n, nil
 }

@@ -93,7 +93,7 @@ func CheckShape(xtype string, numbers []Number, onSky bool) error {
 		return errors.New("must be at least three pairs of coordinates")
 	case xtype == "circle" && len(numbers) == 3:
 		if radius := numbers[2]; radius.sign() <= 0 || onSky && !radius.within(0, 180) {
-			return fmt.Errorf("must have a radius above 0, and on the sky of at most 180 degrees, not %.40s", radius)
+			return fmt.Errorf("must have a radius above 0 (on the sky, at most 180 degrees), not %.40s", radius)
 		}
 		points = numbers[:2]
 	case xtype != "point" && xtype != "polygon":

@@ -45,7 +45,7 @@ func ParseURI(text string) (string, error) {
 	}
 	u, err := url.Parse(b.String())
 	if _, badEscape := errors.AsType[url.EscapeError](err); badEscape {
-		return "", errors.New(`must be a URI: write a percent sign as %25, and no blanks in the name of the host`)
+		return "", errors.New("must be a URI: write a percent sign as %25, and use no spaces in the host name")
 	}
 	if err != nil || u.Scheme == "" {
 		return "", errors.New(`must be a URI with a scheme, such as "https://example.org/x"`)

@@ -30,7 +30,7 @@ const maxExponent = 9999
 
 var (
 	errNumber = errors.New("must be a number, such as 1.5 or 2e-3")
-	errComma  = errors.New("must have a point instead of the comma, such as 2.5, and no commas between thousands")
+	errComma  = errors.New("must use a decimal point instead of a comma, such as 2.5, and no thousands separators")
 
 	numberPattern = lazyregexp.New(`^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:[eEdD]([+-]?[0-9]+))?$`)
 	// commaPattern matches a decimal comma, and commas between thousands.
@@ -206,7 +206,8 @@ func ParseBoolean(text string) (bool, error) {
 }
 
 // LostDigits is the message for a number that HasLostDigits.
-const LostDigits = "lacks its last digits, as when a spreadsheet has saved a long identifier; give all digits"
+const LostDigits = "is missing its last digits, which happens when a spreadsheet saves a long identifier; give " +
+	"all digits"
 
 // HasLostDigits reports whether a whole number from 2^53 is written with a fraction and an exponent, and so without its
 // last digits: 3.81267E+17.

@@ -62,7 +62,7 @@ func SplitList(text, unit string) ([]string, error) {
 	var all []string
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return unicode.IsSpace(r) || r == ';' }) {
 		if word = strings.Trim(word, ","); commaPattern.MatchString(word) {
-			return nil, errors.New("must have points in its numbers and blanks between them, such as 1.5 2.5")
+			return nil, errors.New("must use decimal points, with spaces between the numbers, such as 1.5 2.5")
 		}
 		if word == "" || len(all) > 0 && units.Same(word, plainNumbers(unit)) {
 			continue

@@ -64,7 +64,7 @@ func parseMoment(text string) (moment, error) {
 	isLeap := t.seconds == 60 && t.minute.Add(time.Minute).Format("02 15:04") == "01 00:00"
 	if !isFull && !t.isPartial || number(2) > 23 || number(3) > 59 || t.seconds > 59 && !isLeap ||
 		t.minute.Year() < 1 || t.minute.Year() > 9999 {
-		return moment{}, errors.New("must be a day and a time that exist, such as 2026-01-31T12:00:00")
+		return moment{}, errors.New("must be a valid date and time, such as 2026-01-31T12:00:00")
 	}
 	return t, nil
 }

@@ -42,7 +42,7 @@ var spellings = map[string][][2]string{
 		{"12345678901234567891", "12345678901234567891"}, {"−5.4", "-5.4"}, {"–5.4\u00a0", "-5.4"},
 		{"1D-3", "0.001"}, {"1d-3", "0.001"}, {"1.5×10⁻³", "0.0015"}, {"1.5 x 10^{−3}", "0.0015"}, {"-10^3", "-1000"},
 		{"2*10**10", "20000000000"}, {"1\u202f000\u202f000", "1000000"}, {"1_000.5", "1000.5"}, {"-inf", "-Inf"},
-		{"1,5", "!point instead of the comma"}, {"1,000.5", "!no commas between thousands"}, {"1.000,5", "!comma"},
+		{"1,5", "!point instead of a comma"}, {"1,000.5", "!no thousands separators"}, {"1.000,5", "!comma"},
 		{"", "!must be a number"}, {".", "!must be a number"}, {"NaN", "!must be a number"}, {"0x10", "!must be a number"},
 		{"1.2 × 10−3", "0.0012"}, {"3×108", "!must be a number"},
 		{"1 5", "!must be a number"}, {"210^3", "!must be a number"}, {"1e99999", "!exponent"},

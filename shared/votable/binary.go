@@ -29,7 +29,7 @@ const (
 )
 
 // ErrLongRow is returned for a row over these limits.
-var ErrLongRow = fmt.Errorf("as text, a row is longer than %d bytes, or a cell than %d", MaxRowText, MaxCellText)
+var ErrLongRow = fmt.Errorf("as text, a row is longer than %d bytes, or a cell is longer than %d", MaxRowText, MaxCellText)
 
 // Memory returns at least how many bytes Text needs for data of a size.
 func (b *Binary) Memory(size int64) int {

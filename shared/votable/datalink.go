@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoDataLink is returned for a document that is not the answer of a DataLink service.
-var ErrNoDataLink = errors.New("not a DataLink answer")
+var ErrNoDataLink = errors.New("not a DataLink response")
 
 const (
 	// dataLinkStart is the number of bytes in which a DataLink answer has its root element. Other files are not read further.
@@ -56,7 +56,7 @@ func ReadLinks(r io.Reader) (*Links, error) {
 
 	links := v.theseLinks()
 	if _, err := io.Copy(io.Discard, in); links.Gap == "" && (err != nil || overflowMark.Match(text.Bytes())) {
-		links.Gap = "it is not complete; ask for fewer data sets in one URL"
+		links.Gap = "it is incomplete; ask for fewer data sets in one URL"
 	}
 	return links, nil
 }
@@ -97,7 +97,7 @@ func (v *Reader) theseLinks() *Links {
 			links.addFault(message)
 		case address == "" || slices.Contains(links.Files, address):
 		case len(links.Files) == maxLinkedFiles:
-			return &Links{Gap: fmt.Sprintf("it has more than %d files with the semantics #this", maxLinkedFiles)}
+			return &Links{Gap: fmt.Sprintf("it lists more than %d main files (#this)", maxLinkedFiles)}
 		default:
 			links.Files = append(links.Files, address)
 		}
@@ -108,7 +108,7 @@ func (v *Reader) theseLinks() *Links {
 	case otherFault != "":
 		links.addFault(otherFault)
 	default:
-		links.Gap = "it has no row with the semantics #this and an access_url; give the address of the file itself"
+		links.Gap = "it has no row with the semantics #this and an access_url; give the URL of the file itself"
 	}
 	return links
 }
@@ -116,6 +116,6 @@ func (v *Reader) theseLinks() *Links {
 // addFault keeps the first fault that lasts, because waiting for another one would not help.
 func (l *Links) addFault(message string) {
 	if l.Gap == "" || l.IsTransient {
-		l.Gap, l.IsTransient = fmt.Sprintf("it reports for its file: %.300q", message), strings.HasPrefix(message, "TransientFault")
+		l.Gap, l.IsTransient = fmt.Sprintf("it reports an error for its file: %.300q", message), strings.HasPrefix(message, "TransientFault")
 	}
 }

@@ -104,7 +104,7 @@ func streamError(err, atEnd error) error {
 	case err == io.EOF && atEnd == io.EOF:
 		return io.EOF
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
-		return fmt.Errorf("%w: the rows are cut short: %w", ErrDocument, io.ErrUnexpectedEOF)
+		return fmt.Errorf("%w: the rows are truncated: %w", ErrDocument, io.ErrUnexpectedEOF)
 	case errors.As(err, &corrupt):
 		return fmt.Errorf("%w: %w", ErrDocument, err)
 	}

@@ -195,8 +195,8 @@ func TestEncryptedBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.nightly.want(1, "is encrypted; name the file", "cluster check-backup", path)
-		w.nightly.want(1, "a key that --identity does not have", "cluster check-backup --identity", wrongKey, path)
+		w.nightly.want(1, "is encrypted; use --identity to give the file", "cluster check-backup", path)
+		w.nightly.want(1, "a key that is not in the --identity file", "cluster check-backup --identity", wrongKey, path)
 		w.nightly.want(0, "is intact", "cluster check-backup --identity", secondKey, path)
 		wantResult(t, restore(t, path, key, 0), result, "proprietary")
 	}
@@ -210,8 +210,8 @@ func TestFolderOfBackupsIsProtected(t *testing.T) {
 	const save = "cluster backup --incremental"
 	w.nightly.want(1, "are not encrypted", save, plain, "--encrypt-to", public)
 	w.nightly.want(1, "are encrypted to "+public, save, encrypted)
-	w.nightly.want(1, "has other files", save, filepath.Dir(write(t, filepath.Join(t.TempDir(), "thesis.tex"), "")))
-	w.nightly.want(2, "public key of age", save, plain, "--encrypt-to", "backup.key")
+	w.nightly.want(1, "contains other files", save, filepath.Dir(write(t, filepath.Join(t.TempDir(), "thesis.tex"), "")))
+	w.nightly.want(2, "age public key", save, plain, "--encrypt-to", "backup.key")
 	const classic = "age1wcqjykv90raejjcrtud0ss29thektgq3yg76tcql0ykkg2m2xcmqucyg70"
 	w.nightly.want(2, "post-quantum", save, t.TempDir(), "--encrypt-to", public, "--encrypt-to", classic)
 	w.nightly.want(2, "needs --incremental", "cluster backup --keep 3", filepath.Join(plain, "whole"))

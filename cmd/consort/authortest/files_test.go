@@ -17,13 +17,13 @@ func TestFolderOfFiles(t *testing.T) {
 	write(t, filepath.Join(code, "lib/.password"), "hush\n")
 	write(t, filepath.Join(code, "lib/windows.sh"), "a=1\r\n")
 
-	for _, warning := range []string{`left out: "lib/.password" (hidden)`, `"lib/windows.sh" has Windows line ends`} {
+	for _, warning := range []string{`left out: "lib/.password" (hidden)`, `"lib/windows.sh" has Windows line endings`} {
 		w.alice.want(0, warning, "definition lint", code)
 		w.alice.want(0, warning, "definition publish", code)
 	}
-	w.alice.want(0, "has Windows line ends", "definition try -d", dir, code)
+	w.alice.want(0, "has Windows line endings", "definition try -d", dir, code)
 	wantFile(t, "ran\nplain\n", dir, "job/work/answer.txt")
-	w.WantWords(w.GetAs(w.alice.token, "/publish/mine@1").Text(), "has Windows line ends", "lib/sub/tool")
+	w.WantWords(w.GetAs(w.alice.token, "/publish/mine@1").Text(), "has Windows line endings", "lib/sub/tool")
 
 	back := filepath.Join(t.TempDir(), "back")
 	w.alice.ok("definition show mine --files", back)

@@ -134,7 +134,7 @@ func TestInputIsNoOutputByAccident(t *testing.T) {
 	user{t: t}.want(0, "is also the file of output output", "definition try -poutput=a", file("a"), inPlace)
 
 	pattern := code("", "*.txt", "cat $input >copy.txt")
-	user{t: t}.want(0, `they need other names: "a.txt"`, "definition try", file("a.txt"), pattern)
+	user{t: t}.want(0, `is meant to keep or edit them: "a.txt"`, "definition try", file("a.txt"), pattern)
 }
 
 func TestImportedCodeHasOptionalResults(t *testing.T) {
@@ -179,13 +179,13 @@ func TestResultsOfImportedCodeWithVariablesInTheirPaths(t *testing.T) {
 	}.imported(t)
 	wantRun(t, code, nil, "map map.result/out.fits: map", "logs logs.result/a_1.log: a", "logs logs.result/b_1.log: b",
 		"first first.result/1.log: a")
-	user{t: t}.want(0, `leads out of the working folder: "1.txt" of result outside`, "definition try", code)
+	user{t: t}.want(0, `is outside the working directory: "1.txt" of result outside`, "definition try", code)
 
 	quiet := opusCode{
 		parameters: `<PARAM name="to" value="../tmp"/>`, generated: opusEntry("out", "$to/a.txt", "", ""),
 		script: "exec 2>errors; echo x >$out",
 	}.imported(t)
-	user{t: t}.want(0, `leads out of the working folder: "a.txt" of result out`, "definition try", quiet)
+	user{t: t}.want(0, `is outside the working directory: "a.txt" of result out`, "definition try", quiet)
 }
 
 func TestShellOfImportedCode(t *testing.T) {

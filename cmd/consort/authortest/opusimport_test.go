@@ -237,8 +237,8 @@ func TestOpusImportFollowsChangesInOpus(t *testing.T) {
 	if want := []string{"countwords@1", "cut-spectrum@1.0.1"}; !slices.Equal(r.Current, want) || r.Versions.Added != 1 {
 		t.Errorf("%+v; want one new version, and %v", r.Summary, want)
 	}
-	r.wantNote(t, "cut_spectrum", "now also lets in: ben@example.org", false)
-	r.wantNote(t, "CountWords", "no longer names: ben@example.org", false)
+	r.wantNote(t, "cut_spectrum", "now also allows: ben@example.org", false)
+	r.wantNote(t, "CountWords", "no longer lists: ben@example.org", false)
 	w.operator.want(0, "withdrawn", "definition show cut-spectrum@1")
 	w.wantStatus(http.StatusOK, opustest.Ben, "/jdl/cut_spectrum/json")
 	w.wantStatus(http.StatusNotFound, opustest.Ben, "/jdl/CountWords/json")
@@ -281,7 +281,7 @@ func TestOpusImportReportsDamage(t *testing.T) {
 	}
 	r.wantNote(t, "a00003", "n.txt is a symbolic link", false)
 	r.wantNote(t, "CountWords", "is called countwords-2", false)
-	r.wantNote(t, "lost", "no description", false)
+	r.wantNote(t, "lost", "no readable description", false)
 	r.wantNote(t, "carol", "ends 90 days", false)
 	r.wantNote(t, "dave", "was not imported", false)
 	if r.Jobs != (move.Counts{Added: 11, LeftOut: 2}) || w.jobs()["expired"].Phase != "ARCHIVED" {
@@ -314,7 +314,7 @@ func TestOpusImportKeepsOutWhomOpusKeptOut(t *testing.T) {
 				Results: []opustest.File{{Entity: "of-" + owner.Name, Role: "report", Name: "report.txt", Text: id}}})
 		}
 	})
-	w.runImport(0).wantNote(t, "gone", "an account without a token keeps its jobs", false)
+	w.runImport(0).wantNote(t, "gone", "jobs are imported into an account without a token", false)
 	for u, status := range map[opustest.User]int{leaked: 401, renewed: 200, gone: 401, banned: 401, ofA: 403, ofB: 200} {
 		w.wantStatus(status, u, "/store?ID=of-"+u.Name)
 	}

@@ -48,7 +48,7 @@ func TestTryTests(t *testing.T) {
 		u.want(status, text, "definition try --test", append(more, code, "-d", filepath.Join(t.TempDir(), "try"))...)
 	}
 	try(0, "adds  passed", tested(t, "{ value = 42.5, tolerance = 0.5 }"))
-	try(3, "differs  sum is 42, and the author expects 43", tested(t, "43"))
+	try(3, "differs  sum is 42, but the author expects 43", tested(t, "43"))
 	broken := write(t, filepath.Join(t.TempDir(), "policy.toml"), "format = 1\nenvironment.OFFSET = 'broken'\n")
 	try(3, "2 of 2 tests did not pass", tested(t, "42"), "--policy", broken)
 	try(2, "--test cannot be used with", tested(t, "42"), "-p", "n=1")

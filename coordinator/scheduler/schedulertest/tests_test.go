@@ -105,7 +105,7 @@ func TestWhenTestsRun(t *testing.T) {
 		rule.Versions = nil // as if version 2 was published just now
 		agreeToTests(w.Site, "a", rule)
 		returnPeriod(takeTest(w, "2"), "12")
-		w.WantWords(waitOutcome(w, definition.Differs).Message, "sun: period is 12, and the author expects 11 ± 0.5")
+		w.WantWords(waitOutcome(w, definition.Differs).Message, "sun: period is 12, but the author expects 11 ± 0.5")
 		w.Want(http.StatusNotFound, w.GetAs(coordtest.Operator, "/api/v1/jobs/"+first.Job))
 
 		agreeToTests(w.Site, "b", rule)

@@ -113,7 +113,7 @@ func (c *scriptConverter) addField(a argument) {
 		c.addOutputPath(a, name)
 	default:
 		if code := a.keywords["type"]; a.kind() == definition.String && code != "" && code != "str" {
-			c.notef(a.assignment, "%s became a text, which the script converts with %.40q", a.name, code)
+			c.notef(a.assignment, "%s became a string parameter, which the script converts with %.40q", a.name, code)
 		}
 		c.addValue(a, name)
 	}
@@ -142,7 +142,7 @@ func (c *scriptConverter) addFlag(a argument, name string) {
 	case a.style() == "switch":
 		c.writeCount(a, c.writeOwnDefault(a, definition.Boolean))
 	case a.action == "store_true" && code != "" && code != "False":
-		c.notef(a.assignment, "%s=false only leaves out %s; the script then uses its own default", name, a.option)
+		c.notef(a.assignment, "%s=false only omits %s; the script then uses its own default", name, a.option)
 		c.set("required", "false")
 	case !a.isRequired():
 		c.set("default", "false")

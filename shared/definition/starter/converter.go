@@ -110,7 +110,8 @@ func (c *converter) copyFile(file string) bool {
 func (c *converter) copyModules(source string) {
 	for _, file := range OwnModules(c.folder, source) {
 		if !c.copyFile(file) {
-			c.Notes = append(c.Notes, "the module "+file+" was not copied, because it is too large or its name is taken")
+			c.Notes = append(c.Notes, "the module "+file+" was not copied, because it is too large or its "+
+				"name is already in use")
 		}
 	}
 }
@@ -125,11 +126,13 @@ func (c *converter) fieldName(a assignment) string {
 		name += "_"
 	}
 	if !ids.ValidField(name) {
-		c.notef(a, "%s is no parameter, because only letters of ASCII, digits and _ can be in its name", a.name)
+		c.notef(a, "%s did not become a parameter, because parameter names may contain only ASCII letters, digits "+
+			"and _", a.name)
 		return ""
 	}
 	if c.taken[strings.ToLower(name)] = true; name != a.name {
-		c.notef(a, "users set %s as %s, because its name is reserved or differs from another only in case", a.name, name)
+		c.notef(a, "%s is called %s in the definition, because its name is reserved or differs from another name "+
+			"only in case", a.name, name)
 	}
 	return name
 }
@@ -162,7 +165,7 @@ func (c *converter) writeExample(a assignment, file string) {
 		return
 	}
 	c.notef(a, "%s became an input, and %s is published as its example; if the code writes that file, make it a "+
-		"parameter", a.name, file)
+		"parameter instead", a.name, file)
 	c.HasExample = true
 	c.set("example", quote(file))
 	_, isText := definition.EditedText(c.Files[file])

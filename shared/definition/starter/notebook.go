@@ -49,7 +49,7 @@ func FromNotebook(name string, folder fs.FS, file string) (*Converted, error) {
 	all := readAssignments(string(cell.Source))
 	for i, a := range all {
 		if slices.ContainsFunc(all[i+1:], func(later assignment) bool { return later.name == a.name && a.name != "" }) {
-			c.notef(a, "%s is set again below, and that value counts", a.name)
+			c.notef(a, "%s is set again further down, and the later value is used", a.name)
 		} else {
 			c.add(a)
 		}
@@ -85,8 +85,8 @@ func parameterCell(n *notebook.Notebook) (*notebook.Cell, error) {
 			return &n.Cells[i], nil
 		}
 	}
-	return nil, errors.New(`the notebook has no cell of parameters; give a cell of code the tag "parameters", ` +
-		`or begin it with the line "# Parameters"`)
+	return nil, errors.New(`the notebook has no parameters cell; give a code cell the tag "parameters", or begin ` +
+		`it with the line "# Parameters"`)
 }
 
 var firstHeading = lazyregexp.New(`^#+ +(.{1,200})(?:\n+((?s:[^#].*?))(?:\n\n|$)|\n|$)`)
@@ -107,10 +107,11 @@ func (c *converter) add(a assignment) {
 	value, isLiteral := parseLiteral(a.value)
 	switch {
 	case a.name == "":
-		c.notef(a, "%.40q sets no single variable, so it stays as it is", a.value)
+		c.notef(a, "%.40q does not set a single variable, so it is left unchanged", a.value)
 		return
 	case !isLiteral:
-		c.notef(a, "%s is no parameter, because its value is no plain number, text, boolean or list of them", a.name)
+		c.notef(a, "%s did not become a parameter, because its value is not a plain number, string or boolean, or "+
+			"a list of them", a.name)
 		return
 	}
 
@@ -130,7 +131,7 @@ func (c *converter) add(a assignment) {
 	kind := a.typeOf(value)
 	if kind == "" {
 		kind = definition.String
-		c.notef(a, "%s is None, so it became an optional text; change its type if it is a number", a.name)
+		c.notef(a, "%s is None, so it became an optional string; change its type if it is a number", a.name)
 	}
 	if kind == definition.Double {
 		c.rules = append(c.rules, name+":float")

@@ -81,7 +81,7 @@ func TestCellOfParameters(t *testing.T) {
 	if c, err := convert("n = 1", "parameters"); err != nil || !strings.Contains(string(c.Files[definition.MainFile]), `"n"`) {
 		t.Errorf("a cell with the tag: got %v, want the parameter n", err)
 	}
-	if _, err := convert("n = 1"); !strings.Contains(fmt.Sprint(err), `give a cell of code the tag "parameters"`) {
+	if _, err := convert("n = 1"); !strings.Contains(fmt.Sprint(err), `give a code cell the tag "parameters"`) {
 		t.Errorf("no such cell: got %v, want advice", err)
 	}
 }

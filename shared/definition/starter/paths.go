@@ -93,7 +93,8 @@ func (c *scriptConverter) addInput(a argument, name string) {
 		c.writeExample(a.assignment, file)
 		return
 	}
-	c.notef(a.assignment, "%s became an input (-f %s=@FILE); if it is no file to read, make it a parameter", a.name, name)
+	c.notef(a.assignment, "%s became an input (-f %s=@FILE); if it is not a file that the script reads, make it a "+
+		"parameter", a.name, name)
 	if code := a.keywords["default"]; code != "" && code != "[]" {
 		c.notef(a.assignment, "the default %.40q of %s was not copied", code, a.name)
 	}
@@ -107,7 +108,7 @@ func (c *scriptConverter) addOutputPath(a argument, name string) {
 		a.keywords["default"] = quote(file)
 		c.notef(a.assignment, "the default of %s became %q, so that the file is delivered", a.name, file)
 	}
-	c.notef(a.assignment, "%s became a path to write; if the script reads that file, make it an input", a.name)
+	c.notef(a.assignment, "%s became an output path; if the script reads that file, make it an input", a.name)
 	c.addValue(a, name)
 	c.set("pattern", "'"+relativePath+"'   # a path to write, within the working folder")
 

@@ -65,7 +65,7 @@ func From(name string, folder fs.FS, file string) (*Converted, error) {
 
 func fromScript(name string, folder fs.FS, file string, data []byte) (*Converted, error) {
 	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("this is no text that Python can read; save the script as UTF-8")
+		return nil, errors.New("Python cannot read the encoding of this file; save the script as UTF-8")
 	}
 	runner, source := "run_script.py", usertext.Decode(data)
 	if file == runner {
@@ -100,9 +100,9 @@ func (c *scriptConverter) convert(call call) {
 	case "add_subparsers":
 		c.skip(call.assignment, "subcommands and their arguments are not converted")
 	case "parse_known_args":
-		c.skip(call.assignment, "the script takes further arguments")
+		c.skip(call.assignment, "the script accepts additional arguments")
 	case "add_mutually_exclusive_group":
-		c.notef(call.assignment, "only the script checks that the arguments of this group exclude each other")
+		c.notef(call.assignment, "only the script checks that the arguments in this group are mutually exclusive")
 	case "add_parser", "add_argument_group", "set_defaults":
 	default:
 		c.addParser(call)
@@ -156,7 +156,7 @@ func (c *scriptConverter) skip(a assignment, reason string) {
 func (c *scriptConverter) addWords() {
 	a := assignment{line: 1, name: "arguments", comment: "Further arguments of the script, one word in each value"}
 	if c.parsers == 0 {
-		c.skip(a, "the script makes no ArgumentParser of argparse")
+		c.skip(a, "the script does not create an argparse.ArgumentParser")
 	} else if len(c.added) == 0 && !c.needsWords {
 		c.skip(a, "no call of add_argument was found")
 	}
@@ -165,7 +165,7 @@ func (c *scriptConverter) addWords() {
 		c.writeParameter(a, name, definition.String)
 		c.set("multiplicity", `"*"`)
 		c.rules = append(c.rules, "words:"+name+":")
-		c.Notes = append(c.Notes, fmt.Sprintf("users can pass any further arguments: -p %s=WORD -p %[1]s=WORD", name))
+		c.Notes = append(c.Notes, fmt.Sprintf("users can pass any additional arguments: -p %s=WORD -p %[1]s=WORD", name))
 	}
 }
 
@@ -187,7 +187,7 @@ func (c *scriptConverter) packages(script string) string {
 	case len(list.Conda)+len(list.Pip) > 0:
 		return "packages.from = " + quote(from)
 	}
-	c.Notes = append(c.Notes, `no usable list of packages was found, so the script gets the Python of the site; `+
-		`if it needs packages, add a line such as packages.pip = ["numpy"]`)
+	c.Notes = append(c.Notes, "no usable dependency list was found, so the script uses the site's Python; if it "+
+		`needs packages, add a line such as packages.pip = ["numpy"]`)
 	return pythonOfSite
 }

@@ -38,7 +38,7 @@ func TestFromScript(t *testing.T) {
 		{`ADD"--no-plot", dest="plot", action="store_false")`, `"no_plot" type = "boolean" default = false`},
 		{`add = p.add_argument; add("-x")`, `value:x:-x`},
 		{`ADD"--phase")`, `value:my_phase:--phase`},
-		{`p = p.add_mutually_exclusive_group(); ADD"-x", default="a")`, `required = false … exclude each other`},
+		{`p = p.add_mutually_exclusive_group(); ADD"-x", default="a")`, `required = false … mutually exclusive`},
 		{`ADD"x", type=argparse.FileType("rb"), nargs="+")`, `[[input]] … "1..*"`},
 		{`ADD"x", type=argparse.FileType("w"))`, `a path to write`},
 		{`ADD"-x", default=Path("a.csv"))`, `required = false example = "a.csv"`},
@@ -61,7 +61,7 @@ func TestFromScript(t *testing.T) {
 func TestPackagesOfScript(t *testing.T) {
 	folder := fstest.MapFS{"more.txt": {Data: []byte("numpy")}}
 	for _, c := range []struct{ file, text, want string }{
-		{"fit.py", "print(1)", "no ArgumentParser … no usable list"},
+		{"fit.py", "print(1)", "does not create an argparse.ArgumentParser … no usable dependency list"},
 		{"requirements.txt", "-r more.txt", `from = "requirements.txt" … more.txt`},
 		{"environment.yaml", "dependencies: [numpy]", `from = "environment.yaml"`},
 		{"fit.py", "\ufeff# /// script\r\n# dependencies = []\r\n# ///\r\n", `from = "fit.py"`},

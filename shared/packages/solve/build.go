@@ -99,7 +99,8 @@ func (p *Project) build(ctx context.Context, e *packages.Environment, source str
 			"image and add --image FILE.sif", name)
 	}
 	if len(built) != 1 {
-		return pkg, &buildError{words: fmt.Sprintf("%s has compiled code, which would fit only this machine, and not %s; %s",
+		return pkg, &buildError{words: fmt.Sprintf("%s has compiled code, so a build on this machine would not "+
+			"work on %s; %s",
 			name, pythonOf(e), p.compiledAdvice())}
 	}
 	pkg.File, pkg.Channel = built[0], fromLocal

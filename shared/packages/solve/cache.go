@@ -115,7 +115,7 @@ func (p *Project) download(ctx context.Context, c *choice) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("download %s: %s answers %s; if it needs a login, put that into ~/.netrc",
+		return fmt.Errorf("download %s: %s returned %s; if it needs a login, add the login to ~/.netrc",
 			c.File, req.URL.Host, resp.Status)
 	}
 	return p.Keep(&c.Package, resp.Body)
@@ -159,7 +159,7 @@ func fileName(address string) string {
 func (p *Project) chooseCache() error {
 	dir, err := os.UserCacheDir()
 	if p.Cache == "" && err != nil {
-		return fmt.Errorf("find a folder for packages: %w", err)
+		return fmt.Errorf("find a directory for packages: %w", err)
 	}
 	p.Cache = cmp.Or(p.Cache, filepath.Join(dir, "consort"))
 	return nil

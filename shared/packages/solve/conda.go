@@ -43,7 +43,7 @@ func (p *Project) create(ctx context.Context, env []string, args ...string) ([]c
 		return nil, shortenUnreachable(fmt.Errorf("%s: %s", installer, words))
 	}
 	if unreadable != nil && slices.Contains(args, "--dry-run") {
-		return nil, fmt.Errorf("read the answer of %s: %w", installer, unreadable)
+		return nil, fmt.Errorf("read the output of %s: %w", installer, unreadable)
 	}
 
 	var all []choice
@@ -126,7 +126,8 @@ func (p *Project) chooseConda(ctx context.Context, e *packages.Environment, more
 		return p.chooseConda(ctx, e, more, preferred)
 	}
 	return chosen, explain(err, p.list.Conda,
-		"Correct the name, allow other versions, or add a channel. What conda lacks can come from pip.")
+		"Correct the name, allow other versions, or add a channel. Packages that conda does not have can come "+
+			"from pip.")
 }
 
 var absent = lazyregexp.New(`─ (\S+) (.*)does not exist`)
@@ -148,7 +149,7 @@ func (p *Project) loosen(conflict, platform string) (isChanged bool) {
 			continue
 		}
 		if version, build := r.CutBuild(); build != "" && strings.Contains(words, build) {
-			p.notef("Note: %s: %s has no build %s for %s, so only its version is kept.", r.Where, version, build, platform)
+			p.notef("Note: %s: %s has no build %s for %s, so another build of that version is used.", r.Where, version, build, platform)
 			r.Text = version
 			isChanged = true
 		}

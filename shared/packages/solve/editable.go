@@ -78,7 +78,7 @@ func (p *Project) editableOf(ctx context.Context, e *packages.Environment, r wan
 		}
 	}
 	if own.Obstacle != "" {
-		p.notef("Note: %s: the package is installed again after each edit, because %s.", r.Where, own.Obstacle)
+		p.notef("Note: %s: the package is reinstalled after each edit, because %s.", r.Where, own.Obstacle)
 		delete(p.editables, r.Source)
 		return nil, nil
 	}

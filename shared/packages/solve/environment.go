@@ -56,7 +56,8 @@ func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, err
 		d, err := p.choosePython(ctx, e, strings.Fields(spec))
 		if err == nil {
 			if p.Python != "" && (i > 0 || spec == "") {
-				d.notef("Warning: the project states Python %s, which is not available with these dependencies. Jobs use Python %s.",
+				d.notef("Warning: the project asks for Python %s, which is not available with these dependencies. "+
+					"Jobs use Python %s.",
 					p.Python, cmp.Or(pythonOf(&d.Environment).version, "from the site"))
 			}
 			return d, nil

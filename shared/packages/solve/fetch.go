@@ -43,7 +43,8 @@ func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last fun
 			return cmp.Or(ctx.Err(), ErrNoMicromamba)
 		}
 		advice := p.advice(fmt.Sprintf("run: consort definition lock %s --update %s", p.Dir, pkg.Name), "add --update-packages")
-		return errors.Join(append(problems, fmt.Errorf("cannot get %s (from %s) with the bytes that %s names%s, %s",
+		return errors.Join(append(problems, fmt.Errorf("cannot download %s (from %s) with the checksum recorded "+
+			"in %s%s, %s",
 			pkg.File, pkg.Channel, packages.LockFile, UpdateAdvice, advice))...)
 	}
 	return nil

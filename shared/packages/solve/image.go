@@ -34,7 +34,7 @@ func (p *Project) image() (e packages.Environment, err error) {
 	defer f.Close()
 	head := make([]byte, sifMachine+2)
 	if _, err := io.ReadFull(f, head); err != nil || !bytes.HasPrefix(head[sifMarkAt:], []byte(sifMark)) {
-		return e, fmt.Errorf("the image %s is no SIF file; convert it with: apptainer build image.sif SOURCE", path)
+		return e, fmt.Errorf("the image %s is not a SIF file; convert it with: apptainer build image.sif SOURCE", path)
 	}
 	if e.Platform = sifPlatforms[string(head[sifMachine:])]; e.Platform == "" {
 		return e, fmt.Errorf("the image %s is neither for amd64 nor for arm64", path)

@@ -163,7 +163,7 @@ func (l *layout) takeOut(top string, files []string) error {
 		l.Imports = append(l.Imports, ".")
 		l.renamed[top] = place
 	default:
-		return obstacle("the project has no file or folder with the content of " + top)
+		return obstacle("no file or directory in the project matches the installed " + top)
 	}
 	l.Modules = append(l.Modules, place)
 

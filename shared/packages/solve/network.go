@@ -13,7 +13,7 @@ import (
 type unreachableError struct{ what, host, cause string }
 
 func (e *unreachableError) Error() string {
-	return fmt.Sprintf("the %s at %s cannot be reached (%s); check its address, your network and your proxy", e.what, e.host, e.cause)
+	return fmt.Sprintf("the %s at %s cannot be reached (%s); check its URL, your network and your proxy", e.what, e.host, e.cause)
 }
 
 var (
@@ -39,7 +39,7 @@ func shortenUnreachable(err error) error {
 func hostOf(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
-		return "an invalid address"
+		return "an invalid URL"
 	}
 	return u.Host
 }

@@ -187,9 +187,11 @@ func (r *resolution) olderPython(ctx context.Context, hasConflict bool) (int, er
 // explain adds to an error the builds that have led to it, and a way out.
 func (r *resolution) explain(err error) error {
 	advice := r.advice(
-		`Set the version of Python, and of each package that conda installs, in conda, as in conda = ["python=3.12", "numpy<2"].`,
-		"Correct the name or allow other versions. To choose the Python, write its version into the file .python-version.")
-	err = explain(err, r.list.Pip, fmt.Sprintf("This is for %s. %s", r.target, advice))
+		"Set the versions of Python and of all packages that conda installs in the conda list, as in conda = "+
+			`["python=3.12", "numpy<2"].`,
+		"Correct the name or allow other versions. To choose the Python version, write it into the file "+
+			".python-version.")
+	err = explain(err, r.list.Pip, fmt.Sprintf("The target was %s. %s", r.target, advice))
 	for _, failure := range r.failed {
 		err = errors.Join(failure, err)
 	}
@@ -200,7 +202,8 @@ func (r *resolution) explain(err error) error {
 func (r *resolution) report(c choice) {
 	for _, failure := range r.failed {
 		if failure.name == c.Name {
-			r.draft.notef("Warning: %s is %s, because %s has no wheel for %s, and cannot be built as pure Python.",
+			r.draft.notef("Warning: using %s %s, because version %s has no wheel for %s and cannot be built as "+
+				"pure Python.",
 				c.Name, c.Version, failure.version, r.target)
 		}
 	}

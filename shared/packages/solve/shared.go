@@ -118,7 +118,7 @@ func (p *Project) waitForTurn(ctx context.Context, path string) (*os.File, error
 		case <-ctx.Done():
 			return nil, errors.Join(ctx.Err(), f.Close())
 		case <-long:
-			p.Note("Waiting for another command that is choosing the same packages.")
+			p.Note("Waiting for another command that is resolving the same dependencies.")
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -140,7 +140,8 @@ func (p *Project) useEarlier(ctx context.Context) bool {
 
 	locked := pythonOf(&lock.Environments[0]).version
 	if m := oneVersion.FindStringSubmatch(p.Python); m != nil && !strings.HasPrefix(locked+".", m[1]+m[2]+".") {
-		p.notef("The sweep keeps its lock file, which does not have the project's Python %s. To change that, add --update-packages.",
+		p.notef("The sweep keeps its lock file, although that does not use the project's Python %s. To update it, "+
+			"add --update-packages.",
 			p.Python)
 	}
 	return true
@@ -176,7 +177,8 @@ func (p *Project) useUnchanged(ctx context.Context, lock *packages.Lock) bool {
 	}
 
 	if len(trial.editables) < len(p.editables) {
-		p.Note("The lock file stays as it was, so the project's own package is installed and is not editable.")
+		p.Note("The existing lock file is kept, so the project's own package is installed normally, not in " +
+			"editable mode.")
 	}
 	*p = trial
 	return true
@@ -187,8 +189,8 @@ func (p *Project) useShared(ctx context.Context, path string) error {
 	released := p.releasedPaths()
 	shared := readLock(path)
 	if p.keepsOwnVersions(ctx, readReleased(released[0]), shared) {
-		p.Note("This command keeps its earlier lock file, which differs from the lock file of the project's other steps. " +
-			"To share one, add --update-packages once.")
+		p.Note("This command keeps its earlier lock file, which differs from the lock file of the project's other " +
+			"steps. To use the same one for all, add --update-packages once.")
 		return nil
 	}
 	if shared == nil && p.update == nil {
@@ -243,7 +245,7 @@ func (p *Project) adopt(ctx context.Context, lock *packages.Lock, path string) e
 
 	err := p.renew(ctx, path)
 	if err != nil && ctx.Err() == nil && p.useUnchanged(ctx, lock) {
-		p.notef("Warning: the earlier lock file is used, with %s, because it cannot be renewed: %v",
+		p.notef("Warning: using the earlier lock file, with %s, because it cannot be updated: %v",
 			pythonOf(&lock.Environments[0]), err)
 		return nil
 	}

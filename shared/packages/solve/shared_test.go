@@ -84,7 +84,7 @@ func TestStoredLocksStay(t *testing.T) {
 
 	stated := a.step(".", "env/r.txt")
 	stated.Python = "3.12"
-	want("a project that states another Python", stated, top, "cannot be renewed")
+	want("a project that states another Python", stated, top, "cannot be updated")
 
 	forged := a.step(".", "env/r.txt")
 	lock, _ := packages.ParseLock(other)
@@ -107,7 +107,7 @@ func TestStoredLocksStay(t *testing.T) {
 	sweep.Earlier = first.Bundle
 	sweep.IsEarlierOwn = true
 	sweep.Python = "3.12"
-	want("a sweep without the cache", sweep, top, "does not have the project's Python 3.12")
+	want("a sweep without the cache", sweep, top, "does not use the project's Python 3.12")
 
 	a.write(a.dir+"/env/r.txt", "corner")
 	sweep = a.step(".", "env/r.txt")

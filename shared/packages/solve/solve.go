@@ -93,15 +93,17 @@ func (p *Project) Lint() (warnings []string, err error) {
 	}
 	list, err := p.readList()
 	if errors.Is(err, wanted.ErrOutdated) {
-		warnings = append(list.Notes, "packages: "+err.Error()+"; lock, try and publish make it")
+		warnings = append(list.Notes, "packages: "+err.Error()+`; "consort definition lock", "try" and `+
+			`"publish" create it`)
 	} else if err != nil {
 		return nil, err
 	}
 	for _, name := range []string{"openmpi", "mpich", "mvapich", "impi_rt", "mpi4py"} {
 		isIt := func(pkg packages.Package) bool { return pkg.Kind == packages.Conda && pkg.Name == name }
 		if isNamed(list.Conda, name) || slices.ContainsFunc(d.Lock.All(), isIt) {
-			return append(warnings, "packages: "+name+" brings an MPI library from conda, which may not fit the launcher and "+
-				"the network of a site: each task may then run alone. Name the site's MPI in software instead"), nil
+			return append(warnings, "packages: "+name+" installs an MPI library from conda, which may not "+
+				"work with a site's launcher and network; the tasks may then run independently of each other. List "+
+				"the site's MPI under software instead"), nil
 		}
 	}
 	return warnings, nil
@@ -203,7 +205,7 @@ func (p *Project) isCurrent(ctx context.Context) (_ bool, err error) {
 }
 
 func (p *Project) noteMissing(name string) {
-	p.notef("Note: %s is not here, so it is not compared with %s.", name, packages.LockFile)
+	p.notef("Note: %s is not on this machine, so it is not compared with %s.", name, packages.LockFile)
 }
 
 func (p *Project) newLock(ctx context.Context) (*packages.Lock, error) {

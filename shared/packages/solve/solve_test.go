@@ -232,5 +232,5 @@ func testWheelsLeaveCondaAlone(a *author) {
 	}
 
 	a.write(a.dir+"/mac-1-cp313-cp313-macosx_11_0_arm64.whl", "bytes")
-	a.refuses("pip = ['mac-1-cp313-cp313-macosx_11_0_arm64.whl']", "definition.toml:8: .*does not fit.*manylinux")
+	a.refuses("pip = ['mac-1-cp313-cp313-macosx_11_0_arm64.whl']", "definition.toml:8: .*is not compatible with.*manylinux")
 }

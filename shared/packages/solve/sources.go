@@ -125,7 +125,7 @@ func (p *Project) wheelOf(
 	}()
 	source, _, err := p.fingerprint(r)
 	if err != nil {
-		return pkg, fmt.Errorf("%w; name a folder or wheel of this machine, or the package in an index", err)
+		return pkg, fmt.Errorf("%w; give a directory or wheel on this machine, or the package's name in an index", err)
 	}
 	for _, old := range p.locked(e.Platform) {
 		if old.Source == source && p.has(old.SHA256) {
@@ -166,7 +166,7 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 		return pkg, nil
 	}
 	if strings.HasSuffix(pkg.File, ".whl") {
-		return pkg, fmt.Errorf("%q is not the name of a wheel; give the file the name with which it was built", pkg.File)
+		return pkg, fmt.Errorf("%q is not a valid wheel file name; rename the file to the name that it was built with", pkg.File)
 	}
 	for _, old := range p.locked(e.Platform) {
 		if old.Channel == fromLocal && old.Source == "" && old.Name == pkg.Name && old.Version == pkg.Version &&

@@ -23,9 +23,9 @@ import (
 const installer = "micromamba"
 
 // ErrNoMicromamba means that packages cannot be chosen or fetched, because the program is not installed.
-var ErrNoMicromamba = errors.New(`dependencies need the program micromamba on this machine. ` +
-	`Install it with "brew install micromamba" or "conda install -c conda-forge micromamba", or download the single ` +
-	`file as "Micromamba Installation" in the manual of Mamba describes. Then put it into your PATH, or set MAMBA_EXE`)
+var ErrNoMicromamba = errors.New(`dependencies need the program micromamba on this machine. Install it with "brew ` +
+	`install micromamba" or "conda install -c conda-forge micromamba", or download the single file as described ` +
+	`under "Micromamba Installation" in the Mamba manual. Then add it to your PATH, or set MAMBA_EXE`)
 
 // micromamba returns the path of the program. Its installer defines a shell function and MAMBA_EXE, and may leave PATH.
 func micromamba() (string, error) {

@@ -62,7 +62,7 @@ func (r *resolution) prepare(ctx context.Context, provided []provision) (err err
 	}
 	for _, p := range slices.Backward(provided) {
 		if _, isOwn := r.own[p.Name]; isOwn {
-			return fmt.Errorf("%s is in pip, and also among the conda packages; remove it from one list", p.Name)
+			return fmt.Errorf("%s is listed under both pip and conda; remove it from one of the lists", p.Name)
 		}
 		if p.stub, err = p.writeWheel(r.dir); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (p *Project) requirements(
 			own[pkg.Name] = pkg
 		} else if markers == "" {
 			d.older = pythonOf(e).olderFor(pkg.File)
-			return nil, nil, &conflict{fmt.Sprintf("%s: %s does not fit %s; %s", r.Where, pkg.File, pythonOf(e), p.compiledAdvice())}
+			return nil, nil, &conflict{fmt.Sprintf("%s: %s is not compatible with %s; %s", r.Where, pkg.File, pythonOf(e), p.compiledAdvice())}
 		}
 		file := filepath.Join(dir, pkg.File) // uv reads its name
 		if err := copyFile(file, p.Path(pkg)); err != nil {
@@ -184,7 +184,7 @@ func (p *Project) readPylock(text []byte, target python) (all []choice, err erro
 		}
 	}
 	if err := toml.Unmarshal(text, &doc); err != nil {
-		return nil, fmt.Errorf("read the answer of uv: %w", err)
+		return nil, fmt.Errorf("read the output of uv: %w", err)
 	}
 	for _, pkg := range doc.Packages {
 		if vcs := pkg.VCS; vcs.URL != "" {
@@ -211,7 +211,7 @@ func (p *Project) readPylock(text []byte, target python) (all []choice, err erro
 }
 
 // errUnlisted can mean that a list has the hashes for only one Python.
-var errUnlisted = errors.New("which --hash does not list")
+var errUnlisted = errors.New("which is not listed with --hash")
 
 // getWheel brings a package of an index into the cache. A source archive is replaced by its wheel.
 func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choice) (err error) {

@@ -39,7 +39,8 @@ func (r *reader) addConda(at place, text string, isForeign bool) {
 	name, exact := packages.NameIn(text), exported.FindStringSubmatch(otherSubdir.ReplaceAllString(text, "::"))
 	switch {
 	case name == "", strings.HasPrefix(text, "-"), !isOneLine(text), strings.Contains(text, "/") && !strings.Contains(text, "::"):
-		r.refuse(at, `%.60q is no conda package such as "numpy>=2"; for a file or URL, add its channel to channels`, text)
+		r.refuse(at, `%.60q is not a conda package specification such as "numpy>=2"; for a file or URL, add its `+
+			"channel to channels", text)
 	case isForeign && (otherSystem.MatchString(name) || runtimes.MatchString(name)):
 		r.leaveOut(at, name)
 	case exact != nil && exact[3] == "pypi_0":
@@ -85,7 +86,7 @@ func (r *reader) readEnvironment(file, text string) {
 		err = yaml.Unmarshal([]byte(text), &doc)
 	}
 	if err != nil || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
-		r.refuse(place{file: file}, "this is no environment of conda: %.200s", cmp.Or(err, errors.New("it has no keys")))
+		r.refuse(place{file: file}, "this is not a conda environment file: %.200s", cmp.Or(err, errors.New("it has no keys")))
 		return
 	}
 	keys := map[string]yaml.Node{}
@@ -105,7 +106,7 @@ func (r *reader) readEnvironment(file, text string) {
 		case key == "name" || key == "prefix":
 			keys[key] = *value
 		case r.accepts(at, key):
-			r.Notes = append(r.Notes, fmt.Sprintf("%s: the key %.40q is not used", at, key))
+			r.Notes = append(r.Notes, fmt.Sprintf("%s: the key %.40q is ignored", at, key))
 		}
 	}
 
@@ -116,7 +117,8 @@ func (r *reader) readEnvironment(file, text string) {
 	}
 	isForeign := isForeignExport(keys["dependencies"].Content, keys["prefix"].Value)
 	if isForeign {
-		r.Notes = append(r.Notes, file+" is from macOS or Windows; its versions are kept where Linux has them")
+		r.Notes = append(r.Notes, file+" was exported on macOS or Windows; its versions are used if they are "+
+			"available for Linux")
 	}
 	for _, n := range keys["dependencies"].Content {
 		r.addDependency(place{file, n.Line}, n, isForeign)
@@ -137,7 +139,7 @@ func (r *reader) addVariables(at place, n *yaml.Node) {
 		name := pair[0].Value
 		value := cmp.Or(pair[1].Alias, pair[1])
 		if !variableName.MatchString(name) || value.Kind != yaml.ScalarNode {
-			r.refuse(at, `%.40q is no variable with one value, such as "BAND: r"`, name)
+			r.refuse(at, `%.40q is not a variable with a single value, such as "BAND: r"`, name)
 		} else if r.accepts(at, value.Value) {
 			r.Variables[name] = value.Value
 		}

@@ -61,16 +61,17 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 	flag, source := option.FindStringSubmatch(req.Text), bySource.FindStringSubmatch(req.Text)
 	switch {
 	case !isOneLine(req.Text):
-		r.refuse(at, "%.60q must be one line of text; write each requirement as an entry of its own", req.Text)
+		r.refuse(at, "%.60q must be one line of text; write each requirement as a separate entry", req.Text)
 	case flag != nil:
 		r.addOption(at, flag[1], strings.Trim(flag[2], `"'`), into)
 	case source != nil && buildFolder.MatchString(source[2]):
-		r.refuse(at, "%s names the folder in which conda built it; write the file with: pip list --format=freeze", name)
+		r.refuse(at, "%s points to the directory in which conda built it; write the file with: pip list "+
+			"--format=freeze", name)
 	case source != nil && isSource.MatchString(source[2]) && into == &r.Pip:
 		req.Source, req.Text = at.resolve(LocalPath(source[2])), source[1]+source[3]+source[4]
 		*into = append(*into, req)
 	case !byName.MatchString(req.Text):
-		r.refuse(at, `%.60q is no requirement such as "emcee", "emcee==3.1.6" or "./mylib"`, req.Text)
+		r.refuse(at, `%.60q is not a requirement such as "emcee", "emcee==3.1.6" or "./mylib"`, req.Text)
 	case name == "python":
 		r.refuse(at, "pip cannot install Python; %s", r.advice(`write conda = ["python=3.13"] in [packages]`,
 			"remove the line, and write the version into the file .python-version"))
@@ -164,7 +165,8 @@ var scriptBlock = lazyregexp.New(`(?m)^# /// script[ \t]*\n((?:#.*\n)*?)# ///[ \
 func (r *reader) readScript(file, text string) {
 	blocks := scriptBlock.FindAllStringSubmatchIndex(text, 2)
 	if len(blocks) != 1 {
-		r.refuse(place{file, 1}, `the script needs one block from "# /// script" to "# ///"; or list its packages in %s`,
+		r.refuse(place{file, 1}, `the script needs exactly one block from "# /// script" to "# ///"; or list its `+
+			"dependencies in %s",
 			r.advice("pip", "a requirements.txt"))
 		return
 	}
@@ -195,7 +197,8 @@ func (r *reader) readScript(file, text string) {
 		if date, isText := doc.Tool["uv"][key].(string); isText && key == "exclude-newer" {
 			r.Options = append(r.Options, "--exclude-newer="+date)
 		} else {
-			r.refuse(at("tool.uv."+key), "tool.uv.%.40s cannot be used; name a file from: uv export --script %s", key, file)
+			r.refuse(at("tool.uv."+key), "tool.uv.%.40s is not supported; use a requirements file written by: uv "+
+				"export --script %s", key, file)
 		}
 	}
 }

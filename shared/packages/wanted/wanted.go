@@ -86,7 +86,7 @@ const (
 func (r *reader) accepts(at place, text string) bool {
 	switch r.entries++; {
 	case r.entries == maxEntries+1:
-		r.refuse(at, "the list has more than %d entries", maxEntries)
+		r.refuse(at, "the dependency list has more than %d entries", maxEntries)
 	case r.entries > maxEntries:
 	case r.bundle.File(at.file) != nil && packages.HasLogin(text):
 		r.refuse(at, "%s", packages.LoginProblem)
@@ -141,7 +141,7 @@ func readList(b *definition.Bundle, read ReadFile) (*List, error) {
 	}
 	r.Channels = slices.Concat(table.Channels, r.Channels)
 	if len(r.Conda)+len(r.Pip)+len(r.errs) == 0 && table.Image == "" && r.Missing == nil {
-		r.refuse(at("from"), "the list has no packages")
+		r.refuse(at("from"), "the dependency list is empty")
 	}
 	return &r.List, r.errs.Err()
 }
@@ -169,7 +169,8 @@ func (r *reader) readFrom(at place, name string) {
 	case ending == ".py" || strings.HasPrefix(text, "#!") || scriptBlock.MatchString(text):
 		r.readScript(file, text)
 	case slices.Contains([]string{".toml", ".lock", ".cfg", ".ipynb"}, ending):
-		r.refuse(at, "%s", r.advice(`from must be an environment.yml, a requirements.txt or a script; for a project, write pip = ["."]`,
+		r.refuse(at, "%s", r.advice(`"from" must name an environment.yml, a requirements.txt or a script; for a `+
+			`project, write pip = ["."]`,
 			"this kind of file is not supported; export it as a requirements.txt, or use --packages current"))
 	case strings.Contains(text, "# $ conda create --name"):
 		r.readCondaExport(file, text)
@@ -189,13 +190,13 @@ func (r *reader) open(at place, name string) (file, text string, ok bool) {
 	data, err := r.read(file)
 	switch r.bytes += len(data); {
 	case errors.Is(err, fs.ErrNotExist) && (len(r.files) > 1 || r.bundle.Definition.Packages.From == ""):
-		r.refuse(at, "%s does not exist%s", file, r.advice(", or is missing in files", ""))
+		r.refuse(at, "%s does not exist%s", file, r.advice(`, or is not listed in "files"`, ""))
 	case errors.Is(err, fs.ErrNotExist):
 		r.Missing = config.Errors{{File: at.file, Line: at.line, Problem: file + " does not exist"}}
 	case err != nil:
 		r.refuse(at, "%v", err)
 	case r.bytes > maxBytes:
-		r.refuse(at, "with %s, the list is larger than %s", file, config.Size(maxBytes))
+		r.refuse(at, "with %s, the dependency list is larger than %s", file, config.Size(maxBytes))
 	default:
 		return file, Text(data), true
 	}
@@ -203,7 +204,7 @@ func (r *reader) open(at place, name string) (file, text string, ok bool) {
 }
 
 // ErrOutdated means that a definition has no lock for its present list.
-var ErrOutdated = errors.New(packages.LockFile + " is missing, or was made for another list of packages")
+var ErrOutdated = errors.New(packages.LockFile + " is missing, or was created for different dependencies")
 
 // Read returns the list of a definition that has packages, with ErrOutdated if the lock does not fit it. Mistakes are
 // config.Errors. The file of "from" is not published unless "files" has it, so it may be missing if there is a lock.

@@ -72,8 +72,8 @@ func TestVariablesOfScript(t *testing.T) {
 		"variables: {BAND: r, N: 010}": "map[BAND:r N:010] <nil>",
 		"variables:":                   "map[] <nil>",
 		"variables: [BAND]":            "e.yml:1: variables must have",
-		"variables:\n  A: [b]":         `e.yml:2: "A" is no variable`,
-		"variables:\n  A B: c":         `e.yml:2: "A B" is no variable`,
+		"variables:\n  A: [b]":         `e.yml:2: "A" is not a variable`,
+		"variables:\n  A B: c":         `e.yml:2: "A B" is not a variable`,
 	} {
 		r := &reader{bundle: &definition.Bundle{Definition: &definition.Definition{Script: new(definition.Script)}}}
 		r.readEnvironment("e.yml", text)
@@ -89,7 +89,7 @@ func TestWhatCannotBeUsedHasItsLine(t *testing.T) {
 		{"r.txt", "\nnumpy=2", "r.txt:2: .*emcee==3.1.6"},
 		{"r.txt", "--no-binary :all:", "r.txt:1: .*build the wheel"},
 		{"r.txt", "# nothing", "definition.toml:7: .*no packages"},
-		{"e.yml", "dependencies:\n- --rc-file=x", "e.yml:2: .*no conda package"},
+		{"e.yml", "dependencies:\n- --rc-file=x", "e.yml:2: .*not a conda package"},
 		{"e.yml", "dependencies: [a]\nvariables: {A: b}", `e.yml:2: .*\[run\]`},
 		{"r.txt", "emcee\n-r typo.txt", "r.txt:2: typo.txt does not exist"},
 		{"r.txt", "-i https://ada:${TOKEN}@example.org\n-f https://ada:s$cret@example.org", "^r.txt:2: .*login"},

@@ -26,7 +26,7 @@ func (s *scene) writePNG(w io.Writer) error {
 	scale := min(pngScale, maxPNGSide/math.Ceil(s.w), maxPNGSide/math.Ceil(s.h))
 	if scale < minPNGScale {
 		return fmt.Errorf(
-			"%w: %.0f by %.0f cannot be read within %d pixels a side; ask for SVG", ErrTooLarge, s.w, s.h, maxPNGSide,
+			"%w: a graph of %.0f by %.0f would be unreadable at %d pixels a side; use SVG instead", ErrTooLarge, s.w, s.h, maxPNGSide,
 		)
 	}
 	bounds := image.Rect(0, 0, int(math.Floor(s.w*scale)), int(math.Floor(s.h*scale)))
