@@ -57,11 +57,12 @@ import (
 )
 
 // ErrFenced means that another agent with the same identity was started later.
-var ErrFenced = errors.New("another agent of this site was started later, and the coordinators listen to that one")
+var ErrFenced = errors.New("another agent was started for this site after this one, and the coordinators talk " +
+	"only to the newer agent")
 
 // ErrWrongWorkFolder means that the configured work folder does not have the files of the attempts in the journal.
 var ErrWrongWorkFolder = errors.New(
-	"the work folder is not the one that the running attempts use; is its file system mounted?")
+	"the work directory is not the one that the running attempts use; is its file system mounted?")
 
 // Agent is a running agent.
 type Agent struct {
@@ -162,7 +163,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	}
 	opened = append(opened, rt.Journal.Close)
 	if a.start, err = countStart(state("starts")); err != nil { // with a full disk, results must still be sent
-		a.logger.Warn("cannot count this start", "error", err)
+		a.logger.Warn("cannot record this start of the agent", "error", err)
 	}
 
 	rt.Audit = audit.Open(state("audit.jsonl"), a.logger)
@@ -382,10 +383,10 @@ func (a *Agent) findAttempt(ref siteapi.AttemptRef) *attempt.Attempt {
 // attempts, it refuses a folder other than that of the last start: their results would count as lost.
 func openWorkFolder(path, idFile string, attempts []journal.Entry) (dir, id string, err error) {
 	if dir, err = filepath.Abs(path); err != nil {
-		return "", "", fmt.Errorf("find the work folder: %w", err)
+		return "", "", fmt.Errorf("find the work directory: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", "", fmt.Errorf("make the work folder: %w", err)
+		return "", "", fmt.Errorf("create the work directory: %w", err)
 	}
 
 	before, err := os.ReadFile(idFile)

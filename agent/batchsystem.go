@@ -118,7 +118,7 @@ func openLocal(a *Agent, dir string, opened *closers) (batch.System, error) {
 
 func refusePlacement(p batch.Placement) error {
 	if p.Partition != "" || p.Account != "" || p.QOS != "" || len(p.Options) > 0 {
-		return fmt.Errorf("the batch system %s has no partitions, accounts, QoS and options", systemLocal)
+		return fmt.Errorf("the batch system %s does not support partitions, accounts, QoS or options", systemLocal)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func TestDataFileChanges(t *testing.T) {
 		}
 
 		notes := strings.Join(w.c.WaitPhase(ref, "COMPLETED").Facts.Notes, "\n")
-		if strings.Contains(notes, "have changed while the job waited or ran") != wantNote {
+		if strings.Contains(notes, "changed while the job waited or ran") != wantNote {
 			t.Errorf(`the file was written again, "old" as %q: the notes are %q; want one: %v`, content, notes, wantNote)
 		}
 	}

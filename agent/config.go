@@ -186,26 +186,26 @@ func (c *Config) NodesFile() string { return filepath.Join(c.State, "nodes.json"
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Servers) == 0:
-		return errors.New("servers: must have the URL of at least one coordinator")
+		return errors.New("servers: must list the URL of at least one coordinator")
 	case !ids.ValidSite(c.Site):
 		return fmt.Errorf("site: %q is not a valid site name", c.Site)
 	case c.Cluster == "":
 		return errors.New("cluster: missing; copy the value that the enrolment wrote")
 	case c.State == "":
-		return errors.New("state: missing; set it to a folder")
+		return errors.New("state: missing; set it to a directory")
 	case c.KeyFile == "":
 		return errors.New("key: missing; set it to the file of the site's private key")
 	case c.Policy == "":
 		return errors.New("policy: missing; set it to the policy file")
 	case c.Work == "" && c.Batch.System != systemLocal && batchSystems[c.Batch.System].open != nil:
-		return fmt.Errorf("work: missing; set it to a folder that this machine shares with the compute nodes of %s",
+		return fmt.Errorf("work: missing; set it to a directory that this machine shares with the compute nodes of %s",
 			c.Batch.System)
 	case batchSystems[c.Batch.System].open == nil:
 		return fmt.Errorf("batch.system: unknown batch system %q; supported: %s", c.Batch.System, systemNames())
 	case c.MetricsFile != "" && filepath.Ext(c.MetricsFile) != ".prom":
 		return errors.New("metrics_file: must end with .prom, because the node exporter reads no other files")
 	case c.Bandwidth != 0 && c.Bandwidth < transfer.MinBandwidth:
-		return fmt.Errorf(`bandwidth: must be at least %s; it is the bytes of one second, such as "20 MB"`,
+		return fmt.Errorf(`bandwidth: must be at least %s; the value is in bytes per second, such as "20 MB"`,
 			config.Size(transfer.MinBandwidth).Text())
 	case c.MinFree < 0 || c.Cache < 0:
 		return errors.New("min_free and cache must not be negative")
@@ -214,11 +214,11 @@ func (c *Config) Validate() error {
 	case c.Batch.Sandbox != "" && c.Batch.Sandbox != SandboxAuto && c.Batch.Sandbox != SandboxNone:
 		return fmt.Errorf("batch.sandbox: unknown value %q; supported: %s, %s", c.Batch.Sandbox, SandboxAuto, SandboxNone)
 	case len(c.Batch.MPI) > 0 && strings.Contains(c.Batch.MPI[0], " "):
-		return fmt.Errorf("batch.mpi: %q is one argument; write each argument as a text of its own", c.Batch.MPI[0])
+		return fmt.Errorf("batch.mpi: %q would be passed as one argument; write each argument as a separate string", c.Batch.MPI[0])
 	case len(c.Batch.MPI) > 0 && batchSystems[c.Batch.System].oneNode:
 		return fmt.Errorf("batch.mpi: the agent cannot start MPI programs with %s; leave the key out", c.Batch.System)
 	case c.Batch.WholeNodes && !c.Batch.Pack:
-		return errors.New("batch.whole_nodes: it has an effect only with packing; set batch.pack = true, or leave it out")
+		return errors.New("batch.whole_nodes: has no effect without packing; set batch.pack = true, or remove the key")
 	case len(c.SFTP) == 0:
 		return errors.New("sftp: missing; copy the table that the enrolment wrote")
 	}

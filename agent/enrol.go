@@ -29,7 +29,7 @@ import (
 )
 
 // ErrEnrolled means that the folder has an agent.toml already.
-var ErrEnrolled = errors.New("this folder belongs to an enrolled site already; to enrol it again, move agent.toml away")
+var ErrEnrolled = errors.New("this directory already belongs to an enrolled site; to enrol again, move agent.toml away")
 
 // EnrolConfig configures an enrolment.
 type EnrolConfig struct {
@@ -60,11 +60,11 @@ type Enrolled struct {
 func Enrol(ctx context.Context, cfg EnrolConfig) (*Enrolled, error) {
 	dir, err := filepath.Abs(cfg.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("find the folder: %w", err)
+		return nil, fmt.Errorf("find the directory: %w", err)
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder: %w", err)
+		return nil, fmt.Errorf("create the directory: %w", err)
 	}
 
 	if _, known := batchSystems[cfg.Batch.System]; !known && cfg.Batch.System != "" {
@@ -118,7 +118,7 @@ func makeWorkFolder(cfg EnrolConfig, dir string) (string, error) {
 		return "", err
 	}
 	if err := os.MkdirAll(work, 0o700); err != nil {
-		return "", fmt.Errorf("make the work folder: %w", err)
+		return "", fmt.Errorf("create the work directory: %w", err)
 	}
 	return work, nil
 }
@@ -185,7 +185,7 @@ func makeKey(path string) (ed25519.PrivateKey, error) {
 	}
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return nil, fmt.Errorf("make the site's key: %w", err)
+		return nil, fmt.Errorf("create the site's key: %w", err)
 	}
 	block, err := ssh.MarshalPrivateKey(key, "consort site key")
 	if err != nil {

@@ -104,7 +104,7 @@ func TestLeftoversAtRunLimit(t *testing.T) {
 		lease.RunLimitSeconds = int64(limit.Seconds())
 		j := w.c.Wait(w.c.Queue(lease), "ended", func(j agenttest.Job) bool { return j.Phase == "COMPLETED" || j.Phase == "ERROR" })
 		notes := strings.Join(j.Facts.Notes, "\n")
-		if j.Phase != "COMPLETED" || !strings.Contains(notes, "run limit; results may be cut") {
+		if j.Phase != "COMPLETED" || !strings.Contains(notes, "time limit; results may be incomplete") {
 			return fmt.Errorf("%s with the notes %q, want COMPLETED with one about the ended processes", j.Phase, notes)
 		}
 		return nil
@@ -120,7 +120,7 @@ func TestLeftoversAtAbort(t *testing.T) {
 		return exists(w.state("attempts", folder(ref), "meta", "leftovers"))
 	})
 	w.c.Change(ref, func(j *agenttest.Job) { j.Phase = "ABORTED" })
-	if notes := strings.Join(w.c.WaitPhase(ref, "ABORTED").Facts.Notes, "\n"); !strings.Contains(notes, "left behind (") {
+	if notes := strings.Join(w.c.WaitPhase(ref, "ABORTED").Facts.Notes, "\n"); !strings.Contains(notes, "still running after the code ended (") {
 		t.Errorf("the notes are %q, want one about the ended processes", notes)
 	}
 }

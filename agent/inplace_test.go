@@ -104,15 +104,15 @@ func TestCoordinatorCannotRepeatJobInPlace(t *testing.T) {
 	w.expect("a failed row in the user's retry", w.signed("1", second), "", "011")
 	w.expect("that retry again", w.signed("1", second), "only once", "011")
 	w.expect("the round before", w.signed("1", first), "only once", "011")
-	w.expect("a forged text of the script", w.signed("2", `receipt = { path = "/job", proof = "0" }`), "another text", "011")
+	w.expect("a forged text of the script", w.signed("2", `receipt = { path = "/job", proof = "0" }`), "different content", "011")
 
 	elsewhere := *w
 	elsewhere.place = t.TempDir()
 	moved := w.signed("2", first)
 	moved.Definition = elsewhere.signed("2", first).Definition
-	elsewhere.expect("another directory", moved, "keys has signed", "")
+	elsewhere.expect("another directory", moved, "not signed with any of the rule's keys", "")
 
-	for site, message := range map[string]string{"kepler.ada": "only for the site", "tycho.ada": "has lost its record"} {
+	for site, message := range map[string]string{"kepler.ada": "can run only at the site", "tycho.ada": "has lost its record"} {
 		other := newOwnWorld(t, site, w.key)
 		other.place = w.place
 		other.store = w.store

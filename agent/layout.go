@@ -30,14 +30,14 @@ func (c *Config) ProtectionAdvice() string {
 	const page = `see "Protect the key and the policy" in docs/sites/security.md`
 	dir, needsRoot := privateFolder(privateFolderCandidates(), c.Work)
 	if dir == "" {
-		return "this machine seems to have no disk that the compute nodes do not mount; " + page
+		return "this machine seems to have no disk that is hidden from the compute nodes; " + page
 	}
 	program, _ := os.Executable() // Linux always knows it
 	command := shellword.Join([]string{program, "move", "--config", c.File, dir})
 	if needsRoot {
 		command = `sudo install -d -m 700 -o "$(id -un)" ` + shellword.Quote(dir) + " && " + command
 	}
-	return "stop the agent if it runs, and move its files to a disk of this machine: " + command
+	return "stop the agent if it is running, and move its files to a local disk: " + command
 }
 
 // privateFolderCandidates returns the usual places for an account's files on a login node, and then the mount points.
@@ -95,7 +95,7 @@ type Moved struct {
 func Move(cfg Config, dir string) (*Moved, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return nil, fmt.Errorf("find the folder: %w", err)
+		return nil, fmt.Errorf("find the directory: %w", err)
 	}
 	program, _ := os.Executable() // Linux always knows it
 	if err := cfg.checkMove(dir); err != nil {
@@ -105,7 +105,7 @@ func Move(cfg Config, dir string) (*Moved, error) {
 		Dir: filepath.Join(cfg.State, "journal"), Cluster: cfg.Cluster, Site: cfg.Site,
 	})
 	if errors.Is(err, journal.ErrLocked) {
-		return nil, fmt.Errorf("stop the agent first; its jobs continue: %w", err)
+		return nil, fmt.Errorf("stop the agent first (its jobs keep running): %w", err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -141,23 +141,25 @@ func Move(cfg Config, dir string) (*Moved, error) {
 func (c *Config) checkMove(dir string) error {
 	switch {
 	case c.Batch.System == systemLocal:
-		return errors.New("jobs of the batch system local see every disk of this machine; " + c.ProtectionAdvice())
+		return errors.New(`with the batch system "local", jobs can see every disk of this machine; ` +
+			c.ProtectionAdvice())
 	case isBelow(c.Work, c.State):
-		return fmt.Errorf("the work folder %s is in the state folder; set work in agent.toml to another one first", c.Work)
+		return fmt.Errorf("the work directory %s is inside the state directory; first set work in agent.toml to "+
+			"another directory", c.Work)
 	case isBelow(dir, c.Work) || isBelow(dir, c.State):
-		return fmt.Errorf("%s is in the work folder or the state folder; choose another folder", dir)
+		return fmt.Errorf("%s is inside the work directory or the state directory; choose another directory", dir)
 	}
 	return nil
 }
 
 func makeEmptyFolder(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("make the folder: %w", err)
+		return fmt.Errorf("create the directory: %w", err)
 	}
 	if entries, err := os.ReadDir(dir); err != nil {
 		return err
 	} else if len(entries) > 0 {
-		return fmt.Errorf("%s is not empty; choose a new folder", dir)
+		return fmt.Errorf("%s is not empty; choose a new directory", dir)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func TestNetwork(t *testing.T) {
 		"format 1":   {format: 1, resources: "network = false", want: open},
 		"tasks": {
 			noSandbox: true, format: 2, resources: "network = false", run: `launcher = "mpi"`, want: open,
-			note: "the network was not cut",
+			note: "network access was not blocked",
 		},
 		"reason of the node": { // TestNodeThatCannotCutTheNetwork has a real one
 			format: 2, first: "echo invented >../meta/" + software.NetworkFile + "\n", want: open, note: "do it (invented)",

@@ -74,7 +74,7 @@ func (a *Agent) lockEnvironments(ctx context.Context, job *TryJob) (unlock func(
 	}
 	for isFirst := true; !filelock.Try(lock) && err == nil; isFirst = false {
 		if isFirst {
-			fmt.Fprintln(job.Log, "consort: waiting for another trial, which installs packages")
+			fmt.Fprintln(job.Log, "consort: waiting for another trial job to finish installing packages")
 		}
 		err = retry.Sleep(ctx, 200*time.Millisecond)
 	}

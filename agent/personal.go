@@ -21,10 +21,10 @@ func (c *Config) IsPersonal() bool { return ids.IsPersonal(c.Site) }
 // placeScript adds to the placement of a rule what a script has chosen. Only its owner's own site obeys that.
 func (p *policyFile) placeScript(own *definition.ScriptSite, where *batch.Placement) error {
 	if own.Name != p.site {
-		return fmt.Errorf("the script is only for the site %s", own.Name)
+		return fmt.Errorf("the script can run only at the site %s", own.Name)
 	}
 	if p.system != systemSlurm && (own.AsWritten || len(own.Options) > 0) {
-		return fmt.Errorf("--constraint and #SBATCH lines need Slurm, and the batch system is %s", p.system)
+		return fmt.Errorf("--constraint and #SBATCH lines need Slurm, but the batch system is %s", p.system)
 	}
 	where.Partition, where.Account = cmp.Or(own.Partition, where.Partition), cmp.Or(own.Account, where.Account)
 	where.QOS, where.AsWritten = cmp.Or(own.QOS, where.QOS), own.AsWritten
@@ -68,7 +68,7 @@ func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.Fi
 	case !a.cfg.IsPersonal() || !isSigned || !isTrusted:
 		return siteapi.FileAnswer{ID: q.ID, Problem: siteapi.UnsignedQuestion}
 	case time.Since(q.Time).Abs() > questionLife:
-		return siteapi.FileAnswer{ID: q.ID, Problem: "its clock and that of this machine differ by more than an hour"}
+		return siteapi.FileAnswer{ID: q.ID, Problem: "its clock differs from this machine's clock by more than an hour"}
 	case q.Trial != nil:
 		return a.trySlurm(ctx, q)
 	case q.Directory+q.Script != "":

@@ -156,7 +156,7 @@ func (p *policyFile) current() (*policy.Policy, error) {
 	p.readErr = p.read()
 	switch {
 	case p.readErr == nil:
-		p.logger.Info("read the changed site policy", "file", p.rulesFile.path)
+		p.logger.Info("reloaded the changed site policy", "file", p.rulesFile.path)
 	case before == nil || before.Error() != p.readErr.Error():
 		p.logReadError()
 	}

@@ -49,7 +49,7 @@ func TestPolicyFileLogsOncePerChange(t *testing.T) {
 		placements: make([]batch.Placement, 1)}
 	expect(broken("policy.toml: no such file or directory"), "level=ERROR", "no such file")
 	write(agenttest.AllowCode)
-	expect(any, "level=INFO", "read the changed")
+	expect(any, "level=INFO", "reloaded the changed")
 	write("format = 1\nformats = 2\n")
 	expect(broken("policy.toml:2: formats: unknown key; "+
 		"allowed: format, tags, environment, software, fetch, data, unpack, cache, stay, packages, energy, allow, modules_init, tests"),
@@ -62,12 +62,12 @@ func TestPolicyFileLogsOncePerChange(t *testing.T) {
 	}
 	expect(broken("policy.toml: no such file or directory"), "level=ERROR", "no such file")
 	write(agenttest.AllowCode)
-	expect(any, "level=INFO", "read the changed")
+	expect(any, "level=INFO", "reloaded the changed")
 	digests := []string{strings.Repeat("b", 64), strings.Repeat("a", 64)}
 	write("format = 1\n[[allow]]\ndefinition = \"code\"\ndigest = [\"" + strings.Join(digests, "\", \"") + "\"]\n")
 	expect(policySummary{accepts: []siteapi.AcceptRule{{Definition: "code", Digests: digests}},
 		placements: make([]batch.Placement, 1)}, "level=INFO",
-		"read the changed")
+		"reloaded the changed")
 }
 
 // TestResultsWithBrokenPolicy: a job ends while the agent is stopped, and the policy has an error at the next start.

@@ -49,7 +49,7 @@ func (a *Agent) sendLastPoll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastPollTimeout)
 	defer cancel()
 	if _, err := a.client.Poll(ctx, last); err != nil {
-		a.logger.Debug("cannot report to the coordinators that the agent stops", "error", err)
+		a.logger.Debug("cannot tell the coordinators that the agent is stopping", "error", err)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 func TestSlowStageIsReported(t *testing.T) {
 	for _, c := range []struct{ state, request, reason string }{
 		{"staging", "/content/", "fetches the inputs"},
-		{"uploading", "/seal", "sends the outputs"},
+		{"uploading", "/seal", "uploads the outputs"},
 	} {
 		t.Run(c.state, func(t *testing.T) {
 			t.Parallel()

@@ -103,7 +103,7 @@ func (r *refusals) problem(definition string, where batch.Placement) string {
 	if rule == nil || rule.count < maxRefusals {
 		return ""
 	}
-	return fmt.Sprintf("jobs of %s are stopped until the policy changes or a trial job passes, because %s",
+	return fmt.Sprintf("jobs of %s are not accepted until the policy changes or a trial job passes, because %s",
 		definition, rule.reason)
 }
 
@@ -148,10 +148,10 @@ func (r *refusals) watch(
 		}
 		for rule, trials := range r.due(hasRun) {
 			if err := offerUntilAccepted(ctx, trials, offer); err != nil {
-				logger.Warn(`a rule gets no jobs, because its trial job failed; run "consort-agent doctor"`, "error", err)
+				logger.Warn(`no jobs are accepted for a rule, because its trial job failed; run "consort-agent doctor"`, "error", err)
 				continue
 			}
-			logger.Info("the batch system has accepted a trial job, so its rule gets jobs again")
+			logger.Info("the batch system accepted a trial job, so jobs are accepted for its rule again")
 			r.mu.Lock()
 			rule.count, rule.nextTrial = 0, time.Time{}
 			r.mu.Unlock()

@@ -69,7 +69,8 @@ func (w *statusWriter) writeMetrics(now *status.Status) {
 	free := map[string]int64{"state": freeSpace(spaceOf(a.cfg.State)), "work": freeSpace(a.workSpace())}
 	err := status.WriteMetrics(a.cfg.MetricsFile, now, free)
 	if err != nil && !w.metricsFail {
-		a.logger.Warn("cannot write metrics_file; its folder must exist, and this account must be able to write there",
+		a.logger.Warn("cannot write metrics_file; its directory must exist, and this account must be able to "+
+			"write there",
 			"error", err)
 	}
 	w.metricsFail = err != nil

@@ -41,7 +41,7 @@ func (a *Agent) lookAtJob(ctx context.Context, q siteapi.JobQuestion) (siteapi.J
 	case q.About == siteapi.AboutUse:
 		return at.CurrentUse(ctx)
 	case a.cfg.HideRunningFiles:
-		return siteapi.JobAnswer{Problem: "its administrator has turned off access to the files of running jobs"}, nil
+		return siteapi.JobAnswer{Problem: "the site's administrator has turned off access to the files of running jobs"}, nil
 	case q.About == siteapi.AboutSnapshot:
 		return at.SendSnapshot(ctx, q)
 	}

@@ -24,8 +24,8 @@ func (a *Agent) sandbox() *local.Sandbox {
 	}
 
 	for _, file := range box.Exposed() {
-		a.logger.Warn(fmt.Sprintf("running jobs can read %s when it is replaced, because jobs need access to its folder; "+
-			"move it to a folder of its own", file))
+		a.logger.Warn(fmt.Sprintf("if %s is replaced, running jobs can read the new file, because they need "+
+			"access to its directory; move the file to a directory of its own", file))
 	}
 	a.rt.Sandboxed, a.rt.CutsNetwork, a.rt.Isolates = true, box.CutsNetwork(), box.Isolates()
 	return box
@@ -36,7 +36,7 @@ func (a *Agent) newSandbox() (*local.Sandbox, error) {
 		return nil, errors.New(`agent.toml has batch.sandbox = "none"`)
 	}
 	if err := os.MkdirAll(a.cfg.Work, 0o700); err != nil {
-		return nil, fmt.Errorf("make the work folder: %w", err)
+		return nil, fmt.Errorf("create the work directory: %w", err)
 	}
 	return local.NewSandbox(context.Background(), local.Protected{
 		Secrets:  []string{a.cfg.KeyFile, a.cfg.Policy},

@@ -103,7 +103,7 @@ func TestCoordinatorCannotChangeScript(t *testing.T) {
 		"a missing argument": func(l *lease) { l.Inputs = l.Inputs[:1] },
 		"a checkpoint":       func(l *lease) { l.Checkpoint = make([]siteapi.SavedFile, 1) },
 	} {
-		if j := w.c.WaitPhase(queue(change), "ERROR"); !strings.Contains(j.Message, "keys has signed") || !j.Facts.Started.IsZero() {
+		if j := w.c.WaitPhase(queue(change), "ERROR"); !strings.Contains(j.Message, "not signed with any of the rule's keys") || !j.Facts.Started.IsZero() {
 			t.Errorf("%s: got %q, want a refusal of the signature before the start", name, j.Message)
 		}
 	}

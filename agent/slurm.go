@@ -14,7 +14,7 @@ func openSlurm(a *Agent, _ string, _ *closers) (batch.System, error) {
 // validateSlurm returns an error that names the key to change.
 func (b Batch) validateSlurm() error {
 	if key := b.Slurm.FirstKey(); key != "" && b.System != systemSlurm {
-		return fmt.Errorf("batch.%s: this key is only for slurm, and batch.system is %s; leave it out", key, b.System)
+		return fmt.Errorf("batch.%s: this key is only for slurm, but batch.system is %s; remove the key", key, b.System)
 	}
 	if err := b.Slurm.Validate(); err != nil {
 		return fmt.Errorf("batch.%w", err)

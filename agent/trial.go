@@ -64,7 +64,8 @@ func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
 	})
 	if err != nil {
 		return []batch.Finding{{
-			Subject: b.cfg.Batch.System, Problem: err.Error(), Fix: "make the folders state and work writable for this account",
+			Subject: b.cfg.Batch.System, Problem: err.Error(), Fix: "make the state and work directories writable " +
+				"for this account",
 		}}
 	}
 	if b.cfg.Batch.System == systemLocal && !b.cfg.IsPersonal() {
@@ -78,7 +79,7 @@ func (b *BatchCheck) checkSandbox() batch.Finding {
 		return batch.Finding{Subject: "sandbox", Problem: "jobs run without a sandbox: " + err.Error(),
 			Fix: `install bubblewrap, or see "What a code can do" in docs/sites/sandbox.md`}
 	}
-	return batch.Finding{Subject: "sandbox", Detail: "bubblewrap keeps jobs from the agent's files"}
+	return batch.Finding{Subject: "sandbox", Detail: "bubblewrap keeps jobs away from the agent's files"}
 }
 
 // with calls use with an agent that has only a batch system, and new folders below state and work. The list of jobs of
@@ -93,7 +94,7 @@ func (b *BatchCheck) with(ctx context.Context, use func(*Agent) error) error {
 			dirs[i], err = os.MkdirTemp(parent, trialName+"-")
 		}
 		if err != nil {
-			return fmt.Errorf("make a folder for the check: %w", err)
+			return fmt.Errorf("create a directory for the check: %w", err)
 		}
 		opened = append(opened, func() error { return os.RemoveAll(dirs[i]) })
 	}

@@ -18,7 +18,7 @@ func TestTrustForOtherSite(t *testing.T) {
 	}{
 		{"oslo", []string{"rome"}, "only at rome"},
 		{"rome.ada", []string{"rome"}, "only at rome"},
-		{"desk.ada", nil, "not signed for this personal site"},
+		{"desk.ada", nil, "has not signed a permission to run the crate's code at this personal site"},
 	} {
 		d := &definition.Definition{Reproduction: &definition.Reproduction{Trusted: true, Sites: c.trusted}}
 		_, err := (&policyFile{site: c.site}).allowLease(d, new(siteapi.Lease))

@@ -67,7 +67,7 @@ func (a *Agent) workSpace() unix.Statfs_t {
 func (a *Agent) workProblem() string {
 	w := &a.work
 	if w.isSilent() {
-		return fmt.Sprintf("%s %s does not answer", siteapi.ProblemWorkFolder, a.rt.Dir)
+		return fmt.Sprintf("%s %s does not respond", siteapi.ProblemWorkFolder, a.rt.Dir)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,9 +108,9 @@ func (a *Agent) reportWorkProblems(ctx context.Context) {
 		case problem == before && problem == "":
 			continue
 		case problem == "":
-			a.logger.Info("the work folder can be used again", "folder", a.rt.Dir)
+			a.logger.Info("the work directory can be used again", "folder", a.rt.Dir)
 		case problem != before:
-			a.logger.Error("the site takes no jobs, and those that are here wait", "problem", problem)
+			a.logger.Error("the site is not accepting new jobs, and the jobs that it already has are waiting", "problem", problem)
 		}
 		for _, at := range a.allAttempts() {
 			at.WaitsFor(problem)
@@ -122,6 +122,6 @@ func (a *Agent) reportWorkProblems(ctx context.Context) {
 // warnIfSilent logs a warning if the work folder does not answer before done is called.
 func (a *Agent) warnIfSilent() (done func() bool) {
 	return time.AfterFunc(workSilence, func() {
-		a.logger.Error("the work folder does not answer; the agent starts when it does", "folder", a.cfg.Work)
+		a.logger.Error("the work directory does not respond; the agent will start as soon as it does", "folder", a.cfg.Work)
 	}).Stop
 }

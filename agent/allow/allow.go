@@ -77,7 +77,7 @@ func replace(path string, text []byte, before fs.FileInfo) error {
 		return nil
 	}
 	if err := os.Chown(path, int(owner.Uid), int(owner.Gid)); err != nil && os.Getuid() == 0 {
-		return fmt.Errorf("give the policy back to its owner: %w", err)
+		return fmt.Errorf("restore the owner of the policy file: %w", err)
 	}
 	return nil
 }

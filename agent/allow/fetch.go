@@ -57,7 +57,8 @@ func FetchAllowed(
 		}
 		bundle, err := Fetch(ctx, site, name+"@"+v.Version, spool)
 		if err == nil && bundle.Digest != v.Digest {
-			return nil, nil, fmt.Errorf("the coordinators sent other files for %s %s than the policy allows", name, v.Version)
+			return nil, nil, fmt.Errorf("the files that the coordinators sent for %s %s differ from the files "+
+				"that the policy allows", name, v.Version)
 		}
 		return bundle, rule, err
 	}

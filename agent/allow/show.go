@@ -45,7 +45,7 @@ func Show(out io.Writer, b *definition.Bundle) error {
 	}
 
 	showPackages(w, d.Lock)
-	w.WriteString("This code would run here with the rights of the agent's account. It asks for:\n")
+	w.WriteString("This code would run here with the permissions of the agent's account. It asks for:\n")
 	for _, line := range requests(d, hidden) {
 		show(fmt.Appendf(nil, "  - %s\n", line))
 	}
@@ -66,7 +66,7 @@ func ShowChanges(out io.Writer, allowed, next *definition.Bundle) error {
 	if changes := packages.Changes(allowed.Definition.Lock, next.Definition.Lock); changes != nil {
 		diff += "Packages:\n" + strings.Join(changes, "\n") + "\n"
 	} else if next.Definition.Lock != nil {
-		diff += "The packages are the same.\n"
+		diff += "The packages have not changed.\n"
 	}
 	_, err = fmt.Fprintf(out, "\nWhat has changed since version %s, which this site allows:\n\n%s",
 		allowed.Definition.Version, strings.Map(printable, diff))
@@ -87,11 +87,11 @@ func isText(data []byte) bool { return utf8.Valid(data) && bytes.IndexByte(data,
 // requests lists what a definition asks for, and what deserves a second look. hidden are the files that are no text.
 func requests(d *definition.Definition, hidden []string) []string {
 	all := []string{
-		fmt.Sprintf("a run limit of %v, at most %v", d.Duration.Default, d.Duration.Max),
+		fmt.Sprintf("a time limit of %v by default, at most %v", d.Duration.Default, d.Duration.Max),
 		describeResources(d.Limits),
 	}
 	for _, path := range hidden { // a shell also runs a script with a NUL byte
-		all = append(all, fmt.Sprintf("the file %s, which is not shown above; it can be a program, so look at it first",
+		all = append(all, fmt.Sprintf("the file %s, which is not shown above; it may be a program, so inspect it first",
 			path))
 	}
 	if d.Lock != nil {
@@ -108,15 +108,17 @@ func requests(d *definition.Definition, hidden []string) []string {
 	}
 
 	if d.Run.Launcher != "" {
-		all = append(all, "a start by "+d.Run.Launcher+", with one process for each task")
+		all = append(all, "to be started by "+d.Run.Launcher+", with one process for each task")
 	}
 	for _, in := range d.Inputs {
 		for _, source := range in.From {
 			if source == definition.FromURL {
-				all = append(all, fmt.Sprintf("the input %s from addresses that users choose; fetch.urls limits them", in.Name))
+				all = append(all, fmt.Sprintf("the input %s, from URLs that users choose; fetch.urls restricts "+
+					"these URLs", in.Name))
 			}
 			if source == definition.FromID && in.AsText {
-				all = append(all, fmt.Sprintf("the input %s, any text; check that the code does not run it as a command",
+				all = append(all, fmt.Sprintf("the input %s, which can be any text; check that the code does not "+
+					"run it as a command",
 					in.Name))
 			} else if source == definition.FromID {
 				all = append(all, fmt.Sprintf("the input %s from %s; fetch.urls must allow it", in.Name, in.URL))
@@ -125,7 +127,8 @@ func requests(d *definition.Definition, hidden []string) []string {
 	}
 	for _, p := range d.Parameters {
 		if p.Type == definition.String && len(p.Options) == 0 && p.Pattern == "" && !p.Secret {
-			all = append(all, fmt.Sprintf("the parameter %s, any text; check that the code does not run it as a command",
+			all = append(all, fmt.Sprintf("the parameter %s, which can be any text; check that the code does not "+
+				"run it as a command",
 				p.Name))
 		}
 	}

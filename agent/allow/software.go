@@ -15,7 +15,7 @@ import (
 )
 
 // ErrExists means that the policy has a table for a software already.
-var ErrExists = errors.New("the policy has this software already")
+var ErrExists = errors.New("the policy already lists this software")
 
 // Software is a table for the policy.
 type Software struct {
@@ -68,7 +68,7 @@ func (s Software) insert(path string) ([]byte, error) {
 
 	if s.ModulesInit != "" && s.ModulesInit != before.ModulesInit {
 		if before.ModulesInit != "" {
-			return nil, fmt.Errorf("all modules of %s use modules_init = %q; change it there", path, before.ModulesInit)
+			return nil, fmt.Errorf("all modules in %s share modules_init = %q; to use another value, edit that file", path, before.ModulesInit)
 		}
 		line, _ := toml.Marshal(map[string]string{"modules_init": s.ModulesInit}) // a text has no error
 		text = slices.Insert(text, statements(text)[0].start, line...)

@@ -73,7 +73,7 @@ func (a *Attempt) noteRestartProblem(ctx context.Context) {
 		return
 	}
 	if problem := a.rt.RestartProblem(ctx, time.Minute); problem != "" {
-		a.notef("%s; repair that with: consort site connect %s", problem, ids.ShortSite(a.rt.Site))
+		a.notef("%s; to repair this, run: consort site connect %s", problem, ids.ShortSite(a.rt.Site))
 	}
 }
 
@@ -91,14 +91,14 @@ func (a *Attempt) describeSiteFiles(ctx context.Context, own *definition.ScriptS
 	for _, p := range own.PathsWith(values) {
 		f, isWhole := inplace.Describe(ctx, a.rt.Site, p)
 		if len(f.Path) > definition.MaxSitePath {
-			return nil, failf(definition.ClassDefinition, "the path %.80q… has more than %d bytes", f.Path, definition.MaxSitePath)
+			return nil, failf(definition.ClassDefinition, "the path %.80q… is longer than %d bytes", f.Path, definition.MaxSitePath)
 		}
 		if all, texts = append(all, f), append(texts, f.Text()); !isWhole {
 			partly = append(partly, strconv.Quote(f.Path))
 		}
 	}
 	a.noteListAs(siteapi.NoteUsedSite, ownTopic, texts, "")
-	a.noteList(fmt.Sprintf("size and time are recorded only for the first %d files of", siteapi.MaxDescribed), partly, "")
+	a.noteList(fmt.Sprintf("size and modification time are recorded only for the first %d files in each of these paths", siteapi.MaxDescribed), partly, "")
 	return all, context.Cause(ctx)
 }
 
@@ -117,7 +117,7 @@ func (a *Attempt) noteSiteFiles(ctx context.Context) {
 			changed = append(changed, strconv.Quote(before.Path))
 		}
 	}
-	a.noteList("the job has written to these, or they have changed while it waited or ran", changed, "")
+	a.noteList("these paths were changed while the job waited or ran, by the job or by another program", changed, "")
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.data.Facts.SiteFiles = all
@@ -149,7 +149,7 @@ func (a *Attempt) checkResultFolder(d *definition.Definition) error {
 		return nil
 	}
 	if err := a.resultFolder(d).Check(); err != nil {
-		return failf(definition.ClassSiteConfig, "%s cannot get the outputs: %v", a.resultFolder(d).Dir, err)
+		return failf(definition.ClassSiteConfig, "the outputs cannot be written to %s: %v", a.resultFolder(d).Dir, err)
 	}
 	return nil
 }
@@ -169,7 +169,8 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, giv
 	a.noteDelivery(outputs, report)
 	if err != nil {
 		if ctx.Err() == nil {
-			a.noteAs(siteapi.NoteDoubt, "%s has not got all outputs, so they were sent to the server: %v", to.Dir, err)
+			a.noteAs(siteapi.NoteDoubt, "not all outputs could be written to %s, so they were uploaded to the "+
+				"server: %v", to.Dir, err)
 		}
 		return all
 	}
@@ -193,7 +194,7 @@ func (a *Attempt) outputsToLeave(directory string, all []sentFile) (outputs []in
 
 func (a *Attempt) noteDelivery(d *delivery.Delivery, report delivery.Report) {
 	if _, err := os.Stat(d.BackupDir()); err == nil { // the report lacks what was done before a restart of the agent
-		a.notef("the files that its outputs have replaced are now in %s", d.BackupDir())
+		a.notef("the job's outputs replaced existing files; the previous versions are in %s", d.BackupDir())
 	}
 
 	note := func(about string, paths []string) {
@@ -207,6 +208,6 @@ func (a *Attempt) noteDelivery(d *delivery.Delivery, report delivery.Report) {
 	note(delivery.Leftover.String(), report[delivery.Leftover])
 
 	outside := filepath.Join(d.Dir, script.OutsideDir) + "/"
-	note("what the script has written above its working directory is in", slices.DeleteFunc(report[delivery.Written],
+	note("files that the script wrote above its working directory were saved as", slices.DeleteFunc(report[delivery.Written],
 		func(p string) bool { return !strings.HasPrefix(p, outside) }))
 }

@@ -21,19 +21,19 @@ func (a *Attempt) noteAdvice(d *definition.Definition, message string) {
 
 func (a *Attempt) moduleAdvice(d *definition.Definition) string {
 	if d.Script != nil && d.Packages != nil && d.Packages.From != "" {
-		return "add the missing module to the script's dependencies, take your active environment with --packages current, " +
-			"or use the site's software with --packages none"
+		return "add the missing module to the script's dependencies, use your active environment with --packages " +
+			"current, or use the site's software with --packages none"
 	}
 	if d.Script != nil {
-		return "a script does not get the environment of your machine unless you add --packages current; you can also " +
-			"list its packages in environment.yml, requirements.txt or pyproject.toml, or use those of a site with " +
-			a.softwareOptions()
+		return "a script does not use your machine's environment unless you add --packages current; you can also " +
+			"list its dependencies in environment.yml, requirements.txt or pyproject.toml, or use a site's " +
+			"software with " + a.softwareOptions()
 	}
 
-	advice := "a job has only the modules that its code brings or its site provides; add the missing one to the " +
-		"packages or files of the code"
+	advice := "a job can import only the modules that come with its code or that its site provides; add the " +
+		"missing module to the code's packages or files"
 	if d.Packages == nil && len(d.Software) > 0 {
-		advice += fmt.Sprintf(`, or write into the site's policy.toml: [software.%q] and path = ["/ENVIRONMENT/bin"]`,
+		advice += fmt.Sprintf(`, or add to the site's policy.toml: [software.%q] and path = ["/ENVIRONMENT/bin"]`,
 			d.Software[0].Name)
 	}
 	return advice

@@ -64,7 +64,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	for {
 		seen := job.Verdict()
 		if seen.WaitsForRoom {
-			awaitRoom(retry.Expected("waits for room in the work folder, whose disk or quota is full"))
+			awaitRoom(retry.Expected("waits for free space in the work directory, whose disk or quota is full"))
 		} else {
 			awaitRoom(nil)
 		}
@@ -139,8 +139,8 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 			facts.Reason = a.rt.Site + ": " + s.Reason
 		}
 		if s.State == batch.Stuck {
-			facts.Reason += "; it cannot start like this. Unless the site corrects that within minutes, " +
-				"it goes to another site, or fails if there is none"
+			facts.Reason += "; the job cannot start in this state. Unless the site fixes this within minutes, the " +
+				"job moves to another site, or fails if there is none"
 		}
 		reports.report("submitted", facts)
 	}

@@ -19,8 +19,8 @@ func (a *Attempt) provideCache(site *Permission) (own string) {
 	}
 	path, err := a.openCache(site.Cache)
 	if err != nil {
-		a.logger.Warn("cannot use the cache folder of the policy", "folder", site.Cache.Path, "error", err)
-		a.notef("site %s cannot use its cache folder, so the code has an empty cache", a.rt.Site)
+		a.logger.Warn("cannot use the cache directory that the policy names", "folder", site.Cache.Path, "error", err)
+		a.notef("site %s cannot use its cache directory, so the code runs with an empty cache", a.rt.Site)
 		site.Cache = policy.Cache{}
 		return ""
 	}

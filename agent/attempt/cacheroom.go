@@ -38,6 +38,7 @@ func (a *Attempt) shrinkCacheAfter(failure error) {
 	wasFull := saysDiskFull.MatchString(failure.Error()) || saysDiskFull.Match(log)
 	if wasFull || isDiskFull(a.dir.write(a.dir.ownFile("room"), make([]byte, 64<<10))) {
 		a.rt.Cache.GiveWay()
-		a.notef("a disk or a quota was full, so the site has deleted the small files of its cache; the job may fit now")
+		a.notef("a disk or quota was full, so the site deleted the small files in its cache; there may be enough " +
+			"space for the job now")
 	}
 }

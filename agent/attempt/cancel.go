@@ -69,7 +69,8 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 	if client.IsNotCancelled(err) {
 		_, err = a.rt.Client.Fail(ctx, a.Ref(), siteapi.FailRequest{
 			Class: definition.ClassLost, Parts: message.Parts, Hash: message.Hash, Facts: message.Facts,
-			Message: "site " + a.rt.Site + " stopped the job at a request that the coordinators do not know any more",
+			Message: "site " + a.rt.Site + " stopped the job because the coordinators asked it to, but they no " +
+				"longer have a record of that request",
 		})
 	}
 	if err != nil {

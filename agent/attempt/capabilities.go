@@ -35,7 +35,7 @@ func wrongVersion(d *definition.Definition, installed []siteapi.Software) string
 	for _, has := range installed {
 		for _, needs := range d.Software {
 			if needs.Name == has.Name && !definition.Satisfies(has.Version, needs.Version) {
-				return fmt.Sprintf("it needs %s %s, and the site has %s", needs.Name, needs.Version, has.Version)
+				return fmt.Sprintf("the job needs %s %s, and the site has %s", needs.Name, needs.Version, has.Version)
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func (a *Attempt) checkDefinitionLimits(d *definition.Definition) error {
 	}
 
 	if limit, most := a.runLimit(), d.Duration.Max.Std(); limit <= 0 || limit > most {
-		return failf(definition.ClassSiteConfig, "site %s: the job has the run limit %v; the definition allows %v",
+		return failf(definition.ClassSiteConfig, "site %s: the job's time limit is %v; the definition allows %v",
 			a.rt.Site, limit, most)
 	}
 	return nil
@@ -78,18 +78,18 @@ func MissingCapability(d *definition.Definition, lease *siteapi.Lease, has sitea
 	case short.Of != "":
 		return describeShortage(short)
 	case has.MaxSeconds > 0 && (lease.RunLimitSeconds == 0 || int64(LeastWallTime(d, lease).Seconds()) > has.MaxSeconds):
-		return fmt.Sprintf("its run limit is longer than the %d s that jobs may run there", has.MaxSeconds)
+		return fmt.Sprintf("the job's time limit is longer than the site's maximum of %d s", has.MaxSeconds)
 	case d.NeedsIsolation() && !slices.Contains(has.Features, siteapi.FeatureIsolation):
-		return "it needs a sandbox without a network"
+		return "the job needs a sandbox without network access"
 	case d.Run.Launcher != "" && !slices.Contains(has.Features, siteapi.FeatureMPI):
-		return "it needs MPI, which the site does not start"
+		return "the job needs MPI, and the site cannot start MPI programs"
 	}
 	return ""
 }
 
 func describeShortage(s siteapi.Shortage) string {
 	if s.Need < s.Limit {
-		return fmt.Sprintf("a job must have %d nodes there, and it has %d", s.Limit, s.Need)
+		return fmt.Sprintf("jobs at this site must use at least %d nodes, and this job uses %d", s.Limit, s.Need)
 	}
 	unit := string(s.Of)
 	switch s.Of {
@@ -101,5 +101,5 @@ func describeShortage(s siteapi.Shortage) string {
 	if s.OnNode {
 		unit += " on one node"
 	}
-	return fmt.Sprintf("it needs %d %s, and the site has %d", s.Need, strings.TrimSpace(unit+" "+s.Among), s.Limit)
+	return fmt.Sprintf("the job needs %d %s, and the site has %d", s.Need, strings.TrimSpace(unit+" "+s.Among), s.Limit)
 }

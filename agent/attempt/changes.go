@@ -31,11 +31,12 @@ func (a *Attempt) noteChanges(ctx context.Context) error {
 	}
 
 	a.noteListAs(siteapi.NoteDoubt,
-		siteapi.DoubtNotePrefix+"the site's files of these inputs have changed while the job waited or ran, "+
-			"so the code may have read other bytes than their SHA-256 says", slices.Compact(changed), "")
+		siteapi.DoubtNotePrefix+"the site's copies of these inputs changed while the job waited or ran, so the "+
+			"data that the code read may not match the recorded SHA-256", slices.Compact(changed), "")
 	if imageErr != nil {
-		a.logger.Warn("the image of a job has changed", "image", a.data.Image.Path, "error", imageErr)
-		a.noteAs(siteapi.NoteDoubt, "the site's copy of the container image has changed, and may not have been %s",
+		a.logger.Warn("a job's container image has changed", "image", a.data.Image.Path, "error", imageErr)
+		a.noteAs(siteapi.NoteDoubt, "the site's copy of the container image has changed, so the image that the "+
+			"job used may not have been %s",
 			a.data.Image.Digest)
 	}
 	return nil

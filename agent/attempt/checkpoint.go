@@ -51,7 +51,7 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, left
 		paths = append(paths, f.Path)
 	}
 	if unmatched := d.Checkpoint.Unmatched(paths); len(unmatched) > 0 {
-		leftOut += fmt.Sprintf("; nothing matches %.200q of checkpoint.files", unmatched[0])
+		leftOut += fmt.Sprintf("; no file matches %.200q in checkpoint.files", unmatched[0])
 	}
 	if len(all) > definition.MaxCheckpointFiles {
 		return nil, leftOut, fmt.Errorf("it has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)

@@ -36,9 +36,9 @@ func (a *Attempt) silenceLimit() time.Duration {
 // cancelWithoutContact saves why the job ends, and cancels it.
 func (a *Attempt) cancelWithoutContact() error {
 	if limit := a.silenceLimit(); a.endedByAgent() == nil {
-		a.logger.Warn("cancelling the job, because no coordinator has answered for too long", "limit", limit)
+		a.logger.Warn("cancelling the job, because the coordinators have been unreachable for too long", "limit", limit)
 		failure := failf(definition.ClassLost,
-			"site %s ended the job because it had no contact with the coordinators for %s", a.rt.Site, limit)
+			"site %s stopped the job because it had no contact with the coordinators for %s", a.rt.Site, limit)
 		if err := a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) { d.EndedByAgent = failure }); err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func (a *Attempt) cancelWithoutContact() error {
 	return nil
 }
 
-var errNoContact = errors.New("no coordinator has answered for too long")
+var errNoContact = errors.New("the coordinators have been unreachable for too long")
 
 // whileInContact returns the context for a submit. The submit of a packed job lasts for all its time in the queue, so
 // the context ends with errNoContact when endWithoutContact would cancel the job.

@@ -83,7 +83,7 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 		return got, held
 	} else if err == nil {
 		f.noteAs(siteapi.NoteInput,
-			"input %s was fetched without the credential %s, so it lacks any rows or files that only a login shows: %s",
+			"input %s was downloaded without the credential %s, so any rows or files that need a login are missing: %s",
 			f.in.Name, c.Name, why)
 	}
 	return public, err
@@ -94,10 +94,10 @@ func (f *fetcher) noteLinkedLogin(s source) {
 	if c := s.credential; c.Name != f.in.Credential {
 		cost := ""
 		if c.RequesterPays {
-			cost = ", which pays for the download"
+			cost = ", whose account is charged for the download"
 		}
 		f.noteAs(siteapi.NoteInput,
-			"input %s: its DataLink answer leads to an address of the credential %s%s", f.in.Name, c.Name, cost)
+			"input %s: its DataLink response links to a URL that uses the credential %s%s", f.in.Name, c.Name, cost)
 	}
 }
 
@@ -112,19 +112,19 @@ func mayLackLogin(err error) bool {
 // credentialFailure returns the Failure of an input whose server has not accepted the credential. The advice is first,
 // because the end of a long message is cut.
 func credentialFailure(name string, err error) *Failure {
-	advice := "the credential %s may have expired, or lack a right. Renew it on your account page, or with consort " +
-		"credential renew %[1]s; %v"
+	advice := "the credential %s may have expired, or may not have the needed permission. Renew it on your " +
+		"account page, or with consort credential renew %[1]s; %v"
 	if errors.Is(err, staging.ErrNotExpired) {
 		advice = "the credential %s does not give access to %v"
 	} else if errors.Is(err, errOtherLogin) {
-		advice = "the archive wants a login in a form at a second host, which a site cannot fill in. Check the kind and " +
-			"the header of the credential %s; if it has worked before, it needs a new secret; %v"
+		advice = "the archive redirects to a login form on another host, which a site cannot fill in. Check the " +
+			"kind and the header of the credential %s; if it has worked before, it needs a new secret; %v"
 	}
 	return failf(definition.ClassCredential, advice, name, err)
 }
 
 // errOtherLogin is the cause of a login page at another host than that of the file.
-var errOtherLogin = fmt.Errorf("%w at a second host", staging.ErrCredential)
+var errOtherLogin = fmt.Errorf("%w on another host", staging.ErrCredential)
 
 // addSecrets adds the parts of a credential that a server can repeat.
 func addSecrets(secrets *redact.Secrets, c *siteapi.Credential) {

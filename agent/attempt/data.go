@@ -31,16 +31,17 @@ func (a *Attempt) openData(in *input) (f *os.File, folder string, err error) {
 		}
 	}
 
-	a.logger.Warn("cannot use a file of a data folder", "folder", path, "name", name, "error", err)
+	a.logger.Warn("cannot use a file in a data directory", "folder", path, "name", name, "error", err)
 	if u, err := siteapi.ParseURL(in.URL); err == nil && siteapi.URLAllowed(in.permission.URLs, u) {
 		return nil, "", nil
 	}
-	problem := "cannot use its data folder for"
+	problem := "cannot use its data directory for"
 	if errors.Is(err, staging.ErrNoData) {
-		problem = "has no file for"
+		problem = "has no local copy of"
 	}
 	// Another site may have the file, or may fetch it.
-	return nil, "", failInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and may not fetch it",
+	return nil, "", failInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and is not allowed to "+
+		"download it",
 		in.Name, a.rt.Site, problem, prov.PublicURL(in.URL))
 }
 

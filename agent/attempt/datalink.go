@@ -23,7 +23,7 @@ import (
 // maxDataLinks is how many DataLink answers can lie between an input's URL and its file.
 const maxDataLinks = 3
 
-var errTransientFault = errors.New("the DataLink service cannot name the file now")
+var errTransientFault = errors.New("the DataLink service cannot provide the file's URL at the moment")
 
 // linksOf returns the URLs of the files if the download of an address is a DataLink answer to follow, and otherwise nil.
 func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Download) ([]string, error) {
@@ -46,7 +46,8 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 	case bundle.Definition.Format < 2: // a published definition may be one that reads such tables
 		if len(links.Files) > 0 {
 			f.noteAs(siteapi.NoteInput,
-				"input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
+				"input %s is a DataLink response, not the file itself; only definitions with format = 2 follow "+
+					"such links. If you wanted the file, use %.300s",
 				in.Name, f.shown(links.Files[0]))
 		}
 		return nil, nil
@@ -55,9 +56,9 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 		return nil, fmt.Errorf("%w: %s", errTransientFault, links.Gap)
 	case len(links.Files) > 0 && !in.def.Multiplicity.Many():
 		f.noteAs(siteapi.NoteInput,
-			"input %s: the DataLink answer names a file, but %s", in.Name, f.secrets.Remove(links.Gap))
+			"input %s: the DataLink response links to a file, but %s", in.Name, f.secrets.Remove(links.Gap))
 	default:
-		return nil, failInputf(definition.ClassUser, "input %s: %s is a DataLink answer, but %s",
+		return nil, failInputf(definition.ClassUser, "input %s: %s is a DataLink response, but %s",
 			in.Name, prov.PublicURL(address), links.Gap)
 	}
 	return links.Files, nil
@@ -67,7 +68,7 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 func (f *fetcher) followLinks(ctx context.Context, answer source, links []string) error {
 	if answer.depth == maxDataLinks {
 		return failInputf(definition.ClassUser,
-			"input %s: more than %d DataLink answers lead to each other", f.in.Name, maxDataLinks)
+			"input %s: more than %d DataLink responses in a row link to another DataLink response", f.in.Name, maxDataLinks)
 	}
 	if err := checkLinkedFiles(f.in.def, len(f.files)+len(links)); err != nil {
 		return err
@@ -76,7 +77,7 @@ func (f *fetcher) followLinks(ctx context.Context, answer source, links []string
 	for i := range links {
 		s, got, err := f.getLink(ctx, answer, links, i)
 		if !f.isSeveral {
-			f.noteAs(siteapi.NoteInput, "input %s is the file #this of a DataLink answer: %.300s", f.in.Name, f.shown(links[i]))
+			f.noteAs(siteapi.NoteInput, "input %s is the main file (#this) of a DataLink response: %.300s", f.in.Name, f.shown(links[i]))
 		}
 		if err == nil {
 			err = f.place(ctx, s, got)
@@ -128,8 +129,8 @@ func checkLinkedFiles(def *definition.Input, files int) error {
 	}
 	if files > most {
 		return failInputf(definition.ClassUser,
-			"input %s: a DataLink answer has several files with the semantics #this. That "+
-				"makes %d, and the input takes at most %d; give the access_url of each file that you want", def.Name, files, most)
+			"input %s: a DataLink response lists several main files (#this). That makes %d files, but the input "+
+				"accepts at most %d; give the access_url of each file that you want", def.Name, files, most)
 	}
 	return nil
 }
@@ -153,8 +154,7 @@ func (f *fetcher) nextFile(got staging.Download) (*input, error) {
 	in := f.in
 	if in.transfer.Bytes += got.Size; in.transfer.Bytes > in.permission.MaxInput {
 		return nil, failInputf(definition.ClassSiteConfig,
-			"input %s: the files of its DataLink answer are too large together; "+
-				"the limit is %d bytes", in.Name, in.permission.MaxInput)
+			"input %s: the files in its DataLink response are too large in total; the limit is %d bytes", in.Name, in.permission.MaxInput)
 	}
 	file, name := *in, baseName(got.Name, in.Name)
 	file.path = filepath.Join(in.path, strconv.Itoa(len(f.files)))
@@ -174,10 +174,10 @@ func (f *fetcher) recordFiles() error {
 	}
 	list, err := filelist.New(f.files)
 	if err != nil {
-		return failInputf(definition.ClassUser, "input %s: the files of its DataLink answer: %v", f.in.Name, err)
+		return failInputf(definition.ClassUser, "input %s: the files in its DataLink response: %v", f.in.Name, err)
 	}
 	f.in.transfer.SHA256, f.in.transfer.Files, f.in.transfer.End = list.Hash(), int64(len(list)), now()
-	about := fmt.Sprintf("input %s has the %d files #this of a DataLink answer", f.in.Name, len(list))
+	about := fmt.Sprintf("input %s consists of the %d main files (#this) of a DataLink response", f.in.Name, len(list))
 	f.noteListAs(siteapi.NoteInput, about, names, "")
 	return nil
 }
@@ -195,7 +195,7 @@ func resolveLinks(address string, links *votable.Links) {
 		switch {
 		case siteapi.IsS3(link):
 		case baseErr != nil || err != nil: // they quote the URL
-			*links = votable.Links{Gap: "the address of its file is malformed"}
+			*links = votable.Links{Gap: "the URL of its file is malformed"}
 			return
 		default:
 			links.Files[i] = base.ResolveReference(target).String()

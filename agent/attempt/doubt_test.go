@@ -30,7 +30,7 @@ func TestEndInDoubt(t *testing.T) {
 		write(t, filepath.Join(a.dir.work(), c.file), "saved")
 
 		err := a.failureOf(batch.Record{Ended: true, Cause: batch.Exited}, d)
-		isNoted := strings.Contains(strings.Join(a.facts().Notes, ""), "squeue has failed")
+		isNoted := strings.Contains(strings.Join(a.facts().Notes, ""), "squeue failed")
 		if (err != nil) != c.fails || isNoted != c.isNoted {
 			t.Errorf("%s: got %v and the notes %q; want a failure: %v, a note: %v", name, err, a.facts().Notes, c.fails, c.isNoted)
 		}

@@ -87,7 +87,7 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 		return f.followLinks(ctx, s, got.links)
 	}
 	if got.Size == 0 {
-		f.noteAs(siteapi.NoteInput, "input %s is an empty file: %.300s has sent no bytes", f.in.Name, f.shown(s.address))
+		f.noteAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
 	}
 	in := f.in
 	if in.transfer.Protocol = got.Scheme; f.isSeveral {
@@ -202,7 +202,7 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 		case left <= 0:
 			return fmt.Errorf("%w; tried %d times in an hour", err, tries)
 		case asked > left:
-			return fmt.Errorf("%w, and asks to wait for %v; a site waits at most an hour", err, asked)
+			return fmt.Errorf("%w, and asks the site to wait for %v; a site waits at most an hour", err, asked)
 		}
 
 		a.logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)

@@ -55,10 +55,11 @@ func (a *Attempt) putEdits(ctx context.Context, d *definition.Definition, files 
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		return failf(definition.ClassUser, "the job has not started, because a file of --with cannot be put in place: %v", err)
+		return failf(definition.ClassUser, "the job did not start, because a file given with --with cannot be "+
+			"written: %v", err)
 	}
 	if _, err := os.Stat(backups); err == nil {
-		a.notef("--with has replaced files; their previous versions are in %s", backups)
+		a.notef("the files given with --with replaced existing files; the previous versions are in %s", backups)
 	}
 	return nil
 }
@@ -95,5 +96,5 @@ func (a *Attempt) noteChangedEdits(ctx context.Context, d *definition.Definition
 			changed = append(changed, strconv.Quote(path))
 		}
 	}
-	a.noteList("these files of --with have changed at the site, so the job may have read other versions", changed, "")
+	a.noteList("these files given with --with were changed at the site, so the job may have read other versions", changed, "")
 }

@@ -167,7 +167,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	case batch.NodeFailed:
 		return failf(definition.ClassSiteTransient, "the machine that ran the job failed%s", reasonSuffix(end.Reason))
 	case batch.Preempted:
-		return failf(definition.ClassPreempted, "the batch system stopped the job in favour of another one%s",
+		return failf(definition.ClassPreempted, "the batch system preempted the job to run another one%s",
 			reasonSuffix(end.Reason))
 	case batch.NeverStarts:
 		return refusedf(definition.ClassSiteConfig, "the batch system of site %s would never start the job%s",
@@ -177,7 +177,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	}
 	if a.isAdopted() {
 		return failf(definition.ClassLost,
-			"site %s has lost the job: neither the batch system nor the job's folder shows how it ended", a.rt.Site)
+			"site %s has lost the job: neither the batch system nor the job's directory shows how it ended", a.rt.Site)
 	}
 	return failf(definition.ClassSiteTransient, "the job ended for an unknown reason%s", reasonSuffix(end.Reason))
 }
@@ -192,10 +192,10 @@ func (a *Attempt) failureOfStart(end batch.Record) error {
 	noLaunch := a.checkLaunched()
 	switch {
 	case noStart != nil && a.isAdopted():
-		return failf(definition.ClassLost, "site %s has lost the job: it does not have the job's files any more", a.rt.Site)
+		return failf(definition.ClassLost, "site %s has lost the job: the job's files are no longer there", a.rt.Site)
 	case end.Cause == batch.OverRunLimit && (noStart != nil || noLaunch != nil):
 		return failf(definition.ClassSiteTransient,
-			"the start of the job hung at site %s until its wall time was over; the code did not run", a.rt.Site)
+			"the job hung while starting at site %s, until its wall time ran out; the code did not run", a.rt.Site)
 	}
 	return noLaunch
 }
@@ -215,7 +215,8 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 		return nil
 	}
 	if d.Run.Launcher != "" && cause.LacksPMI(a.dir.readEnd(stderrFile, 0, maxSearched)) {
-		return a.softwareFailure("srun cannot start its MPI library; its administrator must set batch.mpi in agent.toml")
+		return a.softwareFailure("srun cannot start programs with this MPI library; the site's administrator must " +
+			"set batch.mpi in agent.toml")
 	}
 	message := a.exitMessage(exitStatus(end), d)
 	if d.Script != nil && len(a.data.Argv) > 0 && cause.IsNotStarted(message, a.data.Argv[0]) {
@@ -243,6 +244,6 @@ func (a *Attempt) noteLeftovers() {
 	if len(left.Names) > 0 {
 		names = fmt.Sprintf(" (%.200s)", terminal.Text([]byte(strings.Join(left.Names, ", "))))
 	}
-	a.notef("processes that the code left behind%s were ended, because %s; results may be cut. "+
-		"Let the script wait for them, or end them", names, left.Reason())
+	a.notef("processes that were still running after the code ended%s were killed, because %s; results may be "+
+		"incomplete. Make the script wait for them or stop them", names, left.Reason())
 }

@@ -107,21 +107,21 @@ func (dir folder) create() error {
 func (dir folder) createMissing() error {
 	work, name, err := jobfile.OpenWork(string(dir))
 	if err != nil {
-		return fmt.Errorf("create the attempt's folder: %w", err)
+		return fmt.Errorf("create the attempt's directory: %w", err)
 	}
 	defer work.Close()
 	if err := work.MkdirAll(name, 0o700); err != nil {
-		return fmt.Errorf("create the attempt's folder: %w", err)
+		return fmt.Errorf("create the attempt's directory: %w", err)
 	}
 
 	root, err := work.OpenRoot(name + "/.") // fails instead of waiting, if a code has put a pipe there
 	if err != nil {
-		return fmt.Errorf("create the attempt's folder: %w", err)
+		return fmt.Errorf("create the attempt's directory: %w", err)
 	}
 	defer root.Close()
 	for _, d := range subfolders {
 		if err := root.MkdirAll(d, 0o700); err != nil {
-			return fmt.Errorf("create the attempt's folder: %w", err)
+			return fmt.Errorf("create the attempt's directory: %w", err)
 		}
 	}
 	return nil

@@ -59,8 +59,8 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	place := b.Definition.OwnSite().InPlace
 	err = a.rt.Numbers.Claim(place, *a.data.Start, a.mayStillRun)
 	if errors.Is(err, inplace.ErrRefused) {
-		return failf(definition.ClassDefinition, "site %s: %v. Look at its files before you repeat your command; "+
-			"a sweep needs --again for rows that have completed", a.rt.Site, err)
+		return failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
+			"command; to rerun completed rows of a sweep, add --again", a.rt.Site, err)
 	}
 	if err != nil {
 		return err
@@ -115,9 +115,10 @@ func (a *Attempt) collectValues(d *definition.Definition) {
 	case errValues != nil || errStarted != nil || errOwn == nil:
 	case !info.Mode().IsRegular() || info.ModTime().Before(started.ModTime()):
 	case a.lease.Row != "":
-		a.notef("%s is not in the table, because all rows share that file; write the values to the file $CONSORT_VALUES", from)
+		a.notef("%s is not shown in the sweep's table, because all rows share that file; write the values to the "+
+			"file $CONSORT_VALUES", from)
 	case info.Size() > most || info.ModTime().After(a.facts().Ended.Add(writtenGap)):
-		a.notef("%s is not returned, because it is too large or has changed since the end of the job", from)
+		a.notef("%s is not returned, because it is too large or has changed since the job ended", from)
 	default:
 		if err := copyWithTime(from, to, info); err != nil {
 			a.notef("%s is not returned: %v", from, err)
@@ -133,7 +134,7 @@ func (a *Attempt) spoolScript(b *definition.Bundle, argv []string) error {
 	}
 	i := slices.Index(argv, name)
 	if i < 0 || b.File(name) == nil {
-		return failf(definition.ClassDefinition, "the definition lacks its job script %s", name)
+		return failf(definition.ClassDefinition, "the job script %s is missing from the definition", name)
 	}
 
 	text, err := b.File(name).Bytes()

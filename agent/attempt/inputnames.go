@@ -63,8 +63,8 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
 		}
 	}
-	a.noteListAs(siteapi.NoteInput, "inputs have other names, because theirs are unsafe or taken", renamed,
-		"; the code finds all in $CONSORT_INPUTS")
+	a.noteListAs(siteapi.NoteInput, "inputs were renamed, because their names are unsafe or already in use", renamed,
+		"; $CONSORT_INPUTS lists them all for the code")
 	a.noteChosenPaths(bundle.Definition, named, given.Values)
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
@@ -78,7 +78,7 @@ func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput,
 		chosen := d.ChosenName(o, values)
 		if slices.ContainsFunc(named, func(n *namedInput) bool { return n.Path == chosen && n.def.Writable }) {
 			a.noteAs(siteapi.NoteInput, "input %q is also the file of output %s, because parameter %s names it; "+
-				"if the code is not to change it in place, choose another name", chosen, o.Name, o.NameFrom)
+				"choose another name unless the code is meant to change the input in place", chosen, o.Name, o.NameFrom)
 		}
 	}
 }
@@ -106,8 +106,8 @@ func (a *Attempt) noteDeliveredInputs(
 		}
 	}
 	a.noteListAs(siteapi.NoteInput,
-		"inputs have the path of an output, so they are results; unless the code is to keep or edit "+
-			"them, it may have overwritten them, and they need other names", delivered, "")
+		"inputs that have the same path as an output were delivered as results, and the code may have overwritten "+
+			"them; rename them unless the code is meant to keep or edit them", delivered, "")
 }
 
 // maxInputsFile is how many bytes of inputsFile are read back.
@@ -121,7 +121,7 @@ func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
 	}
 	var byInput map[string][]namedInput
 	if err := json.Unmarshal(a.dir.readStart(inputsFile, maxInputsFile), &byInput); err != nil {
-		a.notef("outputs that are inputs cannot be found, because $CONSORT_INPUTS cannot be read: %v", err)
+		a.notef("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
 	}
 	paths := map[string][]string{}
 	for name, files := range byInput {

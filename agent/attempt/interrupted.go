@@ -104,8 +104,8 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 		return err
 	}
 
-	a.noteAs(siteapi.NoteDoubt, "attempt %d was interrupted, and the script has started again with the files that it "+
-		"had written by then", earlier.epoch)
+	a.noteAs(siteapi.NoteDoubt, "attempt %d was interrupted, and the script was restarted with the files that it "+
+		"had written until then", earlier.epoch)
 	return nil
 }
 

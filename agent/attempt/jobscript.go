@@ -61,7 +61,8 @@ func (a *Attempt) ownArguments(d *definition.Definition, argv []string) error {
 		}
 		if err == nil && filepath.IsAbs(word) && info.Size() < maxSearchedInput {
 			if text, _ := os.ReadFile(word); bytes.Contains(append([]byte("\n"), text...), []byte("\n#SBATCH")) {
-				return failf(definition.ClassDefinition, "%s has #SBATCH lines, which are read only if it runs in place; add --chdir, or use consort sbatch", word)
+				return failf(definition.ClassDefinition, "the #SBATCH lines in %s are ignored unless the script "+
+					"runs in place; add --chdir, or use consort sbatch", word)
 			}
 		}
 		break // that was the script

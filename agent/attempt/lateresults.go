@@ -38,5 +38,5 @@ func (a *Attempt) noteLackingResults(d *definition.Definition, values definition
 			lacking = append(lacking, strconv.Quote(filepath.Base(file))+" of result "+o.Name)
 		}
 	}
-	a.noteList("not delivered, because its path leads out of the working folder", lacking, "")
+	a.noteList("not delivered, because the path is outside the working directory", lacking, "")
 }

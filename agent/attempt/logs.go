@@ -76,7 +76,7 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) 
 	var part logPart
 	switch {
 	case errors.Is(err, jobfile.ErrIrregular):
-		a.logger.Warn("cannot store a file of the code", "file", k.name, "error", err)
+		a.logger.Warn("cannot store a file that the code wrote", "file", k.name, "error", err)
 		if k.name != siteapi.LogProvenance {
 			return nil, nil
 		}
@@ -97,11 +97,11 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) 
 
 	size := part.size()
 	if part.line != "" {
-		a.notef("%s has %d bytes, and a log keeps %d MiB: %d bytes in its middle are missing",
+		a.notef("%s has %d bytes, but logs are limited to %d MiB, so %d bytes were removed from its middle",
 			k.name, full, siteapi.MaxLog>>20, full-part.head-part.tail)
 	}
 	if size < full {
-		a.logger.Warn("a file of the code is too long; only a part is stored", "file", k.name, "bytes", full, "kept", size)
+		a.logger.Warn("a file that the code wrote is too large; only part of it is stored", "file", k.name, "bytes", full, "kept", size)
 	}
 
 	answer, err := a.rt.Client.PutLog(ctx, a.Ref(), k.name, size, full, func() (io.ReadCloser, error) {

@@ -46,12 +46,12 @@ var workIDPattern = lazyregexp.New(`^[A-Z2-7]{26}\n$`)
 func EnsureWorkFolderID(dir, before string, entries []journal.Entry) (string, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return "", fmt.Errorf("open the work folder: %w", err)
+		return "", fmt.Errorf("open the work directory: %w", err)
 	}
 	defer root.Close()
 	found, err := readWorkFolderID(root)
 	if err != nil {
-		return "", fmt.Errorf("read the id of the work folder: %w", err)
+		return "", fmt.Errorf("read the id of the work directory: %w", err)
 	}
 
 	id := found
@@ -70,7 +70,7 @@ func EnsureWorkFolderID(dir, before string, entries []journal.Entry) (string, er
 		err = atomicfile.Write(filepath.Join(dir, workIDFile), []byte(id+"\n"), 0o600)
 	}
 	if err != nil {
-		return "", fmt.Errorf("write the id of the work folder: %w", err)
+		return "", fmt.Errorf("write the id of the work directory: %w", err)
 	}
 	return id, nil
 }
@@ -147,12 +147,13 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 func (a *Attempt) returnLease(ctx context.Context) error {
 	if a.lease.WorkFolderID != a.rt.WorkFolderID {
 		lost := failf(definition.ClassLost,
-			"site %s has lost the job: it does not have the folder with the job's files any more", a.rt.Site)
+			"site %s has lost the job: the directory with the job's files is gone", a.rt.Site)
 		lost.Elsewhere = true
 		return lost
 	}
 	if ids.IsPersonal(a.rt.Site) && a.rt.Numbers.HasClaim(a.Ref()) {
-		return failf(definition.ClassLost, "site %s has lost track of the job, which may have run; look at its directory", a.rt.Site)
+		return failf(definition.ClassLost, "site %s has lost track of the job, which may have run; check the "+
+			"job's directory", a.rt.Site)
 	}
 	answer, err := a.rt.Client.Return(ctx, a.Ref(),
 		siteapi.ReturnRequest{Reason: "the code never started at site " + a.rt.Site})
@@ -261,7 +262,8 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 			continue
 		}
 		if len(all) == maxUnclaimed {
-			rt.Logger.Warn("the work folder has too many folders of unknown attempts; the others stay until the next start",
+			rt.Logger.Warn("the work directory has too many directories of unknown attempts; the rest are left "+
+				"until the agent's next start",
 				"folder", rt.Dir, "limit", maxUnclaimed)
 			break
 		}

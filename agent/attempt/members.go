@@ -266,7 +266,7 @@ func (c *folderCopy) fetchPastCache(ctx context.Context, dst *os.File, sum strin
 	}
 
 	if size == 0 {
-		return errors.New("the bytes that arrived have another SHA-256")
+		return errors.New("the downloaded data has the wrong SHA-256")
 	}
 	meter.Add(-size)
 	return c.fetchPastCache(ctx, dst, sum, 0)

@@ -17,7 +17,7 @@ import (
 func (a *Attempt) noteUmask(ctx context.Context, own *definition.ScriptSite, isInJob bool) {
 	e, err := login.Read(ctx, !own.ExportNone)
 	if err != nil {
-		a.notef("the outputs get the agent's umask, because %v", err)
+		a.notef("the permissions of the outputs follow the agent's umask, because %v", err)
 		return
 	}
 

@@ -9,7 +9,7 @@ import (
 )
 
 // networkNote begins the note of a job that has a network, although its definition asks for none.
-const networkNote = "the network was not cut, although the code has resources.network = false: "
+const networkNote = "network access was not blocked, although the code has resources.network = false: "
 
 // cutsNetworkOnNode reports whether the commands before the code must cut the network. A sandbox does it by itself.
 func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
@@ -17,7 +17,7 @@ func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
 		return false
 	}
 	if d.Run.Launcher != "" || a.lease.Resources.Nodes > 1 {
-		a.notef("%sthe tasks of a parallel job need it to reach each other", networkNote)
+		a.notef("%sthe tasks of a parallel job need the network to reach each other", networkNote)
 		return false
 	}
 	return true
@@ -27,7 +27,7 @@ func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
 func (a *Attempt) noteNetwork() {
 	if why := a.dir.readStart(software.NetworkFile, 200); len(why) > 0 {
 		line, _, _ := strings.Cut(string(why), "\n")
-		a.notef("%sthe node cannot do it (%s)", networkNote, terminal.Text([]byte(line)))
+		a.notef("%sthe node cannot block it (%s)", networkNote, terminal.Text([]byte(line)))
 	}
 }
 

@@ -34,7 +34,7 @@ func (a *Attempt) noteAs(code, format string, args ...any) {
 	isFull := a.entry.Stage == journal.Leased && len(facts.Notes) >= maxInputNotes
 	preventsReuse := code == siteapi.NoteDoubt || code == siteapi.NoteUsedSite
 	if isFull && !preventsReuse && !slices.Contains(facts.Notes, note.Text) {
-		note = siteapi.Note{Text: "there are more such notes about other inputs"}
+		note = siteapi.Note{Text: "similar notes about other inputs are not shown"}
 	}
 
 	if !slices.Contains(facts.Notes, note.Text) {
@@ -65,7 +65,7 @@ func (a *Attempt) noteListAs(code, about string, things []string, rest string) (
 	case len(things):
 		a.noteAs(code, "%s: %s", about, list)
 	case 0:
-		a.noteAs(code, "%s: %d with long names%s", about, len(things), rest)
+		a.noteAs(code, "%s: %d names that are too long to show%s", about, len(things), rest)
 	default:
 		a.noteAs(code, "%s: %s and %d more%s", about, list, len(things)-len(fitting), rest)
 	}
@@ -75,7 +75,7 @@ func (a *Attempt) noteListAs(code, about string, things []string, rest string) (
 // noteOutputs names the paths that are not delivered, or under another name. If the notes have no room for all, the
 // whole list is added to the code's standard error.
 func (a *Attempt) noteOutputs(matches []definition.Match) {
-	const rest = "; the end of the standard error lists all"
+	const rest = "; the full list is at the end of the job's standard error"
 	var topics []string
 	things, seen := map[string][]string{}, map[[2]string]bool{}
 	add := func(topic, thing string) {
@@ -91,11 +91,11 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 			add("not delivered, because "+l.Why, strconv.Quote(l.Path))
 		}
 		for _, folder := range m.Hidden {
-			add("the pattern ** has also delivered files from hidden folders", strconv.Quote(folder))
+			add("the pattern ** also matched files in hidden directories", strconv.Quote(folder))
 		}
 		for _, f := range m.Files {
 			if f.Name != "" {
-				add("delivered under an escaped name", fmt.Sprintf("%q as %q", f.Name, f.Path))
+				add("renamed, with special characters escaped", fmt.Sprintf("%q as %q", f.Name, f.Path))
 			}
 		}
 	}
@@ -119,6 +119,6 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 		}
 	}
 	if err := jobfile.Append(string(a.dir), a.dir.metaFile(stderrFile), list.String()+"\n"); err != nil {
-		a.notef("the list of outputs that were left out or renamed could not be added to the standard error")
+		a.notef("the list of omitted and renamed outputs could not be added to the job's standard error")
 	}
 }

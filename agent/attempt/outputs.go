@@ -106,7 +106,7 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 	case errors.Is(err, jobfile.ErrIrregular):
 		return failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")
 	case errors.Is(err, fs.ErrNotExist):
-		return failf(definition.ClassLost, "site %s does not have the folder with the job's files any more", a.rt.Site)
+		return failf(definition.ClassLost, "the directory with the job's files is gone from site %s", a.rt.Site)
 	case err != nil:
 		return preparationFailure(err)
 	}
@@ -182,7 +182,7 @@ func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (manifest, error) {
 	if errors.As(err, &failure) || isLastingRefusal(err) || a.incompleteTries == maxIncompleteTries {
 		a.notef("the outputs are not stored: %v", err)
 		a.incompleteTries = maxIncompleteTries
-		a.logger.Warn("cannot send the outputs of a job that did not succeed; reporting its end without them", "error", err)
+		a.logger.Warn("cannot upload the outputs of an unsuccessful job; reporting its end without them", "error", err)
 		return manifest{}, nil
 	}
 	return manifest{}, err

@@ -42,7 +42,7 @@ func (a *Attempt) needsOwnBatchJob(
 		return false, err
 	}
 	if sharing.IsFolder(sign) && site.Image == "" { // a container has its own /tmp
-		a.notef("the code seems to use a fixed name in %s, which other jobs on the node can use too; "+
+		a.notef("the code seems to use a fixed file name in %s, so it may clash with other jobs on the same node; "+
 			"its author should use $TMPDIR", sign)
 	}
 	if sign == "" {
@@ -62,8 +62,8 @@ func (a *Attempt) checkLane(b *definition.Bundle) error {
 		return nil
 	}
 	a.rt.Definitions.signs.add(b, "srun")
-	return failf(definition.ClassPreempted, "the site stopped the job, because it shared a batch job with others, and "+
-		"its srun would have got their cores, memory or GPUs; another attempt gets a batch job of its own")
+	return failf(definition.ClassPreempted, "the site stopped the job, because it shared a batch job with other "+
+		"jobs, and its srun call would have used their cores, memory or GPUs; the next attempt gets its own batch job")
 }
 
 // excuseLane replaces a failure that a neighbour may have caused: the memory that the lanes share has run out, and the
@@ -74,8 +74,9 @@ func (a *Attempt) excuseLane(end batch.Record, result error) error {
 		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.dir.meta()).NodeRanOut {
 		return result
 	}
-	return failf(definition.ClassPreempted, "the job shared a batch job with others, and failed after a process of it "+
-		"or of another job was killed for memory; another attempt gets a batch job of its own")
+	return failf(definition.ClassPreempted, "the job shared a batch job with other jobs, and failed after one of "+
+		"their processes, or one of its own, was killed for using too much memory; the next attempt gets its own "+
+		"batch job")
 }
 
 // signInRequest searches what the code gets in addition to its own files.

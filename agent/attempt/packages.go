@@ -120,11 +120,11 @@ func (a *Attempt) installFailure(err error) error {
 	}
 	log := failure.Log
 	if a.rt.Journal != nil {
-		log += fmt.Sprintf("consort: the site tries to install the packages again for jobs after %s\n",
+		log += fmt.Sprintf("consort: the site will try to install the packages again for jobs that start after %s\n",
 			failure.Until.UTC().Format("15:04 UTC"))
 	}
 	_ = a.dir.write(a.dir.metaFile(stderrFile), []byte(log)) // the disk may be full
-	result := a.softwareFailure("the installation of its packages failed: " + failure.Problem)
+	result := a.softwareFailure("the job's packages could not be installed: " + failure.Problem)
 	result.PauseSeconds = int64(time.Until(failure.Until).Seconds()) + 1
 	return result
 }
@@ -147,7 +147,8 @@ func (a *Attempt) checkPackages(result error) error {
 	if a.data.Packages == "" || !errors.Is(a.rt.Environments.Check(a.data.Packages, mayBeCause), environment.ErrChanged) {
 		return result
 	}
-	const changed = "files of the code's packages were changed or deleted at the site, which installs them again"
+	const changed = "some files in the code's packages were changed or deleted at the site, so the site will " +
+		"reinstall the packages"
 	if mayBeCause {
 		return failf(definition.ClassSiteTransient, "%s; the job failed with: %s", changed, failure.Message)
 	}

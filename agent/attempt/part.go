@@ -122,11 +122,12 @@ func (a *Attempt) stopBeforeDowntime() bool {
 // noteSignals adds a note if the batch system keeps the signals from working as usual.
 func (a *Attempt) noteSignals() {
 	if batch.IgnoresTerm(a.dir.meta()) {
-		a.notef("the code and its children were started with TERM ignored, because a preemption at this site sends TERM " +
-			`to all of them. To end a child, use KILL, or use signal = "TERM" in [checkpoint]`)
+		a.notef("the code and its child processes ignore the signal TERM, because this site sends TERM to all of " +
+			`them when it preempts a job. To stop a child process, use KILL, or set signal = "TERM" in [checkpoint]`)
 	}
 	if batch.IsUnwatched(a.dir.meta()) {
-		a.notef("srun has failed on the node, so at a preemption the code gets its signal only after the grace time")
+		a.notef("srun failed on the node, so if the job is preempted, the code gets its checkpoint signal only " +
+			"after the grace period")
 	}
 }
 
@@ -173,8 +174,8 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	files, leftOut, err := a.findCheckpoint(d)
 	if c := d.Checkpoint; c.Exit != 0 && exit != c.Exit { // the code has finished, or has forgotten its exit code
 		if len(files) > 0 {
-			a.notef("the code got the signal %s, wrote a checkpoint, and ended with %d instead of %d; "+
-				"so it counts as finished", c.Signal, exit, c.Exit)
+			a.notef("the code received the signal %s and wrote a checkpoint, but exited with %d instead of %d, so "+
+				"it is treated as finished", c.Signal, exit, c.Exit)
 		}
 		return nil
 	}
@@ -186,7 +187,8 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return nil
 	}
 	if err == nil && d.Checkpoint.Exit == 0 && a.hasAllOutputs(d) {
-		a.notef("the code got the signal %s, wrote no checkpoint, and ended with all outputs; so it counts as finished",
+		a.notef("the code received the signal %s, wrote no checkpoint, and ended with all its outputs written, so "+
+			"it is treated as finished",
 			d.Checkpoint.Signal)
 		return nil
 	}
@@ -209,14 +211,14 @@ func (a *Attempt) hasStoppedItself(end batch.Record, d *definition.Definition) b
 // doubtEnd decides about a code that ends in the same way when it has saved and when it has finished, and that may have
 // got the signal from Slurm. It is no part, because a code that has finished would then run again and again.
 func (a *Attempt) doubtEnd(d *definition.Definition) error {
-	const doubt = "squeue has failed on the node, so it is unknown whether a preemption has stopped a step of srun early"
+	const doubt = "squeue failed on the node, so the site cannot tell whether a preemption stopped an srun step early"
 	if files, _, err := a.findCheckpoint(d); err == nil && len(files) == 0 {
 		return nil
 	}
 	if batch.ReadSamples(a.dir.meta()).HasSteps {
 		return failf(definition.ClassSiteTransient, "%s", doubt)
 	}
-	a.noteAs(siteapi.NoteDoubt, "%s; no step was seen, so the code counts as finished", doubt)
+	a.noteAs(siteapi.NoteDoubt, "%s; no srun step was seen, so the code is treated as finished", doubt)
 	return nil
 }
 
@@ -245,7 +247,7 @@ func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, not
 	left := batch.ReadLeftovers(a.dir.meta())
 	switch {
 	case notice == "":
-		return 0, "the code was ended before it got the signal " + c.Signal
+		return 0, "the code was killed before it received the signal " + c.Signal
 	case end.Cause == batch.OverRunLimit:
 		return 0, fmt.Sprintf("the code did not end within %s after the signal %s", c.Notice.Text(), c.Signal)
 	case err != nil:
@@ -253,12 +255,12 @@ func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, not
 	case exit.Error != "":
 		return 0, exit.Problem()
 	case exit.Signal() != 0:
-		return 0, a.exitMessage(exit.Status, d) + "; it must catch the signal " + c.Signal +
-			", save its state and end. A shell script must start its program with exec, or pass the signal on"
+		return 0, a.exitMessage(exit.Status, d) + "; it must catch the signal " + c.Signal + ", save its state and " +
+			"exit. A shell script must start its program with exec, or forward the signal"
 	case d.ExitClass(exit.Status) != definition.ClassOK && (c.Exit == 0 || exit.Status != c.Exit):
 		return 0, fmt.Sprintf("after the signal %s: %s", c.Signal, a.exitMessage(exit.Status, d))
 	case left != nil && left.Why == "busy":
-		return 0, "processes of the code were still writing after its end"
+		return 0, "some of the code's processes were still writing after the code had ended"
 	}
 	return exit.Status, ""
 }

@@ -87,7 +87,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	reports := a.startReports(ctx)
 	defer reports.stop()
 	facts := a.facts()
-	facts.Reason = "the disk of the site is full, or its quota"
+	facts.Reason = "the site's disk or quota is full"
 	reports.report("staging", facts)
 	a.setWaitsForDisk(true)
 	defer a.setWaitsForDisk(false)

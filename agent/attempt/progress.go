@@ -127,8 +127,8 @@ const slowStage = 2 * time.Second
 
 // What an attempt does in a slow stage, for users.
 const (
-	doingStaging = "fetches the inputs and prepares the job"
-	doingUpload  = "sends the outputs"
+	doingStaging = "downloads the inputs and prepares the job"
+	doingUpload  = "uploads the outputs"
 )
 
 // slowState is a state that is reported if it lasts. It can last for several steps, and steps can be repeated.

@@ -70,7 +70,7 @@ func (s *progressSender) run(ctx context.Context) {
 
 		err := s.a.rt.Client.Progress(ctx, s.a.Ref(), siteapi.ProgressRequest(last))
 		if err != nil { // coordinators of an older version refuse each report
-			s.a.logger.Debug("cannot send the progress of the code", "error", err)
+			s.a.logger.Debug("cannot report the code's progress", "error", err)
 		}
 		sent, sentAt, failed = last, time.Now(), err != nil
 	}

@@ -137,7 +137,7 @@ func (a *Attempt) dropReads(reason string) {
 func (a *Attempt) setReads(report observe.Report) {
 	encoded, isExact := report.Reads.EncodeWithin(siteapi.MaxReads)
 	if !isExact {
-		a.notef("the list of the files that the script has read is too long; some are recorded as \"may have been read\"")
+		a.notef(`the script read too many files to list them all; some are recorded as "may have been read"`)
 	}
 
 	a.mu.Lock()

@@ -152,7 +152,8 @@ func (a *Attempt) withdrawJob(ctx context.Context) error {
 		a.batchJob().Withdraw()
 	}
 	if a.stage() == journal.Submitted {
-		defer a.reportIfSlow(ctx, "submitted", "gives the job back when the batch system has cancelled it")()
+		defer a.reportIfSlow(ctx, "submitted", "waits for the batch system to cancel the job, so that it can go "+
+			"back to the coordinators")()
 	}
 	return a.stopJob(ctx)
 }

@@ -70,10 +70,11 @@ func (a *Attempt) checkSaved(d *definition.Definition, endings map[string]string
 	for _, entry := range d.Checkpoint.Unmatched(paths) {
 		unmatched = append(unmatched, strconv.Quote(entry))
 	}
-	a.noteList("the code continued without these checkpoint.files, which matched nothing", unmatched, "")
+	a.noteList("these entries in checkpoint.files matched no file, so the code continued without them", unmatched, "")
 	if !a.hasSavedStates() {
-		a.notef("the files of the checkpoint have lost their times and modes, because an older agent has saved it " +
-			"or the cluster needed an upgrade; a code that picks its newest file by time may have picked another one")
+		a.notef("the checkpoint files lost their modification times and permissions, because they were saved by " +
+			"an older agent or before the coordinators were upgraded; a code that picks its newest file by time " +
+			"may have picked the wrong one")
 	}
 	return nil
 }

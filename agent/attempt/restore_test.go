@@ -42,7 +42,7 @@ func TestCheckpointWithoutTimesHasANote(t *testing.T) {
 	d := &definition.Definition{Format: 2, Checkpoint: &definition.Checkpoint{Files: []string{"state"}}}
 	restored, err := a.placeCheckpoint(t.Context(), d, nil)
 	notes := a.facts().Notes
-	if err != nil || !restored.IsZero() || len(notes) != 1 || !strings.Contains(notes[0], "lost their times") {
+	if err != nil || !restored.IsZero() || len(notes) != 1 || !strings.Contains(notes[0], "lost their modification times") {
 		t.Errorf("got the time %v, the notes %q and %v; want no time, and a note about the times", restored, notes, err)
 	}
 }

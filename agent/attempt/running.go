@@ -25,7 +25,7 @@ import (
 // This file finds what a job has written while it still runs. It changes nothing, and reads no file's content.
 
 // ErrNotRunning is the answer to a question about an attempt whose code does not run.
-var ErrNotRunning = errors.New("the code has just ended, and its files are on their way to the server")
+var ErrNotRunning = errors.New("the code has just ended, and its files are being uploaded to the server")
 
 // searchPause is how many times as long as a search has taken its list is reused. It protects the file server.
 const searchPause = 10
@@ -104,7 +104,7 @@ func (a *Attempt) searchWritten(ctx context.Context) (files []writtenFile, _ err
 	}
 	d := b.Definition
 	if own := d.OwnSite(); own.InPlace != nil || own.Results != "" {
-		return nil, errors.New("the files of this job do not leave the site")
+		return nil, errors.New("this job's files are kept at the site and cannot be read from elsewhere")
 	}
 	given, _, err := a.scriptFolder(ctx, b)
 	if err != nil {
@@ -138,7 +138,7 @@ func (a *Attempt) withoutDetails(problem string, err error) error {
 	return errors.New(problem)
 }
 
-var errTooMany = fmt.Errorf("the job has written more than the %d files that can become results", definition.MaxOutputFiles)
+var errTooMany = fmt.Errorf("the job has written more than %d files, which is the limit for results", definition.MaxOutputFiles)
 
 // matchRunning searches all of work/, because collectAbove has not moved a script's files into one tree yet.
 func (a *Attempt) matchRunning(

@@ -91,7 +91,7 @@ func (a *Attempt) placeScript(ctx context.Context, b *definition.Bundle, all []*
 	}
 	list, err := placed.folder.List()
 	if err != nil {
-		return failf(definition.ClassDefinition, "the folder of the script: %v", err)
+		return failf(definition.ClassDefinition, "the script's files: %v", err)
 	}
 	work, err := jobfile.OpenFolder(string(a.dir), a.work())
 	if err != nil {

@@ -86,9 +86,10 @@ func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop
 
 	switch progress := progressOf(d.Checkpoint, given, files); {
 	case progress == "" || progress == a.data.Part.Progress:
-		*stop = *a.lastPart("that part has changed no file that matches --checkpoint %s", typedPatterns(d))
+		*stop = *a.lastPart("that part did not change any file that matches --checkpoint %s", typedPatterns(d))
 	case a.data.Part.Number >= d.Checkpoint.Parts:
-		*stop = *failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+": part %d was %s, and --max-parts allows no more",
+		*stop = *failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+": part %d was %s, and --max-parts "+
+			"allows no further part",
 			a.data.Part.Number, stop.Message).withCode(siteapi.FailureRunLimit)
 	default:
 		return sent, a.recordPart(d, given, files, progress)

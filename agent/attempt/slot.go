@@ -18,7 +18,7 @@ const maxSlotHold = 3 * time.Second
 const maxSlotWait = 2 * time.Minute
 
 // awaitingSlot is the reason for a job that waits for a slot.
-const awaitingSlot = "keeps the job ready until one of its other jobs has ended"
+const awaitingSlot = "has prepared the job, and starts it when another job has ended"
 
 // slot is whether an attempt that is not submitted yet has one of the site's slots, with its cores, GPUs and memory.
 type slot int
@@ -209,7 +209,7 @@ func (a *Attempt) recallReason() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.slotWait.isOverdue {
-		return "the job was ready, but the jobs before it ran longer than expected"
+		return "the job was ready to start, but the jobs ahead of it ran longer than expected"
 	}
 	return "the job was recalled before its code started"
 }

@@ -48,14 +48,14 @@ func (a *Attempt) noteLeftJobs(ctx context.Context) {
 		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(a.dir.work())
 	}
 	slices.Sort(ids)
-	a.noteList("Consort does not follow the Slurm jobs that the script has submitted", slices.Compact(ids), "")
+	a.noteList("Consort does not track the Slurm jobs that the script submitted", slices.Compact(ids), "")
 	if usesCopy {
 		shared := *a.slurmJob()
 		shared.SharesCopy = true
 		a.setSlurmJob(&shared)
 		a.leaveBehind()
-		a.notef("these jobs work in the job's copy, so their files stay at the site, in %s; "+
-			"use --chdir to run such a script in a directory of the cluster", shared.Script.StartDir)
+		a.notef("these Slurm jobs run in the job's copy of your files, so their outputs remain at the site, in "+
+			"%s; use --chdir to run such a script in a directory on the cluster", shared.Script.StartDir)
 	}
 }
 
@@ -79,7 +79,7 @@ func (a *Attempt) withoutLaterFiles(all []sentFile) (own []sentFile) {
 			own = append(own, f)
 		}
 	}
-	a.noteList("not delivered, because these files have changed since the end of the script", later, "")
+	a.noteList("not delivered, because these files changed after the script ended", later, "")
 	return own
 }
 
@@ -111,8 +111,8 @@ func (s *slurmJob) failureOfSlurmStart() error {
 	if err := unix.Access(s.Input, unix.R_OK); s.Input != "" && err != nil {
 		return failf(definition.ClassDefinition, "Slurm could not open --input %s (%v), so the script did not start", s.Input, err)
 	}
-	return failf(definition.ClassSiteTransient, "the batch job ended before the script started; "+
-		"check that the compute nodes can write the log %s, and see the site's work folder", s.Logs[0])
+	return failf(definition.ClassSiteTransient, "the batch job ended before the script started; check that the "+
+		"compute nodes can write the log %s and can access the site's work directory", s.Logs[0])
 }
 
 func checkWritable(path string) error {

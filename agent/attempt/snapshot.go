@@ -59,16 +59,16 @@ func (a *Attempt) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (site
 	case errors.Is(err, ErrNotRunning), errors.Is(err, errOverPolicy), errors.Is(err, errNoRoom):
 		return siteapi.JobAnswer{}, err
 	case errors.Is(err, staging.ErrOverLimit):
-		return siteapi.JobAnswer{}, errors.New("the server has no room for the snapshot")
+		return siteapi.JobAnswer{}, errors.New("the server has no free space for the snapshot")
 	}
 	return siteapi.JobAnswer{}, a.withoutDetails("cannot send a snapshot", err)
 }
 
 var (
-	errOutgrown   = errors.New("the file is larger than the question allows")
+	errOutgrown   = errors.New("the file is larger than the request allows")
 	errVanished   = errors.New("the file is gone")
 	errOverPolicy = errors.New("the file is larger than the site's limit for the outputs of this job")
-	errNoRoom     = errors.New("the agent's temporary directory has no room for a copy of the file")
+	errNoRoom     = errors.New("the agent's temporary directory has no space for a copy of the file")
 )
 
 // snapshot copies a file quickly, so that the job's writes cannot disturb the slower transfer.

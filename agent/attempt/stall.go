@@ -50,7 +50,8 @@ func (a *Attempt) watchStall(ctx context.Context, stop context.CancelCauseFunc) 
 		defer ticker.Stop()
 		for ctx.Err() == nil {
 			if a.uploadStall.check(a.rt.Silence()) {
-				stop(failf(definition.ClassTransfer, "the coordinators accepted no byte of the outputs of site %s for %.0f hours",
+				stop(failf(definition.ClassTransfer, "site %s could not upload any of the outputs to the "+
+					"coordinators for %.0f hours",
 					a.rt.Site, maxUploadStall.Hours()))
 				return
 			}

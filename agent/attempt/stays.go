@@ -42,7 +42,7 @@ func (a *Attempt) keepAtSite(ctx context.Context, lines []sentFile) ([]sentFile,
 			return nil, context.Cause(ctx)
 		}
 		if err != nil {
-			a.notef("output %s was sent instead of staying at the site: %v", o.Name, err)
+			a.notef("output %s was uploaded instead of being kept at the site: %v", o.Name, err)
 		}
 		for i, sum := range hashes {
 			fileLines[i].SHA256, fileLines[i].Stays = sum, true

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNotShared means that a trial job ended, but its files did not appear in the work folder here.
-var ErrNotShared = errors.New("the compute nodes do not write to the work folder of this machine")
+var ErrNotShared = errors.New("the compute nodes do not share this machine's work directory")
 
 // ErrWaiting means that the batch system has accepted a trial job, and has not started it in time.
 var ErrWaiting = errors.New("the trial job did not start in time")
@@ -88,7 +88,8 @@ func (a *Attempt) submitTrial(ctx context.Context) error {
 		a.mu.Unlock()
 		return &Refusal{err, a.rt.Batch.Advise(ctx, spec, err)}
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("the trial job was not accepted in time: %s", cmp.Or(busy, "the batch system does not answer"))
+		return fmt.Errorf("the trial job was not accepted in time: %s", cmp.Or(busy, "the batch system does not "+
+			"respond"))
 	}
 	return err
 }

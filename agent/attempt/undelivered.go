@@ -69,7 +69,7 @@ func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
 		files.KeptIn = a.work()
 	}
 	if files.KeptIn != "" && !files.AllSent && !a.lease.TakesFiles { // otherwise the coordinators say it, with a date
-		a.notef("files that were not delivered stay at the site, in %s", files.KeptIn)
+		a.notef("files that were not delivered are kept at the site, in %s", files.KeptIn)
 	}
 
 	a.mu.Lock()

@@ -164,7 +164,8 @@ func (a *Attempt) pushAndSeal(ctx context.Context, outputs []sentFile, resume bo
 			return files, nil
 		}
 		if tries == maxResends {
-			return nil, failf(definition.ClassTransfer, "output %q was sent %d times, but did not arrive whole (%s)",
+			return nil, failf(definition.ClassTransfer, "output %q was uploaded %d times, but never arrived "+
+				"intact (%s)",
 				bad[0].Path, tries, bad[0].Problem)
 		}
 		if err := pause.Wait(ctx, 0); err != nil {

@@ -59,8 +59,8 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 		}
 		return failure
 	}
-	return failInputf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or store a "+
-		"credential if it needs a login", in.Name, prov.PublicURL(in.URL), what)
+	return failInputf(definition.ClassUser, "input %s: %s %s, not data; give the URL of the file itself, or store "+
+		"a credential if the file needs a login", in.Name, prov.PublicURL(in.URL), what)
 }
 
 func isHTMLName(name string) bool {

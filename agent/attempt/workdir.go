@@ -154,7 +154,8 @@ func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
 			named = append(named, strconv.Quote(script.ResultPath("", f.Path)))
 		}
 	}
-	a.noteList("these outputs have the name of the job's working directory, which differs from yours", named, "")
+	a.noteList("the names of these outputs contain the name of the job's working directory, which differs from "+
+		"the name of your directory", named, "")
 }
 
 // unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there

@@ -79,7 +79,7 @@ type Log struct {
 func Open(path string, logger *slog.Logger) *Log {
 	l := &Log{path: path, logger: logger, maxSize: maxSize}
 	if err := l.open(); err != nil {
-		logger.Error("cannot open the audit file; jobs run all the same", "error", err)
+		logger.Error("cannot open the audit file; jobs run anyway", "error", err)
 	}
 	return l
 }
@@ -132,7 +132,7 @@ func (l *Log) add(kind Kind, e Event) {
 	e.Event, e.Time = kind, time.Now().UTC()
 	if err := l.write(e); err != nil {
 		if l.lost == 0 { // once for each outage
-			l.logger.Error("cannot write to the audit file; jobs run all the same", "error", err)
+			l.logger.Error("cannot write to the audit file; jobs run anyway", "error", err)
 		}
 		l.lost++
 		return

@@ -232,7 +232,7 @@ func (t *Tracker) redirections() map[string]*redirection {
 
 func (t *Tracker) noteRedirect(r *redirection, err error) {
 	if err != nil {
-		t.cfg.Logger.Warn("cannot change the nodes that waiting jobs avoid", "jobs", len(r.refs), "error", err)
+		t.cfg.Logger.Warn("cannot update the list of excluded nodes for waiting jobs", "jobs", len(r.refs), "error", err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -26,20 +26,20 @@ import (
 
 // ErrAmbiguous means that the batch system did not answer a submit, and may have the job or not. Before it submits
 // again, the Tracker looks for the job by its name, and for the files of the wrapper.
-var ErrAmbiguous = errors.New("the batch system may have taken the job")
+var ErrAmbiguous = errors.New("the batch system may have accepted the job")
 
 // ErrRejected means that the batch system refused a job. The error has the batch system's message, word for word.
 var ErrRejected = errors.New("the batch system refused the job")
 
 // ErrDeleted means that the files of a packed job vanished before its start was seen. Its code has probably run.
-var ErrDeleted = errors.New("the job's folder was deleted after a batch job had taken it, probably by its code")
+var ErrDeleted = errors.New("the job's directory was deleted after its batch job had started, probably by the code")
 
 // ErrBusy means that the batch system does not take jobs now, for example because a partition is in maintenance or too
 // many jobs are submitted. The error has the batch system's message. The same submit may be accepted later.
-var ErrBusy = errors.New("the batch system takes no jobs at the moment")
+var ErrBusy = errors.New("the batch system is not accepting jobs at the moment")
 
 // ErrUnavailable means that the batch system or its accounting did not answer.
-var ErrUnavailable = errors.New("the batch system does not answer")
+var ErrUnavailable = errors.New("the batch system does not respond")
 
 // Spec describes a job to be submitted.
 type Spec struct {

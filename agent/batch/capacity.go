@@ -15,7 +15,7 @@ import (
 // each job, so the result has what a job can use in all of them.
 func (c Capacity) Partition(name string) Partition {
 	if len(c.Partitions) == 0 {
-		return Partition{Name: name, Unavailable: "the batch system has not answered yet"}
+		return Partition{Name: name, Unavailable: "the batch system has not responded yet"}
 	}
 	if name == "" {
 		return c.Partitions[0]

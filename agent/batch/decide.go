@@ -125,7 +125,7 @@ func (e evidence) neverStarted() bool {
 func (e evidence) missingReason() string {
 	const reason = "the batch system does not list the job any more"
 	if e.unended {
-		return reason + ", but its accounting has no end of it"
+		return reason + ", but its accounting does not show how the job ended"
 	}
 	return reason
 }
@@ -162,7 +162,7 @@ func (e evidence) byExitFile() Verdict {
 			v.State = Ending
 			return v
 		case cause == Cancelled: // perhaps its node was switched off
-			cause, reason = Unknown, "it got the signal TERM"
+			cause, reason = Unknown, "it received the signal TERM"
 		}
 	}
 
@@ -248,10 +248,10 @@ func (e evidence) knownCause() (cause Cause, reason string) {
 		cause, reason = e.record.Cause, e.record.Reason
 	}
 	if cause == OverRunLimit && e.suspended && e.exit == nil { // at the run limit, the wrapper would have reported
-		return Preempted, "its wall time passed while it was suspended"
+		return Preempted, "its wall time ran out while it was suspended"
 	}
 	if cause == Exited && e.exit == nil {
-		return Unknown, fmt.Sprintf("its start script ended without a report%s", suffix(": ", reason))
+		return Unknown, fmt.Sprintf("its start script ended without recording an exit status%s", suffix(": ", reason))
 	}
 	return cause, reason
 }

@@ -111,7 +111,7 @@ func (t *Tracker) watchIdle(ctx context.Context) {
 		pace.gap = max(t.idleGap()/3, idleCostFactor*pace.cost.usual)
 		pace.done(begun, err)
 		if err != nil && !hasFailed && ctx.Err() == nil {
-			t.cfg.Logger.Warn("the batch system does not say which nodes are idle; it is asked again", "error", err)
+			t.cfg.Logger.Warn("the batch system does not report which nodes are idle; trying again", "error", err)
 		}
 		hasFailed = err != nil
 	}

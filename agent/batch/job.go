@@ -350,7 +350,7 @@ func (j *Job) Record(ctx context.Context) Record {
 }
 
 // noRoomReason explains the end of a wrapper that has waited for room in vain.
-const noRoomReason = "the disk or the quota of the site's work folder has stayed full"
+const noRoomReason = "the disk or quota of the site's work directory stayed full for too long"
 
 // update decides anew about the job. It returns whether the caller must call onChange. The caller holds mu.
 func (j *Job) update() (changed bool) {

@@ -56,7 +56,7 @@ rerun() {
 		mkdir -p "${file%/*}" && printf %s "${consort_rerun_texts[i]}" >"$file" && chmod u+x "$file" || exit 74
 	done
 
-	echo "consort: the job had ended, so Consort does not follow this run. For the earlier log: consort job logs $job" >&7
+	echo "consort: the job had already ended, so Consort does not track this run. For the earlier log: consort job logs $job" >&7
 	consort_variables=("${consort_rerun_variables[@]}")
 	consort_command=("${consort_rerun_command[@]}")
 	become_script

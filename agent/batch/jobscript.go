@@ -88,7 +88,7 @@ func bashArray(name string, values []string) string {
 func (s *ScriptProgram) check() error {
 	for _, line := range s.Header {
 		if !strings.HasPrefix(line, "#") || strings.ContainsAny(line, "\x00\n") {
-			return fmt.Errorf("%w: %.80q is no line for sbatch", ErrProgram, line)
+			return fmt.Errorf("%w: %.80q is not a valid line for sbatch", ErrProgram, line)
 		}
 	}
 	return nil

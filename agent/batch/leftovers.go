@@ -56,11 +56,11 @@ func ReadLeftovers(dir string) *Leftovers {
 func (l *Leftovers) Reason() string {
 	switch l.Why {
 	case "idle":
-		return fmt.Sprintf("they neither wrote nor computed for %.0f s", leftoverIdle.Seconds())
+		return fmt.Sprintf("they wrote nothing and used no CPU for %.0f s", leftoverIdle.Seconds())
 	case "busy":
 		return fmt.Sprintf("they had not finished after %.0f s", leftoverBusy.Seconds())
 	}
-	return "the job was stopped or reached its run limit"
+	return "the job was stopped or reached its time limit"
 }
 
 // HasLeftovers reports whether the code of an attempt has ended, and other processes have outlived it.

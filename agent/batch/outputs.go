@@ -53,10 +53,10 @@ func DoubtOfFiles(dir string) string {
 	case hasFile(dir, refusedFile):
 		return ""
 	case hasFile(dir, refusalsFile):
-		return "the file server refused a write of this job or of another one on its node, as at a full quota. " +
-			"That matters if the code has removed the file, or has ignored an error of writing"
+		return "the file server refused a write by this job or by another job on the same node, perhaps because a " +
+			"quota was full. Results may be affected if the code ignored the write error or removed the file"
 	case hasFile(dir, unaskedFile):
-		return "the further nodes could not be asked whether the file server has accepted their files"
+		return "the site could not check whether the file server accepted the files written on the job's other nodes"
 	}
 	return ""
 }

@@ -95,7 +95,7 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	}
 	if p.window < minPackWindow || r.RunLimit == 0 && part.LongestWall > 0 {
 		t.tooLongToPack.Do(func() {
-			t.cfg.Logger.Info("jobs whose run limit is as long as the partition allows cannot share a batch job",
+			t.cfg.Logger.Info("jobs whose time limit equals the partition's maximum cannot share a batch job",
 				"partition", part.Name, "limit", part.LongestWall)
 		})
 		return nil

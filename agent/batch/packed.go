@@ -141,7 +141,7 @@ func (t *Tracker) abortPacked() {
 		j.hasAbortFile = err == nil
 		t.mu.Unlock()
 		if err != nil && isFirst {
-			t.cfg.Logger.Warn("cannot ask a runner to end a job; trying again", "name", j.spec.Name, "error", err)
+			t.cfg.Logger.Warn("cannot ask a pilot job to stop a job; trying again", "name", j.spec.Name, "error", err)
 		}
 	}
 }

@@ -114,10 +114,10 @@ func (t *Tracker) watchAccounting(ctx context.Context) {
 
 func (t *Tracker) logAnswer(err error) {
 	if err != nil {
-		t.cfg.Logger.Warn("the batch system does not answer; jobs continue, and it is asked again", "error", err)
+		t.cfg.Logger.Warn("the batch system does not respond; jobs continue, and the agent keeps trying", "error", err)
 		return
 	}
-	t.cfg.Logger.Info("the batch system answers again")
+	t.cfg.Logger.Info("the batch system responds again")
 }
 
 // nextQuery returns the time until the next regular query.
@@ -354,7 +354,7 @@ func (t *Tracker) queryAccounting(ctx context.Context) (isAsked bool, err error)
 	t.hasAccounting = t.hasAccounting || err == nil || time.Since(begun) >= t.cfg.QueryGap
 	if err != nil {
 		if t.accountingFailed.IsZero() {
-			t.cfg.Logger.Warn("the accounting of the batch system does not answer; jobs end without it", "error", err)
+			t.cfg.Logger.Warn("the batch system's accounting does not respond; jobs end without accounting data", "error", err)
 		}
 		t.accountingFailed = time.Now()
 		return true, err

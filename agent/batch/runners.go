@@ -244,7 +244,8 @@ func (t *Tracker) setReason(p *pack, reason string) {
 // that only the longer wall time of a runner exceeds stops nothing. The caller holds mu.
 func (t *Tracker) refuse(p *pack, reason string) {
 	if time.Now().After(p.refusedUntil) {
-		t.cfg.Logger.Warn("shared batch jobs do not start; jobs of this kind get their own for ten minutes",
+		t.cfg.Logger.Warn("shared batch jobs do not start; for ten minutes, each job of this kind gets its own "+
+			"batch job",
 			"name", p.name, "reason", reason)
 	}
 	p.refusedUntil, p.failures = time.Now().Add(refusedTime), 0

@@ -91,6 +91,6 @@ func (s Samples) judgeKill(r *Record, memory int64) {
 	case memory > 0 && r.NodeMemoryBytes > memory:
 		r.Cause, r.ExitCode, r.Signal = OutOfMemory, 0, 0
 	case r.Cause == OutOfMemory:
-		r.Cause, r.Reason = Unknown, "it was killed or became idle when memory that it shared with other jobs ran out"
+		r.Cause, r.Reason = Unknown, "it was killed or stalled when the memory that it shared with other jobs ran out"
 	}
 }

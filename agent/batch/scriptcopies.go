@@ -61,7 +61,7 @@ func (t *Tracker) readCopies(ctx context.Context, lister OtherLister, list []Sta
 		}
 		text, err := lister.ScriptOf(ctx, o.ID)
 		if err != nil {
-			t.cfg.Logger.Warn("cannot check whether a batch job is that of a submit without an answer", "batch", o.ID, "error", err)
+			t.cfg.Logger.Warn("cannot check whether a batch job comes from a submission that got no response", "batch", o.ID, "error", err)
 			t.copies[o.ID] = scriptCopy{reads: reads + 1}
 			return
 		}

@@ -34,6 +34,6 @@ func (s *starts) problem() string {
 	if s.failed < maxFailedStarts || time.Since(s.last) > failedStartsPause {
 		return ""
 	}
-	return fmt.Sprintf("the last %d jobs ended there before their code started; its administrator can find the cause with "+
-		"consort-agent doctor", s.failed)
+	return fmt.Sprintf("the last %d jobs at the site ended before their code started; the site's administrator "+
+		"can find the cause with consort-agent doctor", s.failed)
 }

@@ -74,7 +74,7 @@ func TestAliveInAccounting(t *testing.T) {
 		w.submit(j)
 		w.start(j, "1")
 		s.forget()
-		if r := w.awaitEnd(j, Unknown, 11*time.Minute); !strings.Contains(r.Reason, "its accounting has no end") {
+		if r := w.awaitEnd(j, Unknown, 11*time.Minute); !strings.Contains(r.Reason, "its accounting does not show how the job ended") {
 			w.Errorf("%+v", r)
 		}
 	})

@@ -47,7 +47,7 @@ func (t *Tracker) queryCapacity(ctx context.Context) error {
 	defer t.mu.Unlock()
 	if err != nil {
 		if ctx.Err() == nil {
-			t.capacityProblem = cmp.Or(unreadable(err), "the batch system does not answer")
+			t.capacityProblem = cmp.Or(unreadable(err), "the batch system does not respond")
 		}
 		return err
 	}

@@ -118,7 +118,7 @@ func (p Program) check() error {
 
 	for _, pattern := range slices.Concat(p.Variables.Visible, p.Variables.Hidden) {
 		if !namesPattern.MatchString(pattern) {
-			return refuse("the pattern %q is not for names of variables", pattern)
+			return refuse("the pattern %q is not a valid pattern for variable names", pattern)
 		}
 	}
 	for _, command := range append([][]string{p.Args}, p.Reports...) {

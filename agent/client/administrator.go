@@ -64,7 +64,7 @@ func Probe(ctx context.Context, server string, conf *tls.Config) (clockOffset ti
 
 	date, err := http.ParseTime(resp.Header.Get("Date"))
 	if err != nil {
-		return 0, fmt.Errorf("%s answered without a date; is it a coordinator?", req.URL)
+		return 0, fmt.Errorf("%s responded without a date; is it a coordinator?", req.URL)
 	}
 	return date.Add(time.Second / 2).Sub(sent.Add(time.Since(sent) / 2)), nil // the date has whole seconds
 }

@@ -350,6 +350,6 @@ func (c *Client) adjustClock(sent time.Time, resp *http.Response) {
 	offset := date.Add(time.Second / 2).Sub(sent.Add(took / 2))
 	if known := time.Duration(c.clockOffset.Load()); (offset - known).Abs() > 3*time.Second {
 		c.clockOffset.Store(int64(offset))
-		c.cfg.Logger.Warn("the clocks of site and coordinators differ", "by", offset.Round(time.Second))
+		c.cfg.Logger.Warn("the site's clock differs from the coordinators' clock", "by", offset.Round(time.Second))
 	}
 }

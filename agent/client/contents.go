@@ -90,7 +90,7 @@ func readContent(r io.Reader, hash string) (Content, error) {
 		return file, err
 	}
 	if sum := sha256.Sum256(file.Data); hex.EncodeToString(sum[:]) != hash {
-		return file, fmt.Errorf("the bytes that arrived for %s have another SHA-256", hash)
+		return file, fmt.Errorf("the data downloaded for %s has the wrong SHA-256", hash)
 	}
 	return file, nil
 }

@@ -54,7 +54,8 @@ func Enrol(
 	}
 
 	if answer.Site == "" || answer.ClusterID == "" || len(answer.SFTP) == 0 {
-		return nil, fmt.Errorf("%s answered the enrolment without site, cluster or SFTP address; is it a coordinator?", base)
+		return nil, fmt.Errorf("the response of %s to the enrolment has no site, cluster or SFTP address; is it a "+
+			"coordinator?", base)
 	}
 	return &answer, nil
 }

@@ -26,11 +26,13 @@ type Error struct {
 // Error names the server and its answer.
 func (e *Error) Error() string {
 	if isTooLargeForProxy(e) {
-		return fmt.Sprintf("a proxy at %s refuses the request as too large (413); its operator must allow larger bodies",
+		return fmt.Sprintf("a proxy at %s refuses the request as too large (413); its operator must allow larger "+
+			"request bodies",
 			e.Server)
 	}
 	if e.Code == "" {
-		return fmt.Sprintf("%s answered %d %s, but not as a coordinator; is there a proxy?",
+		return fmt.Sprintf("%s returned %d %s, but the response is not from a coordinator; is there a proxy in "+
+			"between?",
 			e.Server, e.Status, http.StatusText(e.Status))
 	}
 	return fmt.Sprintf("%s answered %d %s: %s", e.Server, e.Status, e.Code, e.Message)

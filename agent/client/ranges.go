@@ -18,7 +18,7 @@ const (
 	maxRanges    = 16 // of all files; this limits the memory
 )
 
-var errNoRanges = errors.New("the server does not send ranges")
+var errNoRanges = errors.New("the server does not support range requests")
 
 var rangeBuffers = sync.Pool{New: func() any { return new([largestRange]byte) }}
 

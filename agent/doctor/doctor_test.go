@@ -110,7 +110,7 @@ func TestProblems(t *testing.T) {
 		problem, fix               string // both empty: all is well
 	}{
 		{"all is well", "protection", none, "", queue{output: "node n7\n"}, "", ""},
-		{"host key", "SFTP", "^host_key = .*$", "host_key = '" + otherKey + "'", queue{}, "pinned is", "Ask the operator"},
+		{"host key", "SFTP", "^host_key = .*$", "host_key = '" + otherKey + "'", queue{}, ", expected ", "Ask the operator"},
 		{"name", "name service", "^servers = .*$", "servers = ['https://no.invalid']", queue{}, "no.invalid", "getent hosts"},
 		{"authority", "HTTPS", "^servers = .*$", "servers = ['" + secure.URL + "']", queue{}, "unknown authority", "set ca"},
 		{"wrong cluster", "site key", "^cluster = .*$", "cluster = 'other'", queue{}, "not valid", "ask the operator"},

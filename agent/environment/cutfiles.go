@@ -40,7 +40,7 @@ type condaPath struct {
 func (r *Request) checkWhole(ctx context.Context, in *Installation) error {
 	dir := r.dir(in.Name)
 	cut := func(path string) error {
-		return r.failure(in, fmt.Sprintf("%.200q is missing or cut; the disk may have been full", path))
+		return r.failure(in, fmt.Sprintf("%.200q is missing or truncated; the disk may have been full", path))
 	}
 	for _, p := range r.Environment.Packages {
 		if p.Kind != packages.Conda {

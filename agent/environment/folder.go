@@ -19,7 +19,7 @@ import (
 )
 
 // ErrInUse means that an environment cannot be removed.
-var ErrInUse = errors.New("jobs use it or wait for it")
+var ErrInUse = errors.New("jobs are using it or waiting for it")
 
 // Changed is the state of an environment whose files are not those that were installed. See siteapi for the others.
 const Changed = "changed"

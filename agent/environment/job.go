@@ -138,7 +138,7 @@ func (r *Request) await(ctx context.Context, job *batch.Job, changed <-chan stru
 			return v.Record
 		case v.WaitsForRoom: // the environment may be what fills the disk
 			job.Cancel()
-			return batch.Record{Ended: true, Cause: batch.Exited, ExitCode: 1, Reason: "the disk is full, or its quota"}
+			return batch.Record{Ended: true, Cause: batch.Exited, ExitCode: 1, Reason: "the disk or quota is full"}
 		case v.Reason != "" && v.State != batch.Running:
 			r.waitsFor(fmt.Sprintf("%s in a batch job, which is %s: %s", installing, v.State, v.Reason))
 		default:

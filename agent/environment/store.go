@@ -34,7 +34,7 @@ const (
 	// maxTries limits the installations for one job that end without an answer of the installer.
 	maxTries = 3
 
-	installing = "installing the packages of the code"
+	installing = "installing the code's packages"
 )
 
 // Store provides environments to the attempts of one agent.
@@ -150,7 +150,7 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 	return r.dir(in.Name), err
 }
 
-var errElsewhere = errors.New("a job of another rule has begun the installation")
+var errElsewhere = errors.New("a job under another policy rule has already started the installation")
 
 // find takes an installation that is complete or under way. Its state is empty if there is none.
 func (s *Store) find(r *Request) (Installation, error) {
@@ -209,7 +209,7 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 		triesAgain := isFailure && failure.mayPass && try < maxTries
 		if r.isDiskFull(err) && ctx.Err() == nil {
 			if triesAgain = r.freeDisk(in); isFailure {
-				failure.Problem = "the disk for packages is full, or its quota: " + failure.Problem
+				failure.Problem = "the disk or quota for packages is full: " + failure.Problem
 			}
 		}
 		if isFailure && ctx.Err() == nil && !triesAgain {
@@ -222,7 +222,7 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 		if in.State = ""; !triesAgain || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
-		s.Logger.Warn("the installation of packages was interrupted; beginning again", "code", r.Code, "error", err)
+		s.Logger.Warn("the installation of packages was interrupted; starting again", "code", r.Code, "error", err)
 	}
 }
 
@@ -254,7 +254,7 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 			s.Refresh(r.Folder)
 			return err
 		}
-		r.waitsFor("waiting for room for the packages of the code, until jobs with other packages have ended")
+		r.waitsFor("waiting for disk space for the code's packages, until jobs that use other packages have ended")
 		if pause.Wait(ctx, 0) != nil {
 			return context.Cause(ctx)
 		}
@@ -291,7 +291,7 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 func (s *Store) fail(r *Request, in *Installation, f *Failure) {
 	in.State, in.Bytes, in.Files = siteapi.InstallFailed, 0, 0
 	in.Problem, in.Log, f.Until = f.Problem, f.Log, time.Now().Add(failurePause)
-	s.Logger.Warn(`cannot install packages; "consort-agent packages ls" has the log`, "code", r.Code,
+	s.Logger.Warn(`cannot install packages; "consort-agent packages ls -o json" shows the log`, "code", r.Code,
 		"error", errors.Join(f, r.removeFiles(in.Name), r.save(in)))
 }
 

@@ -86,7 +86,7 @@ func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder,
 		case delivery.Hash(ctx, target) == file.SHA256:
 			same = append(same, target)
 		case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o200 == 0):
-			return "", fmt.Errorf("%s is a link, a directory or read-only", target)
+			return "", fmt.Errorf("%s is a symbolic link, a directory or read-only", target)
 		default:
 			edits = append(edits, Output{Name: file.Path, Original: filepath.Join(from, file.Path), Size: file.Size})
 		}
@@ -97,7 +97,7 @@ func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder,
 	}
 	d, report, err := f.Deliver(ctx, edits, same...)
 	if beside := report[delivery.BesideProtected]; beside != nil {
-		return "", fmt.Errorf("something else has the name for %s", beside[0])
+		return "", fmt.Errorf("a symbolic link, directory or read-only file is in the way of %s", beside[0])
 	}
 	return d.BackupDir(), err
 }

@@ -67,7 +67,7 @@ func (n *Numbers) conflictWith(ctx context.Context, number string, e Edits) stri
 
 func (n *Numbers) checkReplaced(ctx context.Context, e Edits) error {
 	if path := n.conflictWith(ctx, "", e); path != "" {
-		return fmt.Errorf("%w, because the --with of another job has replaced %s. A retry does not put that file back; "+
+		return fmt.Errorf("%w, because another job's --with has replaced %s. A retry does not restore that file; "+
 			"repeat this sweep's command with --name and --only-failed", ErrConflict, path)
 	}
 	return context.Cause(ctx)
@@ -76,8 +76,8 @@ func (n *Numbers) checkReplaced(ctx context.Context, e Edits) error {
 func (n *Numbers) checkWaiting(ctx context.Context, own string, e Edits) error {
 	for number, job := range e.Waiting() {
 		if path := n.conflictWith(ctx, number, e); path != "" && number != own {
-			return fmt.Errorf("%w, because job %s still waits, and needs its own version of %s. Give your file another "+
-				"name, wait for that job with --after, or abort it", ErrConflict, job, path)
+			return fmt.Errorf("%w, because job %s is still waiting and needs its own version of %s. Rename your "+
+				"file, wait for that job with --after, or abort it", ErrConflict, job, path)
 		}
 	}
 	return context.Cause(ctx)

@@ -59,7 +59,7 @@ func NewStart(place *definition.InPlace, request string, attempt siteapi.Attempt
 func shortHash(text string) string { return filelist.Hash([]byte(text))[:32] }
 
 // ErrRefused means that a request must never start.
-var ErrRefused = errors.New("a job starts in place only once")
+var ErrRefused = errors.New("a job that runs in place can start only once")
 
 // locked calls do with the open store.
 func (n *Numbers) locked(do func() error) error {
@@ -164,17 +164,17 @@ func (n *Numbers) Claim(place *definition.InPlace, s Start, mayRun func(siteapi.
 		earlier, isUsed := n.used[s.Row]
 		switch r := place.Receipt; {
 		case place.Store != n.id():
-			return fmt.Errorf("%w, and the site has lost its record of such jobs since this one was submitted, as after a "+
-				"restore or a chmod of its state", ErrRefused)
+			return fmt.Errorf("%w, and the site has lost its record of such jobs since this job was submitted, "+
+				"for example after a restore or a chmod of its state directory", ErrRefused)
 		case r != nil && !hmac.Equal([]byte(r.Proof), []byte(n.proof(*r))):
-			return fmt.Errorf("%w, and only with the site's own text of %s; the client has got another text", ErrRefused, r.Path)
+			return fmt.Errorf("%w, and only with the site's own copy of %s, but the client received different content", ErrRefused, r.Path)
 		case !isUsed:
 		case earlier.HasCompleted:
-			return fmt.Errorf("%w, and this request has completed as job %s", ErrRefused, earlier.Attempt.Job)
+			return fmt.Errorf("%w, and this request has already completed as job %s", ErrRefused, earlier.Attempt.Job)
 		case earlier.Token == s.Token:
 			return nil
 		case earlier.Round >= s.Round:
-			return fmt.Errorf("%w, and this request has been used", ErrRefused)
+			return fmt.Errorf("%w, and this request has already been used", ErrRefused)
 		case earlier.Attempt != s.Attempt && mayRun(earlier.Attempt):
 			return fmt.Errorf("job %s of the same row has not ended yet", earlier.Attempt.Job)
 		}

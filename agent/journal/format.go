@@ -48,7 +48,8 @@ func checkFormat(cfg Config) error {
 	case f.Version < 1:
 		return fmt.Errorf("%w: FORMAT has no version", ErrForeign)
 	case f.Version != formatVersion:
-		return fmt.Errorf("%w: version %d instead of %d; run the earlier program until its jobs have ended, then remove the state folder", ErrOlder, f.Version, formatVersion)
+		return fmt.Errorf("%w: version %d instead of %d; run the older agent until its jobs have ended, then "+
+			"remove the state directory", ErrOlder, f.Version, formatVersion)
 	case f.Cluster != cfg.Cluster || f.Site != cfg.Site:
 		return fmt.Errorf("%w: it belongs to site %q of cluster %q; this is site %q of cluster %q",
 			ErrForeign, f.Site, f.Cluster, cfg.Site, cfg.Cluster)

@@ -28,10 +28,10 @@ import (
 )
 
 // ErrLocked means that another agent uses the folder.
-var ErrLocked = errors.New("another agent uses this state folder")
+var ErrLocked = errors.New("another agent is using this state directory")
 
 // ErrForeign means that the folder belongs to another cluster or site, or has no journal.
-var ErrForeign = errors.New("not this agent's journal")
+var ErrForeign = errors.New("the journal does not belong to this agent")
 
 // ErrOlder means that a program before the first release wrote the journal.
 var ErrOlder = errors.New("the journal has an older format, which this program cannot read")

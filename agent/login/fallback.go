@@ -21,7 +21,7 @@ func askInteractive(ctx context.Context) (*Environment, error) {
 		return e, nil
 	}
 
-	effect := "jobs get the variables of a login inside tmux instead"
+	effect := "jobs get their environment from a login inside tmux instead"
 	if !errors.Is(cause, errTimeout) {
 		e, _ = ask(ctx, inMultiplexer, "-i") // the first failure is the one to report
 	}
@@ -30,10 +30,10 @@ func askInteractive(ctx context.Context) (*Environment, error) {
 		if e, err = ask(ctx, nil); err != nil {
 			return nil, err
 		}
-		effect = "jobs lack the variables that only an interactive shell sets, as in ~/.bashrc"
+		effect = "jobs do not get the variables that only an interactive shell sets, for example in ~/.bashrc"
 	}
-	e.Warning = fmt.Sprintf("the interactive login has failed, so %s. Run programs that need a terminal only "+
-		"if [ -t 0 ]. The cause: %v", effect, cause)
+	e.Warning = fmt.Sprintf("the interactive login failed, so %s. In your login files, start programs that need a "+
+		"terminal only if [ -t 0 ]. The cause: %v", effect, cause)
 	return e, nil
 }
 

@@ -106,7 +106,7 @@ func ask(ctx context.Context, variables []string, options ...string) (*Environme
 
 	parts := strings.Split(out.String(), mark)
 	if len(parts) != 3 {
-		err = cmp.Or(context.Cause(ctx), err, errors.New("a start-up file ends the shell"))
+		err = cmp.Or(context.Cause(ctx), err, errors.New("a start-up file exits the shell"))
 		return nil, fmt.Errorf("the login of %s does not reach a prompt (%w): %q", shell, err, lastWords(messages.String()))
 	}
 	return parse(strings.Split(parts[1], "\x00")), nil

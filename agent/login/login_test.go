@@ -12,7 +12,7 @@ func TestFailedInteractiveLogin(t *testing.T) {
 	for _, c := range []struct{ line, value, warning string }{
 		{`[ ! -t 0 ] || ` + fails, "/data", ""},
 		{`[ -n "$TMUX" ] || ` + fails, "/data", "inside tmux"},
-		{fails, "", "jobs lack the variables"},
+		{fails, "", "jobs do not get the variables"},
 	} {
 		home := t.TempDir()
 		t.Setenv("HOME", home)

@@ -32,7 +32,7 @@ const (
 )
 
 // errStop ends an agent that must not be restarted.
-var errStop = fmt.Errorf("another agent of this site runs, or this one was asked to end%.0w", agent.ErrFenced)
+var errStop = fmt.Errorf("another agent of this site is running, or this agent was asked to stop%.0w", agent.ErrFenced)
 
 // claim is the file of one agent. It has its host and the number of its beats.
 type claim struct {
@@ -136,7 +136,7 @@ func (f Folder) Stop(ctx context.Context) error {
 	}
 	for c.isAlive(ctx) {
 		if retry.Sleep(ctx, beatGap/10) != nil {
-			return fmt.Errorf("the agent on %s does not end; log in there, and kill consort-agent", c.host())
+			return fmt.Errorf("the agent on %s does not stop; log in there, and kill consort-agent", c.host())
 		}
 	}
 	return os.WriteFile(c.path(), []byte(released), 0o600)

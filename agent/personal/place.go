@@ -37,7 +37,7 @@ func (p *Place) choose(question, flag string, choices []string) (answer string, 
 		fmt.Fprintf(p.Out, "%s (%s) ", question, strings.Join(choices, ", "))
 		if _, err := fmt.Fscan(p.In, &answer); err != nil {
 			fmt.Fprintln(p.Out)
-			return "", fmt.Errorf("there is no answer; repeat the command with %s", flag)
+			return "", fmt.Errorf("the question was not answered; repeat the command with %s", flag)
 		}
 	}
 	return answer, nil
@@ -51,8 +51,8 @@ func (p *Place) findBatch() error {
 	if p.Batch = agent.FindBatchSystem(); p.Batch != "local" {
 		return nil
 	}
-	answer, err := p.choose("Your login has no batch system in its PATH. Run jobs on "+host()+" itself?",
-		"--batch local if that is meant", []string{"yes", "no"})
+	answer, err := p.choose("No batch system was found in your PATH. Run jobs directly on "+host()+"?",
+		"--batch local to run jobs without a batch system", []string{"yes", "no"})
 	if answer == "no" {
 		return errors.New("load the batch system in your login files, such as ~/.bashrc, and repeat the command")
 	}
@@ -68,7 +68,7 @@ func (p *Place) askSlurm(ctx context.Context) (err error) {
 	if p.Account == "" && len(accounts) == 1 {
 		p.Account = accounts[0] // some centres want it named
 	} else if p.Account == "" && len(accounts) > 1 {
-		p.Account, err = p.choose("Which account pays for your jobs?", "--account NAME", accounts)
+		p.Account, err = p.choose("Which account should your jobs be charged to?", "--account NAME", accounts)
 	}
 	partitions := words(ctx, "sinfo", "--noheader", "--format=%P")
 	if err == nil && p.Partition == "" && len(partitions) > 0 && !strings.Contains(strings.Join(partitions, ""), "*") {
@@ -104,7 +104,8 @@ func (f Folder) checkCluster(ctx context.Context) error {
 		return nil
 	}
 	if _, err := exec.LookPath("sbatch"); err != nil || cmp.Or(slurmCluster(ctx), own) != own {
-		return fmt.Errorf("this site is for the Slurm cluster %s, which %s does not use; for a further site, add --name NAME",
+		return fmt.Errorf("this site belongs to the Slurm cluster %s, which %s does not use; to connect another "+
+			"site, add --name NAME",
 			own, host())
 	}
 	return nil

@@ -31,7 +31,7 @@ func (s *setup) arrangeRestart(ctx context.Context) (text string, err error) {
 	}
 	switch how {
 	case byService:
-		text, err = "A user service of systemd restarts it; for that, loginctl enable-linger is on.", s.addService(ctx)
+		text, err = "A systemd user service restarts it; loginctl enable-linger is switched on for this.", s.addService(ctx)
 	case byScrontab:
 		if s.isCronDisabled(ctx) {
 			fmt.Fprintf(s.Out, "Warning: %s. Enabling it again.\n", cronDisabled)
@@ -46,8 +46,8 @@ func (s *setup) arrangeRestart(ctx context.Context) (text string, err error) {
 		fmt.Fprintf(s.Out, "Warning: %s cannot restart the agent: %v\n", how, err)
 		text, err = "", nil
 	}
-	return cmp.Or(text, "Nothing restarts it here. If it is ended, your jobs continue; to get their results"+
-		strings.Replace(userapi.RestartAdvice(s.Site), ";", ",", 1)), err
+	return cmp.Or(text, "It will not be restarted automatically. If it stops, your jobs keep running; to get "+
+		"their results"+strings.Replace(userapi.RestartAdvice(s.Site), ";", ",", 1)), err
 }
 
 // name identifies the site among those of all federations.
@@ -96,7 +96,7 @@ func (f Folder) addService(ctx context.Context) error {
 		return nil // it is that of the node on which the agent runs
 	}
 	if !lingers(ctx) {
-		return errors.New("this centre ends the services of users at their logout")
+		return errors.New("this computing centre stops a user's services at logout")
 	}
 	path := f.unitFile("")
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

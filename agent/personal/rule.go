@@ -71,7 +71,7 @@ func (p *Place) AllowKey(ctx context.Context, site agent.Config, key string) err
 	p.Account, p.Partition, p.QOS = cmp.Or(p.Account, rule.Account), cmp.Or(p.Partition, rule.Partition), cmp.Or(p.QOS, rule.QOS)
 	rule.Account, rule.Partition, rule.QOS = p.Account, p.Partition, p.QOS
 	if p.Constraint != "" && site.Batch.System != "slurm" {
-		return fmt.Errorf("--constraint needs Slurm, and the batch system is %s", site.Batch.System)
+		return fmt.Errorf("--constraint needs Slurm, but the batch system is %s", site.Batch.System)
 	}
 	p.setConstraint(&rule)
 

@@ -110,7 +110,7 @@ func (f Folder) start(ctx context.Context, state string) (on string, isNew bool,
 	if before != nil {
 		log = fmt.Appendf(log, "The last agent was process %d on %s; if it hangs, kill it.", before.PID, before.Host)
 	}
-	return "", false, fmt.Errorf("the agent has not started; the end of %s:\n%s", f.log(), log[max(0, len(log)-600):])
+	return "", false, fmt.Errorf("the agent did not start; the last lines of %s:\n%s", f.log(), log[max(0, len(log)-600):])
 }
 
 // Remove ends the agent, and deletes its service and all its files, except undelivered files of jobs.
@@ -123,7 +123,7 @@ func (f Folder) Remove(ctx context.Context, out io.Writer) error {
 	if s, err := status.Read(f.file("state")); err == nil {
 		for _, j := range s.Jobs {
 			if j.Stage == string(journal.Submitted) || j.Stage == string(journal.Running) {
-				fmt.Fprintf(out, "Warning: the batch job %s may still wait or run; cancel it.\n", j.BatchID)
+				fmt.Fprintf(out, "Warning: the batch job %s may still be waiting or running; cancel it.\n", j.BatchID)
 			}
 		}
 	}
@@ -149,7 +149,8 @@ func (f Folder) rescueFiles(large string, out io.Writer) error {
 
 	count, err := attempt.Rescue(filepath.Join(large, "jobs"), to)
 	if count > 0 {
-		fmt.Fprintf(out, "Some jobs have files that were not delivered. They are now in %s; delete it when you are done.\n", to)
+		fmt.Fprintf(out, "Some jobs have files that were not delivered. They are now in %s; delete that directory "+
+			"when you no longer need them.\n", to)
 	}
 	return err
 }

@@ -109,7 +109,8 @@ func (f Folder) changeTable(ctx context.Context, out io.Writer, entry string) er
 		_, err = output(ctx, "", "scrontab", "-r")
 	} else if err == nil && table != before {
 		if cronJob.MatchString(withBlock(before, f.name(), "")) {
-			fmt.Fprintln(out, "Warning: Slurm submits all entries of your scrontab anew, so one that runs now can start again.")
+			fmt.Fprintln(out, "Warning: Slurm resubmits all entries of your scrontab, so an entry that is running "+
+				"now may start a second time.")
 		}
 		_, err = output(ctx, table, "scrontab", "-")
 	}

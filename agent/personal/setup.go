@@ -63,7 +63,7 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 		return err
 	}
 	if err := s.examine(ctx); err != nil && s.setting(checkedFile) != "" {
-		return cmp.Or(atomicfile.Write(cfg.Policy, before, 0o600), fmt.Errorf("%w. The site stays as it was", err))
+		return cmp.Or(atomicfile.Write(cfg.Policy, before, 0o600), fmt.Errorf("%w. The site was not changed", err))
 	} else if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 	if err := cmp.Or(startErr, err); err != nil {
 		return err
 	}
-	verb := map[bool]string{true: "has started", false: "runs already"}[isNew]
+	verb := map[bool]string{true: "has started", false: "is already running"}[isNew]
 	_, err = fmt.Fprintf(o.Out, "The agent of %s %s on %s. %s\n", cfg.Site, verb, on, restart)
 	return err
 }
@@ -85,7 +85,7 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 func unreachable(results []doctor.Result) error {
 	for _, r := range results {
 		if !r.OK && r.Check != "clock" {
-			return fmt.Errorf("%s cannot reach the server: %s: %s\nTo correct that: %s", host(), r.Check, r.Problem, r.Fix)
+			return fmt.Errorf("%s cannot reach the server: %s: %s\nTo fix this: %s", host(), r.Check, r.Problem, r.Fix)
 		}
 	}
 	return nil
@@ -96,7 +96,8 @@ func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
 	cfg, err := agent.LoadConfig(s.config())
 	large := s.LargeFolder(s.name(), string(s.Folder))
 	if err == nil && (s.Work != "" && large != s.setting(largeFile) || cmp.Or(s.Batch, cfg.Batch.System) != cfg.Batch.System) {
-		return cfg, errors.New("the site has another --work or --batch; to change that, disconnect it first")
+		return cfg, errors.New("the site was connected with a different --work or --batch; to change these, " +
+			"disconnect the site first")
 	} else if s.Token == "" || err == nil && isTrusted(ctx, cfg) { // lines that are pasted again have a used token
 		return cfg, err
 	} else if err == nil {
@@ -148,7 +149,7 @@ func (s *setup) replaceIdentity(ctx context.Context, e agent.EnrolConfig) error 
 
 func (s *setup) prepareFolders(ctx context.Context, large string) error {
 	if err := MakePrivate(large); err != nil {
-		return fmt.Errorf("%w; choose another folder with --work", err)
+		return fmt.Errorf("%w; choose another directory with --work", err)
 	}
 	err := atomicfile.Create(s.file("policy.toml"), []byte(FirstPolicy(large)), 0o600)
 	if err != nil && !errors.Is(err, fs.ErrExist) {
@@ -185,9 +186,11 @@ func (s *setup) examine(ctx context.Context) error {
 	}))
 	for _, r := range results {
 		if !r.OK && r.Check == "work folder" {
-			return errors.New("disconnect the site, and connect it with --work and a folder that the compute nodes see")
+			return errors.New("disconnect the site, and connect it again with --work and a directory that the " +
+				"compute nodes can access")
 		} else if !r.OK && r.Check == "trial job" {
-			return errors.New("no job can run like this; repeat the command with --account, --partition, --qos or --constraint")
+			return errors.New("jobs cannot run with these settings; repeat the command with --account, " +
+				"--partition, --qos or --constraint")
 		}
 	}
 	if err := ctx.Err(); err != nil {

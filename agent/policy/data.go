@@ -61,7 +61,7 @@ func (p *Policy) ReadOnlyFolders() (all []string) {
 
 func dataProblems(data []Data) []problem {
 	if len(data) > siteapi.MaxURLPatterns {
-		return []problem{{"data", fmt.Sprintf("there are %d folders; the limit is %d", len(data), siteapi.MaxURLPatterns)}}
+		return []problem{{"data", fmt.Sprintf("there are %d directories; the limit is %d", len(data), siteapi.MaxURLPatterns)}}
 	}
 	var all []problem
 	seen := map[siteapi.URLPattern]bool{}

@@ -42,10 +42,11 @@ func (f *Fetch) MaxBytes() int64 {
 func (f *Fetch) emptyLimits(where *config.Positions) []problem {
 	var found []problem
 	if where.Has("fetch.urls") && len(f.URLs) == 0 {
-		found = append(found, problem{"fetch.urls", "the list is empty; leave it out to fetch nothing"})
+		found = append(found, problem{"fetch.urls", "the list is empty; to allow no downloads, remove the key"})
 	}
 	if where.Has("fetch.max_size") && f.MaxSize == 0 {
-		found = append(found, problem{"fetch.max_size", fmt.Sprintf("the value is 0; leave it out for %v", DefaultMaxFetch)})
+		found = append(found, problem{"fetch.max_size", fmt.Sprintf("the value is 0; remove the key to use the "+
+			"default, %v", DefaultMaxFetch)})
 	}
 	return found
 }

@@ -24,7 +24,7 @@ func (rule *Rule) keyProblems() (all []problem) {
 		}
 	}
 	if rule.Scripts && len(rule.Keys) == 0 {
-		all = append(all, problem{"scripts", `needs the keys of its users: keys = ["…"]`})
+		all = append(all, problem{"scripts", `needs the keys of the users who may run scripts: keys = ["…"]`})
 	}
 	if rule.Scripts && (rule.Definition != "" || rule.Drafts || len(rule.Digests)+len(rule.Versions) > 0) {
 		all = append(all, problem{"scripts", "cannot be used with definition, digest, version or drafts; write two rules"})

@@ -31,7 +31,7 @@ func (p *Packages) Text() string {
 	table, _ := toml.Marshal(map[string]any{"packages": p}) // it has only plain values
 	text := string(table)
 	if len(p.problems()) > 0 {
-		text = "This path cannot be used. Choose one without blanks, commas or colons.\n" + text
+		text = "This path cannot be used. Choose one without spaces, commas or colons.\n" + text
 		text = "# " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n# ") + "\n"
 	}
 	return "\n# Where the packages of allowed codes are installed. Without this table, such codes do not run here.\n" + text
@@ -60,7 +60,7 @@ func (p *Packages) problems() []problem {
 // CheckPackagePath refuses a folder that would break the "#!" lines of scripts. A shell then runs the next one in PATH.
 func CheckPackagePath(path string) error {
 	if strings.ContainsFunc(path, unicode.IsSpace) {
-		return fmt.Errorf("%q has a blank, with which the scripts of conda packages do not work; choose another folder", path)
+		return fmt.Errorf("%q contains a space, which breaks the scripts in conda packages; choose another directory", path)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (p Pins) check(path string) error {
 		for version, digest := range p[name] {
 			if !ids.ValidVersion(version) || !ids.ValidSHA256(digest) {
 				return &config.Error{File: path, Key: fmt.Sprintf("pin.%s.%q", name, version),
-					Problem: `write a pin as a version and its digest: "1.2.0" = "<64 hexadecimal digits in small letters>"`}
+					Problem: `write a pin as a version and its digest: "1.2.0" = "<64 lower-case hexadecimal digits>"`}
 			}
 		}
 	}

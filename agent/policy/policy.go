@@ -171,14 +171,16 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 			empty bool
 			more  string
 		}{
-			{"digest", len(rule.Digests) == 0 && len(rule.Versions)+len(rule.Keys) > 0, "leave it out to go by version alone"},
-			{"version", len(rule.Versions) == 0 && len(rule.Digests)+len(rule.Keys) > 0, "leave it out to go by digest alone"},
-			{"keys", len(rule.Keys) == 0 && !rule.Scripts, "leave it out to need no signature"},
-			{"owners", len(rule.Owners) == 0, "leave it out for no limit"},
-			{"max_cores", rule.MaxCores == 0, "leave it out for no limit"},
-			{"max_memory", rule.MaxMemory == 0, "leave it out for no limit"},
-			{"max_duration", rule.MaxDuration == 0, "leave it out for no limit"},
-			{"max_output", rule.MaxOutput == 0, "leave it out for no limit"},
+			{"digest", len(rule.Digests) == 0 && len(rule.Versions)+len(rule.Keys) > 0, "remove the key to match " +
+				"by version alone"},
+			{"version", len(rule.Versions) == 0 && len(rule.Digests)+len(rule.Keys) > 0, "remove the key to match " +
+				"by digest alone"},
+			{"keys", len(rule.Keys) == 0 && !rule.Scripts, "remove the key if no signature is required"},
+			{"owners", len(rule.Owners) == 0, "remove the key for no limit"},
+			{"max_cores", rule.MaxCores == 0, "remove the key for no limit"},
+			{"max_memory", rule.MaxMemory == 0, "remove the key for no limit"},
+			{"max_duration", rule.MaxDuration == 0, "remove the key for no limit"},
+			{"max_output", rule.MaxOutput == 0, "remove the key for no limit"},
 		} {
 			if key := fmt.Sprintf("allow[%d].%s", i, clause.key); clause.empty && where.Has(key) {
 				found = append(found, problem{key, "the value is empty; " + clause.more + ", or remove the rule to allow nothing"})
@@ -193,7 +195,7 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 // that is not blocked. The caller enforces the rule's limits.
 func (p *Policy) Match(r Request) (int, error) {
 	if r.Owner == siteapi.TestOwner && !p.Tests {
-		return 0, &Refusal{Clause: "tests", Why: "the site runs no test jobs"}
+		return 0, &Refusal{Clause: "tests", Why: "the site does not run test jobs"}
 	}
 	for _, text := range r.URLs {
 		if _, _, found := FindData(p.Data, text); found {
@@ -232,7 +234,7 @@ func (p *Policy) Match(r Request) (int, error) {
 		return number, nil
 	}
 	if nearest == nil {
-		return 0, &Refusal{Clause: "definition", Why: fmt.Sprintf("no rule is for the definition %q", r.Definition)}
+		return 0, &Refusal{Clause: "definition", Why: fmt.Sprintf("no rule allows the definition %q", r.Definition)}
 	}
 	return 0, nearest
 }
@@ -246,13 +248,14 @@ func TooLarge(rule int, bytes, most int64) *Refusal {
 // firstRefusal returns the first clause that refuses the request, or "", and how many clauses before it allow the
 // request.
 func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
-	unlisted := func(value string) string { return fmt.Sprintf("%q is not among those allowed", value) }
+	unlisted := func(value string) string { return fmt.Sprintf("%q is not one of the allowed values", value) }
 	for _, c := range []struct {
 		key         string
 		absent, met bool
 		why         string
 	}{
-		{"keys", len(rule.Keys) == 0, slices.Contains(rule.Keys, r.Key), "none of the rule's keys has signed this job"},
+		{"keys", len(rule.Keys) == 0, slices.Contains(rule.Keys, r.Key), "the job is not signed with any of the " +
+			"rule's keys"},
 		{"drafts", !r.Draft, rule.Drafts, "the rule does not allow drafts"},
 		{"digest", len(rule.Digests) == 0, slices.Contains(rule.Digests, r.Digest), unlisted(r.Digest)},
 		{"version", len(rule.Versions) == 0, rule.allowsVersion(r.Version) && !rule.digestChanged(r), rule.versionRefusal(r)},
@@ -298,17 +301,17 @@ func (rule *Rule) digestChanged(r Request) bool {
 
 func (rule *Rule) versionRefusal(r Request) string {
 	if !rule.allowsVersion(r.Version) {
-		return fmt.Sprintf("%q is not among those allowed", r.Version)
+		return fmt.Sprintf("%q is not one of the allowed values", r.Version)
 	}
-	return fmt.Sprintf("this site first saw %s %s with the digest %s, and now gets files with the digest %s under the "+
-		"same version. A published version must not change: compare the files with whoever publishes them. To accept "+
-		"the new ones, remove the line of this version from the site's %s",
+	return fmt.Sprintf("this site first saw %s %s with the digest %s, but the same version now has the digest %s. "+
+		"A published version must not change, so check the files with the publisher. To accept the new files, "+
+		"remove this version's line from the site's %s",
 		r.Definition, r.Version, r.Pinned, r.Digest, PinsFile)
 }
 
 func describeDuration(d time.Duration) string {
 	if d <= 0 {
-		return "an unlimited run"
+		return "unlimited run time"
 	}
 	return config.Duration(d).String()
 }
@@ -356,7 +359,8 @@ func tagProblems(tags []string) []problem {
 		key := fmt.Sprintf("tags[%d]", i)
 		switch {
 		case !ids.ValidName(tag):
-			all = append(all, problem{key, fmt.Sprintf("%q must have only small letters, digits and single hyphens", tag)})
+			all = append(all, problem{key, fmt.Sprintf("%q must have only lower-case letters, digits and single "+
+				"hyphens", tag)})
 		case slices.Contains(tags[:i], tag):
 			all = append(all, problem{key, fmt.Sprintf("%q is a duplicate", tag)})
 		}
@@ -368,7 +372,7 @@ func tagProblems(tags []string) []problem {
 func (rule *Rule) problems() []problem {
 	all := rule.keyProblems()
 	if !ids.ValidName(rule.Definition) && !rule.Scripts && (rule.Definition != siteapi.AnyCode || len(rule.Keys) == 0) {
-		all = append(all, problem{"definition", fmt.Sprintf("%q is not a valid name of a definition", rule.Definition)})
+		all = append(all, problem{"definition", fmt.Sprintf("%q is not a valid definition name", rule.Definition)})
 	}
 	if len(rule.Digests)+len(rule.Versions)+len(rule.Keys) == 0 && !rule.Scripts {
 		all = append(all,
@@ -386,14 +390,14 @@ func (rule *Rule) problems() []problem {
 		if v != AnyVersion && !ids.ValidVersion(v) {
 			all = append(all,
 				problem{fmt.Sprintf("version[%d]", i),
-					fmt.Sprintf("%q is neither 1 to 3 numbers, as in 1.2.0, nor %q", v, AnyVersion)})
+					fmt.Sprintf("%q must be a version of 1 to 3 numbers, such as 1.2.0, or %q", v, AnyVersion)})
 		}
 	}
 	if i := slices.Index(rule.Owners, ""); i >= 0 {
 		all = append(all, problem{fmt.Sprintf("owners[%d]", i), "an owner is empty"})
 	}
 	if rule.MaxCores < 0 {
-		all = append(all, problem{"max_cores", "it is negative"})
+		all = append(all, problem{"max_cores", "must not be negative"})
 	}
 	return all
 }
@@ -403,7 +407,7 @@ func environmentProblems(key string, env map[string]string) []problem {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		switch {
 		case !MaySet(name):
-			all = append(all, problem{key + "." + name, "not the name of a variable that a policy may set"})
+			all = append(all, problem{key + "." + name, "a policy may not set a variable with this name"})
 		case strings.IndexByte(env[name], 0) >= 0:
 			all = append(all, problem{key + "." + name, "the value has a NUL byte"})
 		}

@@ -221,8 +221,8 @@ func TestBadFiles(t *testing.T) {
 		"a host alone":        {"format = 1\nfetch.urls = ['archive.example.org']", "fetch.urls[0]"},
 		"a name of a user":    {"format = 1\nfetch.urls = ['https://me@archive.example.org/']", "user name"},
 		"part of a host":      {"format = 1\nfetch.urls = ['https://*example.org/']", "fetch.urls[0]"},
-		"no URLs":             {"format = 1\nfetch.urls = []", "leave it out to fetch nothing"},
-		"no bytes":            {"format = 1\nfetch.max_size = '0 B'", "leave it out for 10 GiB"},
+		"no URLs":             {"format = 1\nfetch.urls = []", "to allow no downloads, remove the key"},
+		"no bytes":            {"format = 1\nfetch.max_size = '0 B'", "remove the key to use the default, 10 GiB"},
 		"too many URLs": {"format = 1\nfetch.urls = [" + strings.Repeat("'https://a.org/',",
 			siteapi.MaxURLPatterns+1) + "]", "fetch.urls"},
 		"tag":                   {"format = 1\ntags = ['France']", "tags[0]"},
@@ -287,10 +287,10 @@ func TestErrorsHaveLines(t *testing.T) {
 // TestEmptyLimits: a clause with an empty value does not count as a missing one.
 func TestEmptyLimits(t *testing.T) {
 	for line, more := range map[string]string{
-		"owners = []": "leave it out for no limit", "max_cores = 0": "leave it out for no limit",
-		"max_memory = '0 B'":  "leave it out for no limit",
-		"max_duration = '0s'": "leave it out for no limit", "max_output = '0 B'": "leave it out for no limit",
-		"digest = []": "leave it out to go by version",
+		"owners = []": "remove the key for no limit", "max_cores = 0": "remove the key for no limit",
+		"max_memory = '0 B'":  "remove the key for no limit",
+		"max_duration = '0s'": "remove the key for no limit", "max_output = '0 B'": "remove the key for no limit",
+		"digest = []": "remove the key to match by version",
 	} {
 		key, _, _ := strings.Cut(line, " ")
 		_, err := Parse("policy.toml",

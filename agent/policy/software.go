@@ -82,7 +82,8 @@ func (p *Policy) softwareProblems() (all []problem) {
 	for _, name := range slices.Sorted(maps.Keys(p.Software)) {
 		key, s := "software."+name, p.Software[name]
 		if !ids.ValidName(name) {
-			all = append(all, problem{key, "not a valid name of a software; use small letters, digits and single hyphens"})
+			all = append(all, problem{key, "not a valid software name; use lower-case letters, digits and single " +
+				"hyphens"})
 		}
 		for _, wrong := range append(s.problems(), s.containerProblems()...) {
 			all = append(all, problem{key + "." + wrong.key, wrong.text})
@@ -102,7 +103,7 @@ func (s Software) problems() (all []problem) {
 	}
 	each("path", s.Path, isPath, notAPath)
 	each("bind", s.Bind, isPath, notAPath)
-	each("modules", s.Modules, moduleName.MatchString, "%q is not the name of one module")
+	each("modules", s.Modules, moduleName.MatchString, "%q is not a single module name")
 	each("options", s.Options, func(o string) bool { return len(o) > 2 && o[:2] == "--" && !strings.Contains(o, "\x00") },
 		"%q must have the form --name or --name=value")
 	all = append(all, environmentProblems("environment", s.Environment)...)
@@ -110,10 +111,11 @@ func (s Software) problems() (all []problem) {
 		all = append(all, problem{"conda", fmt.Sprintf(notAPath, s.Conda)})
 	}
 	if !printable(s.Version) {
-		all = append(all, problem{"version", fmt.Sprintf("a version is at most %d printable characters", maxVersion)})
+		all = append(all, problem{"version", fmt.Sprintf("a version must have at most %d printable characters", maxVersion)})
 	}
 	if s.Image+s.Container != "" && !imageDigest.MatchString(s.Image) {
-		all = append(all, problem{"image", `must be the digest of the image: "sha256:" and 64 hexadecimal digits in small letters`})
+		all = append(all, problem{"image", `must be the image's digest: "sha256:" followed by 64 lower-case ` +
+			"hexadecimal digits"})
 	}
 	return all
 }
@@ -125,7 +127,7 @@ func (s Software) containerProblems() []problem {
 	case !slices.Contains([]string{Apptainer, Charliecloud, Podman}, s.Container):
 		return []problem{{"container", "must be apptainer, charliecloud or podman"}}
 	case s.Conda != "":
-		return []problem{{"conda", "a container does not see it; for an environment in the image, use path"}}
+		return []problem{{"conda", "cannot be used with a container; for an environment inside the image, use path"}}
 	case s.Container == Podman && !imageName.MatchString(s.From):
 		return []problem{{"from", "must be the name of the image without its digest"}}
 	case s.Container != Podman && !isPath(s.From):

@@ -27,9 +27,10 @@ func (s *Stay) emptyLimits(where *config.Positions) []problem {
 	switch {
 	case s == nil:
 	case s.MaxSize <= 0:
-		return []problem{{"stay", `max_size is missing or 0; give the room, such as "20 TB", or remove the table`}}
+		return []problem{{"stay", `max_size is missing or 0; set it to the available space, such as "20 TB", or ` +
+			"remove the table"}}
 	case where.Has("stay.keep") && s.Keep.Std() < time.Second:
-		return []problem{{"stay.keep", "the value is less than a second; leave it out for 30 days"}}
+		return []problem{{"stay.keep", "the value is less than a second; remove the key to use the default, 30 days"}}
 	}
 	return nil
 }

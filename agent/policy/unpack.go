@@ -20,7 +20,7 @@ func (u *Unpack) MaxBytes() int64 { return int64(cmp.Or(u.MaxSize, defaultMaxUnp
 // emptyLimits finds keys with an empty value, like Policy.emptyLimits.
 func (u *Unpack) emptyLimits(where *config.Positions) []problem {
 	if where.Has("unpack.max_size") && u.MaxSize == 0 {
-		return []problem{{"unpack.max_size", fmt.Sprintf("the value is 0; leave it out for %v", defaultMaxUnpacked)}}
+		return []problem{{"unpack.max_size", fmt.Sprintf("the value is 0; remove the key to use the default, %v", defaultMaxUnpacked)}}
 	}
 	return nil
 }

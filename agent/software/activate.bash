@@ -29,7 +29,7 @@ consort_keep() { [ -z "${!1+set}" ] || consort_kept+=("$1=${!1}"); }
 for consort_name in "${!CONSORT_@}"; do consort_keep "$consort_name"; done
 
 consort_conda() {
-	[ -d "$1/conda-meta" ] || consort_fail "$1 is no conda environment"
+	[ -d "$1/conda-meta" ] || consort_fail "$1 is not a conda environment"
 	export CONDA_PREFIX=$1 CONDA_DEFAULT_ENV=$1 PATH=$1/bin:$PATH
 	for consort_script in "$1"/etc/conda/activate.d/*.sh; do
 		[ ! -e "$consort_script" ] || consort_source "$consort_script"

@@ -54,7 +54,7 @@ func openContainer(ctx context.Context, s policy.Software, job Job) (c container
 	s.Bind = slices.Compact(slices.Sorted(slices.Values(s.Bind)))
 	for _, dir := range append([]string{job.Dir, job.Cache.Path}, s.Bind...) {
 		if strings.ContainsAny(dir, ":,") {
-			return c, fmt.Errorf("a container cannot mount %q, because of the colon or comma", dir)
+			return c, fmt.Errorf("a container cannot mount %q, because the path contains a colon or comma", dir)
 		}
 	}
 

@@ -49,7 +49,8 @@ func runtimeOf(image string) (string, error) {
 	case err == nil:
 		return policy.Apptainer, nil
 	case strings.Contains(image, "://"):
-		return "", fmt.Errorf("%s is an address; fetch the image with apptainer pull or podman pull, and name that", image)
+		return "", fmt.Errorf("%s is a URL; download the image with apptainer pull or podman pull, and give the "+
+			"downloaded image instead", image)
 	case filepath.IsAbs(image) || strings.HasPrefix(image, ".") ||
 		slices.Contains([]string{".sif", ".simg", ".img"}, filepath.Ext(image)):
 		return "", fmt.Errorf("find the image: %w", err)
@@ -70,7 +71,7 @@ func pinPodman(ctx context.Context, s *policy.Software) error {
 	cmd.Stderr = &messages
 	out, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("%s is no file, and Podman does not have it; pull it as the agent's account: %w: %s",
+		return fmt.Errorf("%s is neither a file nor an image that Podman has; pull it with the agent's account: %w: %s",
 			s.From, err, bytes.TrimSpace(messages.Bytes()))
 	}
 

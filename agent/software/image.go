@@ -19,7 +19,7 @@ import (
 	"consort/agent/policy"
 )
 
-const notABundle = `the image must be a folder from "umoci unpack": %w`
+const notABundle = `the image must be a directory created by "umoci unpack": %w`
 
 // bundleDigests returns the digests that umoci has recorded: from an index, if there is one, to the manifest.
 func bundleDigests(dir string) (digests []string, err error) {
@@ -98,7 +98,8 @@ func checkMountPoints(c policy.Software) error {
 		}
 	}
 	if len(missing) > 0 {
-		return errors.New("the image lacks folders to mount on; the site must run: mkdir -p " + strings.Join(missing, " "))
+		return errors.New("mount points are missing in the image; the site's administrator must run: mkdir -p " +
+			strings.Join(missing, " "))
 	}
 	return nil
 }

@@ -54,14 +54,15 @@ func Choose(p *policy.Policy, needed []definition.Software) (Setup, error) {
 		}
 	}
 	if inside, outside := p.Images().Conflict(slices.Values(names)); inside != "" {
-		return s, fmt.Errorf("the code needs %s and %s, but the site has only the first in that container", inside, outside)
+		return s, fmt.Errorf("the code needs both %s and %s, but the site provides the first in a container that "+
+			"does not have the second", inside, outside)
 	}
 	return s, nil
 }
 
 func checkImage(need definition.Software, has policy.Software) error {
 	if need.Image != "" && has.Container == "" {
-		return fmt.Errorf("the code needs %s in a container, and the site has none for it", need.Name)
+		return fmt.Errorf("the code needs %s in a container, but the site has no container for it", need.Name)
 	}
 	if wanted := cmp.Or(need.ImageDigest(), has.Image); wanted != has.Image {
 		return fmt.Errorf("the code needs the image %s of %s, and the site has %s", wanted, need.Name, has.Image)

@@ -61,7 +61,7 @@ func TestRefusedCredential(t *testing.T) {
 	rules := loginRules(siteapi.Credential{Kind: "token", Secret: "x", Prefixes: []string{home + "/in/"}},
 		home+"/", other+"/file")
 	for path, words := range map[string]string{
-		"/in/401": "401", "/in/403": "403", "/out": "no prefix", "/in/away": "both prefixes", "/in/login": "/sso",
+		"/in/401": "401", "/in/403": "403", "/out": "none of the credential's prefixes", "/in/away": "both prefixes", "/in/login": "/sso",
 	} {
 		_, err := newCache(t, 1<<20).Download(t.Context(), &Downloader{}, home+path, rules)
 		if !errors.Is(err, ErrCredential) || IsTransient(err) || !strings.Contains(err.Error(), words) {
@@ -214,7 +214,7 @@ func TestRequesterPays(t *testing.T) {
 	wantCause("/there", nil, "")
 	wantCause("/missing", ErrNotExpired, "no such key")
 	rules.Credential = nil
-	wantCause("/there", ErrNoFile, "it is private; then store its keys")
+	wantCause("/there", ErrNoFile, "the bucket is private; for a private bucket, store its keys")
 }
 
 func TestNewCookieReplacesTheStoredOne(t *testing.T) {

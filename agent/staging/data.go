@@ -18,7 +18,7 @@ import (
 
 // ErrNoData means that a data folder has no file of this name that jobs may get. It is the same for a missing file and
 // for a link out of the folder, so that users learn nothing about other files of the site.
-var ErrNoData = errors.New("the data folder has no such file")
+var ErrNoData = errors.New("the data directory has no such file")
 
 // OpenDataFolder opens a data folder by its path without links. It refuses a folder that contains one of the private
 // paths or is part of one.
@@ -122,7 +122,7 @@ func (c *Cache) HashData(ctx context.Context, f *os.File) (sha string, size int6
 			c.writeNote(key, note) // also if it is old: the notes that were used last are kept
 			return note.SHA256, version.Size, nil
 		case tries == maxHashTries:
-			return "", 0, errors.New("the file changes while it is read")
+			return "", 0, errors.New("the file changed while it was being read")
 		}
 
 		age := max(0, time.Since(time.Unix(0, version.Changed)))

@@ -105,7 +105,7 @@ func (d dialer) tunnel(ctx context.Context, conn net.Conn, via *url.URL, addr st
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the proxy answered %s", resp.Status)
+		return nil, fmt.Errorf("the proxy returned %s", resp.Status)
 	}
 	return &bufferedConn{Conn: conn, r: r}, nil
 }

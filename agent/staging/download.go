@@ -190,7 +190,7 @@ func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
 		return missingLogin(resp)
 	case code != http.StatusOK:
-		return fmt.Errorf("%w: the server answers %d %s", ErrNoFile, code, http.StatusText(code))
+		return fmt.Errorf("%w: the server returned %d %s", ErrNoFile, code, http.StatusText(code))
 	case resp.ContentLength > most:
 		return fmt.Errorf("%w: it has %d bytes; the limit is %d", ErrTooLarge, resp.ContentLength, most)
 	}
@@ -208,7 +208,7 @@ func (r *Rules) check(u *url.URL) error {
 // checkRedirect decides about a redirect. It removes the Referer, because the URL before may have a secret key.
 func (r *Rules) checkRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
-		return fmt.Errorf("%w: the server redirects more than %d times, at last to %s; it may need cookies or a login",
+		return fmt.Errorf("%w: the server redirected more than %d times, finally to %s; it may need cookies or a login",
 			ErrNoFile, maxRedirects, withoutQuery(req.URL))
 	}
 	u, err := siteapi.ParseURL(req.URL.String())

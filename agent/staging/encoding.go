@@ -110,7 +110,7 @@ func decodingError(encoding string, err error) error {
 	if errors.As(err, &disk) {
 		return diskError(err)
 	}
-	return fmt.Errorf("%w: it is not valid %s, as its Content-Encoding says: %v", ErrNoFile, encoding, err)
+	return fmt.Errorf("%w: its Content-Encoding says %s, but the data is not valid in that encoding: %v", ErrNoFile, encoding, err)
 }
 
 // encodingsToRemove returns the encodings of a file without the one that is the file's own format. Servers label

@@ -17,7 +17,7 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string {
-	return fmt.Sprintf("the server answers %d %s", e.status, http.StatusText(e.status))
+	return fmt.Sprintf("the server returned %d %s", e.status, http.StatusText(e.status))
 }
 
 // isTemporary reports whether a server says that it may have the file later. With 202, it is preparing the file.

@@ -31,7 +31,7 @@ const (
 	maxHandles = 1280
 )
 
-const awaitsTurn = retry.Expected("waits for its turn to send, because the coordinator serves many other sites")
+const awaitsTurn = retry.Expected("waits for its turn to upload, because the coordinator is busy with many other sites")
 
 // link is the connections to one coordinator, which all pushes share. If one of them fails, all are closed.
 //

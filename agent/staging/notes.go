@@ -32,7 +32,7 @@ func (c *Cache) readNote(key string, into any) bool {
 // writeNote stores a note if it can. The caller holds the lock of the key.
 func (c *Cache) writeNote(key string, note any) {
 	if err := storeNote(c.notePath(key), note); err != nil {
-		c.cfg.Logger.Warn("cannot store what is known about an input; the next job reads it again", "error", err)
+		c.cfg.Logger.Warn("cannot cache the information about an input; the next job will read the input again", "error", err)
 	}
 }
 

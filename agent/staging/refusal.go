@@ -18,7 +18,7 @@ var (
 	// ErrCredential means that a download with a credential was refused. Its user must act. What has arrived is kept.
 	ErrCredential = errors.New("the login has failed")
 	// ErrNotExpired comes with ErrCredential if a new secret would not help.
-	ErrNotExpired = errors.New("the secret is not the cause")
+	ErrNotExpired = errors.New("a new secret would not help")
 )
 
 // setupError is ErrCredential and ErrNotExpired.
@@ -76,7 +76,7 @@ func (r *Rules) checkLogin(resp *http.Response, isConditional bool) error {
 	if isSent && r.Credential.Kind == siteapi.CredentialS3 {
 		code, region := s3Error(resp)
 		if status == http.StatusMovedPermanently && region != "" {
-			return setupError("the bucket is in the region " + region + ", which the credential must name")
+			return setupError("the bucket is in the region " + region + "; set that region in the credential")
 		}
 		if code == s3Denied {
 			return deniedError(r.Credential)
@@ -89,43 +89,43 @@ func (r *Rules) checkLogin(resp *http.Response, isConditional bool) error {
 
 	switch {
 	case isSent && (status == http.StatusNotFound || status == http.StatusGone):
-		return missingError(missing + ": the server answers " + answer)
+		return missingError(missing + ": the server returned " + answer)
 	case !isRefused:
 		return nil
 	case status == http.StatusForbidden && isSigned(resp.Request.URL.String()):
-		return setupError(withoutQuery(resp.Request.URL) + " answers " + answer + "; " + oldSignature)
+		return setupError(withoutQuery(resp.Request.URL) + " returned " + answer + "; " + oldSignature)
 	case isSent:
-		return fmt.Errorf("%w: the server answers %s", ErrCredential, answer)
+		return fmt.Errorf("%w: the server returned %s", ErrCredential, answer)
 	case resp.Request.Response != nil:
-		return setupError(fmt.Sprintf("the server redirects to %s, which answers %s; %s",
+		return setupError(fmt.Sprintf("the server redirects to %s, which returned %s; %s",
 			withoutQuery(resp.Request.URL), answer, r.whyNotSent(resp.Request)))
 	}
-	return setupError("the server answers " + answer + "; " + r.whyNotSent(resp.Request))
+	return setupError("the server returned " + answer + "; " + r.whyNotSent(resp.Request))
 }
 
 func (r *Rules) whyNotSent(req *http.Request) string {
 	switch {
 	case r.Credential.Covers(req.URL):
-		return "the credential was not sent there, because it has no prefix for " + withoutQuery(r.strangerBefore(req)) +
-			", which is on the way"
+		return "the credential was not sent there, because the redirects pass through " +
+			withoutQuery(r.strangerBefore(req)) + ", which matches none of the credential's prefixes"
 	case failover.IsUnencrypted(req.URL):
 		return neverByHTTP
 	}
-	return "the credential has no prefix for that address. Only if that is the archive's own login or mirror, " +
-		"store it again with both prefixes"
+	return "that URL matches none of the credential's prefixes. If you are sure that it is the archive's own " +
+		"login or mirror, store the credential again with both prefixes"
 }
 
 const (
-	neverByHTTP  = "no credential is sent to an address with http://, so give the file's address with https://"
-	oldSignature = "the signature in the address may have expired"
+	neverByHTTP  = "credentials are never sent to http:// URLs, so give the file's https:// URL"
+	oldSignature = "the signature in the URL may have expired"
 )
 
 // s3Denied is also the code for a missing object, unless the caller may list the bucket.
 const s3Denied = "AccessDenied"
 
 func deniedError(c *siteapi.Credential) error {
-	text := "the bucket has no such key, or your access key may not read it: S3 answers 403 (AccessDenied) to both. " +
-		"Check the name of the object"
+	text := "the object does not exist, or your access key may not read it: S3 returns 403 (AccessDenied) in both " +
+		"cases. Check the object's name"
 	if !c.RequesterPays {
 		text += ", and whether the bucket needs --requester-pays"
 	}
@@ -134,19 +134,20 @@ func deniedError(c *siteapi.Credential) error {
 
 // missingLogin returns the ErrNoFile for the refusal of a request without a credential.
 func missingLogin(resp *http.Response) error {
-	advice := "if it needs a login, store one with consort credential add, or upload the file"
+	advice := "if the file needs a login, store one with consort credential add, or upload the file"
 	switch code, _ := s3Error(resp); {
 	case isSigned(resp.Request.URL.String()):
 		advice = oldSignature
 	case code == s3Denied:
-		advice = "the bucket has no such key, or it is private; then store its keys with consort credential add, and " +
-			"give the input as s3://BUCKET/KEY"
+		advice = "the object does not exist, or the bucket is private; for a private bucket, store its keys with " +
+			"consort credential add, and give the input as s3://BUCKET/KEY"
 	case failover.IsUnencrypted(resp.Request.URL):
 		advice += "; " + neverByHTTP
 	case resp.Request.Response != nil:
-		advice += "; no credential follows a redirect from outside its prefixes, so give the target as the input"
+		advice += "; a credential is not sent after a redirect from a URL outside its prefixes, so give the " +
+			"redirect's target as the input"
 	}
-	return fmt.Errorf("%w: the server answers %d %s; %s", ErrNoFile, resp.StatusCode, http.StatusText(resp.StatusCode), advice)
+	return fmt.Errorf("%w: the server returned %d %s; %s", ErrNoFile, resp.StatusCode, http.StatusText(resp.StatusCode), advice)
 }
 
 // follow is checkRedirect for the client. Archives answer an expired login with a redirect to a login page, where a

@@ -232,7 +232,7 @@ func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
 		if page, err := pageOf(io.TeeReader(body, &start), ""); err != nil {
 			return err
 		} else if page != NoPage {
-			return fmt.Errorf("%w: the server sends a web page in place of the rest of the file", ErrCredential)
+			return fmt.Errorf("%w: the server sent a web page instead of the rest of the file", ErrCredential)
 		}
 		body = io.MultiReader(&start, body)
 	}
@@ -306,7 +306,7 @@ func (r *remoteFile) checkDigest() error {
 		})
 	}
 	if !ok && err == nil {
-		return fmt.Errorf("%w: its %s digest is not the one that the server names", ErrMismatch, want.Algorithm)
+		return fmt.Errorf("%w: its %s digest differs from the digest that the server reported", ErrMismatch, want.Algorithm)
 	}
 	return err
 }
@@ -350,7 +350,7 @@ func (r *remoteFile) storePlain(ctx context.Context) error {
 		case err == nil:
 			r.cache.writeNote(r.key, r.note)
 		case errors.As(err, &tooLarge):
-			return fmt.Errorf("%w without its Content-Encoding: the limit is %d bytes", ErrTooLarge, r.rules.MaxBytes)
+			return fmt.Errorf("%w after decompression: the limit is %d bytes", ErrTooLarge, r.rules.MaxBytes)
 		case ctx.Err() == nil && !errors.Is(err, ErrNoFile):
 			return diskError(err)
 		}

@@ -114,7 +114,7 @@ func (c *Cache) GiveWay(contents ...string) {
 		return
 	}
 	if time.Since(c.shortage) > shortageTime {
-		c.cfg.Logger.Warn("a disk or a quota is full; small files are not cached for a day")
+		c.cfg.Logger.Warn("a disk or quota is full; small files will not be cached for the next day")
 	}
 	c.shortage = time.Now()
 

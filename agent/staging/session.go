@@ -102,7 +102,7 @@ func (u *Uploader) clientConfig(hostKey ssh.PublicKey, version string) *ssh.Clie
 		HostKeyAlgorithms: []string{hostKey.Type()},
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			if !bytes.Equal(key.Marshal(), hostKey.Marshal()) {
-				return fmt.Errorf("%w: got %s, pinned is %s",
+				return fmt.Errorf("%w: got %s, expected %s",
 					ErrHostKey, ssh.FingerprintSHA256(key), ssh.FingerprintSHA256(hostKey))
 			}
 			return nil

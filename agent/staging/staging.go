@@ -13,7 +13,7 @@ import (
 
 var (
 	// ErrChanged means that an output is not the same file as when the outputs were listed. Sending it again is useless.
-	ErrChanged = errors.New("the file changed while it was sent")
+	ErrChanged = errors.New("the file changed while it was being uploaded")
 	// ErrNoLease means that the coordinator accepts no uploads from this site for this attempt, because the attempt has
 	// ended or a newer one has begun. The answer to the next poll shows which.
 	ErrNoLease = errors.New("the coordinator accepts no uploads for this attempt")
@@ -21,7 +21,7 @@ var (
 	// The error has the coordinator's message. Reconnecting does not help, but the caller can try again later.
 	ErrRefused = errors.New("refused by the coordinator")
 	// ErrOverLimit is the kind of ErrRefused for outputs with too many files, folders or bytes. Trying again is useless.
-	ErrOverLimit = fmt.Errorf("%w for good", ErrRefused)
+	ErrOverLimit = fmt.Errorf("%w permanently", ErrRefused)
 	// ErrMoved means that the upload has reached another coordinator than before. That one needs all files.
 	ErrMoved = errors.New("another coordinator receives the outputs now")
 	// ErrHostKey means that the server does not have the host key that was pinned at enrolment. Nothing was sent.

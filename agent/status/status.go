@@ -112,7 +112,7 @@ func Read(state string) (*Status, error) {
 // Drain makes the agent accept no new jobs until Resume, also after a restart. reason is for the users, or empty.
 func Drain(state, reason string) error {
 	if err := os.MkdirAll(state, 0o700); err != nil {
-		return fmt.Errorf("make the state folder: %w", err)
+		return fmt.Errorf("create the state directory: %w", err)
 	}
 	return atomicfile.Write(filepath.Join(state, drainFile), []byte(reason+"\n"), 0o600)
 }
@@ -133,7 +133,8 @@ func ResumeNode(state, node string) error {
 		return err
 	}
 	if !slices.ContainsFunc(s.SuspectedNodes, func(n siteapi.Suspect) bool { return n.Node == node }) {
-		return fmt.Errorf(`the node %q is not suspected; "consort-agent status" lists those that are`, node)
+		return fmt.Errorf(`the node %q is not suspected of being broken; "consort-agent status" lists the `+
+			"suspected nodes", node)
 	}
 	if err := os.MkdirAll(filepath.Join(state, resumedFolder), 0o700); err != nil {
 		return err

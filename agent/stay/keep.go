@@ -81,7 +81,7 @@ func (s *Store) Keep(ctx context.Context, ref siteapi.StayRef, files []File, roo
 // reserve takes the room for a result.
 func (s *Store) reserve(ref siteapi.StayRef, files []File, room Room) error {
 	if room.Bytes == 0 {
-		return errors.New("the site's policy keeps no results")
+		return errors.New("the site's policy does not allow keeping results")
 	}
 	r := &result{damaged: true, storing: true}
 	for _, f := range files {
@@ -105,10 +105,10 @@ func (s *Store) takeRoom(ref siteapi.StayRef, r *result, room Room) error {
 		}
 	}
 	if others >= siteapi.MaxStays {
-		return fmt.Errorf("the site keeps %d results already", others)
+		return fmt.Errorf("the site already keeps %d results", others)
 	}
 	if r.bytes > free {
-		return fmt.Errorf("the site has room for only %s", config.Size(max(0, free)).Text())
+		return fmt.Errorf("the site has only %s of free space for results", config.Size(max(0, free)).Text())
 	}
 	s.results[ref] = r
 	return nil
@@ -133,7 +133,7 @@ func (s *Store) noticeDeleted() {
 	defer s.mu.Unlock()
 	for ref, old := range deleted {
 		if s.results[ref] == old && !old.storing && old.bytes > 0 {
-			s.setLocked(ref, &result{record: old.record, damaged: true, cause: errors.New("its folder was deleted")})
+			s.setLocked(ref, &result{record: old.record, damaged: true, cause: errors.New("its directory was deleted")})
 		}
 	}
 }

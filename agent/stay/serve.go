@@ -82,7 +82,7 @@ func (s *Server) Run(ctx context.Context, isExpected bool) {
 			pause.Reset()
 		} else if ctx.Err() == nil {
 			last.Next = nil // the changes in the request are lost
-			s.Logger.Warn("cannot look after the results that stay; will try again", "error", err)
+			s.Logger.Warn("cannot maintain the results kept at the site; will try again", "error", err)
 			_ = pause.Wait(ctx, client.RetryAfter(err))
 		}
 	}
@@ -160,7 +160,7 @@ func (s *Server) sendInTurn(ctx context.Context, order siteapi.SendStay, turns c
 		if err == nil || client.IsStale(err) || ctx.Err() != nil {
 			return
 		}
-		s.Logger.Warn("cannot send a result that has stayed; will try again", "job", order.Job, "result", order.Output,
+		s.Logger.Warn("cannot upload a result kept at the site; will try again", "job", order.Job, "result", order.Output,
 			"error", err)
 		if client.IsAway(err) || errors.Is(err, staging.ErrMoved) {
 			up.Node = ""
@@ -195,7 +195,7 @@ func (s *Server) send(ctx context.Context, ref siteapi.StayRef, r *result, up *s
 	}
 	answer, err := s.Client.Seal(ctx, as, up.Node, files)
 	if err == nil && len(answer.Bad) > 0 {
-		err = fmt.Errorf("a file did not arrive whole (%s)", answer.Bad[0].Problem)
+		err = fmt.Errorf("a file did not arrive intact (%s)", answer.Bad[0].Problem)
 	}
 	return err
 }

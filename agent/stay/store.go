@@ -76,7 +76,7 @@ func Open(work string, logger *slog.Logger) (*Store, error) {
 	}
 	folders, err := os.ReadDir(filepath.Join(work, folderName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("list the results that stay: %w", err)
+		return nil, fmt.Errorf("list the results kept at the site: %w", err)
 	}
 	for _, f := range folders {
 		if ref, ok := parseName(f.Name()); ok && len(s.results) < siteapi.MaxStays {
@@ -168,9 +168,9 @@ func (s *Store) recheck(ref siteapi.StayRef) {
 func (s *Store) setLocked(ref siteapi.StayRef, r *result) {
 	switch old := s.results[ref]; {
 	case r == nil && old != nil && !old.storing:
-		s.logger.Info("deleted a result that has stayed", "job", ref.Job, "result", ref.Output, "bytes", old.bytes)
+		s.logger.Info("deleted a result kept at the site", "job", ref.Job, "result", ref.Output, "bytes", old.bytes)
 	case r != nil && r.damaged && (old == nil || !old.damaged):
-		s.logger.Warn("a result that has stayed is lost", "job", ref.Job, "result", ref.Output, "reason", r.cause)
+		s.logger.Warn("a result kept at the site is lost", "job", ref.Job, "result", ref.Output, "reason", r.cause)
 	}
 	ofJob := slices.DeleteFunc(s.byJob[ref.Job], func(other siteapi.StayRef) bool { return other == ref })
 	if s.results[ref] = r; r == nil {
@@ -238,7 +238,7 @@ func (s *Store) Use(sum string, read func(*os.File) error) error {
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, jobfile.ErrIrregular) {
 		s.recheck(ref)
-		return fmt.Errorf("open a result that has stayed: %w", err)
+		return fmt.Errorf("open a result kept at the site: %w", err)
 	}
 	return errors.Join(fmt.Errorf("%s was damaged: %w", sum, staging.ErrNotCached), s.setAside(ref, sum))
 }
@@ -270,7 +270,7 @@ func (s *Store) remove(ref siteapi.StayRef) error {
 		return nil
 	}
 	if err := s.inWork(func(work *os.Root) error { return work.RemoveAll(nameOf(ref)) }); err != nil {
-		return fmt.Errorf("delete a result that has stayed: %w", err)
+		return fmt.Errorf("delete a result kept at the site: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

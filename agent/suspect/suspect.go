@@ -298,7 +298,7 @@ func (w *Watch) beginTrial(s *suspicion, e evidence, now time.Time) {
 
 func (w *Watch) avoid(s *suspicion, period time.Duration, now time.Time) {
 	s.Period, s.Until = period, now.Add(period)
-	w.logger.Info("jobs fail on a node; the site tries to do without it", "node", s.Node, "code", s.Code, "for", period)
+	w.logger.Info("jobs keep failing on a node; the site will try to avoid it", "node", s.Node, "code", s.Code, "for", period)
 }
 
 // blame alerts the administrator. The jobs of one owner close a node for all only once a day, and not if it works for
@@ -314,8 +314,8 @@ func (w *Watch) blame(s *suspicion, now time.Time) {
 	if forAll && !s.Group.OfAll {
 		s.ForAllUntil, w.spokeUp[own] = now.Add(blamedPeriod), now
 	}
-	w.logger.Warn(`a node may be broken: jobs fail there while equal ones succeed elsewhere; after a repair, run `+
-		`"consort-agent resume --node NODE"`, "node", s.Node, "code", s.Code, "failed", s.Failed, "job", s.Job)
+	w.logger.Warn("a node may be broken: jobs fail there while similar jobs succeed elsewhere; after repairing "+
+		`it, run "consort-agent resume --node NODE"`, "node", s.Node, "code", s.Code, "failed", s.Failed, "job", s.Job)
 }
 
 // Avoidances returns the nodes that jobs are to avoid now, the blamed ones first.

@@ -80,7 +80,7 @@ func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) (
 		left: b.MaxBytes - b.bytes, tooLarge: fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, b.MaxBytes),
 	}
 	if most := max(smallSize-b.overRatio, maxRatio*src.Size()); most < u.left {
-		u.left, u.tooLarge = most, fmt.Errorf("its content is more than %d times as large as the file", maxRatio)
+		u.left, u.tooLarge = most, fmt.Errorf("the unpacked content is more than %d times as large as the packed file", maxRatio)
 	}
 
 	before := u.left
@@ -267,7 +267,7 @@ func isPadding(err error) bool {
 	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, bzip2.StructuralError("bad magic value in continuation file"))
 }
 
-var errIrregular = errors.New("only regular files and folders are allowed, no links, devices or pipes")
+var errIrregular = errors.New("only regular files and directories are allowed, not links, devices or pipes")
 
 func (u *unpacker) addTarEntry(h *tar.Header, content io.Reader) error {
 	switch h.Typeflag {
@@ -347,7 +347,8 @@ func checkPath(name string) error {
 		return errors.New("a path must not contain a backslash or a control character")
 	case len(name) > maxPath || len(parts) > maxDepth ||
 		slices.ContainsFunc(parts, func(part string) bool { return len(part) > maxName }):
-		return fmt.Errorf("the path is too long; the limits are %d bytes, %d parts, and %d bytes for each part",
+		return fmt.Errorf("the path is too long; the limits are %d bytes, %d components, and %d bytes for each "+
+			"component",
 			maxPath, maxDepth, maxName)
 	}
 	return nil

@@ -275,8 +275,8 @@ func (w *slurmWorld) testFullDisk(t *testing.T) {
 	}
 	prepares := s.run(t, agenttest.Hello, nil)
 	starts.startNow()
-	starts.waitReason("waits for room")
-	prepares.waitReason("the disk of the site is full")
+	starts.waitReason("waits for free space")
+	prepares.waitReason("the site's disk or quota is full")
 	ends.release() // it has kept room for its report
 	ends.check("COMPLETED", "", 1)
 	if err := os.Remove(filler); err != nil {

@@ -207,11 +207,11 @@ func (s *softwareSite) addAll(t *testing.T) {
 		{args: "sky --module sky/9" + lmod, reason: "the module sky/9 cannot be loaded"},
 		{args: "sky --module sky" + lmod, want: "version = '2.1'\nmodules = ['sky/2.1']"},
 		{args: "sky --module sky" + lmod, reason: "add --replace"},
-		{args: "env --conda $D/data", reason: "is no conda environment"},
+		{args: "env --conda $D/data", reason: "is not a conda environment"},
 		{args: "lmod --conda " + lmodPrefix, want: "version = '8.7."},
 		{args: "sif --image $D/sky.sif --bind $D/data --option=--unsquash -- sky", want: "version = '3.3'"},
 		{args: "folder --image $D/folder --bind $D/data --env PATH=$D/singularity:/usr/bin", want: "'apptainer'"},
-		{args: "pod --image localhost/sky:9 $PODMAN", reason: "Podman does not have it"},
+		{args: "pod --image localhost/sky:9 $PODMAN", reason: "nor an image that Podman has"},
 		{args: "pod --image localhost/sky:1 --bind $D/data $PODMAN -- sky", want: "'localhost/sky'\nimage = 'sha256:"},
 	} {
 		before := s.read(t, "policy.toml")
@@ -387,7 +387,7 @@ while :; do echo "next step" >&2; sleep 0.2; done`).check(t, "no WCS", "")
 // testWithoutPMI: with Slurm's defaults, srun cannot start Debian's Open MPI. That is no mistake of the code.
 func (s *softwareSite) testWithoutPMI(t *testing.T) {
 	s.queue("plain", oneNode, `exec /usr/bin/python3 -c "from mpi4py import MPI"`).check(t, "site "+agenttest.Site+
-		" could not provide the software: srun cannot start its MPI library; its administrator must set batch.mpi in "+
+		" could not provide the software: srun cannot start programs with this MPI library; the site's administrator must set batch.mpi in "+
 		"agent.toml", "")
 }
 

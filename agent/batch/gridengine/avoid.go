@@ -33,7 +33,7 @@ func (s *System) queuesOf(ctx context.Context, spec batch.Spec, cell settings) (
 		}
 	}
 	if len(others) == 0 {
-		return "", program.Reject(errors.New("only the avoided nodes give the job what it needs"))
+		return "", program.Reject(errors.New("the only nodes that can run the job are being avoided"))
 	}
 	return strings.Join(others, ","), nil
 }

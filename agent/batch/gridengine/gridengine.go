@@ -136,7 +136,7 @@ func (s *System) checkAccounting(ctx context.Context) batch.Finding {
 	f := batch.Finding{Subject: "Grid Engine accounting", Detail: "answers"}
 	if _, err := s.History(ctx, []batch.Ref{{Name: "consort-check", Submitted: time.Now()}}); err != nil {
 		f.Detail, f.Problem = "", err.Error()
-		f.Fix = "make the accounting file readable on this machine. Jobs run without it, too"
+		f.Fix = "make the accounting file readable on this machine. Jobs also run without it"
 	}
 	return f
 }
@@ -151,10 +151,10 @@ func (s *System) checkKill(ctx context.Context) batch.Finding {
 	case err != nil:
 		f.Problem, f.Fix = err.Error(), "run qconf -sconf as the agent's user"
 	case killsAll.MatchString(out):
-		f.Detail = "qdel ends all processes of a job"
+		f.Detail = "qdel kills all processes of a job"
 	default:
 		f.Problem = "a code may continue to run after qdel"
-		f.Fix = "add ENABLE_ADDGRP_KILL=true to execd_params, by qconf -mconf"
+		f.Fix = "run qconf -mconf, and add ENABLE_ADDGRP_KILL=true to execd_params"
 	}
 	return f
 }

@@ -72,7 +72,7 @@ func (s *System) fittingQueues(ctx context.Context, spec batch.Spec, cell settin
 	}
 
 	var fitting []string
-	wanted, problem := strings.Fields(out), "the account may use none"
+	wanted, problem := strings.Fields(out), "the agent's account may not use any queue"
 	for _, in := range l.Instances {
 		switch limit := in.tooSmall(spec); {
 		case !slices.Contains(wanted, in.Name):
@@ -83,7 +83,7 @@ func (s *System) fittingQueues(ctx context.Context, spec batch.Spec, cell settin
 		}
 	}
 	if len(fitting) == 0 {
-		return "", program.Reject(errors.New("no queue gives the job what it needs: " + problem))
+		return "", program.Reject(errors.New("no queue meets the job's requirements: " + problem))
 	}
 	return strings.Join(fitting, ","), nil
 }

@@ -156,10 +156,11 @@ func (s *System) checkParallel(ctx context.Context) batch.Finding {
 	case err != nil:
 		f.Problem, f.Fix = err.Error(), "run qconf -spl as the agent's user"
 	case len(instances) == 0:
-		f.Problem = "no queue has it with the allocation rule $pe_slots, so the site gets only jobs with one core"
-		f.Fix = "find such an environment by qconf -spl, and set batch.parallel_environment in agent.toml"
+		f.Problem = "no queue offers it with the allocation rule $pe_slots, so the site gets only single-core jobs"
+		f.Fix = "find a suitable parallel environment with qconf -spl, and set batch.parallel_environment in " +
+			"agent.toml"
 	default:
-		f.Detail = "gives a job several cores of one node"
+		f.Detail = "can give a job several cores on one node"
 	}
 	return f
 }

@@ -124,7 +124,7 @@ func options(spec batch.Spec) []string {
 func (s *System) requests(spec batch.Spec, cell settings) (args []string, err error) {
 	r := spec.Resources
 	if r.Nodes > 1 || r.GPUs > 0 {
-		return nil, program.Reject(errors.New("with Grid Engine, a job has one node and no GPUs"))
+		return nil, program.Reject(errors.New("with Grid Engine, jobs can use only one node and no GPUs"))
 	}
 	if spec.WallTime > 0 {
 		args = append(args, "-l", fmt.Sprintf("h_rt=%.0f", math.Ceil(spec.WallTime.Seconds())))
@@ -136,7 +136,8 @@ func (s *System) requests(spec batch.Spec, cell settings) (args []string, err er
 			return nil, fmt.Errorf("%w: %w", batch.ErrBusy, err)
 		}
 		if len(instances) == 0 {
-			return nil, program.Reject(fmt.Errorf("no parallel environment %s gives a job %d cores of one node",
+			return nil, program.Reject(fmt.Errorf("the parallel environment %s does not exist or cannot give a "+
+				"job %d cores on one node",
 				s.parallel, r.TotalCores()))
 		}
 		args = append(args, "-pe", s.parallel, strconv.Itoa(r.TotalCores()))
@@ -175,7 +176,7 @@ func CheckPlacement(p batch.Placement) error {
 		for request := range strings.SplitSeq(words[1], ",") {
 			name, _, _ := strings.Cut(request, "=")
 			if words[0] == "-l" && (name == "h_rt" || name == "s_rt" || slices.Contains(memoryNames, name)) {
-				return fmt.Errorf("the resource %s cannot be used, because the agent requests time and memory", name)
+				return fmt.Errorf("the resource %s cannot be used, because the agent requests time and memory itself", name)
 			}
 		}
 	}

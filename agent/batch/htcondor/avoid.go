@@ -37,7 +37,7 @@ func (s *System) checkOthersFit(ctx context.Context, spec batch.Spec) error {
 	spec.Placement.Options = append(slices.Clip(spec.Placement.Options),
 		"requirements = "+notAvoided(avoidPattern(spec.Avoid)))
 	if err := s.checkFit(ctx, spec); err != nil {
-		return fmt.Errorf("%w: it cannot do without %s: %v", batch.ErrRejected, strings.Join(spec.Avoid, ", "), err)
+		return fmt.Errorf("%w: the job cannot run if %s is avoided: %v", batch.ErrRejected, strings.Join(spec.Avoid, ", "), err)
 	}
 	return nil
 }

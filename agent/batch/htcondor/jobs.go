@@ -114,7 +114,7 @@ func (j job) status() batch.Status {
 		s.State = batch.Ending
 		s.Cause, s.Reason = j.cause()
 	case j.JobStatus == idle:
-		reason := strings.Replace(strings.TrimSpace(j.LastRejMatchReason), "no match found", "no free machine takes it", 1)
+		reason := strings.Replace(strings.TrimSpace(j.LastRejMatchReason), "no match found", "no free machine accepts it", 1)
 		return batch.Status{Ref: s.Ref, State: batch.Queued, Reason: reason}
 	case j.JobStatus == held && (j.HoldReasonCode == heldByUser || j.HoldReasonCode == heldAtSubmit):
 		return batch.Status{Ref: s.Ref, State: batch.Held, Reason: j.HoldReason}

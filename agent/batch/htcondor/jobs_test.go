@@ -50,7 +50,7 @@ func TestQueue(t *testing.T) {
 		"2.0 runs running [vm]",
 		"5.0 held held [] submitted on hold at user's request",
 		"6.0 nolog stuck [] Error from slot1_4@vm: Failed to open",
-		"7.0 waits queued [] no free machine takes it",
+		"7.0 waits queued [] no free machine accepts it",
 		"11.0 suspended suspended [vm]",
 	})
 	if _, err := parseAds[job]("condor_q", recorded(t, "queue.json")[:600]); !errors.Is(err, batch.ErrUnavailable) {

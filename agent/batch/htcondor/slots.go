@@ -33,7 +33,7 @@ const slotsAge = time.Hour
 // poolName is the name of the only partition.
 const poolName = "pool"
 
-const noMachine = "no machine of the HTCondor pool has the FILESYSTEM_DOMAIN of the agent's machine"
+const noMachine = "no machine in the HTCondor pool has the same FILESYSTEM_DOMAIN as the agent's machine"
 
 // targetPrefix marks an attribute of the machine in the requirements of a job. condor_status needs none.
 var targetPrefix = regexp.MustCompile(`(?i)\bTARGET\.`)
@@ -131,8 +131,8 @@ func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
 		return fmt.Errorf("%w: no machine has %d cores, %d GPUs and %d MiB of memory for one job",
 			batch.ErrRejected, r.TotalCores(), r.TotalGPUs(), mebibytes(r.MemoryBytes))
 	case !slices.ContainsFunc(large, fits):
-		return fmt.Errorf("%w: no machine that is large enough for the job has the disk for request_disk = %s; "+
-			"lower that option in the site's policy", batch.ErrRejected, disk)
+		return fmt.Errorf("%w: none of the machines that are large enough for the job has enough disk space for "+
+			"request_disk = %s; lower that option in the site's policy", batch.ErrRejected, disk)
 	}
 	return nil
 }

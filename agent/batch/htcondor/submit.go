@@ -82,9 +82,9 @@ func checkSpec(spec batch.Spec) error {
 
 	switch {
 	case spec.Resources.Nodes > 1:
-		return fmt.Errorf("it needs %d nodes; with HTCondor, a job has one", spec.Resources.Nodes)
+		return fmt.Errorf("it needs %d nodes, but HTCondor jobs can use only one", spec.Resources.Nodes)
 	case strings.ContainsAny(spec.Dir+spec.Wrapper, special):
-		return fmt.Errorf("HTCondor cannot use the folder %q, which has one of the characters %q", spec.Dir, special)
+		return fmt.Errorf("HTCondor cannot use the directory %q, because it contains one of the characters %q", spec.Dir, special)
 	}
 	return nil
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-var errNoIsolation = errors.New("the job may run only in a sandbox without a network, and the agent has none now")
+var errNoIsolation = errors.New("the job must run in a sandbox without network access, and the agent's sandbox is " +
+	"not available")
 
 // systemFolders are all that an isolated job sees of the machine, apart from what the policy names.
 var systemFolders = []string{

@@ -41,7 +41,7 @@ import (
 )
 
 // ErrLocked means that another process uses the folder.
-var ErrLocked = errors.New("another process uses the folder of the local batch system")
+var ErrLocked = errors.New("another process is using the local batch system's directory")
 
 // ErrClosed means that the scheduler was closed.
 var ErrClosed = errors.New("the local batch system is closed")

@@ -53,7 +53,7 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 		return nil, errors.New("bubblewrap (bwrap) is not installed")
 	}
 	if info, err := os.Stat(program); err == nil && info.Mode()&fs.ModeSetuid != 0 {
-		return nil, fmt.Errorf("%s is setuid, so the agent could not signal its processes", program)
+		return nil, fmt.Errorf("%s is setuid, so the agent would not be able to send signals to its processes", program)
 	}
 	s := &Sandbox{program: program, home: homeDir()}
 	if err := s.choosePaths(protected); err != nil {

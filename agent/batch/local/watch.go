@@ -62,7 +62,7 @@ func (s *System) awaitEnd(j *job, p *process, gone <-chan struct{}, limit <-chan
 			return s.terminate(j, p, gone, flushGrace)
 		case <-limit:
 			if flushing {
-				s.cfg.Logger.Error("ending a local job, because its outputs cannot be written to disk",
+				s.cfg.Logger.Error("stopping a local job, because its outputs cannot be written to disk",
 					"name", j.Spec.Name, "within", s.cfg.Flush)
 				return s.terminate(j, p, gone, 0)
 			}

@@ -90,7 +90,7 @@ func (s *System) submitWithinLimits(ctx context.Context, spec batch.Spec) (strin
 		}
 	}
 	_, message, _ := strings.Cut(err.Error(), ": ") // without the text of ErrBusy
-	return "", program.Reject(fmt.Errorf("%s; the job alone is over that limit", message))
+	return "", program.Reject(fmt.Errorf("%s; this job alone exceeds that limit", message))
 }
 
 func isOverSum(err error) bool {

@@ -147,7 +147,8 @@ func (s *System) Check(ctx context.Context) []batch.Finding {
 	if server, err := s.server(ctx); err == nil && !isTrue(server["job_history_enable"]) {
 		list = append(list, batch.Finding{
 			Subject: "PBS job history",
-			Detail:  "is switched off. Jobs run, but their peak memory is not known, nor why PBS ended a job",
+			Detail: "is switched off. Jobs run, but the agent cannot find out their peak memory, or why PBS " +
+				"ended a job",
 		})
 	}
 	return append(list, program.CheckPartitions(ctx, s, "qstat -Q and pbsnodes -l")...)

@@ -130,7 +130,7 @@ func CheckPlacement(p batch.Placement) error {
 				"-l NAME=VALUE, -P PROJECT, -p PRIORITY, -W group_list=GROUP", o)
 		}
 		if reserved.MatchString(o) {
-			return fmt.Errorf("the option %q cannot be used, because the agent requests that resource", o)
+			return fmt.Errorf("the option %q cannot be used, because the agent requests that resource itself", o)
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ func CheckCommands(title string, names ...string) (list []batch.Finding, allFoun
 		if err != nil {
 			allFound = false
 			f.Problem = "the command is not in the agent's PATH"
-			f.Fix = "install " + title + "'s client commands, or add their folder to PATH in the environment of the agent"
+			f.Fix = "install " + title + "'s client commands, or add their directory to the agent's PATH"
 		}
 		list = append(list, f)
 	}
@@ -30,7 +30,7 @@ func CheckQueue(ctx context.Context, system batch.System, subject, fix string) b
 	if err != nil {
 		return batch.Finding{Subject: subject, Problem: err.Error(), Fix: fix}
 	}
-	return batch.Finding{Subject: subject, Detail: fmt.Sprintf("answers; it lists %d jobs of this user", len(jobs))}
+	return batch.Finding{Subject: subject, Detail: fmt.Sprintf("responds, and lists %d jobs of this user", len(jobs))}
 }
 
 // CheckPartitions reports what each partition has, and which start no jobs. command shows an administrator why.

@@ -26,7 +26,7 @@ func SubmitEach(ctx context.Context, specs []batch.Spec,
 			continue
 		}
 		for j := i + 1; j < len(specs); j++ {
-			results[j].Err = fmt.Errorf("%w: not tried after another submit: %w", batch.ErrBusy, err)
+			results[j].Err = fmt.Errorf("%w: not submitted, because an earlier submission failed: %w", batch.ErrBusy, err)
 		}
 		break
 	}
@@ -64,7 +64,7 @@ func (a Answer) SubmitError(noAnswer, notNow *regexp.Regexp) error {
 	kind := batch.ErrRejected
 	switch {
 	case a.Err == nil:
-		return fmt.Errorf("%w: the submit command printed %.80q in place of a job id", batch.ErrAmbiguous, a.Out)
+		return fmt.Errorf("%w: the submit command printed %.80q instead of a job id", batch.ErrAmbiguous, a.Out)
 	case !a.Started, a.IsStopped:
 		kind = batch.ErrBusy
 	case !a.IsComplete, noAnswer.MatchString(a.Message):
@@ -81,7 +81,8 @@ var plainPath = lazyregexp.New(`^[\pL\pN_./+=@-]+$`)
 // is for batch systems that do not quote them.
 func CheckPlainPaths(spec batch.Spec) error {
 	if !plainPath.MatchString(spec.Dir + spec.Wrapper) {
-		return Reject(fmt.Errorf("it cannot use the path %q; choose a work folder with only letters, digits and _.+=@-",
+		return Reject(fmt.Errorf("it cannot use the path %q; choose a work directory whose path has only letters, "+
+			"digits and _.+=@-",
 			spec.Wrapper))
 	}
 	return nil

@@ -111,7 +111,8 @@ func (s *System) changesOfPlacement(ctx context.Context, l *layout, old batch.Pl
 		if name != old.Account {
 			accounts = append(accounts, func(p *probe) string {
 				p.spec.Placement.Account = name
-				return addLine("account", name, rule) + inPlaceOf(old.Account) + " (or name another account that pays for jobs)"
+				return addLine("account", name, rule) + inPlaceOf(old.Account) + " (or name another account to " +
+					"charge jobs to)"
 			})
 		}
 	}

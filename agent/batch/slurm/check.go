@@ -85,10 +85,11 @@ func (s *System) checkAccounting(ctx context.Context) batch.Finding {
 	_, err := s.History(ctx, []batch.Ref{{ID: "1"}})
 	switch {
 	case isDisabled(err):
-		f.Detail = "is switched off. Jobs run, but their peak memory is not known, nor why Slurm ended a job long ago"
+		f.Detail = "is switched off. Jobs run, but the agent cannot find out their peak memory, or why Slurm " +
+			"ended an older job"
 	case err != nil:
 		f.Problem = err.Error()
-		f.Fix = "check that slurmdbd runs. Jobs run without it, too"
+		f.Fix = "check that slurmdbd is running. Jobs also run without it"
 	default:
 		f.Detail = "answers"
 	}

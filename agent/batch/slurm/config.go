@@ -101,13 +101,13 @@ func isOneCluster(name string) bool {
 func variableProblem(name, value string) string {
 	switch {
 	case !variablePattern.MatchString(name):
-		return "the name of a variable has only letters, digits and '_'"
+		return "a variable name may contain only letters, digits and '_'"
 	case strings.Contains(value, "\x00"):
 		return "the value must not have a zero byte"
 	case name == "PATH":
-		return "the agent finds the commands in its own PATH; set that where you start the agent"
+		return "the agent looks for Slurm's commands in its own PATH; set PATH where you start the agent"
 	case slices.Contains(clusterVariables, name):
-		return "this variable has a setting of its own: use batch." + keyCluster
+		return "instead of this variable, use the setting batch." + keyCluster
 	case reservedVariable.MatchString(name):
 		return "this variable cannot be used, because it changes what the agent sets or reads; remove it"
 	}

@@ -28,14 +28,14 @@ func CheckOptions(options []string) error {
 	for _, o := range options {
 		m := optionPattern.FindStringSubmatch(o)
 		if m == nil || strings.ContainsAny(o, "\x00\n") {
-			return fmt.Errorf("%q is no option of sbatch in the form --name=value", o)
+			return fmt.Errorf("%q is not an sbatch option of the form --name=value", o)
 		}
 
 		// sbatch accepts shortened names
 		isReserved := slices.ContainsFunc(reserved, func(r string) bool { return strings.HasPrefix(r, m[1]) })
 		switch {
 		case slices.Contains([]string{"partition", "account", "qos"}, m[1]):
-			return fmt.Errorf("the option --%s has a setting of its own: use %s", m[1], m[1])
+			return fmt.Errorf("instead of the option --%s, use the setting %s", m[1], m[1])
 		case isReserved:
 			return fmt.Errorf("the option --%s cannot be used, because the agent sets it or depends on it", m[1])
 		case m[2] == "" && !slices.Contains(flags, m[1]):

@@ -104,10 +104,10 @@ var explanations = map[string]string{
 	"PartitionDown":          "the partition is closed",
 	"PartitionInactive":      "the partition is closed",
 	"BeginTime":              "waits for its earliest start",
-	"JobHeldUser":            "a person holds it in the queue",
-	"JobHeldAdmin":           "an administrator holds it in the queue",
-	"QOSMaxJobsPerUserLimit": "too many jobs of the site's account run",
-	"AssocMaxJobsLimit":      "too many jobs of the site's account run",
+	"JobHeldUser":            "a user has put the job on hold",
+	"JobHeldAdmin":           "an administrator has put the job on hold",
+	"QOSMaxJobsPerUserLimit": "the site's account has too many running jobs",
+	"AssocMaxJobsLimit":      "the site's account has too many running jobs",
 	"Reservation":            "waits for its reservation",
 }
 

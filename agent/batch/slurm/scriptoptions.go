@@ -86,13 +86,14 @@ func ScriptFiles(s *batch.JobScript) (logs []string, input string) {
 func checkScript(s *batch.JobScript, cluster string) error {
 	asked := valueOf(s, "clusters", "SBATCH_CLUSTERS", "SLURM_CLUSTERS")
 	if asked != "" && !strings.EqualFold(asked, cluster) {
-		return fmt.Errorf("--clusters or its variable asks for %q, but this site can follow jobs only in its own cluster %s",
+		return fmt.Errorf("--clusters or its environment variable asks for %q, but this site can track jobs only "+
+			"in its own cluster, %s",
 			asked, cluster)
 	}
 	for _, v := range [][2]string{{"SBATCH_ARRAY_INX", "--array"}, {"SBATCH_WAIT", "--wait"}} {
 		if _, isSet := lookup(s.Env, v[0]); isSet {
-			return fmt.Errorf("with the variable %s, Consort cannot follow the job; unset it, also in your login files at "+
-				"the cluster, and use consort sbatch %s", v[0], v[1])
+			return fmt.Errorf("Consort cannot track the job while the variable %s is set; unset it, also in your "+
+				"login files on the cluster, and use consort sbatch %s instead", v[0], v[1])
 		}
 	}
 	return nil

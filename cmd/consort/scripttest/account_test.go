@@ -32,12 +32,12 @@ func TestLoginEnvironment(t *testing.T) {
 	u.until("! for p in $(cat ~/daemons); do cat /proc/$p/cmdline; done | grep -qa tail")
 	u.ok(`printf '#!/bin/bash\n#SBATCH --export=NONE\necho ${COLOUR-plain}' >job; consort run job`, "plain")
 	u.ok(`j=$(consort run --detach bash -c 'ulimit -s'); consort run --attach $j; consort prov show $j`, "20000", "used at its site")
-	u.want(125, "cp job ~; consort run env A=1 bash local:~/job", "has #SBATCH lines")
+	u.want(125, "cp job ~; consort run env A=1 bash local:~/job", "the #SBATCH lines in")
 	u.ok(`printf '#!/bin/sh\n#SBATCH -o %s/log%%a\necho $SLURM_ARRAY_TASK_ID' ~ >job
 		consort run --name a --each i=1,2 env SLURM_ARRAY_TASK_ID={i} sh job; [ ! -L ~/log1 ]; grep . ~/log?`, "log1:1", "log2:2")
 	u.want(125, "consort run --name b --each i=1,2 job {i}", "all rows would write to one file")
 	u.want(125, "consort run --conda nothing true", "no conda environment nothing")
-	u.want(125, "consort run --partition gpu true", "has no partitions")
+	u.want(125, "consort run --partition gpu true", "does not support partitions")
 	u.want(125, "consort run --site rome --module gcc true", "--site names none")
 	u.want(125, "consort run -d tycho:/tmp true", "no personal site tycho")
 }
@@ -65,9 +65,9 @@ func TestFilesInPlace(t *testing.T) {
 
 	u.want(3, "consort run -d local:~/one sh -c 'mkdir -p a/empty; echo x >a/b; exit 3'")
 	u.ok("ls ~/one/a/b ~/one/a/empty; [ ! -e a ]")
-	u.ok("consort run -d local:~/one/a touch b; grep . ~/one/a/.consort-replaced/*/b", "have replaced", "\nx")
+	u.ok("consort run -d local:~/one/a touch b; grep . ~/one/a/.consort-replaced/*/b", "replaced existing files", "\nx")
 	u.want(125, "consort run -d local:out true", "begins with /")
-	u.want(125, "consort run -d local:~/raw/a.txt true", "cannot get the outputs")
+	u.want(125, "consort run -d local:~/raw/a.txt true", "the outputs cannot be written to")
 	u.ok(`printf 'f,n\nlocal:~/raw/a.txt,1\n' >~/rows.csv; consort run --name rows --rows ~/rows.csv cp {f} x; cat rows/a/x`, "\n3")
 	u.want(125, "rm -r ~/.config/consort/keys; consort run cat 'local:~/raw/*'", "lacks the key")
 }
@@ -112,7 +112,7 @@ func TestPastedSite(t *testing.T) {
 		eval "$(head -1 ~/lines) cp $(which consort-agent) ."`)
 	u.want(1, `sed 's|--server [^ ]*|--server https://`+node.Addresses().HTTP+`|' ~/lines | bash`, "cannot reach the server")
 	u.ok("bash ~/lines", "desk.alice has started")
-	u.ok("bash ~/lines", "runs already")
+	u.ok("bash ~/lines", "is already running")
 	u.want(3, "cd ~/.consort/*/*; ./consort-agent run")
 
 	u.ok("consort --token " + coordtest.Operator + " user set alice --max-size 1MB")

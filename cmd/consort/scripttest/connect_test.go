@@ -52,6 +52,6 @@ func TestLoginOfGroup(t *testing.T) {
 		mkdir -m 2775 ~/project; mkdir sent; echo >sent/edited
 		echo 'mkdir -p new/empty; mkdir -m 700 own; echo >>sent/edited; touch new/a key; chmod 600 key' >make.sh`)
 	u.ok(`consort run -d local:~/project/red make.sh; cd ~/project; find red -printf '%p=%m\n'`,
-		"interactive login has failed", "no terminal",
+		"interactive login failed", "no terminal",
 		"red=2775", "new=2775", "empty=2775", "sent=2775", "own=2700", "a=664", "edited=664", "key=600")
 }

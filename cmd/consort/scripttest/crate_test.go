@@ -46,7 +46,7 @@ func makePaper(u *user) {
 		cd ..; ` + commitAll + `cd scripts; export ADS_TOKEN=` + plantedVariable + `
 		consort run --secret ADS_TOKEN clean.sh; consort run one.sh; consort run two.sh`)
 	u.ok(in+crateOf+"figures/*.txt", "3 steps with 3 jobs", "7 files of the project that no job has read",
-		"run once: consort reproduce", "needs the secret ADS_TOKEN", "Set that variable", "!seems to contain")
+		"run once: consort reproduce", "needs the secret ADS_TOKEN", "Set that environment variable", "!seems to contain")
 }
 
 // crateBytes returns the user's crate as it is, followed by all its files.
@@ -147,17 +147,17 @@ func secretsNeedConsent(u *user) {
 	u.want(1, in+crateOf+"fig --without loign.yaml --allow-secrets", "--without loign.yaml matches no file", "not confirmed")
 	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
-	u.want(1, in+runCrate, "fig: identical", "has read or may have read (--input FILE): login.yaml")
+	u.want(1, in+runCrate, "fig: identical", "read or may have read them (supply them with --input FILE): login.yaml")
 	u.ok(in+runCrate+" --input login.yaml", "uses your file from --input", "2 files: 2 identical")
 
 	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in; "+crateOf+"one",
 		"ADS_TOKEN", "/home/ada in", "was not written")
 	u.ok(in+"consort prov export one --format rocrate", "ADS_TOKEN", "/home/ada in")
-	u.want(1, in+crateOf+"fig --without 'f*'", "for which the crate is made")
+	u.want(1, in+crateOf+"fig --without 'f*'", "that the crate is meant to reproduce")
 
 	in = enter("wget")
 	u.ok(in + `echo 1 >'m31?token=Mira'; echo private >notes.md; consort run sh -c 'cat m3* >fig'`)
-	u.want(3, in+crateOf+"fig; "+runCrate, "names have keys", "fig: not run")
+	u.want(3, in+crateOf+"fig; "+runCrate, "names contain keys", "fig: not run")
 	wantNotInCrate(u, "Mira", "notes.md")
 }
 
@@ -198,14 +198,14 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	wantNotInCrate(u, "Alcor", "Thuban", "Electra")
 
 	u.ok(in+`for n in 1 2; do consort run -d res sh -c 'echo Ma""ia$0 >"list [a]"; echo 7$0 >fig$0' $n; done
-		echo edited >>res/list*; consort run sh -c 'cat -n res/fig1 >fig'; `+crateOf+"fig res/fig2 --without res/list*", "(--with): out/Alcor")
+		echo edited >>res/list*; consort run sh -c 'cat -n res/fig1 >fig'; `+crateOf+"fig res/fig2 --without res/list*", "(add with --with): out/Alcor")
 	wantNotInCrate(u, "Maia")
 
 	u.want(1, in+`consort run --name two --each n=1,2 -d grid sh -c 'echo 1234$0 >c' {n}; rm grid/2/c; `+
-		crateOf+"sweep:two --without 'grid/*/c'", "may also mean", "not confirmed")
-	u.want(1, in+"mkdir hush; mv grid/1/c hush/d; "+crateOf+"sweep:two --without hush", "may also mean")
-	u.want(1, in+"mv hush/d hush/c; echo edited >>hush/c; "+crateOf+"sweep:two --without hush", "may also mean")
-	u.want(1, in+"rm hush/c; "+crateOf+"sweep:two --without 'grid/*/c'", "may also mean")
+		crateOf+"sweep:two --without 'grid/*/c'", "the same name or content as a file excluded", "not confirmed")
+	u.want(1, in+"mkdir hush; mv grid/1/c hush/d; "+crateOf+"sweep:two --without hush", "the same name or content as a file excluded")
+	u.want(1, in+"mv hush/d hush/c; echo edited >>hush/c; "+crateOf+"sweep:two --without hush", "the same name or content as a file excluded")
+	u.want(1, in+"rm hush/c; "+crateOf+"sweep:two --without 'grid/*/c'", "the same name or content as a file excluded")
 	u.want(1, in+"mv raw hush; "+crateOf+"out/fig --without hush", "folder/raw")
 
 	in = enter("nested")
@@ -241,7 +241,7 @@ func TestCrateAfterExpiry(t *testing.T) {
 	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep -q '1 in git.*files of 3 jobs have expired'")
 
 	u.ok(in+crateOf+"fig --yes --to ~/whole.zip", "!cannot run")
-	u.ok(in+"rm renamed; "+crateOf+"fig --yes", "neither in the project nor in git (--input): loose", "cannot run", "such as loose")
+	u.ok(in+"rm renamed; "+crateOf+"fig --yes", "neither in the project nor in git (add with --input): loose", "cannot run", "such as loose")
 	u.ok(in+"consort reproduce --site rome -y ~/whole.zip", "fig: identical", "sweep s: identical")
 }
 
@@ -302,7 +302,7 @@ func TestCrateAndTheLastRelease(t *testing.T) {
 	old.want(1, crateOf+"fig", "cannot tell whether", "  in\n  notes.md\n", "not confirmed")
 	old.ok(crateOf + "fig --without notes.md --yes")
 	wantNotInCrate(old, "Vega")
-	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "fig: identical", "(--input FILE): notes.md")
+	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "fig: identical", "(supply them with --input FILE): notes.md")
 
 	old.ok(released.Consort + strings.TrimPrefix(export, "consort") + "fig")
 	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "is consistent", "fig: identical", "!Warning")

@@ -23,7 +23,7 @@ func TestRunInPlace(t *testing.T) {
 
 	u.ok(`printf '#!/bin/sh\n#SBATCH -t 1 -o /dev/null --chdir=/.\npwd >~/seen' >~/sim/top; consort sbatch -W local:~/sim/top; cat ~/seen`,
 		"\n/\n", "!Sending")
-	u.ok("echo key >mine; install -m 644 /dev/null ~/sim/mine; chmod 700 mine; "+there+"--with mine sh -c 'stat -c %a mine; echo >mine'", "\n700", "have changed at the site")
+	u.ok("echo key >mine; install -m 644 /dev/null ~/sim/mine; chmod 700 mine; "+there+"--with mine sh -c 'stat -c %a mine; echo >mine'", "\n700", "were changed at the site")
 
 	u.want(125, "consort run --chdir local:~/none true", "there is no directory")
 	u.want(125, there+"-d out true", "neither -d nor --fetch")
@@ -62,7 +62,7 @@ END`)
 	const edit = "! consort run --name b --array 1 --chdir local:~/b --with par sh -c 'cat par >>read; false'"
 	u.ok("mkdir ~/b; echo A >par; "+edit+"; echo B >~/b/par; ! consort sweep retry b --wait; "+edit+"; cat ~/b/read", "A\nB\nA")
 	u.ok("(echo C; seq 200000) >par; consort run --chdir local:~/b --with par true; ! consort sweep retry b --wait; cat ~/b/read",
-		"of another job has replaced", "!\nC")
+		"another job's --with has replaced", "!\nC")
 	u.ok(`a=$(consort sbatch --parsable -t1 -a1 --wrap 'test -e ready')
 		! consort sbatch -Wt1 -d afterok:${a#*-} --wrap 'touch next'; [ ! -e next ]; touch ready; consort sweep retry $a`)
 	u.until("[ -e next ]")
@@ -87,7 +87,7 @@ END`)
 	u.want(1, "consort run --attach $(cat ~/id)", "--only-failed")
 	u.ok("cat logs/$(cut -d- -f2 ~/id)_0?.out; ls out", "1 of 2, seed 1\n2 of 2, seed 1\n1")
 
-	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!have changed here")
+	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!changed here while the job ran")
 	u.ok("cat logs/*; ls out; consort status", "seed 1\n2 of 2, seed 1\nagain\n1\n2", "job has changed")
 	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "versions are kept: all", "1\n2")
 	u.want(1, "consort sbatch --array 1-x job", "--array=1-x: expected task numbers")

@@ -42,7 +42,7 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Fetched: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
 	u.ok(`touch -d 2001-01-01 out/found; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
-		"which did the same", "nor written them: out/found")
+		"which did the same", "neither its inputs nor its outputs: out/found")
 }
 
 func TestRecordOfScript(t *testing.T) {

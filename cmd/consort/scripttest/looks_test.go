@@ -104,7 +104,7 @@ func TestScriptsAreShownByTheirFiles(t *testing.T) {
 	u.ok("consort sweep ls --definition fit.sh@1", "No sweep")
 	u.ok("consort job ls --definition fit.sh@1", first, "!re-fit")
 	u.ok("consort job ls --definition re-fit.sh@1", "re-fit", "!"+first)
-	u.ok("cd ..; mv paper.zip moved.zip; consort reproduce --yes --site local moved.zip", "continues with", "!re-moved")
+	u.ok("cd ..; mv paper.zip moved.zip; consort reproduce --yes --site local moved.zip", "from an earlier command. To start from scratch", "!re-moved")
 	u.onTerminal(`J=` + short + `; for words in "job ls" "job get $J" "job why $J" "job logs $J" "job wait $J" "job results ls $J" \
 		"prov lineage $J --forth" "prov verify $J" "prov cite $J" "prov footprint $J" "sweep table scan" \
 		"definition show fit.sh" "definition advice fit.sh" usage "usage --by code" "job rm --dry-run $J"; do consort $words; done

@@ -24,8 +24,8 @@ func slurmOpensLogs(u, ada *user) {
 
 	u.ok(jobIn("again", `[ ! -e first ] || while :; do echo more | tee -a first; sleep 0.01; done
 		echo 1 >first; sbatch -J successor job.slurm; until grep -q more first; do sleep 0.1; done`)+
-		"consort run job.slurm; cat slurm-*.out", "does not follow the Slurm jobs", "use --chdir", "Submitted batch job",
-		`since the end of the script: "first"`)
+		"consort run job.slurm; cat slurm-*.out", "does not track the Slurm jobs", "use --chdir", "Submitted batch job",
+		`after the script ended: "first"`)
 	ada.ok(`test -e "$(squeue -hn successor -o %Z)/first"; scancel -n successor`)
 }
 

@@ -51,9 +51,9 @@ func continuesInParts(u *user) {
 
 func endsWithoutNextPart(u *user) {
 	u.want(125, inParts+"--checkpoint n sh -c 'echo 1 >n; echo part >>log; sleep 600'",
-		`in part 2, and that part has changed no file that matches --checkpoint "n"`)
+		`in part 2, and that part did not change any file that matches --checkpoint "n"`)
 	u.ok("cat n log | xargs", "1 part part")
-	u.want(125, inParts+"--checkpoint n --max-parts 1 sh -c 'echo 2 >n; sleep 600'", "--max-parts allows no more")
+	u.want(125, inParts+"--checkpoint n --max-parts 1 sh -c 'echo 2 >n; sleep 600'", "--max-parts allows no further part")
 	u.ok("cat n", "2")
 }
 

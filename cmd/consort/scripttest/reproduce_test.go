@@ -70,7 +70,7 @@ func TestVerdictNamesTheClock(t *testing.T) {
 		consort run --name clock --each f=sweep:first/files sh -c 'date "+{\"α\": 1%N, \"δ\": 1}" >values.json' {f}
 		consort run cp sweep:clock figure; ` + export + "figure")
 	u.want(1, "consort reproduce --site local -y ~/s.crate.zip", "sweep first: identical", "sweep clock: different",
-		"largest difference of numbers", "may use the clock", "job of cp: different", "first step that differs is 2, the sweep clock")
+		"largest difference of numbers", "may depend on the clock", "job of cp: different", "first step that differs is 2, the sweep clock")
 
 	u.ok(`consort run --name clock --replace --each f=sweep:first/files sh -c true {f}; `+export+`figure
 		consort reproduce --check ~/s.crate.zip; consort prov show figure`, "newer jobs for 2 rows", "made by  sweep clock")
@@ -94,10 +94,10 @@ func TestWhatACrateLeavesOut(t *testing.T) {
 		consort job submit total -f one=consort:$J/list -f 'many=`+archive.URL+`/closed?token=hush' --wait >~/last
 		consort --token `+coordtest.Operator+` access set definition old --user alice
 		`+export+`$(cat ~/last); python3 -m zipfile -e ~/s.crate.zip ~/s; ! grep -r hush ~/s`,
-		"secrets: password", "restricted codes and drafts (--restricted): old 1", "with a credential or a key")
+		"secrets: password", "restricted codes and drafts (add with --restricted): old 1", "with a credential or a key")
 	u.ok("consort prov cite $(cat ~/last)", archive.URL+"/open", "!hush", "expire on")
 	u.want(3, `echo >>~/s/ro-crate-preview.html; sed -i 's/^/  /' ~/s/ro-crate-metadata.json; consort reproduce --site rome -y ~/s`,
-		"needs the secret password", "lacks the source of old 1", "lacks its input many", "Step 3, job of total: identical",
+		"needs the secret password", "does not contain the source of old 1", "the job's input many", "Step 3, job of total: identical",
 		"Warning: ro-crate-preview.html was changed", "!ro-crate-metadata.json")
 	u.want(3, "echo /closed >own; "+export+"$(cat ~/last) --restricted --input own; "+again,
 		"Step 2, job of old: identical", "Step 4, job of total: identical")
@@ -105,7 +105,7 @@ func TestWhatACrateLeavesOut(t *testing.T) {
 	u.ok(`printf 'x,bands\n1,https://a.example/a\n0,https://a.example/b?token=hush\n2,https://me:hush@a.example/\n' >rows.csv
 		consort sweep submit square --name keys --rows rows.csv
 		`+export+`$(consort job submit total -f one=sweep:keys -f many=sweep:keys/y --partial --wait)
-		python3 -m zipfile -e ~/s.crate.zip ~/keys; ! grep -r hush ~/keys --exclude-dir results`, "tables that have keys")
+		python3 -m zipfile -e ~/s.crate.zip ~/keys; ! grep -r hush ~/keys --exclude-dir results`, "tables that contain URLs with keys")
 
 	u.ok("consort job share $(cat ~/last) --user bob")
 	f.bob.want(3, export+u.ok("cat ~/last")+"; consort reproduce --check ~/s.crate.zip", "1 step", "may not read", "no signature")

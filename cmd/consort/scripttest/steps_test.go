@@ -86,7 +86,7 @@ func fileNotWrittenAgain(u *user) {
 	in := enter("once")
 	u.ok(in + `echo 'case $CONSORT_CORES in 1) echo once >table;; esac' >once.sh; echo 'wc table >count' >count.sh
 		consort run once.sh; consort run count.sh; ` + export + "count")
-	u.want(1, in+runCrate+" --cores 2", "author's copy, because the earlier step has not written the file again: table")
+	u.want(1, in+runCrate+" --cores 2", "author's copy, because the earlier step did not write the file this time: table")
 }
 
 func replacedFiles(u *user) {
@@ -96,13 +96,13 @@ func replacedFiles(u *user) {
 	u.ok(in+export+"table; "+runCrate, "3 steps with 3 jobs", "!earlier run")
 
 	// Setting the times and patching both leave a doubt.
-	const note = "which the original replaced and may have read: "
+	const note = "which the original job replaced and may have read: "
 	in = enter("doubt/scripts")
 	u.ok(in + `mkdir out; echo 'echo 1 >out/a; touch out/a' >anew.sh; consort run anew.sh; consort run anew.sh`)
 	u.ok(in+export+"out/a --data=false; "+runCrate, "job of anew: identical", note+"out/a")
 	u.ok(in + `echo 'printf 1 1<>../b' >more.sh; consort run --fetch ../b sh -c 'echo 22 >../b'
 		consort run --with ../b --fetch ../b more.sh; consort run --with ../b --fetch ../b more.sh`)
-	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"b", "\nb: different", "the crate lacks that run")
+	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"b", "\nb: different", "an earlier run, which is not in the crate")
 
 	in = enter("appended")
 	u.ok(in + `echo 'echo $1 >>bands' >add.sh; consort run add.sh g; consort run add.sh r`)

@@ -19,7 +19,7 @@ func TestTrustNamesItsSites(t *testing.T) {
 	u.ok("consort reproduce --site rome -y ~/s.crate.zip", "signed only for rome.", "identical")
 
 	moved := u.ok(`consort job submit -q --site oslo --like $(consort job ls | grep -m1 ' re-' | cut -d' ' -f1)`)
-	u.until("consort job why " + moved + " | grep -q 'trusts its crate only at rome'")
+	u.until("consort job why " + moved + " | grep -q 'code to run only at rome'")
 }
 
 func TestHashSeedIsRepeated(t *testing.T) {

@@ -245,7 +245,7 @@ while :; do sleep 0.2; done
 	w.wait(job, uws.Completed)
 	shown := w.consort("job", "get", job.ID)
 	w.wantIn(shown, `"state/latest" is not in the checkpoint`)
-	w.wantIn(shown, "ended with 0 instead of 85; so it counts as finished")
+	w.wantIn(shown, "exited with 0 instead of 85, so it is treated as finished")
 }
 
 // TestCodeEndsPart: a code that watches the clock ends with the exit code for "saved", without a signal.
@@ -337,7 +337,7 @@ while :; do sleep 0.2; done
 		t.Errorf("the second part found\n%swant what the first has left:\n%s", got["found"], got["left"])
 	}
 	w.wantIn(w.job(job).Attempts[0].Stopped, `nothing matches "stat.bin"`)
-	w.wantIn(strings.Join(w.job(job).Notes, "\n"), `which matched nothing: "stat.bin"`)
+	w.wantIn(strings.Join(w.job(job).Notes, "\n"), `so the code continued without them: "stat.bin"`)
 }
 
 // backupHas reports whether a backup has a file with a content.
@@ -383,7 +383,7 @@ func TestCheckpointAtPreemption(t *testing.T) {
 		})
 		if want == "by a preemption" {
 			eventually(t, "the job has the note while it runs", func() error {
-				if shown := w.consort("job", "get", job.ID); !strings.Contains(shown, "started with TERM ignored") {
+				if shown := w.consort("job", "get", job.ID); !strings.Contains(shown, "ignore the signal TERM") {
 					return fmt.Errorf("it shows %s", shown)
 				}
 				return nil
@@ -394,7 +394,7 @@ func TestCheckpointAtPreemption(t *testing.T) {
 		w.wantIn(w.job(job).Attempts[0].Stopped, want)
 		return job
 	}
-	w.wantIn(w.consort("job", "get", preempt("saves", "by a preemption").ID), "started with TERM ignored")
+	w.wantIn(w.consort("job", "get", preempt("saves", "by a preemption").ID), "ignore the signal TERM")
 	cluster.Run("scontrol", "update", "PartitionName=main", "GraceTime=600")
 	preempt("saves", "by the batch system")
 	preempt("steps", "by the batch system")

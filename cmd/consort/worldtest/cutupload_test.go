@@ -80,7 +80,7 @@ func TestCutUpload(t *testing.T) {
 	if !second.hasEnded() || second.err != nil {
 		t.Fatalf("consort job submit has not succeeded: %v", second.err)
 	}
-	if log := second.log.String(); !strings.Contains(log, "Continuing the upload") || strings.Contains(log, "begins again") {
+	if log := second.log.String(); !strings.Contains(log, "Resuming the upload") || strings.Contains(log, "Restarting the upload") {
 		t.Errorf("the second command must continue the upload; it says:\n%s", log)
 	}
 	if sent := line.sent.Load(); sent < size || sent > size*3/2 {

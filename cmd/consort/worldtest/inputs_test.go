@@ -169,7 +169,7 @@ func TestDataAtTheSite(t *testing.T) {
 	runThere := func(address string) userapi.Ref { return u.run("inputs", "file", address, "RUNSITE", "archive") }
 	u.wantFailure("site archive has no file for "+web.URL+"/pub/none", runThere(web.URL+"/pub/none"))
 	u.wantFailure("site archive has no file for", runThere(web.URL+"/pub/key"))
-	u.wantFailure("cannot use its data folder", run("https://all.example/archive/agent.key"))
+	u.wantFailure("cannot use its data directory", run("https://all.example/archive/agent.key"))
 	u.wantFailure("the limit is 1048576", runThere(web.URL+"/pub/large"))
 	u.wantCount(&requests, "\n", 0)
 

@@ -252,7 +252,7 @@ func (u nfsUser) meetsQuota() {
 	victim.open()
 	long.open() // and never again: the node may have forgotten the error by the end of a long job
 	waiting.open()
-	waiting.awaitReason("meudon: waits for room in the work folder")
+	waiting.awaitReason("meudon: waits for free space in the work directory")
 
 	u.fs.SetQuota(0)
 	innocent.open()
@@ -283,7 +283,7 @@ func (u nfsUser) fillsQuota() {
 func (u nfsUser) meetsHang() {
 	j := u.start("gate; echo whole >answer")[0]
 	u.waitForPhase(j.Ref, uws.Executing)
-	problem := "its work folder " + u.site.work + " does not answer"
+	problem := "its work folder " + u.site.work + " does not respond"
 	defer u.fs.Answer()
 	u.fs.Silence()
 	j.open()

@@ -103,7 +103,7 @@ func TestPackagesTravel(t *testing.T) {
 		t.Errorf("the lock has a URL or a path:\n%s", lock)
 	}
 	first, second := o.submit("fit --site here"), o.submit("fit --site cluster")
-	o.until(o.consort+"job get "+second, "cluster: installing the packages")
+	o.until(o.consort+"job get "+second, "cluster: installing the code's packages")
 	if a, b := o.result(first), o.result(second); a != b || !strings.HasPrefix(a, "first 2451544.5 ") {
 		t.Errorf("local gives %q and Slurm %q, want equal results", a, b)
 	}
@@ -149,7 +149,7 @@ func TestInstallationIsInterrupted(t *testing.T) {
 		job := o.submit("square -p n=3 --site " + name)
 		killed.wait()
 		begun := o.shell(o.agentOf(name) + "packages ls | awk '$2 == \"installing\" { print $1 }'")
-		o.says(o.agentOf(name)+"packages rm "+begun, "jobs use it")
+		o.says(o.agentOf(name)+"packages rm "+begun, "jobs are using it")
 		o.startSite(site, o.programs)
 		o.result(job)
 		o.says(o.consort+"job logs "+job, begun+"/env/bin/jq")

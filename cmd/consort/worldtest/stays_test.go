@@ -287,7 +287,7 @@ func TestResultsThatStay(t *testing.T) {
 	t.Run("without room it is sent", func(t *testing.T) {
 		w := all.in(t)
 		job := w.simulate("keeps", 8, "lines", "100000")
-		w.wantIn(strings.Join(w.job(job).Notes, "\n"), "output cube was sent instead of staying at the site: the site has room")
+		w.wantIn(strings.Join(w.job(job).Notes, "\n"), "output cube was uploaded instead of being kept at the site: the site has only")
 		if w.stayOf(job, "cube") != nil || w.stayOf(job, "snapshots") == nil || !w.coordinatorHas("voxel of 8 at") {
 			t.Errorf("the results are %+v, want only cube sent", w.job(job).Results)
 		}

@@ -125,7 +125,7 @@ func newUntidyCode(random *rand.Rand, format, ending int) *untidyCode {
 	case 4: // a process that would never end
 		c.addFile("a.one", true)
 		c.line("sleep 1000 &")
-		c.note = "results may be cut"
+		c.note = "results may be incomplete"
 	default:
 		c.addFile(c.newPath(".", ".one"), true)
 	}
@@ -228,7 +228,7 @@ func (c *untidyCode) check(u *user) {
 	if !strings.Contains(told, c.note) {
 		u.Errorf("the notes are %q, want %q in them", told, c.note)
 	}
-	if strings.Contains(told, "standard error lists all") {
+	if strings.Contains(told, "the full list is at the end of the job's standard error") {
 		told += u.readLog(ref, "stderr")
 	}
 	for _, p := range c.named {
