@@ -40,7 +40,7 @@ func TestFlagWithoutValue(t *testing.T) {
 	for element, want := range map[string]string{
 		`{ when = "lag", arguments = ["-l"] }`:        `run.command[1].when: unknown parameter "lag"`,
 		`{ when = "base", arguments = ["-l"] }`:       "must be a boolean",
-		`{ when = "many", arguments = ["-l"] }`:       "one value",
+		`{ when = "many", arguments = ["-l"] }`:       "a single value",
 		`{ when = "hidden", arguments = ["-l"] }`:     "not be secret",
 		`{ when = "log", arguments = ["{param.x}"] }`: "unknown parameter",
 		`{ when = "log", arguments = [1] }`:           "must be a string",

@@ -13,12 +13,12 @@ func TestKeysOfInputs(t *testing.T) {
 	for keys, want := range map[string]string{
 		"example = 'a.yaml', edit = true, schema = 'a.yaml'": "",
 		"edit = false":                           "",
-		"example = 'b.yaml'":                     `:6: input[0].example: "b.yaml" is not one of the files`,
-		"schema = 'b.yaml'":                      `:6: input[0].schema: "b.yaml" is not one of the files`,
+		"example = 'b.yaml'":                     `:6: input[0].example: "b.yaml" is not listed in`,
+		"schema = 'b.yaml'":                      `:6: input[0].schema: "b.yaml" is not listed in`,
 		"example = 'a.yaml', from = ['url']":     ":6: input[0].example: needs \"upload\" in \"from\"",
 		"example = 'a.yaml', multiplicity = '2'": ":6: input[0].example: is one file",
 		"example = 'a.yaml', max_size = '2 B'":   ":6: input[0].example: a.yaml is larger than max_size",
-		"example = 'a.fits', edit = true":        ":6: input[0].example: a.fits must be a text of at most 128 KiB",
+		"example = 'a.fits', edit = true":        ":6: input[0].example: a.fits must be a text file of at most 128 KiB",
 		"edit = true, multiplicity = '*'":        ":6: input[0].edit: needs a single-file input",
 		"schema = 'a.yaml', unpack = true":       ":6: input[0].schema: must not be combined with unpack",
 	} {

@@ -120,8 +120,8 @@ func TestWindowsLineEnds(t *testing.T) {
 		format              int
 		name, content, want string
 	}{
-		{2, "run", "#!/usr/bin/env bash\r\n", `error: x/definition.toml:5: files[0]: "run" has Windows line ends`},
-		{2, "lib.sh", "a=1\r\n", `error: x/definition.toml:5: files[0]: "lib.sh" has Windows line ends`},
+		{2, "run", "#!/usr/bin/env bash\r\n", `error: x/definition.toml:5: files[0]: "run" has Windows line endings`},
+		{2, "lib.sh", "a=1\r\n", `error: x/definition.toml:5: files[0]: "lib.sh" has Windows line endings`},
 		{1, "run", "#!/bin/sh -e\r\n", `files: "run" has Windows line endings (CRLF) from line 1, which a shell cannot read`},
 		{2, "run", "#!/bin/sh\necho\r\n", `files: "run" has Windows line endings (CRLF) from line 2`},
 		{2, "fit.py", "#!/usr/bin/python3\r\n", `files: "fit.py" has Windows line endings (CRLF) from line 1, so it cannot be`},
@@ -154,7 +154,7 @@ func TestDesktopFilesAreNamed(t *testing.T) {
 func TestFormatWarnings(t *testing.T) {
 	for tables, want := range map[string]string{
 		"[[input]]\nname = 'one'":                      "",
-		"[[input]]\nname = 'many'\nmultiplicity = '*'": "the files of input many get a number",
+		"[[input]]\nname = 'many'\nmultiplicity = '*'": "the file names of input many get a number",
 		"[[output]]\nname = 'vis'\nfile = 'obs.MS'":    "if output vis is a folder",
 	} {
 		for format, want := range map[int]string{1: want, 2: ""} {

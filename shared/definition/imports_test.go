@@ -51,7 +51,7 @@ func TestKeysForImportedCodes(t *testing.T) {
 		"parameter = [{ name = 'n', verbatim = true }]":                              ":5: parameter[0].verbatim: needs",
 		"parameter = [{ name = 'n', type = 'int', verbatim = true, default = 'x' }]": ":5: parameter[0].default",
 		"input = [{ name = 'i', as_text = true }]":                                   ":5: input[0].as_text: needs",
-		"input = [{ name = 'i', file = './' }]":                                      ":5: input[0].file: the working folder",
+		"input = [{ name = 'i', file = './' }]":                                      ":5: input[0].file: placing an input directly in the working directory",
 		"input = [{ name = 'i' }]\noutput = [{ name = 'o', name_from = 'i' }]":       ":6: output[0].name_from: input i must",
 		"run.command = ['{job.label}']":                                              ":5: run.command[0]: must name the program",
 		"run.environment.A = '{job.label}'":                                          ":5: run.environment.A",

@@ -72,7 +72,7 @@ func TestYAML(t *testing.T) {
 		start + "  index: 2,6\n":                        "line 4: components[0].index: must be of type number, not string",
 		start + "  index: .inf\n":                       "line 4: components[0].index: must be at most 5, not 1.7976931348623157e+308",
 		start + "  amplitude: 0\n":                      "line 4: components[0].amplitude: must be above 1e-15, not 0",
-		start + "- index: 1\nverbos: true\n":            "line 4: components[1]: lacks the key name\nline 5: verbos: unknown key",
+		start + "- index: 1\nverbos: true\n":            "line 4: components[1]: is missing the key name\nline 5: verbos: unknown key",
 		start + "  spatial:\n    radius: big\n":         "line 5: components[0].spatial.radius: must be of type number, not string",
 		start + "seed: x\n":                             "line 4: seed: must be of type integer, not string; or must be of type null, not string",
 		"common: &c {name: 1}\ncomponents:\n- <<: *c\n": "line 1: components[0].name: must be of type string, not number",

@@ -57,8 +57,8 @@ func checkReport(t *testing.T, report Report, want ...string) {
 
 func TestImport(t *testing.T) {
 	b, report := mustImport(t, stack)
-	checkReport(t, report, "parameter PATH is left out", "parameter bins became text", "phase is called phase_",
-		"result is called result_")
+	checkReport(t, report, "parameter PATH is left out", "parameter bins became a string", "phase is renamed to phase_",
+		"result is renamed to result_")
 	d := b.Definition
 	sigma := d.Parameter("sigma")
 	got := []any{d.Name, d.Version, d.Aliases, d.Subtype, d.People[0].Email, sigma.Default, string(sigma.Max), sigma.Unit,
@@ -84,7 +84,7 @@ func TestDefaultsThatOPUSDidNotCheck(t *testing.T) {
 <PARAM name="mode" value="c"><VALUES><OPTION value="a"/><OPTION value="a"/></VALUES></PARAM>
 <PARAM name="step" datatype="double" value="1.0"><VALUES><OPTION value="1"/><OPTION value="2"/></VALUES></PARAM>
 <PARAM name="erg" datatype="float" value="1e50"/><PARAM name="bins" datatype="short" value="INDEF"/></GROUP>`))
-	checkReport(t, report, "min became -1", "bins became text", `max = "x" is left out`)
+	checkReport(t, report, "min was changed to -1", "bins became a string", `max = "x" is left out`)
 	values, problems := b.Definition.Check(nil, true)
 	want := map[string][]string{"low": {"-1"}, "mode": {"c"}, "step": {"1.0"}, "erg": {"1e50"}, "bins": {"INDEF"}}
 	if diff := cmp.Diff(want, values.Map()); diff != "" || problems != nil {
@@ -182,12 +182,12 @@ it's $in_document, key=$key
 END
 job_event ERROR "$last"`)})
 	checkReport(t, report, "unset variables: JOBNAME, in_document, key, last, obs_ids, offset;", "not expanded", "treats it as text",
-		"job_event", "phase is called phase_", "parameter n can be any text")
+		"job_event", "phase is renamed to phase_", "parameter n can be any text")
 }
 
 func TestReportNamesFoldersThatAreEmptyHere(t *testing.T) {
 	for script, want := range map[string]string{
-		"source ~/.bashrc": "home folder", `PATH="$HOME"/conda/bin:$PATH`: "home folder", "cat $jd/parameters.sh": "$jd",
+		"source ~/.bashrc": "home directory", `PATH="$HOME"/conda/bin:$PATH`: "home directory", "cat $jd/parameters.sh": "$jd",
 	} {
 		_, report := mustConvert(t, description(""), Options{Script: []byte(script)})
 		if !strings.Contains(strings.Join(report, "\n"), want) {

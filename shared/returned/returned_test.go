@@ -65,7 +65,7 @@ func TestRead(t *testing.T) {
 		{",a\n0,nan\n", "a=NaN number", ""},
 		{"# a b\n1 2.5\n", "a=1 whole, b=2.5 number", ""},
 		{"period\n11\n", "period=11 whole", ""},
-		{"a;b\n1,5;2\n", "a=1,5 text, b=2 whole", "write the number 1,5 with a point"},
+		{"a;b\n1,5;2\n", "a=1,5 text, b=2 whole", "write the number 1,5 with a decimal point"},
 		{ecsv + "# - {name: p, unit: d, datatype: float64}\n# - {name: p_err, datatype: float64}\n" +
 			"# - {name: id, datatype: string}\np p_err id\n3 0.1 12\n", "p=3 number d, p_err=0.1 number d, id=12 text", ""},
 		{ecsv + "# - {name: mass, unit: g, datatype: int64}\nmass\n3\n", "mass=3 whole g", "the definition declares kg"},

@@ -86,15 +86,15 @@ func TestForgedRecords(t *testing.T) {
 		want   string
 		change func(job)
 	}{
-		{"other values", func(j job) { j.Values[0].Values[0] = "7" }},
-		{"other values", func(j job) { j.Created = j.Created.AddDate(1, 0, 0) }},
-		{"other values", func(j job) { j.Inputs[0].FileName = "numpy.py" }},
-		{"other values", func(j job) { signAsOldAgent(j); j.Values[0].Values[0] = "7" }},
-		{"not the default", func(j job) { j.Defaults[0].Values[0] = "7" }},
-		{"has returned y", func(j job) { j.Returned["y"] = "7" }},
-		{"other inputs", func(j job) { j.Inputs[0].SHA256 = strings.Repeat("a", 64) }},
-		{"other results", func(j job) { j.Results[0] = j.Results[0][1:] }},
-		{"another code", func(j job) { j.Code = "total@1" }},
+		{"different values", func(j job) { j.Values[0].Values[0] = "7" }},
+		{"different values", func(j job) { j.Created = j.Created.AddDate(1, 0, 0) }},
+		{"different values", func(j job) { j.Inputs[0].FileName = "numpy.py" }},
+		{"different values", func(j job) { signAsOldAgent(j); j.Values[0].Values[0] = "7" }},
+		{"differs from the code's default", func(j job) { j.Defaults[0].Values[0] = "7" }},
+		{"the job returned y", func(j job) { j.Returned["y"] = "7" }},
+		{"different inputs", func(j job) { j.Inputs[0].SHA256 = strings.Repeat("a", 64) }},
+		{"different results", func(j job) { j.Results[0] = j.Results[0][1:] }},
+		{"a different code", func(j job) { j.Code = "total@1" }},
 		{"not valid", func(j job) { j.Signed += " " }},
 		{"not valid", func(j job) { j.SiteKey = j.SiteKey[1:] }},
 		{"the results of the earlier jobs", func(j job) { j.Signed, j.Results[0] = "", j.Results[0][:len(j.Results[0])-1] }},
@@ -117,16 +117,16 @@ func TestEditedCrates(t *testing.T) {
 	for _, c := range []struct{ path, old, new, want string }{
 		{".DS_Store", "", "x", ""},
 		{row, "1", "2", "does not have the SHA-256"},
-		{row, "\n", "\n\n", "is longer"},
+		{row, "\n", "\n\n", "is larger"},
 		{"codes/1-square-1/square.sh", "-e", "-x", "does not have the SHA-256"},
 		{table, `"2" 2 4`, `"2" 2 5`, "has y = 5"},
 		{table, "k = 0.1", "k = 0.2", "has k = 0.2"},
-		{metadataFile, "0.123", "0.124", "does not fit"},
+		{metadataFile, "0.123", "0.124", "does not match the crate's other files"},
 		{studyFile, "0.123", "0.124", "contradicts the records"},
 		{studyFile, `"format":1`, `"format":3`, "newer consort"},
 		{studyFile, `"steps":[`, `"steps":[` + strings.Repeat("0,", 30_000), "too large"},
 		{"../../x", "", "x", "could point outside"},
-		{"link", "", "/etc/passwd", "is a link"},
+		{"link", "", "/etc/passwd", "is a symbolic link"},
 	} {
 		r, err := checkCrate(t, func(to io.Writer) {
 			z, files := zip.NewWriter(to), maps.Clone(original)

@@ -23,7 +23,7 @@ func TestParse(t *testing.T) {
 		`#SBATCH --constraint="" -Osn3 -koff \`:                           "[--constraint= --overcommit --oversubscribe --ntasks=3 --no-kill=off]",
 		"#SBATCH --image a:b --fast -n 1":                                 "[--image=a:b --fast --ntasks=1]",
 		"#PBS -l nodes=2\ndate\n#PBS -N a":                                "[] [#PBS -l nodes=2 #PBS -N a]",
-		"#SBATCH -n 1 two":                                                "is no option",
+		"#SBATCH -n 1 two":                                                "is not an option",
 		"#SBATCH --mem":                                                   "needs a value",
 		"#SBATCH -J 'a":                                                   "not closed",
 	} {

@@ -286,7 +286,7 @@ func TestFindID(t *testing.T) {
 		"https://host/rest/fold/" + jobA + "/":              jobA,
 		"http://127.0.0.1:8080/jobs/" + jobA + "?tab=log#x": jobA,
 		" https://host/rest/fold/" + jobB + "/results/a\n":  jobB,
-		"j01ke5nz": "several jobs match", "j01z": "no job that you may read", "j01m": sharedJob,
+		"j01ke5nz": "several jobs match", "j01z": "no job that you can see", "j01m": sharedJob,
 		"j01": "is not a job id", "../../evil": "is not a job id", "": "is not a job id",
 	} {
 		id, err := c.FindID(t.Context(), text)
@@ -357,7 +357,7 @@ func TestProblems(t *testing.T) {
 		{"plain", "token expired", plain, true, false},
 		{"html error", "the server returned 404 Not Found", html, false, true},
 		{"html page", "instead of JSON", page, false, false},
-		{"broken", "read the answer", broken, false, false},
+		{"broken", "read the response", broken, false, false},
 	} {
 		handler = test.handler
 		_, err := c.Version(t.Context())

@@ -36,7 +36,7 @@ func TestDataLinkFile(t *testing.T) {
 		"busy":            {linkTable([3]string{"", "TransientFault: tape", "#this"}), "", "TransientFault"},
 		"fault of the id": {linkTable([3]string{"", "UsageFault: bad id", ""}), "", "bad id"},
 		"overflow": {
-			strings.Replace(whole, "</TABLE>", `</TABLE><INFO name="QUERY_STATUS" value="OVERFLOW"/>`, 1), file, "not complete",
+			strings.Replace(whole, "</TABLE>", `</TABLE><INFO name="QUERY_STATUS" value="OVERFLOW"/>`, 1), file, "incomplete",
 		},
 		"no file":          {linkTable(preview), "", "no row with the semantics #this"},
 		"fault":            {linkTable([3]string{"", "NotFoundFault: no such id", "#this"}), "", "NotFoundFault: no such id"},

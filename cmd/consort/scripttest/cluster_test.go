@@ -74,7 +74,7 @@ func TestOwnCluster(t *testing.T) {
 	}
 
 	// None of these harms the site.
-	u.want(1, connect+"tycho --partition none", "stays as it was")
+	u.want(1, connect+"tycho --partition none", "The site was not changed")
 	u.want(1, connect+"tycho --upgrade --agent $(which consort)", "no consort-agent")
 	u.want(1, connect+"login1.tycho.example --name other", "add --upgrade", "!Copying")
 

@@ -39,7 +39,7 @@ func TestStrictCentre(t *testing.T) {
 	ada.ok("consort site connect tycho; ~/bin/scrontab -l; squeue -ho %j", "Enabling it again", "!DISABLED", "\nagent-of")
 	ada.ok("scancel --me; consort run "+node, c.NodePrefix()+"2", "scancel has disabled")
 	ada.ok("consort run --constraint cpu "+node, c.NodePrefix()+"1")
-	ada.want(1, "consort site connect --constraint=", "no architecture", "stays as it was")
+	ada.want(1, "consort site connect --constraint=", "no architecture", "The site was not changed")
 
 	ada.ok(`echo 'trap "echo \$1 >got; exit" USR1; scancel -b -s USR1 $SLURM_JOB_ID; for i in $(seq 30); do sleep 1; done' >own.sh
 		consort run --memory 200MiB --name own --each n=a,b own.sh {n}; cat own/*/got`, "a\nb")

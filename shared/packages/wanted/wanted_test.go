@@ -88,7 +88,7 @@ func TestWhatCannotBeUsedHasItsLine(t *testing.T) {
 		{"r.txt", "emcee\nnumpy @ file:///Users/runner/conda-bld/numpy_17/work", "r.txt:2: .*--format=freeze"},
 		{"r.txt", "\nnumpy=2", "r.txt:2: .*emcee==3.1.6"},
 		{"r.txt", "--no-binary :all:", "r.txt:1: .*build the wheel"},
-		{"r.txt", "# nothing", "definition.toml:7: .*no packages"},
+		{"r.txt", "# nothing", "definition.toml:7: .*dependency list is empty"},
 		{"e.yml", "dependencies:\n- --rc-file=x", "e.yml:2: .*not a conda package"},
 		{"e.yml", "dependencies: [a]\nvariables: {A: b}", `e.yml:2: .*\[run\]`},
 		{"r.txt", "emcee\n-r typo.txt", "r.txt:2: typo.txt does not exist"},
