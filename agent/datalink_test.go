@@ -119,7 +119,7 @@ func TestDataLinkWithSeveralFiles(t *testing.T) {
 	if in := facts.Transfers[0]; in.Files != 3 || in.Bytes != 12 || !strings.Contains(fmt.Sprint(facts.Notes), "an empty file") {
 		t.Errorf("got %+v and %q, want 3 files with 12 bytes, and a note about the empty one", in, facts.Notes)
 	}
-	for want, paths := range map[string][]string{"NotFoundFault": {"/gap"}, "takes at most 3": {"/links", "/more"}} {
+	for want, paths := range map[string][]string{"NotFoundFault": {"/gap"}, "accepts at most 3": {"/links", "/more"}} {
 		if got := w.c.WaitPhase(queue(paths...), "ERROR").Message; !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", paths, got, want)
 		}

@@ -100,7 +100,7 @@ func TestCoordinatorCannotRepeatJobInPlace(t *testing.T) {
 	stop = w.start()
 	w.expect("another job, after the loss of the journal", w.signed("1", first), "only once", "01")
 
-	w.expect("a completed row in the user's retry", w.signed("0", second), "has completed", "01")
+	w.expect("a completed row in the user's retry", w.signed("0", second), "has already completed", "01")
 	w.expect("a failed row in the user's retry", w.signed("1", second), "", "011")
 	w.expect("that retry again", w.signed("1", second), "only once", "011")
 	w.expect("the round before", w.signed("1", first), "only once", "011")

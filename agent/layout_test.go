@@ -69,7 +69,7 @@ func TestMove(t *testing.T) {
 	refuses(dir, "stop the agent")
 	running.Close()
 	refuses(old, "not empty")
-	refuses(toWork+"/x", "work folder")
+	refuses(toWork+"/x", "work directory")
 
 	moved, err := Move(cfg, dir)
 	if err != nil {

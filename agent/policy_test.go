@@ -122,7 +122,7 @@ func TestPins(t *testing.T) {
 	w.start()
 	j := w.c.WaitPhase(w.c.Queue(second), "ERROR")
 	for _, want := range []string{first.Definition.Digest, second.Definition.Digest, "must not change",
-		"remove the line", policy.PinsFile} {
+		"remove this version's line", policy.PinsFile} {
 		if j.Class != "site-config" || !strings.Contains(j.Message, want) {
 			t.Errorf("got %s: %s; want %s", j.Class, j.Message, want)
 		}

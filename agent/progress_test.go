@@ -17,7 +17,7 @@ import (
 // TestSlowStageIsReported: users see that a job is staged or uploads its outputs while that takes long.
 func TestSlowStageIsReported(t *testing.T) {
 	for _, c := range []struct{ state, request, reason string }{
-		{"staging", "/content/", "fetches the inputs"},
+		{"staging", "/content/", "downloads the inputs"},
 		{"uploading", "/seal", "uploads the outputs"},
 	} {
 		t.Run(c.state, func(t *testing.T) {

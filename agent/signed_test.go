@@ -126,9 +126,9 @@ func TestWrongRulesWithKeys(t *testing.T) {
 		"scripts = true": "needs the keys",
 		"scripts = true\nkeys = ['ssh-ed25519 AAAA']":  "consort key",
 		"scripts = true\ndefinition = 'fit'" + keys:    "two rules",
-		"definition = '*'\nversion = ['*']":            "not a valid name",
+		"definition = '*'\nversion = ['*']":            "not a valid definition name",
 		"definition = 'a'\nversion = ['*']\nkeys = []": "empty",
-		keys: "not a valid name",
+		keys: "not a valid definition name",
 	} {
 		if _, err := policy.Parse("", []byte("format = 1\n[[allow]]\n"+rule)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngives %v, want %q", rule, err, want)

@@ -100,7 +100,7 @@ func TestInputByURLFails(t *testing.T) {
 	w.start()
 	for path, c := range map[string]struct{ class, words string }{
 		"/pub/site":  {"site-config", "limit is 10"},
-		"/pub/none":  {"user", "/pub/none?sig=: there is no public file at this URL: the server answers 404"},
+		"/pub/none":  {"user", "/pub/none?sig=: there is no public file at this URL: the server returned 404"},
 		"/pub/down":  {"transfer", "503 Service Unavailable, and asks the site to wait for 2h"},
 		"/pub/away":  {"site-config", "/private/x"},
 		"/private/x": {"site-config", "does not match any allowed URL"},

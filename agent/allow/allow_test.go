@@ -106,7 +106,7 @@ func TestShow(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{b.Digest, "----- run.sh", "echo 1 \uFFFD[2K\uFFFD hidden",
-		"----- data (3 bytes)\nnot text", "a run limit of 1m, at most 10m", "the parameter mark, any text",
+		"----- data (3 bytes)\nnot text", "a time limit of 1m by default, at most 10m", "the parameter mark, which can be any text",
 		"the file data, which is not shown"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in:\n%s", want, out.String())

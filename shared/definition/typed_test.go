@@ -103,7 +103,7 @@ var typedValues = []struct {
 	{"dec", "+05:23:28", "+05:23:28", false},
 	{"start", "31/01/2026", "?2026-01-31T12:00:00", false},
 	{"start", "61071.5", "?2026-01-31T12:00:00", false},
-	{"start", "2026-02-30", "?exist", false},
+	{"start", "2026-02-30", "?valid date", false},
 	{"start", "2026-01-31 12:00:00+01:00", "2026-01-31T11:00:00", false},
 	{"id", "42", "?UUID", false},
 	{"pos", "22.01 183.63", "?latitude from -90 to 90", false},

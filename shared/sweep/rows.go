@@ -85,7 +85,7 @@ func (t *tableSize) add(counted *meter.Meter, cells []string) error {
 		bytes += len(cell)
 	}
 	if *t += tableSize(bytes + separators*len(cells)); *t > MaxTableBytes {
-		return meter.Limitf("the table's cells exceed the limit of %d MiB", MaxTableBytes>>20)
+		return meter.Limitf("the table's cells hold more than %d MiB, which is the limit", MaxTableBytes>>20)
 	}
 	return counted.Take(rowMemory + cellMemory*len(cells) + bytes)
 }

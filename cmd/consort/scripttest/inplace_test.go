@@ -29,7 +29,7 @@ func TestRunInPlace(t *testing.T) {
 	u.want(125, there+"-d out true", "neither -d nor --fetch")
 	u.want(125, "echo true >own.sh; "+there+"own.sh", "--with own.sh")
 	u.want(125, "touch ../above; "+there+"--with ../above true", "below the current directory")
-	u.want(125, "ln -s snapshot ~/sim/link; echo x >link; "+there+"--with link true", "is a link")
+	u.want(125, "ln -s snapshot ~/sim/link; echo x >link; "+there+"--with link true", "is a symbolic link")
 	u.want(125, "consort run -d afterok:1 true", "--after")
 }
 

@@ -57,7 +57,7 @@ func TestEveryWayRunsAgain(t *testing.T) {
 	f.bob.want(1, again, "as scripts of bob at rome", "nothing was started")
 	f.bob.ok("consort sweep ls", "!re-")
 	f.bob.ok(again+" --rows 1 --yes", "sweep s: identical (1 of 3 jobs ran)", "job of total: identical", "!the same data")
-	f.bob.ok("echo mine >s-reproduced/list; echo y | "+again+"; cat s-reproduced/list", "continues with 1 row", "mine",
+	f.bob.ok("echo mine >s-reproduced/list; echo y | "+again+"; cat s-reproduced/list", "reuses 1 row", "mine",
 		"sweep each: identical (3 of 3 jobs ran)", "job of old: identical", "another name", "!the same data", "!author's copy")
 	f.bob.want(1, `consort job submit -p x=9 --like $(consort job ls | grep -m1 re-square | cut -d' ' -f1)`, "has signed")
 	f.bob.ok(export+"s-reproduced/list.j*; consort reproduce --site rome -y ~/s.crate.zip", "identical")

@@ -13,7 +13,7 @@ func TestVerdictIsAboutTheFigure(t *testing.T) {
 		consort run fit.sh; ` + export + "f.pdf")
 	u.want(1, in+elsewhere, "f.pdf: identical", "4 files: 1 different, 2 the same data, 1 identical",
 		"a.txt: different", "with --tolerance 1e-09")
-	u.ok(in+elsewhere+" --tolerance 1e-9 -o json", "continues with 1 row", "job of fit: within tolerance",
+	u.ok(in+elsewhere+" --tolerance 1e-9 -o json", "reuses 1 row", "job of fit: within tolerance",
 		`"largestAccepted": 6.66`, `"name": "run.log"`, `"same": true`)
 	for _, bad := range []string{"-1", "1", "nan", "1%"} {
 		u.want(2, in+runCrate+" --tolerance="+bad, "--tolerance must be a number")

@@ -131,7 +131,7 @@ func TestCommandWorksWithoutNewList(t *testing.T) {
 func TestNamedListFails(t *testing.T) {
 	for file, want := range map[string]string{
 		"pyproject.toml": "micromamba", "pyproject.toml=[tool.ruff]": "only settings", "pixi.toml": "install pixi",
-		"poetry.lock": "not supported", "a.txt=": "no packages", "a.txt=-r b.txt": "b.txt does not exist",
+		"poetry.lock": "not supported", "a.txt=": "dependency list is empty", "a.txt=-r b.txt": "b.txt does not exist",
 	} {
 		name, _, _ := strings.Cut(file, "=")
 		s, _ := readWithLists(t, Command{Packages: "../" + name}, file)
