@@ -96,7 +96,7 @@ host_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFZ5hW5VqvFZ7E7tnJmkzVJ4H6d9h0m5
 		{"cores", "[[sftp]]", withSlurm + "cores_option = '-c'\n[[sftp]]", "batch.cores_option: unknown value"},
 		{"GPUs", "[[sftp]]", withSlurm + "gpus_option = '--gres=a100'\n[[sftp]]", "--gres=gpu:TYPE"},
 		{"variable", "[[sftp]]", withSlurm + "environment.SBATCH_WAIT = '1'\n[[sftp]]", "batch.environment.SBATCH_WAIT"},
-		{"cluster as a variable", "[[sftp]]", withSlurm + "environment.SLURM_CLUSTERS = 'a'\n[[sftp]]", "use batch.cluster"},
+		{"cluster as a variable", "[[sftp]]", withSlurm + "environment.SLURM_CLUSTERS = 'a'\n[[sftp]]", "use the setting batch.cluster"},
 		{"negative", "[[sftp]]", "[batch]\nslots = -1\n[[sftp]]", "batch"},
 	} {
 		path := filepath.Join(t.TempDir(), "agent.toml")
