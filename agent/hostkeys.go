@@ -22,6 +22,24 @@ func (c *Config) PinnedSFTP() ([]siteapi.SFTP, error) {
 	return pinned, err
 }
 
+// WithPinnedKeys returns the servers that the coordinators name, each with the host key that the agent would demand
+// of it: its own key if that key is pinned or has replaced a pinned key, and otherwise the first pinned key.
+func WithPinnedKeys(named, pinned []siteapi.SFTP) []siteapi.SFTP {
+	if len(named) == 0 {
+		return nil
+	}
+	pinned, _ = followHostKeys(pinned, named[0].HostKeyChanges)
+
+	servers := slices.Clone(named)
+	for i, server := range servers {
+		key, err := parseHostKey(server)
+		if err != nil || !isPinned(pinned, key) {
+			servers[i].HostKey = pinned[0].HostKey
+		}
+	}
+	return servers
+}
+
 func readHostKeyChanges(file string) (string, error) {
 	changes, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

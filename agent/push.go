@@ -43,7 +43,7 @@ func (p *pusher) trusted(named []siteapi.SFTP) (servers []staging.Server) {
 	for _, s := range slices.Concat(named, p.pinned) {
 		key, err := parseHostKey(s)
 		switch {
-		case err != nil || !p.isPinned(key):
+		case err != nil || !isPinned(p.pinned, key):
 			p.logger.Error("ignored an SFTP server: its host key is not in agent.toml; add it there if you trust the server",
 				"address", s.Address)
 		case !slices.ContainsFunc(servers, func(known staging.Server) bool { return known.Addr == s.Address }):
@@ -53,8 +53,8 @@ func (p *pusher) trusted(named []siteapi.SFTP) (servers []staging.Server) {
 	return servers
 }
 
-func (p *pusher) isPinned(key ssh.PublicKey) bool {
-	return slices.ContainsFunc(p.pinned, func(s siteapi.SFTP) bool {
+func isPinned(servers []siteapi.SFTP, key ssh.PublicKey) bool {
+	return slices.ContainsFunc(servers, func(s siteapi.SFTP) bool {
 		pinned, err := parseHostKey(s)
 		return err == nil && slices.Equal(pinned.Marshal(), key.Marshal())
 	})

@@ -12,7 +12,7 @@ import (
 func (c *Coordinator) addAdministratorRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok\n")) })
 	mux.HandleFunc("GET "+siteapi.SelfPath, c.authenticated(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(siteapi.Self{Site: Site, Time: time.Now()})
+		_ = json.NewEncoder(w).Encode(siteapi.Self{Site: Site, Time: time.Now(), SFTP: []siteapi.SFTP{c.SFTP}})
 	}))
 	mux.HandleFunc("GET "+siteapi.DefinitionPath+"/code", c.authenticated(func(w http.ResponseWriter, _ *http.Request) {
 		answer := siteapi.DefinitionFiles{Name: "code", Version: versionOf(Hello), Files: map[string][]byte{}}

@@ -22,6 +22,11 @@ func (c *Client) Self(ctx context.Context) (siteapi.Self, error) {
 	return answer, err
 }
 
+// Nodes returns the URL that is in use, and the URLs of the cluster's nodes that are not configured.
+func (c *Client) Nodes() (current string, learned []string) {
+	return c.servers.Current(), c.servers.All()[len(c.cfg.Servers):]
+}
+
 // Definition returns a published definition with the list of its files; older coordinators send their content.
 // ref is a name or NAME@VERSION.
 func (c *Client) Definition(ctx context.Context, ref string) (siteapi.DefinitionFiles, error) {

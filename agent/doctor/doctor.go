@@ -1,7 +1,7 @@
 // Package doctor checks everything that an agent needs at its site: the network, the batch system, the disk, and who
 // can read its files. For each problem it has advice. It works while the agent runs, and changes no setting.
 //
-//   - network.go: the coordinators
+//   - network.go: the connection to a coordinator; nodes.go: the current nodes of its cluster
 //   - site.go: files and disk; fileserver.go: network file systems
 //   - trials.go: the batch system, by trial jobs
 //   - protection.go: what a job sees, and what it can do with the agent's files
@@ -83,14 +83,11 @@ func Run(ctx context.Context, cfg Config) []Result {
 }
 
 // Network checks the way to the coordinators. Before the enrolment, site has no key.
-func Network(ctx context.Context, site agent.Config) (all []Result) {
-	for _, server := range site.Servers {
-		all = append(all, checkServer(ctx, server, site.CAFile)...)
-	}
+func Network(ctx context.Context, site agent.Config) []Result {
 	if site.KeyFile == "" {
-		return all
+		return checkServers(ctx, site, "")
 	}
-	return append(all, checkIdentity(ctx, site)...)
+	return checkCluster(ctx, site)
 }
 
 func runBeforeEnrolment(ctx context.Context, cfg Config) []Result {

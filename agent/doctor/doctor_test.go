@@ -18,6 +18,7 @@ import (
 	"consort/agent/attempt"
 	"consort/agent/batch"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // queue is a batch system with a given answer to the trial job. The tests of cmd/consort-agent use the real one.
@@ -111,6 +112,9 @@ func TestProblems(t *testing.T) {
 	}{
 		{"all is well", "protection", none, "", queue{output: "node n7\n"}, "", ""},
 		{"host key", "SFTP", "^host_key = .*$", "host_key = '" + otherKey + "'", queue{}, ", expected ", "Ask the operator"},
+		{"removed node", "SFTP", "^address = .*$", "address = '" + testenv.ReserveAddress(t) + "'", queue{}, "", ""},
+		{"removed server", "HTTPS", `^servers = \[`, "servers = ['" + secure.URL + "', ", queue{}, "unknown authority",
+			"has been removed from the cluster"},
 		{"name", "name service", "^servers = .*$", "servers = ['https://no.invalid']", queue{}, "no.invalid", "getent hosts"},
 		{"authority", "HTTPS", "^servers = .*$", "servers = ['" + secure.URL + "']", queue{}, "unknown authority", "set ca"},
 		{"wrong cluster", "site key", "^cluster = .*$", "cluster = 'other'", queue{}, "not valid", "ask the operator"},

@@ -2,23 +2,16 @@ package doctor
 
 import (
 	"context"
-	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/url"
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/ssh"
-
-	"consort/agent"
 	"consort/agent/client"
-	"consort/agent/staging"
-	"consort/shared/siteapi"
 	"consort/shared/tlsconfig"
 )
 
@@ -119,77 +112,4 @@ func adviseHTTPS(err error, server string) string {
 	}
 	return fmt.Sprintf("check the way with: curl -v %s/healthz. A firewall must allow this connection, or set HTTPS_PROXY",
 		server)
-}
-
-// checkIdentity checks that the coordinators accept the site's key, over HTTPS and SFTP.
-func checkIdentity(ctx context.Context, site agent.Config) []Result {
-	key, err := site.LoadKey()
-	if err != nil {
-		return []Result{problem("site key", err.Error(), "run chmod 600 on it, or restore it from a copy")}
-	}
-	all := []Result{checkKey(ctx, site, key)}
-	pinned, err := site.PinnedSFTP()
-	if err != nil {
-		return append(all, problem("SFTP", err.Error(), "let the agent's account read this file"))
-	}
-	for _, server := range pinned {
-		all = append(all, checkSFTP(ctx, site.Site, server, key))
-	}
-	return all
-}
-
-func checkKey(ctx context.Context, site agent.Config, key ed25519.PrivateKey) Result {
-	const check = "site key"
-	conf, err := tlsconfig.Client(site.CAFile)
-	if err != nil {
-		return problem(check, err.Error(), "correct ca in agent.toml")
-	}
-	c, err := client.New(client.Config{
-		Servers: site.Servers, Site: site.Site, ClusterID: site.Cluster, Key: key, Version: site.Version, TLS: conf,
-	})
-	if err != nil {
-		return problem(check, err.Error(), "correct agent.toml")
-	}
-	defer c.Close()
-
-	for range site.Servers { // each failed call selects the next server
-		if _, err = c.Self(ctx); err == nil {
-			return ok(check, "the coordinators accept it")
-		}
-	}
-	if client.IsNotTrusted(err) {
-		return problem(check, err.Error(), "ask the operator. To enrol again, move agent.toml and agent.key away")
-	}
-	return problem(check, err.Error(), "solve the problems of the network above first")
-}
-
-func checkSFTP(ctx context.Context, site string, server siteapi.SFTP, key ed25519.PrivateKey) Result {
-	const check = "SFTP"
-	signer, err := ssh.NewSignerFromSigner(key)
-	if err != nil {
-		return problem(check, err.Error(), "enrol the site again")
-	}
-	hostKey, _, _, _, err := ssh.ParseAuthorizedKey([]byte(server.HostKey))
-	if err != nil {
-		return problem(check, "sftp.host_key: "+err.Error(), "correct agent.toml")
-	}
-	uploader, err := staging.NewUploader(staging.Config{
-		Addr: server.Address, Site: site, Signer: signer, HostKey: hostKey, Logger: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		return problem(check, err.Error(), "correct agent.toml")
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, networkTimeout)
-	defer cancel()
-	err = uploader.Check(ctx)
-	switch {
-	case errors.Is(err, staging.ErrHostKey):
-		return problem(check, server.Address+": "+err.Error(),
-			"results are not sent to a wrong server. Ask the operator for the host key, and correct sftp.host_key in agent.toml")
-	case err != nil:
-		return problem(check, server.Address+": "+err.Error(), "the firewall must allow connections to "+server.Address+
-			", directly or by CONNECT of the proxy")
-	}
-	return ok(check, server.Address+" has the expected host key and accepts the site's key")
 }

@@ -219,6 +219,9 @@ func (s *Service) enrolledKey(v *state.View, name string) (ed25519.PublicKey, er
 	return site.PublicKey, nil
 }
 
+// SFTP returns the servers to which sites upload.
+func (s *Service) SFTP() []siteapi.SFTP { return s.cfg.SFTP() }
+
 // SiteByKey returns the site to which an SSH key belongs. The SFTP server uses it.
 func (s *Service) SiteByKey(ctx context.Context, key ssh.PublicKey) (string, error) {
 	crypto, ok := key.(ssh.CryptoPublicKey)

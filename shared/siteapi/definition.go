@@ -16,6 +16,7 @@ const ListQuery = "list"
 type Self struct {
 	Site string    `json:"site"`
 	Time time.Time `json:"time"`
+	SFTP []SFTP    `json:"sftp,omitempty"` // as in PollResponse; older coordinators send none
 }
 
 // DefinitionFiles is a published definition with the content of its files, for an administrator who decides whether to

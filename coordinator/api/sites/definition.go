@@ -32,7 +32,7 @@ func (h *Handlers) getSelf(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return c.JSON(siteapi.Self{Site: site, Time: time.Now().UTC()})
+	return c.JSON(siteapi.Self{Site: site, Time: time.Now().UTC(), SFTP: h.Sites.SFTP()})
 }
 
 // findDefinition returns the version in the path, if the site may read it, and all versions that it may read.
