@@ -8,9 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
+	"consort/agent/systemd"
 	"consort/shared/userapi"
 )
 
@@ -24,7 +24,7 @@ const (
 // arrangeRestart sets up what starts the agent after its end, and says so.
 func (s *setup) arrangeRestart(ctx context.Context) (text string, err error) {
 	how := cmp.Or(s.Restart, s.setting(restartFile))
-	if how == "" && lingers(ctx) {
+	if how == "" && systemd.Linger(ctx) {
 		how = byService
 	} else if how == "" && suitsCron(ctx) {
 		how = byScrontab // elsewhere, the agent would take a compute node
@@ -55,19 +55,9 @@ func (f Folder) name() string {
 	return largePrefix + filepath.Base(string(f)) + "-" + filepath.Base(filepath.Dir(string(f)))
 }
 
-// lingers reports whether the centre lets the user's services run without a login.
-func lingers(ctx context.Context) bool {
-	if _, err := output(ctx, "", "systemctl", "--user", "show-environment"); err != nil {
-		return false
-	}
-	_, _ = output(ctx, "", "loginctl", "--no-ask-password", "enable-linger") // it may be on already
-	answer, _ := output(ctx, "", "loginctl", "show-user", "--property=Linger", strconv.Itoa(os.Getuid()))
-	return answer == "Linger=yes"
-}
-
 func (f Folder) unitFile(folder string) string {
-	config, _ := os.UserConfigDir() // the agent has a home folder
-	return filepath.Join(config, "systemd/user", folder, f.name()+".service")
+	units, _ := systemd.UserDirectory() // the agent has a home folder
+	return filepath.Join(units, folder, f.name()+".service")
 }
 
 // unit is for one node: all login nodes read it, but on the others it would end with the user's login.
@@ -86,7 +76,7 @@ KillMode=process
 
 [Install]
 WantedBy=default.target
-`, host(), strconv.Quote(strings.ReplaceAll(f.program(), "%", "%%")))
+`, host(), systemd.Quote(f.program()))
 }
 
 func (f Folder) addService(ctx context.Context) error {
@@ -95,7 +85,7 @@ func (f Folder) addService(ctx context.Context) error {
 	if strings.Contains(string(unit), "ConditionHost="+c.host()+"\n") && c.host() != host() && c.isAlive(ctx) {
 		return nil // it is that of the node on which the agent runs
 	}
-	if !lingers(ctx) {
+	if !systemd.Linger(ctx) {
 		return errors.New("this computing centre stops a user's services at logout")
 	}
 	path := f.unitFile("")
@@ -105,23 +95,21 @@ func (f Folder) addService(ctx context.Context) error {
 	if err := os.WriteFile(path, []byte(f.unit()), 0o644); err != nil {
 		return err
 	}
-	_, err := output(ctx, "", "systemctl", "--user", "enable", filepath.Base(path))
-	return err
+	return systemd.Control(ctx, "enable", filepath.Base(path))
 }
 
 func (f Folder) startService(ctx context.Context) error {
 	if text, err := os.ReadFile(f.unitFile("")); string(text) != f.unit() {
 		return cmp.Or(err, errors.New("the service is for another node"))
 	}
-	_, err := output(ctx, "", "systemctl", "--user", "restart", filepath.Base(f.unitFile("")))
-	return err
+	return systemd.Control(ctx, "restart", filepath.Base(f.unitFile("")))
 }
 
 func (f Folder) endRestart(ctx context.Context, out io.Writer) {
 	var err error
 	switch f.setting(restartFile) {
 	case byService:
-		_, _ = output(ctx, "", "systemctl", "--user", "disable", "--now", filepath.Base(f.unitFile(""))) // on its node
+		_ = systemd.Control(ctx, "disable", "--now", filepath.Base(f.unitFile(""))) // on its node
 		err = errors.Join(os.RemoveAll(f.unitFile("default.target.wants")), os.RemoveAll(f.unitFile("")))
 	case byScrontab:
 		err = f.changeTable(ctx, out, "")

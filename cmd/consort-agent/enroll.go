@@ -97,7 +97,8 @@ func printEnrolled(cmd *cobra.Command, done *agent.Enrolled) {
 Next, with --config %s if it is not in the current folder:
   consort-agent doctor        check network, batch system and disk
   consort-agent allow NAME    allow a code; the policy allows nothing yet
-  consort-agent run           start the agent
+  consort-agent run           start the agent in this terminal; Ctrl-C stops it
+  consort-agent service       start the agent as a systemd service
 `, done.ConfigFile)
 }
 

@@ -77,7 +77,7 @@ The next start collects their results.`,
 		Example: `  consort-agent enroll --server https://consort.example.org --token TOKEN
   consort-agent doctor       # check network, batch system and disk
   consort-agent allow probe  # allow a code, after a look at it
-  consort-agent run`,
+  consort-agent service      # start the agent as a systemd service`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -85,8 +85,8 @@ The next start collects their results.`,
 		PersistentPreRunE: flagvalue.ExpandHome,
 	}
 	cmd.SetVersionTemplate("consort-agent {{.Version}}\n")
-	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), softwareCommand(), runCommand(), statusCommand(),
-		packagesCommand(), drainCommand(), resumeCommand(), moveCommand(), personalCommand(), versionCommand())
+	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), softwareCommand(), runCommand(), serviceCommand(),
+		statusCommand(), packagesCommand(), drainCommand(), resumeCommand(), moveCommand(), personalCommand(), versionCommand())
 	return cmd
 }
 

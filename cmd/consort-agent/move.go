@@ -33,9 +33,10 @@ continue.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), `Moved. Check the site, and start the agent, also in its service, with the new paths:
+			fmt.Fprintf(cmd.OutOrStdout(), `Moved. Check the site, and start the agent as a service with the new paths:
   %[1]s doctor --config %[2]s
-  %[1]s run --config %[2]s
+  %[1]s service --config %[2]s
+Without systemd, use "run" in place of "service". If you have written a unit yourself, change its paths.
 `, shellword.Quote(moved.Program), shellword.Quote(moved.ConfigFile))
 			if len(moved.Left) > 0 {
 				return fmt.Errorf("cannot remove the old %s; remove them by hand", strings.Join(moved.Left, ", "))

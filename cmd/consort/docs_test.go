@@ -567,7 +567,7 @@ func anchors(page string) []string {
 }
 
 // TestDocumentsHaveShortLines checks every Markdown file of the repository. Long lines are hard to read in an editor and
-// in diffs.
+// in diffs. A table row cannot be wrapped, so it may be longer.
 func TestDocumentsHaveShortLines(t *testing.T) {
 	const longest = 120
 	for _, path := range findFiles(t, repository, func(path string) bool { return strings.HasSuffix(path, ".md") }) {
@@ -576,7 +576,7 @@ func TestDocumentsHaveShortLines(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, line := range strings.Split(string(text), "\n") {
-			if n := utf8.RuneCountInString(line); n > longest {
+			if n := utf8.RuneCountInString(line); n > longest && !strings.HasPrefix(line, "|") {
 				t.Errorf("%s:%d has %d columns; the limit is %d", path, i+1, n, longest)
 			}
 		}

@@ -22,7 +22,8 @@ import (
 
 // verifyUnit has systemd check the unit, without a running systemd.
 const verifyUnit = `export XDG_RUNTIME_DIR=$HOME
-systemd-analyze --user verify ~/.config/systemd/user/consort-agent.service 2>&1 && echo valid`
+./consort-agent service --print >~/consort-agent.service
+systemd-analyze --user verify ~/consort-agent.service 2>&1 && echo valid`
 
 // exposedAgent checks and starts an agent whose files are in the home folder, which the compute nodes mount.
 const exposedAgent = `cp agent.key policy.toml ~
@@ -99,8 +100,8 @@ token = [{ name = "alice", sha256 = %q }, { name = "root", sha256 = %q, operator
 	return c
 }
 
-// invite returns the lines of "consort site add" with the changes that the page describes. Apart from token, digest
-// and address, they must be the block of the page.
+// invite returns a block that pastes the lines of "consort site add" unchanged, and stops the agent when it has started.
+// Apart from token, digest and address, the lines must be the block of the page.
 func (c *testCoordinator) invite(t *testing.T, block string) string {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(c.dir, "consort"), "site", "add", "meudon", "--server", c.url)
@@ -109,17 +110,24 @@ func (c *testCoordinator) invite(t *testing.T, block string) string {
 	if err != nil {
 		t.Fatalf("site add: %v", err)
 	}
-	lines := strings.ReplaceAll(string(out), "~/consort", "/local/consort")
-	lines = strings.Replace(lines, " &&\n./consort-agent run\n", " --work ~/consort-jobs\n", 1)
+	lines := string(out)
 
 	general := strings.ReplaceAll(lines, c.url, "https://consort.example.org")
 	general = regexp.MustCompile(`[0-9a-f]{64}`).ReplaceAllString(general, "<64 hexadecimal digits>")
 	general = regexp.MustCompile(`echo [A-Z0-9]+ `).ReplaceAllString(general, "echo <token> ")
 	if general != block {
-		t.Fatalf("the page has\n%s\nand with its changes, the lines are\n%s", block, general)
+		t.Fatalf("the page has\n%s\nand the lines are\n%s", block, general)
 	}
-	return lines
+	return "cat >~/lines <<'END'\n" + lines + "END\n" + pasteLines
 }
+
+// pasteLines runs the lines in a process group, which gets a signal as from Ctrl-C.
+const pasteLines = `setsid sh ~/lines >~/output 2>&1 </dev/null &
+until grep -q 'agent started' ~/output || ! kill -0 $!; do sleep 0.1; done
+kill -TERM -$!
+cd ~/consort
+until ! pgrep -g $! >/dev/null; do wait $!; sleep 0.1; done
+cat ~/output`
 
 // loginNode starts a shell of an ordinary user on a login node. The compute nodes see the same files, but not those in
 // new folders below "/".
