@@ -99,6 +99,7 @@ type findings struct {
 	made    time.Time
 	lines   []userapi.Attention
 	checked []string // names of the checks without a line
+	notes   []string
 	sites   SiteCounts
 }
 
@@ -107,7 +108,7 @@ func (s *Service) find(ctx context.Context) *findings {
 		return last
 	}
 	f := &findings{made: time.Now()}
-	checks := []Check{{"backups", s.checkBackup}}
+	checks := []Check{{backupCheck, s.checkBackup}}
 	if s.cfg.HasLeader() {
 		checks = append(checks, Check{"sites", func(context.Context) (lines []userapi.Attention, err error) {
 			lines, f.sites, err = s.checkSites()
@@ -124,6 +125,12 @@ func (s *Service) find(ctx context.Context) *findings {
 		}
 		if f.lines = append(f.lines, lines...); len(lines) == 0 {
 			f.checked = append(f.checked, check.Name)
+		}
+	}
+	if i := slices.Index(f.checked, backupCheck); i >= 0 && !s.hasBackup() {
+		f.checked = slices.Delete(f.checked, i, i+1)
+		if s.recordsBackups() {
+			f.notes = []string{noBackupYet}
 		}
 	}
 	f.lines = sorted(f.lines)
@@ -184,7 +191,9 @@ func (s *Service) ClusterStatus(ctx context.Context, p auth.Principal) (*userapi
 	if err != nil {
 		return nil, err
 	}
-	status.Attention = s.find(ctx).with(status)
+	found := s.find(ctx)
+	status.Attention = found.with(status)
+	status.Notes = found.notes
 	return status, nil
 }
 
@@ -220,6 +229,7 @@ func (s *Service) Overview(ctx context.Context, p auth.Principal) (*Overview, er
 		return o, nil
 	}
 	o.Checked = append(s.checkedAtNodes(nodes), f.checked...)
+	o.Notes = f.notes
 	var err error
 	o.Federation, err = s.federation(f, nodes)
 	return o, err

@@ -19,10 +19,14 @@ const (
 	certificateNow  = 3 * day
 )
 
+const backupCheck = "backups"
+
+func (s *Service) recordsBackups() bool { return s.cfg.State.Level() >= command.LevelSecondRelease }
+
 // checkBackup returns a line if the last backup is old or incomplete. A federation without any backup has as much time
 // from its first site.
 func (s *Service) checkBackup(context.Context) ([]userapi.Attention, error) {
-	if s.cfg.State.Level() < command.LevelSecondRelease { // backups are not recorded
+	if !s.recordsBackups() {
 		return nil, nil
 	}
 	var last *state.LastBackup
@@ -37,6 +41,19 @@ func (s *Service) checkBackup(context.Context) ([]userapi.Attention, error) {
 		return nil, err
 	}
 	return backupLines(last, sites, s.cfg.Now()), nil
+}
+
+// noBackupYet is shown from the first start. The line of backupLines, which causes an alert, replaces it later.
+const noBackupYet = `No backup yet. Run "consort cluster backup" now, and then every night.`
+
+// hasBackup reports whether a completed backup is recorded.
+func (s *Service) hasBackup() bool {
+	var last *state.LastBackup
+	_ = s.cfg.State.View(func(v *state.View) (err error) { // checkBackup reports the same error
+		last, err = v.LastBackup()
+		return err
+	})
+	return last.GetTimeUs() > 0
 }
 
 func backupLines(last *state.LastBackup, sites []*state.Site, now time.Time) []userapi.Attention {

@@ -28,9 +28,10 @@ type Attention struct {
 
 // AttentionList is the answer to GET /api/v1/attention.
 type AttentionList struct {
-	Attention []Attention `json:"attention"` // the worst first
-	Checked   []string    `json:"checked"`   // what was checked without finding a problem
-	Alerts    string      `json:"alerts"`    // how the caller hears of changes: mail, webhook, none
+	Attention []Attention `json:"attention"`       // the worst first
+	Checked   []string    `json:"checked"`         // what was checked without finding a problem
+	Notes     []string    `json:"notes,omitempty"` // what an operator should know, but which causes no alert
+	Alerts    string      `json:"alerts"`          // how the caller hears of changes: mail, webhook, none
 }
 
 // Alerts is the body of PUT /api/v1/account/alerts: how the caller hears of what needs attention.

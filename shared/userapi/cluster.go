@@ -20,6 +20,8 @@ type Cluster struct {
 	Problems []string `json:"problems"`                    // of nodes and files, in sentences
 	// Attention has these problems and those of sites, backups, certificates and mail, the worst first.
 	Attention []Attention `json:"attention"`
+	// Notes are facts that an operator should know, but which cause no alert, such as "No backup yet".
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Node is a member of the cluster. If it does not answer, the values are those of its last answer.

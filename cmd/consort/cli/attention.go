@@ -24,6 +24,7 @@ administrator of a site gets those of that site. "consort user set-alerts" sends
 			if text == "" {
 				text = "Nothing needs your attention.\n"
 			}
+			text += notesText(list.Notes)
 			if len(list.Checked) > 0 {
 				text += "Checked, and no problem found: " + strings.Join(list.Checked, ", ") + ".\n"
 			}
@@ -36,6 +37,14 @@ func attentionText(lines []userapi.Attention) string {
 	var text strings.Builder
 	for _, line := range lines {
 		fmt.Fprintf(&text, "Attention: %s\n  %s\n  Do this %s: %s\n", line.Title, line.Effect, line.Urgency, line.Action)
+	}
+	return text.String()
+}
+
+func notesText(notes []string) string {
+	var text strings.Builder
+	for _, note := range notes {
+		fmt.Fprintf(&text, "Note: %s\n", note)
 	}
 	return text.String()
 }

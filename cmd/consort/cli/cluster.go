@@ -75,6 +75,7 @@ func (a *App) printCluster(status *userapi.Cluster) error {
 	text := fmt.Sprintf("\nCluster %s at feature level %d, as node %s sees it.\n", status.ID, status.Level, status.SeenBy)
 	text += filesText(status.Files)
 	text += attentionText(status.Attention)
+	text += notesText(status.Notes)
 	if status.Attention == nil { // an older server
 		for _, problem := range status.Problems {
 			text += "Attention: " + problem + "\n"

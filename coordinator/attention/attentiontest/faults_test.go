@@ -58,7 +58,7 @@ func TestThreeBadSites(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		wantLines(t, n, coordtest.Operator, "")
 		coordtest.CheckHas(t, get(n, coordtest.Operator, "/admin").Text(), "Nothing needs your attention", "3 online",
-			"Checked, and no problem found: leader, nodes, disks")
+			"No backup yet", "Checked, and no problem found: leader, nodes, disks", "certificates, sites")
 
 		go island.kill() // its open poll still counts as a sign of life
 		valley.fault.Store(diskFull)

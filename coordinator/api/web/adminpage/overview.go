@@ -24,6 +24,7 @@ type overview struct {
 	Heading string
 	Lines   []line
 	More    int64 // lines that are not shown
+	Notes   []string
 	Checked string
 
 	Federation *federation // nil for the administrator of a site
@@ -68,7 +69,7 @@ type choice struct {
 }
 
 func newOverview(found *attention.Overview, root string, all bool) *overview {
-	o := &overview{Root: root, Checked: strings.Join(found.Checked, ", ")}
+	o := &overview{Root: root, Notes: found.Notes, Checked: strings.Join(found.Checked, ", ")}
 	lines := found.Attention
 	switch len(lines) {
 	case 0:
