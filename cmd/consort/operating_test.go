@@ -41,6 +41,7 @@ func TestOperatingPageWorks(t *testing.T) {
 	for _, step := range []string{"backup token", "backup key", "backup", "check backup"} {
 		o.step("you", step)
 	}
+	o.retry("you", "consort cluster status >status && ! grep 'No backup yet' status")
 	o.run("you", "age -d -i backup.key backups/*.backup | tar -t | grep backup.json")
 
 	o.run("d", installPackage)
@@ -50,6 +51,7 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.retry("you", o.block("remove")+" || ! consort cluster status | grep c.example") // the answer can be lost
 	o.step("c", "erase")
 	o.wantThreeNodes()
+	o.checkDoctor()
 
 	o.step("b", "erase")
 	o.step("d", "erase")
@@ -98,6 +100,9 @@ func (o *operator) setUpCluster() {
 	o.join("c")
 	o.wantThreeNodes()
 
+	o.run("you", "curl -fsSL $CONSORT_SERVER | grep 'consort-help@example.org'") // without a login
+	o.run("you", "consort cluster status | grep 'No backup yet'")
+
 	metrics := o.run("a", "curl -fsS http://127.0.0.1:9090/metrics")
 	for _, name := range regexp.MustCompile(`consort_\w+`).FindAllString(o.page, -1) {
 		if !regexp.MustCompile(`(?m)^` + name + `\b`).MatchString(metrics) {
@@ -128,6 +133,15 @@ func (o *operator) addProxyAndUpgrade() {
 func (o *operator) wantThreeNodes() {
 	o.retry("you", "{\n"+o.block("check")+"\n} >check && ! grep Attention check | grep -v 'site meudon has not answered' && "+
 		"test $(grep -c ' same$' check) = 3")
+}
+
+// checkDoctor checks a site that was enrolled before the node d replaced the node c.
+func (o *operator) checkDoctor() {
+	out := o.run("you", "consort/consort-agent doctor --config consort/agent.toml | grep -A1 -E ' (SFTP|other node) '")
+	checksNewNode := regexp.MustCompile(`(?m)^ok +SFTP +d\.example\.org:2222 `).MatchString(out)
+	if !checksNewNode || strings.Contains(out, "c.example.org") {
+		o.t.Errorf("doctor has printed\n%s\nwant a check of d.example.org, and none of c.example.org", out)
+	}
 }
 
 const enrolSite = `consort site add meudon | sed '$d; s/--token-file - .*/--token-file - --batch local/' | sh
