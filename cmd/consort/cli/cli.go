@@ -42,6 +42,7 @@ type App struct {
 
 	system                   system
 	server, token, tokenFile string
+	caFile                   string // the flag --ca of the commands that have it
 	output                   outputFormat
 	quiet                    bool
 	loggedInTo               string // the server whose stored login is used
@@ -82,8 +83,10 @@ func (a *App) Root() *cobra.Command {
 	must(root.RegisterFlagCompletionFunc("output", fixedWords("table", "json")))
 
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
+	run := a.newScriptRun().cmd
+	groupOptions(run, runOptions)
 	addGroup(root, "use", "Run jobs and use their results:",
-		a.newScriptRun().cmd, a.sbatchCommand(), a.projectStatusCommand(), a.jobCommand(), a.sweepCommand(), a.provCommand(),
+		run, a.sbatchCommand(), a.projectStatusCommand(), a.jobCommand(), a.sweepCommand(), a.provCommand(),
 		a.crateCommand(), a.reproduceCommand(),
 		a.uploadCommand(), a.usageCommand())
 	addGroup(root, "codes", "Find codes and sites, and publish your own code:",
@@ -189,6 +192,13 @@ func (a *App) newClient(cfg userapi.Config) (*userapi.Client, error) {
 	cfg.UserAgent = "consort/" + version
 	cfg.LearnNodes, cfg.NodesFile = true, a.nodesFile(cfg.Server)
 	cfg.OnItsWay = func(text string) { a.notify("Waiting: %s.", text) }
+	if a.python == nil {
+		authority, err := a.trustedAuthority(cfg.Server)
+		if err != nil {
+			return nil, err
+		}
+		cfg.RootCAs = withSystemRoots(authority)
+	}
 	c, err := userapi.New(cfg)
 	if err != nil {
 		return nil, usageError(nil, "%v", err)

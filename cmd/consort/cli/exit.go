@@ -159,7 +159,8 @@ func adviceFor(err error, s system) []string {
 func connectionAdvice(u *userapi.Unreachable, s system) string {
 	switch {
 	case u.IsUntrusted():
-		return "Check the server's name. For a private certificate authority, " + s.howToTrust() + "."
+		return "Check the server's name. If the server uses a private certificate authority, get its PEM file and run: " +
+			"consort login " + s.quote(u.Server) + " --ca FILE"
 	case errno.IsRefused(u) && u.Server == DefaultServer:
 		return noServerAdvice(s)
 	}

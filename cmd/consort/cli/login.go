@@ -35,8 +35,12 @@ func (a *App) loginCommand() *cobra.Command {
 code. It works over SSH too. From then on, all commands use this server and this login, unless flags or environment
 variables name others.
 
-Without a browser, --password asks for your user name and password in the terminal.`,
+Without a browser, --password asks for your user name and password in the terminal.
+
+If your institute's own certificate authority has signed the server's certificate, name its file once with --ca. All
+commands and the Python package then trust that authority for this server.`,
 		`  consort login https://consort.example.org
+  consort login https://consort.example.org --ca institute-ca.pem
   consort login --password
   consort login --scope read --days 7`,
 		argumentCount(0, 1), nil)
@@ -50,6 +54,7 @@ Without a browser, --password asks for your user name and password in the termin
 		return a.login(cmd.Context(), f)
 	}
 	cmd.Flags().BoolVar(&f.password, "password", false, "ask for user name and password in the terminal")
+	a.addAuthorityFlag(cmd, "PEM `file` of the server's private certificate authority, which the login remembers; none forgets it")
 	cmd.Flags().StringVar(&f.user, "user", "", "with --password: your user `name`")
 	cmd.Flags().StringVar(&f.scope, "scope", "all", "what the login can be used for: all, jobs or read")
 	cmd.Flags().Var(flagvalue.Whole(&f.days, defaultTokenDays), "days", "`number` of days until the login ends")
@@ -76,6 +81,9 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 		l.Servers[l.Current] = *result
 	})
 	if err != nil {
+		return err
+	}
+	if err := a.saveAuthority(server); err != nil {
 		return err
 	}
 	if result.Token == "" {
@@ -234,10 +242,14 @@ func (a *App) logout(ctx context.Context) error {
 			l.Current = ""
 		}
 	})
-	if err == nil {
-		a.notify("You are logged out from %s.", server)
+	if err != nil {
+		return err
 	}
-	return err
+	if err := a.forgetAuthority(server); err != nil {
+		return err
+	}
+	a.notify("You are logged out from %s.", server)
+	return nil
 }
 
 // revoke ends a token. It is no error if it has ended already.

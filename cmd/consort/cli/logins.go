@@ -42,12 +42,15 @@ func (a *App) loginsFile() string {
 }
 
 // nodesFile returns the file with the addresses of a server's other nodes; "" if the user has no home folder.
-func (a *App) nodesFile(server string) string {
+func (a *App) nodesFile(server string) string { return a.serverFile("nodes", server, ".json") }
+
+// serverFile returns a file about one server, next to the logins; "" if the user has no home folder.
+func (a *App) serverFile(kind, server, extension string) string {
 	logins := a.loginsFile()
 	if logins == "" {
 		return ""
 	}
-	return filepath.Join(filepath.Dir(logins), "nodes", url.QueryEscape(withoutSlash(server))+".json")
+	return filepath.Join(filepath.Dir(logins), kind, url.QueryEscape(withoutSlash(server))+extension)
 }
 
 // readLogins returns the logins; without a file there are none.

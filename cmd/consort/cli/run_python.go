@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -151,22 +150,16 @@ func setOption(flags *pflag.FlagSet, name string, values []string) error {
 func (call *pythonCall) connection() (userapi.Config, error) {
 	cfg := userapi.Config{Server: call.Server, Token: call.Token}
 	cfg.RetryFor = max(time.Millisecond, time.Duration(call.RetrySeconds*float64(time.Second)))
-	if len(call.Authorities) == 0 {
-		return cfg, nil
-	}
 
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		roots = x509.NewCertPool()
-	}
+	var authorities []byte
 	for _, file := range call.Authorities {
 		pem, err := os.ReadFile(file)
 		if err != nil {
 			return cfg, fmt.Errorf("read the certificate authorities: %w", err)
 		}
-		roots.AppendCertsFromPEM(pem)
+		authorities = fmt.Appendf(authorities, "%s\n", pem)
 	}
-	cfg.RootCAs = roots
+	cfg.RootCAs = withSystemRoots(authorities)
 	return cfg, nil
 }
 

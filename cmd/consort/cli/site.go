@@ -102,14 +102,13 @@ func (a *App) siteAddCommand() *cobra.Command {
 	var title string
 	var isPersonal bool
 	cmd := command("add NAME", "Invite a site",
-		`Invite a site: create a one-time token for its agent, and print the lines to run at the site. They fetch the program
-consort-agent from the server, check it, enrol the site and start the agent in the folder ~/consort.
+		`Invite a site: create a one-time token for its agent, and print the lines to paste into a shell at the site. The lines
+download consort-agent into ~/consort, verify its checksum, enrol the site and start the agent.
 
-If the certificate of the server is from a private authority, copy its PEM file to the site, and add "--cacert FILE" to
-curl and "--ca FILE" to "consort-agent enroll".
+If you have logged in with --ca, the lines also install that certificate authority for the agent.
 
-The token is shown only once and expires soon. If it is lost, invite the site again. Operators and the administrators of the site can
-do this.`,
+The token is shown only once and expires soon. If it is lost, invite the site again. Operators and the site's
+administrators can use this command.`,
 		`  consort site add meudon --title "Observatoire de Paris, Meudon"`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			c, err := a.client()
@@ -117,19 +116,25 @@ do this.`,
 				return err
 			}
 			defer c.Close()
+			authority, err := a.siteAuthority(c.Server())
+			if err != nil {
+				return err
+			}
 			if isPersonal {
-				return a.addOwnSite(cmd, c, args[0], title)
+				return a.addOwnSite(cmd, c, args[0], title, authority)
 			}
 			invitation, err := c.AddSite(cmd.Context(), userapi.AddSite{Name: args[0], Title: title})
 			if err != nil {
 				return adviseOperator(err)
 			}
+			invitation.Command = linesWithAuthority(invitation.Command, authority)
 			if a.output == jsonFormat {
 				return a.printJSON(invitation)
 			}
 			return a.printInvitation(invitation)
 		})
 	cmd.Flags().BoolVar(&isPersonal, "personal", false, `for any user: print the lines that do what "consort site connect" does`)
+	a.addAuthorityFlag(cmd, siteAuthorityUsage)
 	cmd.Flags().StringVar(&title, "title", "", "full `name` of the site, such as \"Observatoire de Paris, Meudon\"")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

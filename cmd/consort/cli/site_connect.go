@@ -26,8 +26,8 @@ import (
 // siteConnect is one "consort site connect".
 type siteConnect struct {
 	ownSite
-	shortName, agentFile, caFile string
-	upgrade                      bool
+	shortName, agentFile string
+	upgrade              bool
 }
 
 // setupFlags are passed to "consort-agent personal setup".
@@ -57,7 +57,7 @@ The agent comes from the server, which you thereby trust, or from --agent. Only 
 	flags := cmd.Flags()
 	flags.StringVar(&o.shortName, "name", "", "`name` of the site (default: from the host)")
 	flags.StringVar(&o.agentFile, "agent", "", "`file` with consort-agent for the cluster, in place of the server's")
-	flags.StringVar(&o.caFile, "ca", "", "PEM `file` of the server's authority, if that is not a public one")
+	a.addAuthorityFlag(cmd, siteAuthorityUsage)
 	flags.BoolVar(&o.upgrade, "upgrade", false, "replace the agent; its jobs continue")
 	for name, usage := range setupFlags {
 		flags.String(name, "", usage)
@@ -193,12 +193,8 @@ func (o *ownSite) setupArguments() ([]string, error) {
 
 // install copies the files that the site lacks.
 func (o *siteConnect) install(ctx context.Context) error {
-	if o.caFile != "" {
-		text, err := os.ReadFile(o.caFile)
-		if err == nil {
-			err = o.shell.Put(o.file("ca.pem"), text, "true")
-		}
-		if err != nil {
+	if o.caFile != "" || !slices.Contains(o.installed, o.name) {
+		if err := o.copyAuthority(); err != nil {
 			return err
 		}
 	}
@@ -217,6 +213,21 @@ func (o *siteConnect) install(ctx context.Context) error {
 	}
 	return o.shell.Put(o.file(agentName), program, `chmod 700 "$new" && { "$new" personal run --help </dev/null | `+
 		`grep -q 'consort-agent personal run' || ! echo 'that is no consort-agent with personal sites' >&2; }`)
+}
+
+func (o *siteConnect) copyAuthority() error {
+	authority, err := o.siteAuthority(o.c.Server())
+	if err != nil {
+		return err
+	}
+	if authority == nil && o.caFile == noAuthority { // an earlier try may have copied the login's authority
+		_, err := o.shell.Run("test -e "+shellword.Quote(o.file("agent.toml"))+" || rm -f "+shellword.Quote(o.file(siteCAFile)), nil)
+		return err
+	}
+	if authority == nil {
+		return nil
+	}
+	return o.shell.Put(o.file(siteCAFile), authority, "true")
 }
 
 func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
@@ -239,7 +250,7 @@ func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
 const trustsServer = "This trusts the server with your account at the cluster"
 
 // addOwnSite is "consort site add --personal". Only the token of its lines comes from the server.
-func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title string) error {
+func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title string, authority []byte) error {
 	o := &ownSite{App: a, cmd: cmd, c: c}
 	if err := o.readServer(cmd.Context()); err != nil {
 		return err
@@ -262,6 +273,7 @@ func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title stri
 		"chmod 700 " + agentName,
 		withToken(i.Token, "./"+agentName+" "+shellword.Join(setup)),
 	}, " &&\n")
+	i.Command = linesWithAuthority(i.Command, authority)
 	if a.output == jsonFormat {
 		return a.printJSON(i)
 	}

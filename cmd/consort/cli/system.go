@@ -56,17 +56,6 @@ func (s system) browserCommand(getenv func(string) string, address string) []str
 	return nil
 }
 
-// howToTrust says how to add a certificate authority. Go reads SSL_CERT_FILE neither on macOS nor on Windows.
-func (s system) howToTrust() string {
-	switch s {
-	case onMacOS:
-		return "add its certificate to your keychain, and mark it as trusted"
-	case onWindows:
-		return "add its certificate with: certutil -user -addstore Root FILE"
-	}
-	return "set SSL_CERT_FILE to its PEM file"
-}
-
 var plainOnWindows = regexp.MustCompile(`^[A-Za-z0-9_./\\][A-Za-z0-9_@+:./\\-]*$`)
 
 // quote returns a word of a command that the user may paste, in quotes if it needs them.

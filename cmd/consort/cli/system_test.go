@@ -47,8 +47,8 @@ func TestNeedsLinux(t *testing.T) {
 func TestHintsNameNoCommandForLinux(t *testing.T) {
 	refused := &userapi.Unreachable{Server: DefaultServer, Err: syscall.ECONNREFUSED}
 	for _, s := range []system{onLinux, onMacOS, onWindows} {
-		hints := afterInit(s, "code") + connectionAdvice(refused, s) + s.howToTrust()
-		for _, word := range []string{"definition try", "consort dev", "SSL_CERT_FILE"} {
+		hints := afterInit(s, "code") + connectionAdvice(refused, s)
+		for _, word := range []string{"definition try", "consort dev"} {
 			if strings.Contains(hints, word) != (s == onLinux) {
 				t.Errorf("system %d: got %q, want %q only on Linux", s, hints, word)
 			}

@@ -25,9 +25,9 @@ func newCoordinator(t *testing.T) *standalone {
 }
 
 // invite runs "consort site add" and returns its standard output.
-func (s *standalone) invite(t *testing.T, site string) string {
+func (s *standalone) invite(t *testing.T, site string, flags ...string) string {
 	t.Helper()
-	cmd := exec.Command(s.programs.Consort, "site", "add", site)
+	cmd := exec.Command(s.programs.Consort, append([]string{"site", "add", site}, flags...)...)
 	cmd.Env = append(os.Environ(), "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+operatorToken)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
@@ -57,6 +57,20 @@ func TestInvitation(t *testing.T) {
 	if info, err := os.Stat(filepath.Join(home, "consort")); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the folder of the agent: %v, %v", info, err)
 	}
+}
+
+// TestInvitationWithPrivateAuthority pastes the lines for a server whose authority the site does not know.
+func TestInvitationWithPrivateAuthority(t *testing.T) {
+	testenv.Need(t, "curl", "sha256sum")
+	s := &standalone{
+		world: newWorld(t), programs: programs(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t),
+	}
+	ca := s.useTLS(t)
+	s.startCoordinator(t, "")
+	lines := s.invite(t, "meudon", "--ca", ca)
+
+	launch(t, "", "env", "HOME="+t.TempDir(), "no_proxy=127.0.0.1", "sh", "-c", lines)
+	eventually(t, "the site is online", func() error { return s.siteIsOnline(t, "meudon") })
 }
 
 func (s *standalone) siteIsOnline(t *testing.T, name string) error {

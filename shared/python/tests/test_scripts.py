@@ -244,17 +244,38 @@ def test_interrupt_during_the_submission(proxy):
     until(is_delivered)
 
 
-def test_private_authority(proxy, monkeypatch, tmp_path):
+@pytest.fixture
+def secure(proxy, tmp_path):
+    """The proxy with a certificate of a private authority: its URL, and the authority's PEM file."""
     pem = str(tmp_path / "authority.pem")
     options = "-x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1".split()
     run("openssl", "req", *options, "-keyout", pem + ".key", "-out", pem)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(pem, pem + ".key")
     proxy.socket = context.wrap_socket(proxy.socket, server_side=True)
+    return proxy.url.replace("http:", "https:"), pem
 
+
+def test_private_authority(proxy, secure, monkeypatch):
+    url, pem = secure
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", pem)
-    consort.connect(proxy.url.replace("http:", "https:"), token=TOKEN).run("fit.sh", dry_run=True)
+    consort.connect(url, token=TOKEN).run("fit.sh", dry_run=True)
     assert any(headers["User-Agent"].startswith("consort/") for _, _, headers in proxy.requests)
+
+
+@pytest.mark.parametrize("form", ["PEM", "DER"])
+def test_authority_is_remembered(secure, form):
+    url, pem = secure
+    with pytest.raises(consort.Unreachable, match="ca=FILE"):
+        consort.connect(url, token=TOKEN)
+    with pytest.raises(ValueError, match="contains no certificate"):
+        consort.connect(url, token=TOKEN, ca=pem + ".key")
+
+    run("openssl", "x509", "-in", pem, "-outform", form, "-out", pem + ".crt")
+    consort.connect(url, token=TOKEN, ca=pem + ".crt").run("fit.sh", dry_run=True)
+    os.remove(pem + ".crt")
+    consort.connect(url, token=TOKEN).run("fit.sh", dry_run=True)
+    run(PROGRAM, "job", "ls", "--server", url, "--token", TOKEN)  # the command line reads the same file
 
 
 def test_example_notebook():

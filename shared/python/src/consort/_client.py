@@ -6,6 +6,7 @@ import os
 import re
 import weakref
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any, TypeVar
 
 from . import _command, _script
@@ -28,7 +29,12 @@ _clients: weakref.WeakValueDictionary[str, Client] = weakref.WeakValueDictionary
 
 
 def connect(
-    server: str | None = None, *, token: str | None = None, login: bool = True, retry_for: float = 60
+    server: str | None = None,
+    *,
+    token: str | None = None,
+    login: bool = True,
+    retry_for: float = 60,
+    ca: str | os.PathLike[str] | None = None,
 ) -> Client:
     """Return a client for a server. Without a login, print an address, and wait until you confirm it in a browser.
 
@@ -36,9 +42,13 @@ def connect(
     token: default: CONSORT_TOKEN, the content of CONSORT_TOKEN_FILE, or the saved login of the command line.
     login: with False, no login is started. Without a token, you are anonymous then.
     retry_for: seconds for which a request is repeated while no node answers.
+    ca: the PEM file of the server's private certificate authority. It is remembered, as by `consort login --ca`.
     """
-    connection = Connection(find_server(server), min(retry_for, _FIRST_RETRY_SECONDS))
+    ca_file = Path(ca).expanduser().absolute() if ca else None
+    connection = Connection(find_server(server), min(retry_for, _FIRST_RETRY_SECONDS), ca=ca_file)
     log_in(connection, token, login)
+    if ca_file:
+        connection.remember_authority()
     connection.retry_for = retry_for
     connection.share_token()
     client = Client(connection)

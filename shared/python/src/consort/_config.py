@@ -22,17 +22,25 @@ def nodes_file(server: str) -> Path:
     return _folder() / "nodes" / (quote_plus(server) + ".json")
 
 
+def authority_file(server: str) -> Path:
+    return _folder() / "authorities" / (quote_plus(server) + ".pem")
+
+
 def undelivered_folder() -> Path:
     return _folder() / "undelivered"
 
 
 def write_private(path: Path, content: object) -> None:
     """Replace a JSON file in one step. Only its owner can read it."""
+    write_private_text(path, json.dumps(content, indent=2) + "\n")
+
+
+def write_private_text(path: Path, text: str) -> None:
     _folder().mkdir(mode=0o700, parents=True, exist_ok=True)
     path.parent.mkdir(mode=0o700, exist_ok=True)
     descriptor, temporary = tempfile.mkstemp(dir=path.parent)
     with open(descriptor, "w", encoding="utf-8") as file:
-        file.write(json.dumps(content, indent=2) + "\n")
+        file.write(text)
         file.flush()
         os.fsync(descriptor)
     os.replace(temporary, path)
@@ -44,7 +52,10 @@ def read_secret(path: Path) -> str:
             f"other users can read the access token in {path}: run chmod 600 {path}, "
             "and ask for a new token if the machine is shared"
         )
-    data = path.read_bytes()
+    return decode(path.read_bytes())
+
+
+def decode(data: bytes) -> str:
     is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell saves it
     return data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace").strip()
 

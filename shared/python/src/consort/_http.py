@@ -17,8 +17,8 @@ from urllib.parse import quote, urlsplit
 
 import requests
 
-from . import _config, _fork
-from ._errors import ConsortError, LoginError, Refused, Unreachable
+from . import _authority, _config, _fork
+from ._errors import ConsortError, LoginError, Refused, Unreachable, warn
 from ._nodes import NODES_HEADER, Nodes
 
 API = "/api/v1"
@@ -61,7 +61,7 @@ _sessions_of_parents: list[requests.Session] = []  # closing one can need a lock
 class Connection:
     """The way to one server, or to the nodes of its cluster. Threads can share it. Its pickle has no token."""
 
-    def __init__(self, server: str, retry_for: float, known_as: str = "") -> None:
+    def __init__(self, server: str, retry_for: float, known_as: str = "", ca: Path | None = None) -> None:
         url = urlsplit(server)
         if "@" in url.netloc:
             raise ValueError(f"the URL of server {url.hostname} contains a user name or password; use a token instead")
@@ -70,14 +70,16 @@ class Connection:
         self.server, self.retry_for, self.token = server, retry_for, ""
         self.id = known_as or uuid.uuid4().hex
         self._lacks_token = False  # it had one before it was pickled
-        self._nodes = Nodes(server)
+        self._ca = ca or _authority.saved_file(server)
+        self._authority = _authority.read(self._ca) if self._ca else ""
+        self._nodes = Nodes(server, self._authority)
         self._overrides_patch = False  # a proxy refuses that method
         self._open_session()
         _connections[self.id] = self
         _fork.register(self)
 
     def _open_session(self) -> None:
-        self._session = requests.Session()
+        self._session = _authority.new_session(self._authority)
         self._session.auth = self._authorize  # a plain header would be replaced by the password in ~/.netrc
         self._session.headers.update(
             {"User-Agent": "consort-python", "Accept": "*/*, application/problem+json", NODES_HEADER: "?"}
@@ -117,7 +119,16 @@ class Connection:
             return []
         chosen = self._session.merge_environment_settings(self.server, {}, None, None, None)["verify"]
         place = Path(chosen if isinstance(chosen, str) else requests.utils.DEFAULT_CA_BUNDLE_PATH).absolute()
-        return [str(file) for file in place.iterdir() if file.is_file()] if place.is_dir() else [str(place)]
+        files = [file for file in place.iterdir() if file.is_file()] if place.is_dir() else [place]
+        return [str(file) for file in [*files, self._ca] if file]
+
+    def remember_authority(self) -> None:
+        """Save the authority of connect(ca=…) for later programs, once a request has succeeded."""
+        self.get(path("version"))
+        try:
+            self._ca = _authority.save(self.server, self._authority)
+        except OSError as error:
+            warn([f"cannot save the certificate authority, so other programs will need it again: {error}"])
 
     def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
         if self.current_token():
@@ -195,7 +206,7 @@ class Connection:
         except requests.RequestException as error:
             cause = _root_cause(error)
             if "CERTIFICATE_VERIFY_FAILED" in cause and not self._nodes.leave(node):
-                advice = "for a private authority, set REQUESTS_CA_BUNDLE"
+                advice = "if the server uses a private certificate authority, pass its PEM file: connect(URL, ca=FILE)"
                 raise Unreachable(f"cannot trust {node}: {cause}; {advice}") from None
             raise Temporary(f"cannot reach {node}: {cause}") from None
 

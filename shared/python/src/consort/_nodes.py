@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import requests
 
-from . import _config, _fork
+from . import _authority, _config, _fork
 
 NODES_HEADER = "Consort-Nodes"
 _CLUSTER_HEADER = "Consort-Cluster"
@@ -24,8 +24,9 @@ _SILENT, _ANSWERING, _READY = range(3)
 class Nodes:
     """The addresses of one cluster. Their file is only a cache, so its errors are ignored."""
 
-    def __init__(self, server: str) -> None:
+    def __init__(self, server: str, authority: str = "") -> None:
         self.current = self._server = server
+        self._authority = authority
         self._cluster = ""
         self._learned: list[str] = []
         self._searching = threading.Lock()
@@ -67,7 +68,8 @@ class Nodes:
     def _probe(self, node: str) -> int:
         """Ask a node without a token: its address may belong to another cluster by now."""
         try:
-            answer = requests.get(node + "/readyz", headers={NODES_HEADER: "?"}, timeout=_PROBE_SECONDS)
+            with _authority.new_session(self._authority) as session:
+                answer = session.get(node + "/readyz", headers={NODES_HEADER: "?"}, timeout=_PROBE_SECONDS)
         except requests.RequestException:
             return _SILENT
         if node != self._server and answer.headers.get(_CLUSTER_HEADER) != self._cluster:

@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/atomicfile"
+	"consort/shared/shellword"
+	"consort/shared/usertext"
+)
+
+// This file handles the private certificate authority of a server. A login saves it, each client trusts it, and the
+// commands that set up a site pass it on to the agent.
+
+const (
+	// noAuthority is the value of --ca that turns the saved authority off.
+	noAuthority = "none"
+	// siteCAFile is the authority's name in the directory of an agent.
+	siteCAFile = "ca.pem"
+
+	siteAuthorityUsage = "PEM `file` of the server's private certificate authority, or none (default: from your login)"
+)
+
+func (a *App) addAuthorityFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().StringVar(&a.caFile, "ca", "", usage)
+}
+
+// authorityFile is not a part of logins.json, because released programs would drop the field when they rewrite that
+// file. The Python package uses the same path.
+func (a *App) authorityFile(server string) string { return a.serverFile("authorities", server, ".pem") }
+
+// readCertificates returns the certificates of a PEM or DER file in PEM format, without any private key in the file.
+func readCertificates(path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read the certificate authority: %w", err)
+	}
+
+	var der []byte
+	block, rest := pem.Decode([]byte(usertext.Secret(data)))
+	for ; block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			der = append(der, block.Bytes...)
+		}
+	}
+	if der == nil {
+		der = data
+	}
+
+	certificates, err := x509.ParseCertificates(der)
+	if err != nil || len(certificates) == 0 {
+		return nil, fmt.Errorf("%s contains no certificate in PEM or DER format", path)
+	}
+	var text []byte
+	for _, c := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	return text, nil
+}
+
+// savedAuthority returns the authority that the login remembers, or nil.
+func (a *App) savedAuthority(server string) ([]byte, error) {
+	path := a.authorityFile(server)
+	if _, err := os.Stat(path); err != nil {
+		return nil, nil
+	}
+	text, err := readCertificates(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w; repeat consort login with --ca FILE", err)
+	}
+	return text, nil
+}
+
+// trustedAuthority returns the authority that this command trusts in addition to the system's authorities, or nil.
+func (a *App) trustedAuthority(server string) ([]byte, error) {
+	if a.caFile == "" || a.caFile == noAuthority {
+		return a.savedAuthority(server)
+	}
+	return readCertificates(a.caFile)
+}
+
+// withSystemRoots returns the system's authorities together with some certificates. For none, it returns nil, which
+// lets Go load the system's authorities only if it needs them.
+func withSystemRoots(certificates []byte) *x509.CertPool {
+	if len(certificates) == 0 {
+		return nil
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	roots.AppendCertsFromPEM(certificates)
+	return roots
+}
+
+// saveAuthority stores the file of --ca. Without that flag, an earlier authority stays.
+func (a *App) saveAuthority(server string) error {
+	switch a.caFile {
+	case "":
+		return nil
+	case noAuthority:
+		return a.forgetAuthority(server)
+	}
+
+	text, err := readCertificates(a.caFile)
+	if err != nil {
+		return err
+	}
+	path := a.authorityFile(server)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return fmt.Errorf("save the certificate authority: %w", err)
+	}
+	if err := atomicfile.Write(path, text, 0o600); err != nil {
+		return fmt.Errorf("save the certificate authority: %w", err)
+	}
+	return nil
+}
+
+func (a *App) forgetAuthority(server string) error {
+	err := os.Remove(a.authorityFile(server))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("remove the saved certificate authority: %w", err)
+	}
+	return nil
+}
+
+// siteAuthority returns the authority for the agent of a new site, or nil.
+func (a *App) siteAuthority(server string) ([]byte, error) {
+	if a.caFile == noAuthority {
+		return nil, nil
+	}
+	authority, err := a.trustedAuthority(server)
+	if authority != nil && a.caFile == "" {
+		a.notify("The agent will trust only the certificate authority of your login. To leave it out, add --ca none.")
+	}
+	return authority, err
+}
+
+// linesWithAuthority adds an authority to the lines that set up a site. Their first line enters the agent's directory.
+// A personal agent finds the file by its name.
+func linesWithAuthority(lines string, authority []byte) string {
+	if authority == nil {
+		return lines
+	}
+	first, rest, _ := strings.Cut(lines, "\n")
+	rest = strings.Replace(rest, "curl -fsS ", "curl -fsS --cacert "+siteCAFile+" ", 1)
+	rest = strings.Replace(rest, " enroll ", " enroll --ca "+siteCAFile+" ", 1)
+
+	write := fmt.Sprintf("echo %s >%s &&", shellword.Quote(strings.TrimSpace(string(authority))), siteCAFile)
+	return first + "\n" + write + "\n" + rest
+}
