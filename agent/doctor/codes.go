@@ -64,7 +64,7 @@ func (t *trials) checkCode(ctx context.Context, site agent.Config, name string) 
 }
 
 func notChecked(check string, why error) Result {
-	return ok(check, "its software is not checked: "+why.Error())
+	return ok(check, "the code's software was not checked: "+why.Error())
 }
 
 // reportScript defines a function that runs a command, and prints a line with its status and the telling part of its
@@ -100,14 +100,14 @@ func TryReports(ctx context.Context, system Batch, t agent.Trial) (all []Result)
 	output, err := system.Run(ctx, t)
 	check, lines := "code "+d.Name, reportLine.FindAllStringSubmatch(output, len(software))
 	if err != nil || len(lines) < len(software) {
-		return []Result{notChecked(check, cmp.Or(err, errors.New("the trial job has printed too little")))}
+		return []Result{notChecked(check, cmp.Or(err, errors.New("the trial job printed less output than expected")))}
 	}
 
 	var found []string
 	for i, s := range software {
 		if status, text := lines[i][1], lines[i][2]; status != "0" {
 			all = append(all, problem(check,
-				fmt.Sprintf("the software %s of %s %s was not found: its report ended with status %s: %+q",
+				fmt.Sprintf("the software %s of %s %s was not found: its report command ended with status %s: %+q",
 					s.Name, d.Name, d.Version, status, strings.TrimSpace(text)),
 				fmt.Sprintf(`install it, or name it with "consort-agent software add %s"; until then, the jobs of this code `+
 					"will probably fail here", s.Name)))

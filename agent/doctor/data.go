@@ -27,7 +27,7 @@ func checkData(site agent.Config) (all []Result) {
 }
 
 func checkDataFolder(d policy.Data, private []string) Result {
-	const check, fix = "data", "mount the folder and let this account read it, or correct [[data]] in the policy"
+	const check, fix = "data", "mount the directory and let this account read it, or correct [[data]] in the policy"
 	root, err := staging.OpenDataFolder(d.Path, private)
 	if err != nil {
 		return problem(check, err.Error(), fix)
@@ -44,7 +44,7 @@ func checkDataFolder(d policy.Data, private []string) Result {
 
 	detail := d.URL + " is in " + d.Path
 	if staging.CanChange(d.Path) {
-		detail += "; this account can change it, so jobs without a sandbox may get copies instead of links"
+		detail += "; this account can change it, so jobs without a sandbox may get copies instead of symbolic links"
 	}
 	return ok(check, detail)
 }

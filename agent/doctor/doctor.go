@@ -91,7 +91,7 @@ func Network(ctx context.Context, site agent.Config) []Result {
 }
 
 func runBeforeEnrolment(ctx context.Context, cfg Config) []Result {
-	enrol := `run "consort-agent enroll" with the token of the operator`
+	enrol := `run "consort-agent enroll" with the token that the operator has sent you`
 	if cfg.Server == "" {
 		return []Result{problem("configuration", cfg.ConfigFile+" does not exist",
 			enrol+"; to check the network before that, add --server URL")}
@@ -102,7 +102,7 @@ func runBeforeEnrolment(ctx context.Context, cfg Config) []Result {
 	all = append(all, checkState(filepath.Dir(cfg.ConfigFile)))
 	site, remove, err := temporarySite(cfg.ConfigFile)
 	if err != nil {
-		return append(all, problem("disk", err.Error(), "make the folder writable for this account"))
+		return append(all, problem("disk", err.Error(), "make the directory writable for this account"))
 	}
 	defer remove()
 	return append(all, checkBatch(ctx, cfg, site)...)

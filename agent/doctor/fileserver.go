@@ -25,8 +25,8 @@ func checkFileServer(site agent.Config) (all []Result) {
 		}
 	}
 	if len(shared) > 0 {
-		all = append(all, ok("agent's files", "warning: while the file server of "+strings.Join(shared, " and ")+
-			" hangs, the agent may stop to poll; a disk of this machine is better"))
+		all = append(all, ok("agent's files", "warning: if the file server of "+strings.Join(shared, " and ")+
+			" hangs, the agent may stop polling for jobs; a local disk is better"))
 	}
 
 	kind := agent.NetworkFileSystem(site.Work)
@@ -62,7 +62,8 @@ func checkFileClock(dir, kind string, now func() time.Time) Result {
 	before := now()
 	f, err := os.CreateTemp(dir, ".doctor-")
 	if err != nil {
-		return problem(check, err.Error(), "make room in the work folder, or make it writable for this account")
+		return problem(check, err.Error(), "free some space in the work directory, or make it writable for this "+
+			"account")
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
@@ -78,7 +79,7 @@ func checkFileClock(dir, kind string, now func() time.Time) Result {
 	if wrong <= maxFileClockError {
 		return ok(check, kind+", and its clock is right")
 	}
-	return problem(check, fmt.Sprintf("the clock of the file server of %s is %v %s this machine's; "+
-		"the start and end times of jobs are wrong by as much", dir, wrong.Round(time.Second), how),
+	return problem(check, fmt.Sprintf("the clock of the file server of %s is %v %s this machine's; the start and "+
+		"end times of jobs are wrong by the same amount", dir, wrong.Round(time.Second), how),
 		"synchronise the clocks of the file server and of this machine, for example with NTP")
 }

@@ -22,8 +22,8 @@ const maxClockOffset = time.Minute
 func checkServer(ctx context.Context, server, caFile string) []Result {
 	u, err := url.Parse(server)
 	if err != nil || u.Host == "" {
-		return []Result{problem("name service", fmt.Sprintf("%q is not an address of a coordinator", server),
-			"write one like https://consort.example.org")}
+		return []Result{problem("name service", fmt.Sprintf("%q is not the URL of a coordinator", server),
+			"use a URL such as https://consort.example.org")}
 	}
 	via, err := client.ProxyFor(server)
 	if err != nil {
@@ -77,7 +77,8 @@ func checkHTTPS(ctx context.Context, server, caFile string) []Result {
 	const check = "HTTPS"
 	conf, err := tlsconfig.Client(caFile)
 	if err != nil {
-		return []Result{problem(check, err.Error(), "correct the path of the PEM file with the coordinators' authority")}
+		return []Result{problem(check, err.Error(), "correct the path of the PEM file with the coordinators' "+
+			"certificate authority")}
 	}
 	ctx, cancel := context.WithTimeout(ctx, networkTimeout)
 	defer cancel()
@@ -91,10 +92,11 @@ func checkHTTPS(ctx context.Context, server, caFile string) []Result {
 		found[0].Detail += ", without encryption"
 	}
 	if offset.Abs() > maxClockOffset {
-		return append(found, problem("clock", fmt.Sprintf("the clock of this machine differs from that of the "+
-			"coordinators by %v", offset.Round(time.Second).Abs()), "run NTP, for example chrony. Jobs run all the same"))
+		return append(found, problem("clock", fmt.Sprintf("this machine's clock differs from the coordinators' "+
+			"clock by %v", offset.Round(time.Second).Abs()), "synchronise the clock with NTP, for example "+
+			"with chrony. Jobs still run meanwhile"))
 	}
-	return append(found, ok("clock", "as that of the coordinators"))
+	return append(found, ok("clock", "agrees with the coordinators' clock"))
 }
 
 func adviseHTTPS(err error, server string) string {
@@ -103,13 +105,14 @@ func adviseHTTPS(err error, server string) string {
 	var notTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &unknown):
-		return `if the coordinators or a proxy use a private authority, get its PEM file, and set ca in agent.toml ` +
-			`(before the enrolment: --ca FILE)`
+		return "if the coordinators or a proxy use a private certificate authority, get its PEM file and set ca " +
+			"in agent.toml (before the enrolment, use --ca FILE)"
 	case errors.As(err, &expired) && expired.Reason == x509.Expired:
 		return "check the clock of this machine with: date -u. If it is right, ask the operator to renew the certificate"
 	case errors.As(err, &notTLS):
 		return "the server does not use TLS: write http:// if this is intended"
 	}
-	return fmt.Sprintf("check the way with: curl -v %s/healthz. A firewall must allow this connection, or set HTTPS_PROXY",
+	return fmt.Sprintf("test the connection with: curl -v %s/healthz. Your firewall must allow this connection, "+
+		"or you must set HTTPS_PROXY",
 		server)
 }

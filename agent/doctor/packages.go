@@ -22,20 +22,20 @@ func (t *trials) checkPackages(site agent.Config, output string) []Result {
 	var disk unix.Statfs_t
 	switch folder, err := site.CreatePackageFolder(t.policy.Packages); {
 	case err != nil:
-		return []Result{problem(check, err.Error(), "correct path in [packages] of the policy")}
+		return []Result{problem(check, err.Error(), "correct the key path in the policy's [packages] table")}
 	case unix.Statfs(folder.Dir, &disk) == nil && (disk.Flags&unix.ST_NOEXEC != 0 || int64(disk.Bavail)*disk.Bsize < 100e6):
 		return []Result{problem(check, "the disk of "+folder.Dir+" is nearly full, or mounted with noexec",
-			"set path in [packages] of the policy to another disk")}
+			"set path in the policy's [packages] table to a directory on another disk")}
 	case node == nil:
 		return nil // readTrial reports it
 	case strings.Contains(output, "no packages\n") && site.Batch.System != "local": // its sandbox hides the folder
 		return []Result{problem(check, "the compute node does not have "+folder.Dir,
-			"set path in [packages] of the policy to a folder that this machine and all compute nodes share")}
+			"set path in the policy's [packages] table to a directory that this machine and all compute nodes share")}
 	case node[1] != packages.Machines[offer.Platform] || node[2] < offer.Glibc:
 		return []Result{problem(check,
-			fmt.Sprintf("the site offers %s with glibc %s, and the node is %s with %q",
+			fmt.Sprintf("the site offers %s with glibc %s, but the compute node is %s with %q",
 				offer.Platform, offer.Glibc, node[1], node[2]),
-			"set platform and glibc in [packages] of the policy")}
+			"set platform and glibc in the policy's [packages] table")}
 	case !offer.Images:
 		return []Result{ok(check, fmt.Sprintf("for %s with glibc %s; no Apptainer for images", offer.Platform, offer.Glibc))}
 	}

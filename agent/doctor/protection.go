@@ -37,7 +37,7 @@ func readTrial(site agent.Config, output string) []Result {
 
 	all := []Result{
 		ok("trial job", "it ran on "+strings.Join(seen["node"], "")),
-		ok("work folder", "the compute node uses the same one"),
+		ok("work folder", "the compute node sees the same directory"),
 	}
 	// With local, jobs run on this machine, and the sandbox shows a data folder to those that need it.
 	if lacks := seen["lacks"]; len(lacks) > 0 && site.Batch.System != "local" {
@@ -45,8 +45,8 @@ func readTrial(site agent.Config, output string) []Result {
 			"mount it at the same path on all compute nodes, or remove it from [[data]] in the policy"))
 	}
 	if program := seen["busybox"]; len(program) > 0 {
-		all = append(all, problem("sync on nodes", "the compute node's "+program[0]+" is BusyBox, which ignores errors; "+
-			"after a disk error, a job could complete with cut outputs", "install GNU coreutils on the compute nodes"))
+		all = append(all, problem("sync on nodes", "the compute node's "+program[0]+" is BusyBox, which "+
+			"ignores errors; after a disk error, a job could complete with truncated outputs", "install GNU coreutils on the compute nodes"))
 	}
 	if site.File == "" {
 		return all // there is nothing to protect yet
@@ -65,7 +65,7 @@ func checkProtection(site agent.Config, reads, writes, home []string) Result {
 	const check = "protection"
 	stored := ""
 	if err := site.StoreExposure(agent.Exposure{ReadsKey: len(reads) > 0, ChangesPolicy: len(writes) > 0}); err != nil {
-		stored = "; the agent cannot learn this: " + err.Error()
+		stored = "; this result cannot be saved for the agent: " + err.Error()
 	}
 
 	var access []string
@@ -76,7 +76,8 @@ func checkProtection(site agent.Config, reads, writes, home []string) Result {
 		access = append(access, "write "+strings.Join(writes, ", "))
 	}
 	if len(access) > 0 && site.IsPersonal() {
-		return ok(check, "note: your jobs can read the site's key and change its policy, like all your files")
+		return ok(check, "note: your jobs can read the site's key and change its policy, as they can all your "+
+			"other files")
 	} else if len(access) > 0 {
 		return problem(check, "a job can "+strings.Join(access, " and ")+stored, site.ProtectionAdvice())
 	}

@@ -120,7 +120,7 @@ func (r *report) addSettings(title, path string, isCorrect bool) {
 	err := config.Load(path, &table)
 	r.hideIn(table)
 	if err != nil || !isCorrect {
-		r.text.WriteString("left out, because it has a mistake\n")
+		r.text.WriteString("left out, because the file contains an error\n")
 		return
 	}
 	text, _ := toml.Marshal(table) // it was read from TOML

@@ -47,7 +47,7 @@ func checkPolicy(path string) Result {
 	case len(p.Warnings) > 0:
 		return ok(check, fmt.Sprintf("%s, rules: %d; warning: %s", path, len(p.Allow), strings.Join(p.Warnings, "; ")))
 	case len(p.Allow) == 0:
-		return ok(check, "allows no job yet; to allow one, run: consort-agent allow NAME")
+		return ok(check, "allows no job yet; to allow a code, run: consort-agent allow NAME")
 	}
 	return ok(check, fmt.Sprintf("%s, rules: %d", path, len(p.Allow)))
 }
@@ -70,7 +70,7 @@ func checkState(dir string) Result {
 	r := checkDisk("state", dir)
 	if kind := agent.NetworkFileSystem(dir); r.OK && kind != "" {
 		return problem(r.Check, fmt.Sprintf("%s is on %s, so the agent depends on the file server", dir, kind),
-			"stop the agent, move the folder to a disk of this machine, and set state in agent.toml to the new path")
+			"stop the agent, move the directory to a local disk, and set state in agent.toml to the new path")
 	}
 	return r
 }
@@ -78,7 +78,8 @@ func checkState(dir string) Result {
 func checkDisk(name, dir string) Result {
 	check := "disk of " + name
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return problem(check, err.Error(), "make the folder writable for this account, or set "+name+" in agent.toml")
+		return problem(check, err.Error(), "make the directory writable for this account, or set "+name+
+			" in agent.toml")
 	}
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {
@@ -87,12 +88,12 @@ func checkDisk(name, dir string) Result {
 
 	free := int64(disk.Bavail) * disk.Bsize
 	detail := fmt.Sprintf("%s has %v free", dir, roundSize(free))
-	more := "free some space, or set " + name + " in agent.toml to a folder on another disk"
+	more := "free some space, or set " + name + " in agent.toml to a directory on another disk"
 	switch err := reserve(dir, min(quotaTest, free/2)); {
 	case free < minFreeBytes:
 		return problem(check, detail, more)
 	case disk.Files > 0 && disk.Ffree < minFreeFiles:
-		return problem(check, fmt.Sprintf("%s has room for %d more files only", dir, disk.Ffree), more)
+		return problem(check, fmt.Sprintf("%s has free inodes for only %d more files", dir, disk.Ffree), more)
 	case errors.Is(err, unix.EDQUOT):
 		return problem(check, detail+", but the quota of this account is used up", more+", or ask for a larger quota")
 	case err != nil:

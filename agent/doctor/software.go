@@ -25,7 +25,7 @@ func (t *trials) checkSoftware(ctx context.Context) (all []Result) {
 			continue
 		}
 		trial, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
-		result := ok("software "+name, "a trial job got it")
+		result := ok("software "+name, "a trial job has loaded it")
 		_, err := TrySoftware(trial, t.system, t.placed(agent.Trial{Software: name}))
 		if errors.Is(err, attempt.ErrWaiting) {
 			result = t.problemUnlessWaiting(result.Check, err)

@@ -36,7 +36,8 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		switch {
 		case errors.Is(err, attempt.ErrNotShared):
 			return append(all, ok("trial job", "it was accepted"), problem("work folder", err.Error(),
-				"set work in agent.toml (at the enrolment: --work) to a folder that this machine and all compute nodes share"))
+				"set work in agent.toml (or --work when you enrol) to a directory that this machine and all "+
+					"compute nodes share"))
 		case err != nil && site.IsPersonal():
 			all = append(all, t.problemUnlessWaiting("trial job", err))
 			continue
@@ -141,12 +142,13 @@ func (t *trials) checkTasks(ctx context.Context, r siteapi.Resources) Result {
 		return t.problemUnlessWaiting(check, err)
 	}
 	if started := strings.Count(output, "task\n"); started != 2 {
-		return problem(check, fmt.Sprintf("a job with 2 tasks%s started %d", t.forRule(), started),
+		return problem(check, fmt.Sprintf("a job that asked for 2 tasks%s started %d", t.forRule(), started),
 			"set batch.mpi in agent.toml to a command that starts a program once for each task of the batch job")
 	}
 	if strings.Contains(output, "alone\n") { // some libraries ask Slurm itself, and tasks need not use MPI
-		return ok(check, "both ran"+t.forRule()+"; warning: they got no PMI, so most MPI libraries cannot start. "+
-			`Add mpi = ["srun", "--mpi=pmix"] or mpi = ["mpirun"] to the table [batch] of agent.toml`)
+		return ok(check, "both ran"+t.forRule()+"; warning: the tasks got no PMI environment, so most MPI "+
+			`libraries cannot start. Add mpi = ["srun", "--mpi=pmix"] or mpi = ["mpirun"] to the table [batch] of `+
+			"agent.toml")
 	}
 	return ok(check, "both ran"+t.forRule())
 }
@@ -183,7 +185,7 @@ func (t *trials) problemUnlessWaiting(check string, err error) Result {
 }
 
 func (t *trials) problem(check string, err error) Result {
-	fix := "run such a job by hand as this account"
+	fix := "to find the cause, submit a similar job by hand as this account"
 	var refusal *attempt.Refusal
 	switch {
 	case errors.As(err, &refusal) && refusal.Advice != "":

@@ -37,22 +37,25 @@ func allowCommand() *cobra.Command {
 	var flags allowFlags
 	cmd := &cobra.Command{
 		Use:   "allow [NAME[@VERSION]]",
-		Short: "Allow a code, after a look at it",
-		Long: `Fetch a job definition from the coordinators, show it with all of its files, and
-after your confirmation add a rule to policy.toml. The rule allows exactly these
-files, by their digest, which is computed here. A new version needs a new rule,
-and the command shows what has changed. A trial job then looks for its software.
-NAME@draft allows the newest draft, and the same files when they are published.
-A draft or a restricted code needs access for this site, which its author or an
-operator gives with "consort definition grant".
+		Short: "Review a code and allow it at this site",
+		Long: `Download a job definition from the coordinators and show all of its files. After
+you confirm, the command adds a rule to policy.toml. The rule allows exactly
+these files, identified by a digest that is computed on this machine. A trial job
+then checks that the code's software is available.
 
-With --key, the rule trusts a person instead of files: it allows all versions of
-NAME that this key signs, or with '*' all such codes. With --scripts, it allows
-whatever that person starts with "consort run". Users print their key with
-"consort key". Get it from them directly, and not from a coordinator.
+A new version needs a new rule, and the command shows what has changed.
+NAME@draft allows the newest draft, and also the same files once they are
+published. For a draft or a restricted code, its author or an operator must first
+give this site access with "consort definition grant".
 
-If this account cannot change the policy, the command prints the rule for the
-owner of the file. The agent follows a change within seconds.`,
+With --key, the rule trusts a person instead of particular files. It allows every
+version of NAME that is signed with this key, or every such code if NAME is '*'.
+With --scripts, it allows whatever that person starts with "consort run". Users
+print their key with "consort key". Get the key from the user directly, not from
+a coordinator.
+
+If this account cannot change the policy, the command prints the rule so that the
+file's owner can add it. A running agent applies a change within seconds.`,
 		Example: `  consort-agent allow periodogram
   consort-agent allow fold@1.2.1 --owners alice,bob --max-duration 2h --max-memory "4 GiB"
   consort-agent allow --scripts --owners ada --key ed25519:… --max-cores 64`,
@@ -67,18 +70,21 @@ owner of the file. The agent follows a change within seconds.`,
 	addConfigFlag(cmd, &flags.configFile)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.yes, "yes", "y", false, "do not ask for a confirmation")
-	f.StringArrayVar(&flags.rule.Keys, "key", nil, "allow what this public `KEY` of a user signs; repeatable")
-	f.BoolVar(&flags.rule.Scripts, "scripts", false, "with --key, in place of NAME: allow the scripts of that user")
-	f.StringSliceVar(&flags.rule.Owners, "owners", nil, "`USERS` whose jobs are allowed, with commas (default: all)")
-	f.StringVar(&flags.maxDuration, "max-duration", "", "maximum run `TIME` that a job may ask for, such as 2h")
-	f.Var(flagvalue.Whole(&flags.rule.MaxCores, 0), "max-cores", "maximum `NUMBER` of cores of a job")
-	f.StringVar(&flags.maxMemory, "max-memory", "", `maximum memory of a job, such as "4 GiB"`)
+	f.StringArrayVar(&flags.rule.Keys, "key", nil, "allow everything that is signed with this user's public "+
+		"`KEY`; repeatable")
+	f.BoolVar(&flags.rule.Scripts, "scripts", false, "with --key and without NAME: allow that user's scripts")
+	f.StringSliceVar(&flags.rule.Owners, "owners", nil, "comma-separated `USERS` whose jobs are allowed (default: all)")
+	f.StringVar(&flags.maxDuration, "max-duration", "", "longest `TIME` limit that a job may ask for, such as 2h")
+	f.Var(flagvalue.Whole(&flags.rule.MaxCores, 0), "max-cores", "maximum `NUMBER` of cores per job")
+	f.StringVar(&flags.maxMemory, "max-memory", "", `maximum memory per job, such as "4 GiB"`)
 	f.StringVar(&flags.maxOutput, "max-output", "", "maximum `SIZE` of all outputs of a job")
 	f.StringVar(&flags.rule.Partition, "partition", "", "partition of the batch system in which the jobs run")
-	f.StringVar(&flags.rule.Account, "account", "", "account of the batch system that pays for the jobs")
-	f.StringArrayVar(&flags.rule.Options, "option", nil, "further `OPTION` of the submit command, such as --constraint=avx2")
+	f.StringVar(&flags.rule.Account, "account", "", "batch system account to which the jobs are charged")
+	f.StringArrayVar(&flags.rule.Options, "option", nil, "extra `OPTION` for the submit command, such as "+
+		"--constraint=avx2")
 	f.StringVar(&flags.rule.QOS, "qos", "", "quality of service in the batch system")
-	f.Var(flagvalue.Duration(&flags.wait, 30*time.Second), "wait", "maximum `TIME` for the trial job; 0 runs none")
+	f.Var(flagvalue.Duration(&flags.wait, 30*time.Second), "wait", "maximum `TIME` to wait for the trial job; 0 "+
+		"skips the trial")
 	return cmd
 }
 
@@ -133,7 +139,7 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 
 func (f *allowFlags) allowKeys(cmd *cobra.Command, site agent.Config, ref string) error {
 	if len(f.rule.Keys) == 0 {
-		return errors.New(`--scripts needs --key, with what "consort key" prints for the user`)
+		return errors.New(`--scripts needs --key; the user gets the key by running "consort key"`)
 	}
 	f.rule.Definition, f.rule.Drafts = strings.CutSuffix(ref, "@"+ids.NewestDraft)
 	text, err := f.ruleText(site)
@@ -172,7 +178,8 @@ func showChanges(cmd *cobra.Command, site agent.Config, ref string, next *defini
 		rule.Digests, rule.Versions, rule.Drafts = old.Digests, old.Versions, old.Drafts
 		before, _ := allow.Text(*old)
 		if now, _ := allow.Text(rule); now != before {
-			fmt.Fprintf(out, "\nWarning: the rule of that version has other keys. To keep them, give their flags:\n\n%s", before)
+			fmt.Fprintf(out, "\nWarning: the rule for the earlier version has other settings. To keep them, add "+
+				"their flags to this command:\n\n%s", before)
 		}
 	}
 	if err != nil {
@@ -187,7 +194,7 @@ func (f *allowFlags) trySoftware(cmd *cobra.Command, site agent.Config, code *de
 		return err
 	}
 	out := cmd.OutOrStdout()
-	fmt.Fprintln(out, "Looking for its software.")
+	fmt.Fprintln(out, "Checking that the code's software is available.")
 	ctx, cancel := context.WithTimeout(cmd.Context(), f.wait)
 	defer cancel()
 	trial := agent.Trial{Policy: p, Code: code, Placement: agent.PlacementOf(&f.rule)}
@@ -236,7 +243,8 @@ func (f *allowFlags) parseLimits() error {
 // warn reports a limit that refuses the jobs of most users.
 func (f *allowFlags) warn(out io.Writer, d *definition.Definition) {
 	if f.rule.MaxDuration > 0 && f.rule.MaxDuration < d.Duration.Default {
-		fmt.Fprintf(out, "\nWarning: --max-duration %v refuses all jobs that ask for no run limit: they get %v.\n",
+		fmt.Fprintf(out, "\nWarning: --max-duration %v refuses every job that does not set a time limit, because "+
+			"the code's default is %v.\n",
 			f.rule.MaxDuration, d.Duration.Default)
 	}
 }

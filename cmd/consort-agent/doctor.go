@@ -31,13 +31,13 @@ func doctorCommand() *cobra.Command {
 		Long: `Check everything that the agent needs, and print one line for each check. For
 each problem, the next line says how to correct it.
 
-Trial jobs are submitted as real jobs are: a plain one for each partition and
-account of the policy, and one each with two tasks, a GPU, a module or a
-container if the site offers these. They also show whether the compute nodes see
-the work folder, and whether jobs can read the site's key.
+The command submits small trial jobs in the same way as real jobs: one for each
+partition and account in the policy, and one each with two tasks, a GPU, a module
+or a container if the site offers these. The trial jobs also show whether the
+compute nodes see the work directory, and whether jobs can read the site's key.
 
-The command changes no setting. Use it at any time: before the enrolment (with
---server), while the agent runs, and after it has stopped.
+The command changes no setting. You can use it at any time: before the enrolment
+(with --server), while the agent runs, and after it has stopped.
 
 Exit status: 0 if all is well, 1 if there is a problem.`,
 		Example: `  consort-agent doctor --server https://consort.example.org    # before the enrolment
@@ -59,10 +59,11 @@ Exit status: 0 if all is well, 1 if there is a problem.`,
 	addConfigFlag(cmd, &cfg.ConfigFile)
 	addOutputFlag(cmd, &output)
 	cmd.Flags().StringVar(&cfg.Server, "server", "", "base `URL` of a coordinator, if the site is not enrolled yet")
-	cmd.Flags().StringVar(&cfg.CAFile, "ca", "", "PEM `FILE` of the coordinators' authority, together with --server")
+	cmd.Flags().StringVar(&cfg.CAFile, "ca", "", "with --server: PEM `FILE` of the coordinators' certificate authority")
 	cmd.Flags().Var(flagvalue.Duration(&cfg.TrialTimeout, 2*time.Minute), "wait",
-		"maximum `TIME` for each trial job, with its time in the queue")
-	cmd.Flags().StringVar(&report, "report", "", "write what somebody needs to help, without secrets, to `FILE`")
+		"maximum `TIME` to wait for each trial job, including its time in the queue")
+	cmd.Flags().StringVar(&report, "report", "", "write a diagnostic report without secrets to `FILE`, to send "+
+		"when you ask for help")
 	return cmd
 }
 

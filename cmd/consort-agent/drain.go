@@ -14,10 +14,11 @@ func drainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain",
 		Short: "Accept no new jobs, for example before maintenance",
-		Long: `Accept no new jobs from now on, also after a restart. Jobs that are here already
-continue, and their results are sent. "consort-agent resume" ends this.
+		Long: `Stop accepting new jobs until you run "consort-agent resume", even after a
+restart. Jobs that are already at the site continue, and their results are
+uploaded.
 
-The agent need not run. If it does, it follows within seconds.`,
+The agent does not have to be running. A running agent reacts within seconds.`,
 		Example: `  consort-agent drain --reason "maintenance until Friday"`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -28,13 +29,13 @@ The agent need not run. If it does, it follows within seconds.`,
 			if err := status.Drain(cfg.State, reason); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts no new jobs. Jobs that it has already may still start.\n"+
-				"To see what runs: consort-agent status\n", cfg.Site)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts no new jobs. Jobs that it has already accepted "+
+				"may still start.\nTo see what is running: consort-agent status\n", cfg.Site)
 			return err
 		},
 	}
 	addConfigFlag(cmd, &configFile)
-	cmd.Flags().StringVar(&reason, "reason", "", "`TEXT` for users whose jobs wait")
+	cmd.Flags().StringVar(&reason, "reason", "", "`TEXT` to show to users whose jobs are waiting")
 	return cmd
 }
 
@@ -64,6 +65,7 @@ func resumeCommand() *cobra.Command {
 		},
 	}
 	addConfigFlag(cmd, &configFile)
-	cmd.Flags().StringVar(&node, "node", "", "only end the suspicion against the node with this `NAME`")
+	cmd.Flags().StringVar(&node, "node", "", "only resume using the compute node with this `NAME`, which the "+
+		"agent suspects is broken")
 	return cmd
 }

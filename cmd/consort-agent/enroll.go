@@ -31,8 +31,8 @@ The command writes three files:
 
 Compare the printed fingerprint with the one that the coordinators show.
 
-Jobs run under this account. If the compute nodes seem to mount the folder with
-these files, the command proposes a safer one; see "consort-agent move".`,
+Jobs run under this account. If the compute nodes seem to mount the directory
+with these files, the command proposes a safer one; see "consort-agent move".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := readToken(&cfg.Token, tokenFile); err != nil {
@@ -55,14 +55,19 @@ these files, the command proposes a safer one; see "consort-agent move".`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&cfg.Server, "server", "", "base `URL` of a coordinator (required)")
-	f.StringVar(&cfg.Token, "token", "", "one-time `TOKEN`; other users of this machine can see it: prefer --token-file")
+	f.StringVar(&cfg.Token, "token", "", "one-time `TOKEN`; prefer --token-file, because other users of this "+
+		"machine can see command lines")
 	f.StringVar(&tokenFile, "token-file", "", "`FILE` with the token, or - for standard input")
-	f.StringVar(&cfg.Dir, "dir", ".", "`FOLDER` for the three files")
-	f.StringVar(&cfg.Site, "site", "", "refuse a token that is for another site than `NAME`")
-	f.StringVar(&cfg.CAFile, "ca", "", "PEM `FILE` of the authority that signed the coordinators' certificates")
-	f.StringVar(&cfg.Batch.System, "batch", "auto", "batch `SYSTEM`, such as slurm or local; auto: the one in PATH")
-	f.StringVar(&cfg.Work, "work", "", "`FOLDER` for the files of jobs, which compute nodes must share (default: work)")
-	f.Var(flagvalue.Whole(&cfg.Batch.Slots, 0), "slots", "number of jobs here at the same time; 0: one for each core")
+	f.StringVar(&cfg.Dir, "dir", ".", "`DIRECTORY` for agent.toml, agent.key and policy.toml")
+	f.StringVar(&cfg.Site, "site", "", "refuse the token unless it is for the site with this `NAME`")
+	f.StringVar(&cfg.CAFile, "ca", "", "PEM `FILE` of the private certificate authority that signed the "+
+		"coordinators' certificates")
+	f.StringVar(&cfg.Batch.System, "batch", "auto", "batch `SYSTEM`, such as slurm or local; auto detects it from "+
+		"the commands in PATH")
+	f.StringVar(&cfg.Work, "work", "", "`DIRECTORY` for the files of jobs, which the compute nodes must mount "+
+		"(default: work)")
+	f.Var(flagvalue.Whole(&cfg.Batch.Slots, 0), "slots", "maximum number of jobs at this site at once; 0 means "+
+		"one per core")
 	_ = cmd.MarkFlagRequired("server")
 	return cmd
 }
@@ -94,7 +99,7 @@ func printEnrolled(cmd *cobra.Command, done *agent.Enrolled) {
 		fmt.Fprintf(out, "pinned       %s\n", k)
 	}
 	fmt.Fprintf(out, `
-Next, with --config %s if it is not in the current folder:
+Next steps (from another directory, add --config %s):
   consort-agent doctor        check network, batch system and disk
   consort-agent allow NAME    allow a code; the policy allows nothing yet
   consort-agent run           start the agent in this terminal; Ctrl-C stops it
@@ -112,10 +117,10 @@ func proposeLayout(cmd *cobra.Command, configFile string) error {
 	out := cmd.OutOrStdout()
 	home, _ := os.UserHomeDir() // without one, there is nothing to propose
 	if agent.NetworkFileSystem(site.Work) == "" && agent.NetworkFileSystem(home) != "" {
-		fmt.Fprintf(out, "\nThe work folder is on a disk of this machine. If the compute nodes do not mount it, set work "+
-			"in agent.toml\nto a folder that they mount, such as %s.\n", filepath.Join(home, "consort-jobs"))
+		fmt.Fprintf(out, "\nThe work directory is on a local disk. If the compute nodes do not mount that disk, "+
+			"set work in agent.toml\nto a directory that they mount, such as %s.\n", filepath.Join(home, "consort-jobs"))
 	} else if e := site.ClusterExposure().String(); e != "" {
-		fmt.Fprintf(out, "\nThis site is not protected: in this folder, jobs can probably %s.\n→ %s\n",
+		fmt.Fprintf(out, "\nThis site is not protected: in this directory, jobs can probably %s.\n→ %s\n",
 			e, site.ProtectionAdvice())
 	}
 	return nil

@@ -34,8 +34,10 @@ func main() {
 		fmt.Fprintln(os.Stderr, "consort-agent:", err)
 	}
 	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Path == "agent.toml" {
-		fmt.Fprintln(os.Stderr, "Run the command in the agent's folder and as its account, or name the file with --config.")
-		fmt.Fprintln(os.Stderr, "The package's agent has the account consort-agent and the folder /var/lib/consort-agent/site.")
+		fmt.Fprintln(os.Stderr, "Run the command in the agent's directory and as the agent's account, or name the "+
+			"file with --config.")
+		fmt.Fprintln(os.Stderr, "If you installed the .deb or .rpm, the account is consort-agent and the "+
+			"directory is /var/lib/consort-agent/site.")
 	}
 	os.Exit(exitStatus(err))
 }
@@ -76,7 +78,7 @@ If the agent is stopped or killed, or loses the network, running jobs continue.
 The next start collects their results.`,
 		Example: `  consort-agent enroll --server https://consort.example.org --token TOKEN
   consort-agent doctor       # check network, batch system and disk
-  consort-agent allow probe  # allow a code, after a look at it
+  consort-agent allow probe  # review a code and allow it
   consort-agent service      # start the agent as a systemd service`,
 		Version:       version,
 		SilenceUsage:  true,

@@ -13,11 +13,11 @@ import (
 func moveCommand() *cobra.Command {
 	var configFile string
 	cmd := &cobra.Command{
-		Use:   "move FOLDER",
+		Use:   "move DIRECTORY",
 		Short: "Move the key and the policy to where jobs cannot reach them",
-		Long: `Move agent.toml, the site's key, the policy, the state folder and this program
-into a new FOLDER, and write their new paths into agent.toml. The work folder
-stays where it is.
+		Long: `Move agent.toml, the site's key, the policy, the state directory and this program
+into a new DIRECTORY, and write their new paths into agent.toml. The work
+directory stays where it is.
 
 Jobs run under this account, so choose a disk that the compute nodes do not
 mount. "consort-agent doctor" proposes one. Stop the agent first; its jobs

@@ -22,7 +22,7 @@ import (
 func packagesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "packages",
-		Short: "Show and free the room that the packages of codes take",
+		Short: "List and remove the environments that were installed for codes",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -39,7 +39,7 @@ func openPackages(configFile string) (environment.Folder, *policy.Packages, erro
 	p, err := policy.Load(site.Policy)
 	if err != nil || p.Packages == nil {
 		return environment.Folder{}, nil, cmp.Or(err,
-			fmt.Errorf("%s has no [packages], so the site installs none", site.Policy))
+			fmt.Errorf("%s has no [packages] table, so this site installs no packages", site.Policy))
 	}
 	return site.PackageFolder(p.Packages), p.Packages, nil
 }
@@ -61,9 +61,10 @@ func listPackagesCommand() *cobra.Command {
 	var configFile, format string
 	cmd := &cobra.Command{
 		Use:   "ls",
-		Short: "List the environments, the one that was unused for longest first",
+		Short: "List the installed environments, least recently used first",
 		Long: `List the installed environments in the order in which the agent would remove
-them, and the installations that have failed. "-o json" has the logs of these.`,
+them, and also the failed installations. "-o json" includes the logs of failed
+installations.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			folder, limits, err := openPackages(configFile)
@@ -116,9 +117,9 @@ func removePackagesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm NAME...",
 		Short: "Remove environments that no job uses",
-		Long: `Remove environments by their names in "consort-agent packages ls". The next job
-that needs one installs it again. Remove a failed installation to have it tried
-again at once. The agent may run meanwhile.`,
+		Long: `Remove environments, named as in "consort-agent packages ls". The next job that
+needs a removed environment installs it again. Remove a failed installation to
+retry it at once. You can do this while the agent is running.`,
 		Example: "  consort-agent packages rm 3f9c21ab-k2x7qd\n  consort-agent packages rm --unused",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if unused == (len(names) > 0) {
@@ -132,7 +133,7 @@ again at once. The agent may run meanwhile.`,
 		},
 	}
 	addConfigFlag(cmd, &configFile)
-	cmd.Flags().BoolVar(&unused, "unused", false, "remove all that no job uses")
+	cmd.Flags().BoolVar(&unused, "unused", false, "remove all environments that no job uses")
 	return cmd
 }
 
@@ -141,7 +142,7 @@ func removeEnvironments(out io.Writer, folder environment.Folder, names []string
 	all, err := folder.List("")
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(in environment.Installation) bool { return in.Name == name }) {
-			return cmp.Or(err, fmt.Errorf(`there is no environment %q; "consort-agent packages ls" has the names`, name))
+			return cmp.Or(err, fmt.Errorf(`there is no environment %q; "consort-agent packages ls" lists the names`, name))
 		}
 	}
 	defer folder.RemoveRubbish()

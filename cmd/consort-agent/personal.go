@@ -20,9 +20,9 @@ const tokenVariable = "CONSORT_SITE_TOKEN"
 func personalCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "personal",
-		Short: "Look after the site of a single user",
-		Long: `Set up, run, stop or remove a personal site, whose files are in the folder of
-this program. "consort site connect" runs these commands for you.`,
+		Short: "Manage the personal site of a single user",
+		Long: `Set up, run, stop or remove a personal site. The site's files are in the same
+directory as this program. "consort site connect" runs these commands for you.`,
 	}
 	add := func(name, short string, run func(personal.Folder, *cobra.Command) error) *cobra.Command {
 		sub := &cobra.Command{Use: name, Short: short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,13 +35,13 @@ this program. "consort site connect" runs these commands for you.`,
 		cmd.AddCommand(sub)
 		return sub
 	}
-	add("run", "Run the agent, unless it runs on some node", func(f personal.Folder, cmd *cobra.Command) error {
+	add("run", "Run the agent, unless it is already running on any login node", func(f personal.Folder, cmd *cobra.Command) error {
 		return f.Run(cmd.Context(), version)
 	})
-	add("stop", "End the agent, on whichever node it runs", func(f personal.Folder, cmd *cobra.Command) error {
+	add("stop", "Stop the agent, on whichever node it is running", func(f personal.Folder, cmd *cobra.Command) error {
 		return f.Stop(cmd.Context())
 	})
-	add("remove", "End the agent, and delete its service, jobs and packages", func(f personal.Folder, cmd *cobra.Command) error {
+	add("remove", "Stop the agent, and delete its service, jobs and packages", func(f personal.Folder, cmd *cobra.Command) error {
 		return f.Remove(cmd.Context(), cmd.OutOrStdout())
 	})
 
@@ -55,9 +55,9 @@ this program. "consort site connect" runs these commands for you.`,
 		return f.Setup(cmd.Context(), o)
 	}).Flags()
 	flags.StringVar(&o.Server, "server", "", "base `URL` of a coordinator; the token is in $"+tokenVariable)
-	flags.StringVar(&o.Site, "site", "", "whole `NAME` of the site")
-	flags.StringVar(&o.Key, "key", "", "public `KEY` of its owner")
-	flags.BoolVar(&o.IsUpgraded, "upgraded", false, "end the agent that runs")
+	flags.StringVar(&o.Site, "site", "", "full `NAME` of the site")
+	flags.StringVar(&o.Key, "key", "", "public `KEY` of the site's owner")
+	flags.BoolVar(&o.IsUpgraded, "upgraded", false, "stop the running agent, because its program was replaced")
 	for name, value := range map[string]*string{
 		"batch": &o.Batch, "work": &o.Work, "account": &o.Account, "partition": &o.Partition, "qos": &o.QOS, "restart": &o.Restart,
 		"constraint": &o.Constraint,

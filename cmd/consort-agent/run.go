@@ -55,7 +55,7 @@ Exit status:
 	}
 	cmd.Flags().StringVar(&configFile, "config", "agent.toml", "configuration `FILE`")
 	cmd.Flags().StringVar(&level, "log-level", "info", "lowest `LEVEL` to log: debug, info, warn or error")
-	cmd.Flags().BoolVar(&keep, "keep", false, "keep the folders of ended jobs, to debug a code")
+	cmd.Flags().BoolVar(&keep, "keep", false, "keep the directories of finished jobs, to debug a code")
 	return cmd
 }
 

@@ -47,16 +47,16 @@ func softwareAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME [-- COMMAND...]",
 		Short: "Add a module, a conda environment or an image to the policy",
-		Long: `Run a trial job with a module, a conda environment or an image, and then add the
-table [software.NAME] to policy.toml, with the version and the image's digest.
-NAME is what definitions call the software. If the trial fails, nothing changes.
+		Long: `Run a trial job with a module, a conda environment or an image. If the trial
+succeeds, add the table [software.NAME] to policy.toml, with the version and the
+image's digest. NAME is the name by which definitions ask for the software.
 
-The trial runs COMMAND, which must succeed and print the version. Without it, the
-version is that of the module NAME or of the conda package NAME, or what
-"NAME --version" prints.
+The trial job runs COMMAND, which must succeed and print the version. Without
+COMMAND, the version is taken from the module NAME, from the conda package NAME,
+or from the output of "NAME --version".
 
-Run this as the agent's account. If that account cannot change the policy, the
-command prints the table for the owner of the file.`,
+Run this command as the agent's account. If that account cannot change the
+policy, the command prints the table so that the file's owner can add it.`,
 		Example: `  consort-agent software add gadget --module gcc/12 --module gadget/4
   consort-agent software add astropy --conda /apps/envs/astropy-7
   consort-agent software add sky --image /apps/images/sky.sif -- sky -V`,
@@ -78,22 +78,24 @@ command prints the table for the owner of the file.`,
 func (f *softwareFlags) addTo(cmd *cobra.Command) {
 	addConfigFlag(cmd, &f.configFile)
 	set, s := cmd.Flags(), &f.Table
-	set.StringArrayVar(&s.Modules, "module", nil, "`MODULE` to load; repeat it for several, in their order")
-	set.StringVar(&f.ModulesInit, "modules-init", "", "script `FILE` that defines the command module")
-	set.StringVar(&s.Conda, "conda", "", "`FOLDER` of a conda environment")
-	set.StringVar(&s.From, "image", "", "`IMAGE`: a file or folder, or the name of an image of Podman")
-	set.StringVar(&s.Container, "container", "", "`PROGRAM`: apptainer, charliecloud or podman (default: by the image)")
-	set.StringArrayVar(&s.Options, "option", nil, "further `OPTION` of that program, such as --unsquash")
-	set.StringArrayVar(&s.Bind, "bind", nil, "`FOLDER` of the site that the container gets")
-	set.StringArrayVar(&s.Path, "path", nil, "`FOLDER` to put in front of PATH")
-	set.StringArrayVar(&f.variables, "env", nil, "further variable, as `NAME=VALUE`")
-	set.StringVar(&s.Version, "version", "", "installed `VERSION`, if it cannot be found")
+	set.StringArrayVar(&s.Modules, "module", nil, "`MODULE` to load; repeat the flag to load several modules in order")
+	set.StringVar(&f.ModulesInit, "modules-init", "", "shell script `FILE` that defines the \"module\" command")
+	set.StringVar(&s.Conda, "conda", "", "`DIRECTORY` of a conda environment")
+	set.StringVar(&s.From, "image", "", "container `IMAGE`: a file, a directory, or the name of a Podman image")
+	set.StringVar(&s.Container, "container", "", "container `PROGRAM`: apptainer, charliecloud or podman "+
+		"(default: chosen from the image's format)")
+	set.StringArrayVar(&s.Options, "option", nil, "extra `OPTION` for the container program, such as --unsquash")
+	set.StringArrayVar(&s.Bind, "bind", nil, "`DIRECTORY` at the site to mount in the container")
+	set.StringArrayVar(&s.Path, "path", nil, "`DIRECTORY` to put in front of PATH")
+	set.StringArrayVar(&f.variables, "env", nil, "extra environment variable, as `NAME=VALUE`")
+	set.StringVar(&s.Version, "version", "", "installed `VERSION`, if the trial job cannot detect it")
 	set.BoolVar(&f.Replace, "replace", false, "replace the table if the policy has one for NAME")
-	set.StringVar(&f.where.Partition, "partition", "", "partition of the trial job (default: as in the first rule)")
-	set.StringVar(&f.where.Account, "account", "", "account of the trial job (default: as in the first rule)")
+	set.StringVar(&f.where.Partition, "partition", "", "partition for the trial job (default: from the policy's "+
+		"first rule)")
+	set.StringVar(&f.where.Account, "account", "", "account for the trial job (default: from the policy's first rule)")
 	set.Var(flagvalue.Whole(&f.gpus, 0), "gpus", "number of GPUs of the trial job")
 	set.Var(flagvalue.Duration(&f.wait, 5*time.Minute), "wait",
-		"maximum `TIME` for the trial job, with its time in the queue")
+		"maximum `TIME` to wait for the trial job, including its time in the queue")
 }
 
 func (f *softwareFlags) run(ctx context.Context, out io.Writer, command []string) error {
@@ -186,12 +188,14 @@ func (f *softwareFlags) trial(p *policy.Policy, command []string) agent.Trial {
 // hint returns advice for the usual causes of a failed trial.
 func (f *softwareFlags) hint(err error) string {
 	for _, h := range []struct{ sign, advice string }{
-		{"/dev/fuse", "The node cannot mount the image. Add --option=--unsquash, or use an image that is a folder."},
-		{"command module is missing", "Name the script that defines it with --modules-init."},
-		{"is no conda environment", `--conda needs the folder of the environment, which "conda env list" shows.`},
-		{"image not known", "Jobs look for Podman's images below the account's home folder. If they are elsewhere, " +
-			"add --env XDG_DATA_HOME=FOLDER."},
-		{"cannot be loaded", `Jobs read no profile. If you need "module use FOLDER", add --env MODULEPATH=FOLDER.`},
+		{"/dev/fuse", "The node cannot mount the image. Add --option=--unsquash, or use an image that is unpacked " +
+			"into a directory."},
+		{"command module is missing", `Use --modules-init to name the script that defines the "module" command.`},
+		{"is no conda environment", `--conda needs the environment's directory, which "conda env list" shows.`},
+		{"image not known", "Jobs look for Podman's images below the account's home directory. If the images are " +
+			"elsewhere, add --env XDG_DATA_HOME=DIRECTORY."},
+		{"cannot be loaded", `Jobs do not read your shell profile. If you need "module use DIRECTORY", add --env ` +
+			"MODULEPATH=DIRECTORY."},
 	} {
 		if strings.Contains(err.Error(), h.sign) {
 			return "\n" + h.advice
@@ -207,16 +211,17 @@ func (f *softwareFlags) write(out io.Writer, path string) error {
 	}
 	fmt.Fprintf(out, "The trial job ran with this table:\n\n%s\n", text)
 	if f.Table.Version == "" {
-		fmt.Fprintf(out, "No version of %s was found, so it may be missing there. To check that, repeat the command with\n"+
-			"--replace, and after -- a command that prints the version. --version sets it without a check.\n", f.Name)
+		fmt.Fprintf(out, "No version of %s was found, so the software may be missing. To check, repeat this "+
+			"command with --replace,\nand add -- followed by a command that prints the version. --version sets the "+
+			"version without a check.\n", f.Name)
 	}
 	if f.ModulesInit != "" {
-		fmt.Fprintf(out, "All modules of the policy use the line at its top: modules_init = %q\n", f.ModulesInit)
+		fmt.Fprintf(out, "This line at the top of the policy applies to all modules: modules_init = %q\n", f.ModulesInit)
 	}
 
 	err = f.Add(path)
 	if errors.Is(err, allow.ErrNotOwner) {
-		fmt.Fprintf(out, "The owner of %s can add this table, in place of an older one.\n", path)
+		fmt.Fprintf(out, "The owner of %s can add this table, replacing any older table with the same name.\n", path)
 	}
 	if err != nil {
 		return err

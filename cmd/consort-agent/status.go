@@ -22,11 +22,12 @@ func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show what runs here, and for whom",
-		Long: `Show whether the agent runs, its last contact with the coordinators, why it
-accepts no jobs if that is so, and all jobs at this site with their owners and
-their ids in the batch system.
+		Long: `Show whether the agent is running, when it last reached the coordinators, and why
+it accepts no jobs if that is the case. The command also lists all jobs at this
+site, with their owners and batch job ids.
 
-If the agent does not run, the list shows the jobs at its end. They continue.`,
+If the agent is not running, the list shows the jobs as they were when the agent
+stopped. Those jobs continue.`,
 		Example: "  consort-agent status\n  consort-agent status -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

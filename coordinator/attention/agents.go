@@ -14,11 +14,14 @@ var silentFaults = []struct {
 	from, correctedAt int // the first levels of agents with the fault, and without it
 	text              string
 }{
-	{definition.LevelFirstRelease, definition.LevelSecondRelease, "results lack links, folders and names that are not UTF-8"},
-	{definition.LevelFirstRelease, definition.LevelSecondRelease, "a code gets a DataLink answer instead of its file"},
+	{definition.LevelFirstRelease, definition.LevelSecondRelease, "results are missing symbolic links, " +
+		"directories, and files whose names are not UTF-8"},
+	{definition.LevelFirstRelease, definition.LevelSecondRelease, "a code receives a DataLink response instead of " +
+		"the file that it points to"},
 	{definition.LevelSecondRelease, definition.LevelThirdRelease,
-		"packed jobs share scratch folders that are named after the batch job"},
-	{definition.LevelSecondRelease, definition.LevelThirdRelease, "checkpoints lose the times and modes of files"},
+		"packed jobs share scratch directories that are named after the batch job"},
+	{definition.LevelSecondRelease, definition.LevelThirdRelease, "checkpoints lose the modification times and " +
+		"permissions of files"},
 	{definition.LevelSecondRelease, definition.LevelThirdRelease, "an input can take the path of an output"},
 	{definition.LevelSecondRelease, definition.LevelThirdRelease,
 		"a data file that changes during a job goes unnoticed"},

@@ -38,7 +38,7 @@ func (s *Service) SetAlerts(ctx context.Context, p auth.Principal, alerts string
 		return auth.ErrUnauthenticated
 	}
 	if alerts == "" {
-		return fmt.Errorf("%w: alerts is missing: use mail, webhook or none", command.ErrInvalid)
+		return fmt.Errorf("%w: the field alerts is missing; use mail, webhook or none", command.ErrInvalid)
 	}
 	if alerts = userapi.ParseNotify(alerts); alerts != "" {
 		if err := s.cfg.Guard.Allow(p, auth.ReadAttention, auth.Cluster); err != nil {

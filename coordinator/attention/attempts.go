@@ -179,9 +179,11 @@ func (s *streak) line(at codeAtSite) userapi.Attention {
 	line := userapi.Attention{
 		Kind: kindSiteFailing, Urgency: userapi.Now, Site: at.site, Code: at.code, Link: help + "jobs-fail-at-a-site",
 		Title: fmt.Sprintf("jobs of %s fail at site %s", at.code, at.site),
-		Effect: fmt.Sprintf("Since %s, its jobs fail there; those that may retry go to other sites. The last error: %s",
+		Effect: fmt.Sprintf("These jobs have been failing there since %s; jobs that may be retried go to other "+
+			"sites. The last error: %s",
 			dateText(s.first), s.message),
-		Action: fmt.Sprintf(`At the site, run "consort-agent doctor". Until it is repaired: "consort site drain %s".`,
+		Action: fmt.Sprintf(`At the site, run "consort-agent doctor". To keep jobs away until it is repaired, run `+
+			`"consort site drain %s".`,
 			at.site),
 	}
 	if s.software {

@@ -92,7 +92,7 @@ func TestBackupLines(t *testing.T) {
 		{&state.LastBackup{}, daysAgo(3), "no completed backup is recorded"},
 		{&state.LastBackup{TimeUs: daysAgo(2)}, daysAgo(30), ""},
 		{&state.LastBackup{TimeUs: daysAgo(9)}, daysAgo(30), "the last backup is 9 days old"},
-		{&state.LastBackup{TimeUs: daysAgo(1), MissingFiles: 2}, daysAgo(30), "files that the last backup lacks: 2"},
+		{&state.LastBackup{TimeUs: daysAgo(1), MissingFiles: 2}, daysAgo(30), "files that are missing from the last backup: 2"},
 	} {
 		got := ""
 		for _, line := range backupLines(c.last, []*state.Site{{AddedUs: c.siteAdded}}, now) {

@@ -49,8 +49,9 @@ func (d *DiskTrend) Lines(node string, free uint64, now time.Time) []userapi.Att
 	return []userapi.Attention{{
 		Kind: kindDiskTrend, Urgency: userapi.Soon, Node: node, Link: "/help/operators/disk#free-disk-space",
 		Title: fmt.Sprintf("the disk of node %s will be full in about %s", node, roughly(time.Duration(days*float64(day)))),
-		Effect: fmt.Sprintf("It has %.1f GiB free, and loses %.1f GiB a day. Then it takes no new jobs and files.",
+		Effect: fmt.Sprintf("The disk has %.1f GiB free, and fills by %.1f GiB a day. When it is full, the node "+
+			"accepts no new jobs or files.",
 			float64(free)/(1<<30), perDay/(1<<30)),
-		Action: "Enlarge the disk, delete jobs, or lower the limits of users.",
+		Action: "Enlarge the disk, delete jobs, or lower the users' quotas.",
 	}}
 }

@@ -86,11 +86,11 @@ func (s *Service) offlineLines(site *state.Site, paused bool) []userapi.Attentio
 	if paused && jobs == 0 {
 		return nil
 	}
-	effect := "No job was there."
+	effect := "The site had no jobs."
 	if jobs == 1 {
-		effect = "1 job was there, and waits for it."
+		effect = "1 job was at the site, and waits for the site to return."
 	} else if jobs > 1 {
-		effect = fmt.Sprintf("%d jobs were there, and wait for it.", jobs)
+		effect = fmt.Sprintf("%d jobs were at the site, and wait for the site to return.", jobs)
 	}
 	return []userapi.Attention{{
 		Kind: kindSiteOffline, Urgency: userapi.Now, Site: site.Name, Link: help + "a-site-does-not-answer",
@@ -111,10 +111,11 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 	switch {
 	case status.Problem == siteapi.ProblemDiskFull:
 		line.Kind, line.Title = kindSiteDisk, fmt.Sprintf("the disk of site %s is full", site)
-		line.Action = "At the site, make room in the folders state and work of the agent. Check its quota too."
+		line.Action = "At the site, free some space in the agent's state and work directories. Also check the " +
+			"account's disk quota."
 	case strings.HasPrefix(status.Problem, siteapi.ProblemWorkFolder):
 		line.Title = fmt.Sprintf("site %s takes no jobs: %s", site, oneLine(status.Problem))
-		line.Effect = "The jobs that are there wait. " + goElsewhere
+		line.Effect = "Jobs that are already at the site wait. " + goElsewhere
 		line.Action = "At the site, repair the file server or its mount. The agent then continues by itself."
 	case status.Problem != "":
 		line.Title = fmt.Sprintf("site %s takes no jobs: %s", site, oneLine(status.Problem))
@@ -149,17 +150,20 @@ func testLines(site *state.Site) (lines []userapi.Attention) {
 		lines = append(lines, userapi.Attention{
 			Kind: kindSiteTest, Urgency: urgency, Site: site.Name, Code: code, Link: "/sites?q=" + site.Name,
 			Title: fmt.Sprintf("the test of %s %s %s at site %s", code, version, verb, site.Name), Effect: effect,
-			Action: fmt.Sprintf(`"consort site status %s" has the reason. After a repair: "consort site test %[1]s".`,
+			Action: fmt.Sprintf(`"consort site status %s" shows the reason. After a repair, run "consort site `+
+				`test %[1]s".`,
 				site.Name),
 		})
 	}
 	for _, ref := range site.FailedTests {
 		add(ref, userapi.Now, "fails",
-			"Its jobs go to other sites. If there is none, they run there, and their users are warned.")
+			"The code's jobs go to other sites. If no other site can run them, they still run at this site, and "+
+				"their users are warned.")
 	}
 	for _, ref := range site.DifferingTests {
 		add(ref, userapi.Soon, "differs",
-			"It returns other values than its author expects. Jobs run there, and their users are warned.")
+			"The test returns different values than the code's author expects. Jobs still run at this site, and "+
+				"their users are warned.")
 	}
 	return lines
 }

@@ -59,7 +59,7 @@ func (s *Service) hasBackup() bool {
 func backupLines(last *state.LastBackup, sites []*state.Site, now time.Time) []userapi.Attention {
 	line := userapi.Attention{
 		Kind: kindBackup, Urgency: userapi.Soon, Link: "/help/operators/backup",
-		Action: `Run "consort cluster backup" every night, and check why it fails if you do.`,
+		Action: `Run "consort cluster backup" every night. If you already do, check why it fails.`,
 	}
 	isOld := func(us int64) bool { return now.Sub(time.UnixMicro(us)) >= oldBackup }
 	switch made := time.UnixMicro(last.TimeUs); {
@@ -68,9 +68,9 @@ func backupLines(last *state.LastBackup, sites []*state.Site, now time.Time) []u
 		line.Effect = "If the disks of the coordinators are lost, all jobs and results are lost."
 	case last.TimeUs > 0 && isOld(last.TimeUs):
 		line.Title = fmt.Sprintf("the last backup is %s old", roughly(now.Sub(made)))
-		line.Effect = fmt.Sprintf("A restore would lose all that happened after %s.", dateText(made))
+		line.Effect = fmt.Sprintf("A restore would lose everything that happened after %s.", dateText(made))
 	case last.MissingFiles > 0:
-		line.Title = fmt.Sprintf("files that the last backup lacks: %d", last.MissingFiles)
+		line.Title = fmt.Sprintf("files that are missing from the last backup: %d", last.MissingFiles)
 		line.Effect = "A restore would not bring them back."
 		line.Action = "Keep the earlier backups. Make a new one when all files can be read."
 	default:
@@ -101,9 +101,9 @@ func CertificateLines(node string, all []Certificate, now time.Time) (lines []us
 		}
 		line := userapi.Attention{
 			Kind: kindCertificate, Urgency: userapi.Soon, Node: node, Link: help + "a-certificate-ends",
-			Title:  fmt.Sprintf("the %s certificate of node %s ends in %s", c.Name, node, roughly(left)),
+			Title:  fmt.Sprintf("the %s certificate of node %s expires in %s", c.Name, node, roughly(left)),
 			Effect: fmt.Sprintf("From %s, the nodes cannot connect to each other.", dateText(c.End)),
-			Action: "Read in the log of the node why it is not renewed.",
+			Action: "Check the node's log to see why the certificate is not being renewed.",
 		}
 		if c.Name == CertificateHTTPS {
 			line.Effect = fmt.Sprintf("From %s, users and sites cannot connect.", dateText(c.End))
@@ -113,7 +113,7 @@ func CertificateLines(node string, all []Certificate, now time.Time) (lines []us
 			line.Urgency = userapi.Now
 		}
 		if left <= 0 {
-			line.Title = fmt.Sprintf("the %s certificate of node %s has ended", c.Name, node)
+			line.Title = fmt.Sprintf("the %s certificate of node %s has expired", c.Name, node)
 		}
 		lines = append(lines, line)
 	}

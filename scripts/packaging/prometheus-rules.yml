@@ -60,7 +60,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The disk of site {{ $labels.site }} is full'
-          description: 'New jobs go to other sites. Make room in the folders state and work of its agent.'
+          description: 'New jobs go to other sites. Free some space in the state and work directories of its agent.'
 
       - alert: ConsortSiteSoftwareBroken
         expr: max by (job, site) (consort_attention{kind="site-software"}) > 0
@@ -100,7 +100,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The last backup is over two days old, or lacks files'
-          description: 'Run "consort cluster backup" every night, and check why it fails if you do.'
+          description: 'Run "consort cluster backup" every night. If you already do, check why it fails.'
 
       - alert: ConsortMailFails
         expr: max by (job) (consort_attention{kind="mail"}) > 0

@@ -15,9 +15,9 @@ func (a *App) clusterAttentionCommand() *cobra.Command {
 	call := func(c *userapi.Client, ctx context.Context, _ string) (*userapi.AttentionList, error) {
 		return c.Attention(ctx)
 	}
-	return command("attention", "List what needs attention, the worst first",
-		`List the problems of nodes, sites, backups, certificates and mail, each with its effect and what to do. The
-administrator of a site gets those of that site. "consort user set-alerts" sends them to you.`,
+	return command("attention", "List the problems that need attention, worst first",
+		`List current problems with nodes, sites, backups, certificates and email. Each entry gives the effect and what to do. A
+site administrator sees only the problems of that site. To have them sent to you, use "consort user set-alerts".`,
 		"  consort cluster attention\n  consort cluster attention -o json", argumentCount(0, 0),
 		operate(a, call, func(list *userapi.AttentionList) error {
 			text := attentionText(list.Attention)
@@ -50,11 +50,11 @@ func notesText(notes []string) string {
 }
 
 func (a *App) userAlertsCommand() *cobra.Command {
-	cmd := command("set-alerts mail|webhook|none", "Choose how you hear of what needs attention",
-		`Get the lines of "consort cluster attention" by mail, or at the address of "consort user set-webhook". You get one
-message when a problem has lasted for a minute, one if it becomes urgent, and one when it is over.
+	cmd := command("set-alerts mail|webhook|none", "Choose how you receive alerts about problems",
+		`Receive the problems of "consort cluster attention" by email, or at the URL set with "consort user set-webhook". You get
+one message when a problem has lasted for a minute, one if it becomes urgent, and one when it is resolved.
 
-This is for operators, auditors and the administrators of sites.`,
+This command is for operators, auditors and site administrators.`,
 		"  consort user set-alerts mail\n  consort user set-alerts none", argumentCount(1, 1),
 		func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(notifyValues, args[0]) {

@@ -24,14 +24,14 @@ func (a *App) clusterBackupCommand() *cobra.Command {
 	save := func(c *userapi.Client, ctx context.Context, path string) (backupstore.Saved, error) {
 		return a.saveBackup(ctx, c, path, f)
 	}
-	cmd := command("backup PATH", "Save state, keys and all files",
-		`Save everything that "consort cluster restore" needs. The cluster continues to work meanwhile. A backup appears
-only when it is complete and checked. Keep it secret, or encrypt it: it has the data of all users. The command needs
-the token of an operator, for which the scope backup is enough.
+	cmd := command("backup PATH", "Back up the state, the keys and all files",
+		`Save everything that "consort cluster restore" needs. The cluster keeps working meanwhile. The backup appears only when
+it is complete and verified. Keep it secret or encrypt it, because it contains all users' data. The command needs an
+operator's token; the scope "backup" is enough.
 
-PATH is a new file. With --incremental it is a folder for many backups, and only the files that it lacks are copied.
+PATH is a new file. With --incremental, PATH is a directory that holds many backups, and only new files are copied.
 
-If stored files cannot be read on any node, the backup is saved without them, and the command fails.`,
+If some stored files cannot be read on any node, the backup is saved without them, and the command fails.`,
 		`  consort cluster backup consort.backup
   consort cluster backup /backups/consort --incremental --keep 30 --encrypt-to "$(age-keygen -y backup.key)"`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) (err error) {
@@ -44,15 +44,17 @@ If stored files cannot be read on any node, the backup is saved without them, an
 			return operate(a, save, func(s backupstore.Saved) error {
 				a.notify("Saved %s.", backupText(s.Summary))
 				if f.incremental {
-					a.notify("It is %s. New files: %d (%s). Older backups that were deleted: %d.", s.Path, s.NewFiles,
+					a.notify("The backup is %s. New files: %d (%s). Older backups that were deleted: %d.", s.Path, s.NewFiles,
 						bytesText(s.NewBytes), s.Deleted)
 				}
 				return nil
 			})(cmd, args)
 		})
-	cmd.Flags().BoolVar(&f.incremental, "incremental", false, "PATH is a folder whose backups share their files")
-	cmd.Flags().IntVar(&f.keep, "keep", 0, "keep this `number` of backups in the folder, and delete older ones (default: all)")
-	cmd.Flags().StringArrayVar(&keys, "encrypt-to", nil, "encrypt for this public `key` of age (repeatable)")
+	cmd.Flags().BoolVar(&f.incremental, "incremental", false, "treat PATH as a directory of backups that share "+
+		"their files")
+	cmd.Flags().IntVar(&f.keep, "keep", 0, "keep this `number` of backups in the directory, and delete older ones "+
+		"(default: all)")
+	cmd.Flags().StringArrayVar(&keys, "encrypt-to", nil, "encrypt the backup for this age public `key` (repeatable)")
 	return cmd
 }
 
@@ -64,7 +66,7 @@ func backupText(s backupfile.Summary) string {
 func (a *App) saveBackup(ctx context.Context, c *userapi.Client, path string, f backupFlags) (s backupstore.Saved, err error) {
 	switch {
 	case path == "-":
-		return s, errors.New("a backup cannot go to the standard output; give the name of a file")
+		return s, errors.New("a backup cannot be written to standard output; give a file name")
 	case f.incremental:
 		progress := a.newMeter()
 		defer progress.clear()
@@ -89,7 +91,7 @@ func (a *App) saveBackup(ctx context.Context, c *userapi.Client, path string, f 
 
 // AddIdentityFlag adds the flag that OpenBackup reads.
 func AddIdentityFlag(cmd *cobra.Command) {
-	cmd.Flags().String("identity", "", "`file` of age-keygen with the secret key of an encrypted backup")
+	cmd.Flags().String("identity", "", "`file` with the secret key for an encrypted backup, as written by age-keygen")
 }
 
 // OpenBackup opens a saved backup.
@@ -103,8 +105,8 @@ func OpenBackup(cmd *cobra.Command, path string) (*backupstore.Backup, error) {
 
 func (a *App) clusterCheckBackupCommand() *cobra.Command {
 	cmd := command("check-backup BACKUP", "Check a backup without restoring it",
-		`Read a whole backup, or the newest one in a folder, and compare all its bytes with their checksums. The command
-needs no server, and changes nothing. It fails if the backup is damaged, or lacks files.`,
+		`Read a whole backup, or the newest backup in a directory, and verify all of its checksums. The command needs no server
+and changes nothing. It fails if the backup is damaged or if files are missing.`,
 		"  consort cluster check-backup consort.backup\n  consort cluster check-backup /backups/consort --identity backup.key",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			backup, err := OpenBackup(cmd, args[0])
@@ -128,8 +130,8 @@ func (a *App) checkBackup(ctx context.Context, backup *backupstore.Backup) error
 	case err != nil:
 		return fmt.Errorf("%s: %w", backup.Path, err)
 	case damaged > 0:
-		return fmt.Errorf("%d files of %s are damaged or lost; delete the damaged ones, and the next backup copies "+
-			"again those that the cluster still has", damaged, backup.Path)
+		return fmt.Errorf("%d files of %s are damaged or lost; delete the damaged files, and the next backup will "+
+			"copy them again if the cluster still has them", damaged, backup.Path)
 	case s.Missing > 0:
 		return fmt.Errorf("%s is intact, but was saved without %d files that no node could read, or that were deleted "+
 			"while it was made", backup.Path, s.Missing)

@@ -75,9 +75,12 @@ func (a *App) Root() *cobra.Command {
 	root.SetErr(a.Err)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return usageError(cmd, "%v", err) })
 	flags := root.PersistentFlags()
-	flags.StringVar(&a.server, "server", "", "`URL` of the server (default $"+envServer+", that of the last login, or "+DefaultServer+")")
-	flags.StringVar(&a.token, "token", "", "access `token`; other users of this machine can see it: prefer --token-file")
-	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the access token; only you may be able to read it")
+	flags.StringVar(&a.server, "server", "", "`URL` of the server (default: $"+envServer+", then the server of "+
+		"your last login, then "+DefaultServer+")")
+	flags.StringVar(&a.token, "token", "", "access `token`; prefer --token-file, because other users of this "+
+		"machine can see command lines")
+	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the access token; the file must be readable only "+
+		"by you")
 	flags.VarP(&a.output, "output", "o", "`format` of the output: table or json")
 	flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors on standard error")
 	must(root.RegisterFlagCompletionFunc("output", fixedWords("table", "json")))
@@ -158,7 +161,7 @@ func argumentCount(least, most int) cobra.PositionalArgs {
 		case len(args) < least:
 			return usageError(cmd, "too few arguments; expected: %s", expected)
 		case most >= 0 && len(args) > most:
-			return usageError(cmd, "too many arguments, from %q on; expected: %s", args[most], expected)
+			return usageError(cmd, "too many arguments, starting at %q; expected: %s", args[most], expected)
 		}
 		return nil
 	}
@@ -319,7 +322,8 @@ func (a *App) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the versions of this program and of the server",
-		Long: `Print the version of this program, and the version, cluster id and authority of the server.
+		Long: `Print the version of this program, and the server's version, cluster id and authority (the base URL of its provenance
+identifiers).
 
 If the server cannot be reached, the command prints a message and still succeeds.`,
 		Example: "  consort version\n  consort version -o json",

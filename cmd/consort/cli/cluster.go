@@ -17,8 +17,9 @@ import (
 
 func (a *App) clusterCommand() *cobra.Command {
 	cmd := commandGroup("cluster", "Add, check and remove coordinators",
-		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. Most commands need the
-token of an operator, and can use any node as the server. The procedures begin in docs/operators/cluster.md.`,
+		`A cluster has one, three or five coordinators, called nodes. It works while a majority of them (the quorum) is running.
+Most commands need an operator's token, and can use any node as the server. For the procedures, start with
+docs/operators/cluster.md.`,
 		a.clusterStatusCommand(), a.clusterAttentionCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand(),
 		a.clusterCheckBackupCommand())
@@ -89,7 +90,7 @@ func (a *App) printCluster(status *userapi.Cluster) error {
 
 func filesText(f *userapi.Files) string {
 	if f == nil {
-		return "Files: they are being counted; ask again later.\n"
+		return "Files: still being counted; try again later.\n"
 	}
 	verdict := "all safe"
 	if n := f.Unsafe + f.Away + f.Lost; n > 0 {
@@ -138,11 +139,11 @@ func (a *App) clusterInviteCommand() *cobra.Command {
 		return c.InviteNode(ctx, userapi.InviteNode{LifeSeconds: int64(life.Seconds())})
 	}
 	cmd := command("invite", "Invite a new node",
-		`Print the line to run on the new host; with -q, print only its token. The token is for one node. Keep it secret: whoever
-uses it gets the keys and all data of the cluster.`,
+		`Print the command to run on the new host; with -q, print only the token. The token admits one node. Keep it secret,
+because whoever uses it receives the cluster's keys and all its data.`,
 		"  consort cluster invite\n  token=$(consort cluster invite -q)", argumentCount(0, 0),
 		operate(a, call, func(i *userapi.NodeInvitation) error {
-			a.notify("Run this on the new host before %s UTC. Its data folder must be empty:", timeText(i.Expires))
+			a.notify("Run this command on the new host before %s UTC. The host's data directory must be empty:", timeText(i.Expires))
 			line := i.Token
 			if !a.quiet {
 				line = "consort coordinator --config /etc/consort/coordinator.toml --join " + i.Token
@@ -159,23 +160,24 @@ func (a *App) clusterRemoveCommand() *cobra.Command {
 	call := func(c *userapi.Client, ctx context.Context, node string) (string, error) {
 		return node, c.RemoveNode(ctx, node, force)
 	}
-	cmd := command("remove NODE", "Remove a node for ever",
-		`Remove a node, named by its id or address. It stops, and cannot start again with its data folder. The command refuses
-if the remaining nodes could not work.
+	cmd := command("remove NODE", "Remove a node permanently",
+		`Remove a node, named by its id or address. The node stops, and cannot start again with its data directory. The command
+refuses if the remaining nodes would have no quorum.
 
-Files that need the node are first copied to the others. The command refuses if that is impossible.`,
+Files that would have too few copies without the node are first copied to the other nodes. The command refuses if that
+is impossible.`,
 		"  consort cluster remove c.example.org:7000", argumentCount(1, 1), operate(a, call, func(node string) error {
-			a.notify("Node %s is removed. Delete its data folder: it has the keys of the cluster.", node)
+			a.notify("Node %s is removed. Delete its data directory, which contains the cluster's keys.", node)
 			return nil
 		}))
-	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if files are lost or not safe without it")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if files are then lost or have too few copies")
 	return cmd
 }
 
 func (a *App) clusterTransferCommand() *cobra.Command {
 	return command("transfer [NODE]", "Make another node the leader",
-		`Make the node with this id or address the leader, or without NODE any other one. Requests wait meanwhile, and none
-fails. A leader that is stopped with SIGTERM does this by itself.`,
+		`Make the node with this id or address the leader. Without NODE, any other node becomes the leader. Requests wait during
+the transfer, and none fails. A leader that receives SIGTERM transfers the leadership by itself.`,
 		"  consort cluster transfer\n  consort cluster transfer b.example.org:7000", argumentCount(0, 1),
 		operate(a, (*userapi.Client).Transfer, func(t *userapi.Transfer) error {
 			a.notify("Node %s leads.", t.Node)
@@ -187,12 +189,12 @@ func (a *App) clusterUpgradeCommand() *cobra.Command {
 	call := func(c *userapi.Client, ctx context.Context, _ string) (*userapi.Upgrade, error) {
 		return c.Upgrade(ctx)
 	}
-	return command("upgrade", "Begin to use the features of a new version",
-		`Raise the feature level after all nodes have got a new version. Without this command, it rises a day later. Until then
-you can go back to the old version; afterwards you cannot.`,
+	return command("upgrade", "Enable the features of a new version",
+		`Raise the feature level after you have upgraded all nodes. Without this command, the level rises by itself a day later.
+You can roll back to the old version only until the level has risen.`,
 		"  consort cluster upgrade", argumentCount(0, 0), operate(a, call, func(u *userapi.Upgrade) error {
 			if u.Level == u.Before {
-				a.notify("The cluster already has feature level %d, the highest that its nodes know.", u.Level)
+				a.notify("The cluster already has feature level %d, the highest that its nodes support.", u.Level)
 			} else {
 				a.notify("The feature level rose from %d to %d.", u.Before, u.Level)
 			}
@@ -207,8 +209,8 @@ func (a *App) clusterVerifyCommand() *cobra.Command {
 		return result, err
 	}, a.printComparison)
 	return command("verify", "Check that all nodes have the same state",
-		`Compare the hashes of the states of all nodes after the same change. The cluster continues to work meanwhile. The
-command fails if a node differs or does not answer.`,
+		`Compare hashes of all nodes' states at the same position in the Raft log. The cluster keeps working meanwhile. The
+command fails if a node differs or does not respond.`,
 		"  consort cluster verify", argumentCount(0, 0), func(cmd *cobra.Command, args []string) error {
 			switch err := compare(cmd, args); {
 			case err != nil:
@@ -216,7 +218,7 @@ command fails if a node differs or does not answer.`,
 			case slices.ContainsFunc(result.Nodes, func(n userapi.NodeHash) bool { return n.Differs }):
 				return errors.New(`the states differ; see "Another state" in docs/operators/troubleshooting.md`)
 			case !result.Equal:
-				return errors.New("not all nodes have answered; the others have the same state")
+				return errors.New("not all nodes have responded; those that responded have the same state")
 			}
 			a.notify("All nodes have the same state after change %d.", result.Index)
 			return nil

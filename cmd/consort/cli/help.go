@@ -17,8 +17,8 @@ You want to:
   download its results          consort job results get j01ke5nz -d out
   see where they come from      consort prov show j01ke5nz
 
-To name a job, use its id, the first characters of its id if no other job begins with them, or its URL.
-The manual is at /help of your server.`
+To name a job, use its id, a unique prefix of its id, or its URL.
+Your server has the manual at /help.`
 
 // rootHelpEnd follows the lists of commands and flags.
 const rootHelpEnd = `Environment variables, used where the flag is not given:
@@ -38,7 +38,7 @@ Exit status, except for "consort run":
   5    time-out while waiting
   6    not logged in, or not permitted
   7    the server cannot be reached
-  8    the data folder of a running coordinator is gone
+  8    the data directory of a running coordinator is gone
   130  interrupted`
 
 // GroupServe is the group of commands in the help that run a server.

@@ -31,9 +31,9 @@ type loginFlags struct {
 func (a *App) loginCommand() *cobra.Command {
 	var f loginFlags
 	cmd := command("login [URL]", "Log in to a server",
-		`Log in to a server. The command prints an address. Open it in a browser on any machine, log in there, and compare the
-code. It works over SSH too. From then on, all commands use this server and this login, unless flags or environment
-variables name others.
+		`Log in to a server. The command prints a URL and a code. Open the URL in a browser on any machine, log in there, and
+check that the page shows the same code. This also works over SSH. From then on, all commands use this server and this
+login, unless flags or environment variables override them.
 
 Without a browser, --password asks for your user name and password in the terminal.
 
@@ -54,10 +54,11 @@ commands and the Python package then trust that authority for this server.`,
 		return a.login(cmd.Context(), f)
 	}
 	cmd.Flags().BoolVar(&f.password, "password", false, "ask for user name and password in the terminal")
-	a.addAuthorityFlag(cmd, "PEM `file` of the server's private certificate authority, which the login remembers; none forgets it")
+	a.addAuthorityFlag(cmd, "PEM `file` of the server's private certificate authority, saved with the login; --ca "+
+		"none removes it")
 	cmd.Flags().StringVar(&f.user, "user", "", "with --password: your user `name`")
 	cmd.Flags().StringVar(&f.scope, "scope", "all", "what the login can be used for: all, jobs or read")
-	cmd.Flags().Var(flagvalue.Whole(&f.days, defaultTokenDays), "days", "`number` of days until the login ends")
+	cmd.Flags().Var(flagvalue.Whole(&f.days, defaultTokenDays), "days", "`number` of days until the login expires")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
@@ -87,7 +88,7 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 		return err
 	}
 	if result.Token == "" {
-		a.notify("%s needs no login. Commands use it from now on.", server)
+		a.notify("%s needs no login. Commands use this server from now on.", server)
 		return nil
 	}
 	a.notify("You are logged in to %s as %s until %s UTC.", server, result.User, timeText(result.Expires))
@@ -205,7 +206,8 @@ func (a *App) loginByPassword(ctx context.Context, server string, f loginFlags) 
 
 func (a *App) logoutCommand() *cobra.Command {
 	cmd := command("logout [URL]", "Log out from a server",
-		`Revoke the login of this machine at a server, and forget it. Other logins, in browsers and on other machines, stay.`,
+		`Revoke this machine's login at a server, and remove it from this machine. Your logins in browsers and on other machines
+stay valid.`,
 		"  consort logout\n  consort logout https://consort.example.org",
 		argumentCount(0, 1), nil)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -233,7 +235,7 @@ func (a *App) logout(ctx context.Context) error {
 		return fmt.Errorf("you are not logged in to %s", server)
 	}
 	if err := a.revoke(ctx, server, stored.Token); err != nil {
-		return fmt.Errorf("the login stays: %w", err)
+		return fmt.Errorf("cannot revoke the login, so you are still logged in: %w", err)
 	}
 
 	err = a.changeLogins(func(l *logins) {

@@ -22,9 +22,9 @@ a site.`,
 
 func (a *App) siteListCommand() *cobra.Command {
 	cmd := command("ls", "List the sites",
-		`List the sites with their state: invited, enrolled, online, offline or revoked. If a site is online but accepts no
-jobs, is drained, or has a rule that gets no jobs, the reason is printed below the list. So are planned downtimes.
-Operators also read there whether jobs can reach a site's key or policy.`,
+		`List the sites with their state: invited, enrolled, online, offline or revoked. Below the list, the command prints
+planned downtimes, and the reason if a site accepts no jobs, is drained, or has a policy rule that gets no jobs.
+Operators also see there whether jobs can reach a site's key or policy.`,
 		"  consort site ls\n  consort site ls -o json",
 		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
 			c, err := a.client()
@@ -133,7 +133,8 @@ administrators can use this command.`,
 			}
 			return a.printInvitation(invitation)
 		})
-	cmd.Flags().BoolVar(&isPersonal, "personal", false, `for any user: print the lines that do what "consort site connect" does`)
+	cmd.Flags().BoolVar(&isPersonal, "personal", false, `print lines that set up a personal site, as "consort `+
+		`site connect" does over SSH; any user can do this`)
 	a.addAuthorityFlag(cmd, siteAuthorityUsage)
 	cmd.Flags().StringVar(&title, "title", "", "full `name` of the site, such as \"Observatoire de Paris, Meudon\"")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
@@ -152,10 +153,10 @@ func (a *App) printInvitation(i *userapi.Invitation) error {
 }
 
 func (a *App) siteRevokeCommand() *cobra.Command {
-	cmd := command("revoke NAME", "Refuse a site's key from now on",
-		`Refuse a site's key from now on, for example because it was stolen or the site has left. The site gets no more jobs
-and cannot deliver results. To accept the site again, invite it again. Operators and the administrators of the
-site can do this.`,
+	cmd := command("revoke NAME", "Revoke a site's key",
+		`Revoke a site's key, for example because the key was stolen or the site has left. The site gets no more jobs and cannot
+deliver results. To accept the site again, invite it again. Operators and the site's administrators can use this
+command.`,
 		"  consort site revoke meudon",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			c, err := a.client()

@@ -26,8 +26,8 @@ func TestOldAgents(t *testing.T) {
 			level      int
 			has, lacks string
 		}{
-			{definition.LevelFirstRelease, "results lack links", "checkpoints"},
-			{definition.LevelSecondRelease, "packed jobs share scratch folders", "DataLink"},
+			{definition.LevelFirstRelease, "results are missing symbolic links", "checkpoints"},
+			{definition.LevelSecondRelease, "packed jobs share scratch directories", "DataLink"},
 			{definition.LevelThirdRelease, "above its working directory", "checkpoints"},
 		} {
 			pollAt(c.level)

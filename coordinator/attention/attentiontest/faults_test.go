@@ -84,7 +84,7 @@ func TestThreeBadSites(t *testing.T) {
 			t.Errorf("the status has %+v and the problems of nodes %q", status.Attention, status.Problems)
 		}
 		coordtest.CheckHas(t, get(n, coordtest.Operator, "/admin").Text(), "3 things need your attention",
-			"Site island has not answered for", "1 job was there", `href="/site/island"`,
+			"Site island has not answered for", "1 job was at the site", `href="/site/island"`,
 			"The disk of site valley is full",
 			"The software of trial is broken at site ridge", "the module &lt;b&gt;gcc/12&lt;/b&gt; cannot be loaded")
 		for _, title := range []string{"site island has not", "the disk of site valley", "the software of trial"} {
@@ -328,7 +328,7 @@ func TestAlertsByMail(t *testing.T) {
 		t.Fatalf("%d mails, want one at the start of the problem and one at its end", len(server.Mails))
 	}
 	for _, want := range [][2]string{
-		{"Consort: the disk of site valley is full", "Do this now: At the site, make room"},
+		{"Consort: the disk of site valley is full", "Do this now: At the site, free some space"},
 		{"Consort: no longer true: the disk of site valley is full", "This is over"},
 	} {
 		if m := <-server.Mails; m.Headers["Subject"] != want[0] || !strings.Contains(m.Body, want[1]) ||

@@ -45,7 +45,7 @@ def test_begins_again_if_the_node_stays_away(proxy, cube, monkeypatch):
             answer.status, answer.body = 503, b'{"code": "upload-away", "detail": "away"}'
 
     proxy.change = away
-    with pytest.warns(consort.ConsortWarning, match="begins again.*stays away"):
+    with pytest.warns(consort.ConsortWarning, match="restarts from the beginning.*is unreachable"):
         job = consort.connect(proxy.url)["probe"](input=cube)
     check_answer(job, cube)
     assert offsets(proxy) == [0, 0, 1 << 20]

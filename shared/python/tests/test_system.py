@@ -22,7 +22,7 @@ def test_two_names_of_one_file(tmp_path):
     _download.reserve(tmp_path / "r.fits", saved).write_text("r")
     _download.reserve(tmp_path / "r.FITS", saved).write_text("another file")
     (tmp_path / "R.fits").symlink_to("r.fits")  # as on a disk that ignores case
-    with pytest.raises(consort.ConsortError, match="one file on this disk"):
+    with pytest.raises(consort.ConsortError, match="the same file on this disk"):
         _download.reserve(tmp_path / "R.fits", saved)
 
 

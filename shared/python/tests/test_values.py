@@ -115,7 +115,7 @@ def test_inputs(c, name, is_named):
     image = fits.HDUList([fits.PrimaryHDU(np.eye(2))])
     files = [Path("night"), 'say "hi".txt', "empty", table, image, io.BytesIO(b"\0\r\n")]
 
-    with pytest.warns(consort.ConsortWarning, match="csv .* no units; they are lost for t"):
+    with pytest.warns(consort.ConsortWarning, match="csv .* drops the units of t"):
         job = c["kinds"](
             name=name if is_named else None, params={"name": None}, votable=table, fits=table, csv=table, any=files
         )

@@ -43,7 +43,7 @@ type audience struct {
 var audiences = map[string]audience{
 	".":          {"For everybody", 0.95, nil},
 	"users":      {"For users", 1, []string{"my"}},
-	"authors":    {"For authors of codes", 0.93, authorCues},
+	"authors":    {"For code authors", 0.93, authorCues},
 	"sites":      {"For site administrators", 0.88, []string{"our", "we", "agent"}},
 	"operators":  {"For operators", 0.88, []string{"our", "we", "server", "coordinator", "coordinators", "user", "users"}},
 	"reference":  {"Reference", 0.85, authorCues},

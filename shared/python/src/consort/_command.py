@@ -58,7 +58,7 @@ def _text(name: str, value: Any) -> str:
     if _values.is_missing(value):
         raise ValueError(f"{name} is None or masked")
     if _values.is_sequence(value):
-        raise TypeError(f"{name} must be a number, a text or a path, not a {type(value).__name__}")
+        raise TypeError(f"{name} must be a number, a string or a path, not a {type(value).__name__}")
     if _values.is_duration(value) or is_a(value, "astropy.units.Quantity") and value.unit != "":
         raise ValueError(
             f"{name} is {value}, but a script declares no units; give a number in the unit that the script expects, "
@@ -67,7 +67,7 @@ def _text(name: str, value: Any) -> str:
     if is_a(value, "astropy.time.Time") or _values._is_position(value):
         raise ValueError(
             f"{name} is a {type(value).__name__}, but a script declares no time scale or frame; give the numbers or "
-            "the text that the script expects, such as t.tdb.mjd, t.isot or c.ra.deg"
+            "the string that the script expects, such as t.tdb.mjd, t.isot or c.ra.deg"
         )
     if isinstance(value, datetime.date):  # with its time zone
         return value.isoformat()
@@ -108,7 +108,7 @@ def _each(name: str, values: Any) -> str:
     if isinstance(values, (str, os.PathLike, SweepResult)):
         return f"{name}={_cell(name, values)}"
     if not _is_list(values):
-        raise TypeError(f"each[{name!r}] must be a list of values, or a text such as 'lin:7:10:12'")
+        raise TypeError(f"each[{name!r}] must be a list of values, or a string such as 'lin:7:10:12'")
 
     cells = [_cell(name, value) for value in _values.elements(values)]
     if not cells:

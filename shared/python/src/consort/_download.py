@@ -39,7 +39,7 @@ def reserve(path: Path, saved: dict[str, Path]) -> Path:
     other = saved.setdefault(folded(path), path)
     if str(other) != str(path) and path.exists() and path.samefile(other):
         raise ConsortError(
-            printable(f"{path} and {other} are one file on this disk; consort job results get renames such files")
+            printable(f"{path} and {other} are the same file on this disk; consort job results get renames them")
         )
     return path
 
@@ -53,7 +53,7 @@ def save(connection: Connection, target: str, file: Json, path: Path, replace: b
     ):
         return
     if not replace and os.path.lexists(path):
-        raise FileExistsError(printable(f"{path} exists with other content; use replace=True, or another folder"))
+        raise FileExistsError(printable(f"{path} exists with other content; use replace=True or another directory"))
     path.parent.mkdir(parents=True, exist_ok=True)
     part = part_path(path, file["sha256"])
     try:

@@ -39,7 +39,7 @@ class Content:
                     left -= len(chunk)
                     yield chunk
                 if left or end == self.size and file.read(1):
-                    raise ConsortError(f"{self.source!s} has changed while it was sent; submit again")
+                    raise ConsortError(f"{self.source!s} has changed during the upload; submit again")
         except OSError as error:  # requests would report it as an error of the network
             raise ConsortError(f"cannot read {self.source!s}: {error.strerror}") from None
 
@@ -109,7 +109,7 @@ def _read(name: str, file: Any) -> bytes:
 
 def _of_path(name: str, path: Path) -> Upload:
     if not path.exists():
-        raise FileNotFoundError(f"{name}: there is no file or folder {path.absolute()}")
+        raise FileNotFoundError(f"{name}: there is no file or directory {path.absolute()}")
     if not path.is_dir():
         return Upload(_checked(path.as_posix()), _content(path))
     named = Path(os.path.abspath(path)) if path.name in ("", "..") else path
@@ -124,7 +124,7 @@ def _checked(name: str) -> str:
 
 def _content(path: Path) -> Content:
     if not path.is_file():
-        raise ValueError(f"{path} is a pipe, a device or a link that leads to no file, which cannot be sent")
+        raise ValueError(f"{path} is a pipe, a device or a broken symbolic link, which cannot be uploaded")
     return Content(path, path.stat().st_size)
 
 
@@ -132,17 +132,17 @@ def _members(folder: Path, prefix: str, above: list[Path]) -> Iterator[tuple[str
     """Return the files in a folder. Links are sent as what they lead to."""
     entries = sorted(folder.iterdir())
     if skipped := [entry for entry in entries if _system.skips(entry.name) and not entry.is_dir()]:
-        warn([f"files of Finder and Explorer are not sent, such as {skipped[0]}"])
+        warn([f"metadata files of Finder and Explorer are not uploaded, such as {skipped[0]}"])
         entries = sorted(set(entries) - set(skipped))
     if prefix and not entries:
         yield prefix, Content(b"", 0)
     for entry in entries:
         name = _checked(prefix + entry.name)
         if entry.is_symlink() and entry.exists() and not entry.resolve().is_relative_to(above[0]):
-            warn([f"{entry} is a link that leads out of the folder; {entry.resolve()} is sent in its place"])
+            warn([f"{entry} links to a path outside the folder; {entry.resolve()} is uploaded in its place"])
         if not entry.is_dir():
             yield name, _content(entry)
         elif entry.resolve() in above:
-            raise ValueError(f"{entry} is a link to a folder that contains it")
+            raise ValueError(f"{entry} is a symbolic link to one of its own parent directories")
         else:
             yield from _members(entry, name + "/", [*above, entry.resolve()])

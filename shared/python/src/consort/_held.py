@@ -91,8 +91,8 @@ def send_folder(connection: Connection, definition: str, folder: Upload, holder:
         if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
             raise
         release(connection, holder)
-        why = "that would need its size twice in your space" if error.code == "over-limit" else "the server is too old"
-        warn([f"{folder.name} is sent as a whole, which cannot be resumed: {why}"])
+        why = "resuming needs twice its size in quota" if error.code == "over-limit" else "the server is too old"
+        warn([f"{folder.name} is uploaded in one request, which cannot be resumed: {why}"])
         return folder
 
     with Meter(folder.name, size) as meter:

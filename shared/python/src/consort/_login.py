@@ -62,7 +62,7 @@ def _log_in_by_browser(connection: Connection) -> None:
             connection.server, {"user": user, "token": token, "expires": f"{expires:%Y-%m-%dT%H:%M:%SZ}"}
         )
     except OSError as error:
-        warn([f"the login ends with this program, because it cannot be saved: {error}"])
+        warn([f"the login cannot be saved, so it lasts only until this program ends: {error}"])
     print(printable(f"You are logged in to {connection.server} as {user}."), file=sys.stderr)
 
 

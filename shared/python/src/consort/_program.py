@@ -51,7 +51,7 @@ def call(connection: Connection, request: Json, directory: str, say: Callable[[s
     try:
         answer: Json = json.loads(output)
     except ValueError:
-        raise ConsortError(f"{program} has ended with status {status}, and without an answer") from None
+        raise ConsortError(f"{program} exited with status {status} and returned no result") from None
     if "error" in answer:
         raise _error(request, answer)
     return answer

@@ -84,7 +84,7 @@ class Result:
     def __getitem__(self, member: str) -> Result:
         """Return one file of a collection, without waiting for it."""
         if not isinstance(member, str):
-            raise TypeError(f"a file of {self.name} is named by its path; files() lists them")
+            raise TypeError(f"select a file of {self.name} by its path; files() lists the paths")
         if not member:
             raise KeyError(f"a file of {self.name} is named by its path, which cannot be empty")
         return Result(self.job, self.name, member=f"{self._member.rstrip('/')}/{member}" if self._member else member)

@@ -38,8 +38,8 @@ def send(connection: Connection, name: str, kind: str, content: Content, advance
         # An older server lacks the route. And a file that the user has already needs no space.
         if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
             raise
-        why = "your space has no room for it as a new file" if error.code == "over-limit" else "the server is too old"
-        warn([f"{name} is sent in one request, which cannot be resumed: {why}"])
+        why = "your quota is too small for a second copy" if error.code == "over-limit" else "the server is too old"
+        warn([f"{name} is uploaded in one request, which cannot be resumed: {why}"])
         return None
     return sender.run()
 
@@ -215,17 +215,17 @@ class _Sender:
         self._hash_up_to(self._content.size)
         if self._content.fingerprint(self._name) != self._key:
             self._connection.delete(path("uploads", self._id))
-            raise ConsortError(f"{self._name} has changed while it was sent; submit again")
+            raise ConsortError(f"{self._name} has changed during the upload; submit again")
         if self._upload["sha256"] == self._digest.hexdigest():
             return True
-        self._begin_again("the bytes at the server have another SHA-256")
+        self._begin_again("the uploaded data has a different SHA-256")
         return False
 
     def _begin_again(self, why: str) -> None:
         self._connection.delete(path("uploads", self._id))
         if self._beginnings >= _MAX_BEGINNINGS:
-            raise ConsortError(f"the upload of {self._name} was begun {self._beginnings} times; {why}")
-        warn([f"the upload of {self._name} begins again: {why}"])
+            raise ConsortError(f"the upload of {self._name} was started {self._beginnings} times; {why}")
+        warn([f"the upload of {self._name} restarts from the beginning: {why}"])
         self._id, self._upload, self._digest, self._hashed = "", {}, hashlib.sha256(), 0
         self._reached, self._failed_at, self._away_since = 0, 0, 0
 
@@ -236,10 +236,10 @@ class _Sender:
         if error.code == "upload-away":
             self._away_since = self._away_since or now
             if now - self._away_since >= _AWAY_SECONDS:
-                return self._begin_again("the coordinator with its first part stays away")
+                return self._begin_again("the coordinator that holds the first part is unreachable")
         if isinstance(error, Refused):
             if error.status == 404 and self._id:
-                return self._begin_again("the server does not have its first part any more")
+                return self._begin_again("the server no longer has the first part")
             if error.status not in (409, 423):
                 raise error
         if now - self._failed_at >= _OUTAGE_SECONDS:

@@ -72,7 +72,7 @@ def _read(answer: requests.Response) -> tuple[bytes, bool]:
     data = read_body(answer)
     etag = answer.headers.get("ETag")  # proxies can add to it, or remove it
     if etag and hashlib.sha256(data).hexdigest() not in etag:
-        raise Damaged("the snapshot was damaged on its way; try again")
+        raise Damaged("the snapshot was damaged during the download; try again")
     return data, answer.headers.get("Consort-Changed") == "1"
 
 

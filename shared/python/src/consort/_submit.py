@@ -51,7 +51,7 @@ def _post_with_folders(connection: Connection, request: Json, uploads: list[tupl
         except Refused as error:
             if holders and error.code == "files-gone" and tries < _resume.MAX_SENDINGS:
                 continue
-            warn(f"the folder is kept for a day; to free its space now: consort upload rm {h}" for h in holders)
+            warn(f"the upload is kept for a day; to free its space now: consort upload rm {h}" for h in holders)
             raise
     for holder in holders:
         _held.release(connection, holder)

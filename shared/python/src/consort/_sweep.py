@@ -114,7 +114,7 @@ class Sweep(Task):
         place = Path(path).expanduser()
         if not place.suffix:
             raise ValueError(
-                f"{place} needs the ending .csv, .ecsv, .vot or .fits; for files, use sweep[RESULT].save()"
+                f"{place} needs the extension .csv, .ecsv, .vot or .fits; for files, use sweep[RESULT].save()"
             )
         data = self._table_file(place.suffix[1:].lower(), where, partial, None)
         place.parent.mkdir(parents=True, exist_ok=True)
@@ -212,7 +212,7 @@ class Sweep(Task):
             with contextlib.suppress(ConsortError):
                 first = Job(self._client, self._connection.get(path("jobs", failures[0]["job"])))._failure()
                 lines.append(str(first))
-        lines.append("A call that has these rows runs them again. To do without them, use partial=True.")
+        lines.append("Repeat the call to run these rows again. To continue without them, use partial=True.")
         if newer := self._info.get("newerVersion"):
             lines.append(f'The newer version {newer} exists. To run these rows with it: retry(version="{newer}")')
         return Failed("\n".join(lines), first.job, self._info["phase"], first.cause, first.log)

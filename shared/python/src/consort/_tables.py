@@ -67,7 +67,7 @@ def read_like_server(data: bytes, name: str, content_type: str, ask_server: Call
         found = ask_server()
     except Refused as refusal:  # it is too old, or the table is too large or irregular
         table = read(data, name, content_type)
-        warn([f"{name}: astropy has guessed its layout, because the server has not read it: {refusal}"])
+        warn([f"{name}: astropy guessed the layout, because the server could not read the table: {refusal}"])
         return table
     if not found["columns"]:
         return read(data, name, content_type)
@@ -269,7 +269,7 @@ def write(spec: Json, table: Any) -> tuple[bytes, str]:
 
     with_units = [name for name in table.colnames if getattr(table[name], "unit", None)]
     if with_units and form != "ascii.ecsv":
-        warn([f"{spec['name']} is sent as {ending}, which has no units; they are lost for {', '.join(with_units)}"])
+        warn([f"{spec['name']} is uploaded as {ending}, which drops the units of {', '.join(with_units)}"])
     table.write(text := io.StringIO(), format=form)
     return text.getvalue().encode(), ending
 
@@ -282,4 +282,4 @@ def _format(spec: Json) -> tuple[str, str]:
                 return form, ending
     if not types or any(kind.startswith(("text/", "*/", "application/octet-stream")) for kind in types):
         return _FORMATS[0][:2]
-    raise TypeError(f"{spec['name']} takes {', '.join(types)}, which is no format of tables; give a file")
+    raise TypeError(f"{spec['name']} takes {', '.join(types)}, which is not a table format; give a file")

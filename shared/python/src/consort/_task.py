@@ -271,6 +271,6 @@ class Task(concurrent.futures.Future[Any]):
             if status.has_ended:
                 return
             if (left := deadline - time.monotonic()) <= 0:
-                raise concurrent.futures.TimeoutError(f"{status}. It continues at the server.")
+                raise concurrent.futures.TimeoutError(f"{status}. It continues on the server.")
             time.sleep(min(left, pause))
             wait = int(min(left, _POLL_SECONDS))

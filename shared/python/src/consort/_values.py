@@ -128,7 +128,7 @@ def text(parameter: Json, value: Any) -> str:
         return _position(parameter, load("astropy.coordinates").SkyCoord(value))
     if is_a(value, "numpy.ndarray"):
         return text(parameter, value[()])
-    raise TypeError(f"{parameter['name']}: cannot send a {type(value).__name__}; give a number or a text")
+    raise TypeError(f"{parameter['name']}: cannot send a {type(value).__name__}; give a number or a string")
 
 
 def _quantity(parameter: Json, value: Any) -> str:
@@ -176,7 +176,7 @@ def _duration(parameter: Json, value: Any) -> str:
 
 def _time(parameter: Json, value: Any) -> str:
     if parameter.get("type", "string") != "string":
-        raise TypeError(f"{parameter['name']} is a number, not a time; give it as the code counts, such as time.mjd")
+        raise TypeError(f"{parameter['name']} is a number, not a time; pass what the code expects, such as time.mjd")
     if is_a(value, "astropy.time.Time"):
         utc = value.utc.copy()
         utc.precision = 9
@@ -190,7 +190,7 @@ def _position(parameter: Json, value: Any) -> str:
     ucd = parameter.get("ucd", "").lower()
     if not parameter.get("arraysize") or any(frame in ucd for frame in ("ecliptic", "supergalactic", "az.", "earth")):
         raise TypeError(
-            f"{parameter['name']} takes no equatorial or galactic position; give what it describes, such as position.ra"
+            f"{parameter['name']} is not an equatorial or galactic position; pass a value such as position.ra"
         )
     sky = (value.galactic if "pos.galactic" in ucd else value.icrs).spherical
     return _quantity(parameter, sky.lon) + " " + _quantity(parameter, sky.lat)
