@@ -68,8 +68,8 @@ func TestFailuresAtSite(t *testing.T) {
 
 func TestCertificateLines(t *testing.T) {
 	for days, want := range map[int]string{
-		15: "", 10: "soon: the https certificate of node a ends in 10 days",
-		2: "now: the https certificate of node a ends in 2 days", -1: "now: the https certificate of node a has ended",
+		15: "", 10: "soon: the https certificate of node a expires in 10 days",
+		2: "now: the https certificate of node a expires in 2 days", -1: "now: the https certificate of node a has expired",
 	} {
 		got := ""
 		for _, line := range CertificateLines("a", []Certificate{{CertificateHTTPS, now.AddDate(0, 0, days)}}, now) {
