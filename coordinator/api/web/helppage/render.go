@@ -66,6 +66,8 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 		}
 	}
 
+	keepAnchors(document, source)
+
 	var out strings.Builder
 	if err := markdown.Renderer().Render(&out, source, document); err != nil {
 		return nil, err
@@ -83,6 +85,22 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 		p.IndexURL = index
 	}
 	return p, nil
+}
+
+// anchorLines matches the empty anchors that keep the addresses of renamed or moved sections working.
+var anchorLines = lazyregexp.New(`^(<a id="[\w-]+"></a>\s*)+$`)
+
+// keepAnchors lets paragraphs that contain only such anchors through. goldmark omits all other HTML.
+func keepAnchors(document ast.Node, source []byte) {
+	for _, paragraph := range findAll[*ast.Paragraph](document) {
+		lines := paragraph.Lines().Value(source)
+		if !anchorLines.MatchString(string(lines)) {
+			continue
+		}
+		raw := ast.NewString(lines)
+		raw.SetCode(true)
+		paragraph.Parent().ReplaceChild(paragraph.Parent(), paragraph, raw)
+	}
 }
 
 var codeBlock = lazyregexp.New(`(?s)<pre>.*?</pre>`)

@@ -80,7 +80,9 @@ func (p *manualPage) readSections(source []byte) {
 			current = &section{page: p, heading: h.Text, anchor: h.ID}
 			p.sections = append(p.sections, current)
 		case *ast.Paragraph, *ast.TextBlock, *tables.TableRow:
-			current.passages = append(current.passages, plainText(node, source))
+			if passage := plainText(node, source); passage != "" { // a line of anchors has no text
+				current.passages = append(current.passages, passage)
+			}
 		case *ast.FencedCodeBlock, *ast.CodeBlock:
 			current.passages = append(current.passages, oneLine(string(node.Lines().Value(source))))
 		}
