@@ -156,9 +156,9 @@ func TestChoose(t *testing.T) {
 	}}
 	for want, needed := range map[string][]definition.Software{
 		"<nil>":                  {{Name: "box", Image: "a@sha256:1"}, {Name: "same", Image: "a:latest"}, {Name: "unnamed"}},
-		"needs box and other":    {{Name: "box"}, {Name: "other"}},
-		"needs box and host":     {{Name: "host"}, {Name: "box"}},
-		"needs box and declared": {{Name: "box"}, {Name: "declared"}},
+		"needs both box and other":    {{Name: "box"}, {Name: "other"}},
+		"needs both box and host":     {{Name: "host"}, {Name: "box"}},
+		"needs both box and declared": {{Name: "box"}, {Name: "declared"}},
 		"host in a container":    {{Name: "host", Image: "a"}},
 		"the site has sha256:1":  {{Name: "box", Image: "a@sha256:2"}},
 	} {

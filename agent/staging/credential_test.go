@@ -212,7 +212,7 @@ func TestRequesterPays(t *testing.T) {
 	wantCause("/there", ErrNotExpired, "--requester-pays")
 	rules.Credential.RequesterPays = true
 	wantCause("/there", nil, "")
-	wantCause("/missing", ErrNotExpired, "no such key")
+	wantCause("/missing", ErrNotExpired, "the object does not exist")
 	rules.Credential = nil
 	wantCause("/there", ErrNoFile, "the bucket is private; for a private bucket, store its keys")
 }

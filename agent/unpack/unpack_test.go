@@ -150,7 +150,7 @@ func TestRefusals(t *testing.T) {
 		`contain ".."`: {tarOf(t, file("../a")), tarOf(t, file("/a")), zipOf(t, "a/../../b", 0)},
 		"backslash":    {zipOf(t, `..\a`, 0), zipOf(t, "a\x00", 0), zipOf(t, "a\nb", 0)},
 		"too long":     {zipOf(t, strings.Repeat("a/", 40)+"a", 0), zipOf(t, strings.Repeat("a", 256), 0)},
-		"no links": {
+		"not links": {
 			special(tar.TypeSymlink), special(tar.TypeLink), special(tar.TypeChar), special(tar.TypeBlock),
 			special(tar.TypeFifo), zipOf(t, "a", fs.ModeSymlink), zipOf(t, "a", fs.ModeDevice),
 		},

@@ -115,7 +115,7 @@ func TestCompare(t *testing.T) {
 		"gzip differs":   {pack(image("abc")), pack(image("abd")), samedata.Different, "data at byte 2"},
 		"gzip cut":       {pack("a\n"), pack("a\n")[:len(pack("a\n"))-3], samedata.Different, "not well-formed"},
 
-		"line ends":     {"a,b\n1,2\n", "a,b\r\n1,2", samedata.SameData, "differ only in line ends"},
+		"line ends":     {"a,b\n1,2\n", "a,b\r\n1,2", samedata.SameData, "differ only in line endings"},
 		"mark":          {"a,b\n", "\uFEFFa,b\n", samedata.SameData, "the byte-order mark"},
 		"encoding":      {"é\n", "\xe9\n", samedata.SameData, "the encoding"},
 		"unknown bytes": {"\uFEFFa\xff\n", "\uFEFFa\xfe\n", samedata.Different, "the bytes differ"},
