@@ -11,10 +11,9 @@ import (
 )
 
 // Method says how energy and emissions are estimated.
-const Method = "Energy is estimated, not measured: (core hours × W per core + GPU hours × W per GPU) × PUE, " +
-	"for all reserved cores and GPUs, whether busy or not. CO₂e is energy × g per kWh. Each site states these " +
-	"factors in its policy; without them, the result is unknown. Storage, network and hardware manufacturing are " +
-	"not included."
+const Method = "Energy is estimated, not measured: (core hours × W per core + GPU hours × W per GPU) × PUE, for cores " +
+	"and GPUs that were reserved, busy or not. CO₂e is energy × g per kWh. Each site states these factors in its " +
+	"policy; without them, the result is unknown. Storage, network and the making of the hardware are left out."
 
 // Unknown is the text of a number that is not known.
 const Unknown = "unknown"

@@ -118,12 +118,12 @@ func TestTolerance(t *testing.T) {
 		{"0.0", "1e-300", "different"},
 		{"1.5", "nan", "does not apply to NaN and infinity"},
 		{"inf", "-inf", "does not apply to NaN and infinity"},
-		{"20260101", "20260102", "whole numbers have no"},
-		{"5853498713190525697.0", "5853498713190525698.0", "whole numbers have no"},
-		{"158534987131905256970", "158534987131905256971", "whole numbers have no"},
-		{"2460000.5", "2460001.5", "Julian dates have no"},
-		{"%!PS\n1.5", "%!PS\n1.5000001", "pictures have no"},
-		{`<svg id="star5853498713"/>`, `<svg id="star5853498714"/>`, "pictures have no"},
+		{"20260101", "20260102", "does not apply to whole numbers"},
+		{"5853498713190525697.0", "5853498713190525698.0", "does not apply to whole numbers"},
+		{"158534987131905256970", "158534987131905256971", "does not apply to whole numbers"},
+		{"2460000.5", "2460001.5", "does not apply to Julian dates"},
+		{"%!PS\n1.5", "%!PS\n1.5000001", "does not apply to pictures"},
+		{`<svg id="star5853498713"/>`, `<svg id="star5853498714"/>`, "does not apply to pictures"},
 	} {
 		if got := compareTexts(t, Options{Tolerance: 1e-6}, c[0], c[1]); !strings.Contains(got.String(), c[2]) {
 			t.Errorf("%q and %q: got %v, want %s", c[0], c[1], got, c[2])
