@@ -2,6 +2,7 @@
 package flagvalue
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,11 +55,12 @@ func (w *whole) String() string { return strconv.Itoa(int(*w)) }
 func (*whole) Type() string { return "int" }
 
 // ExpandHome is the PersistentPreRunE of a program. A shell does not expand "~" in --dir=~/out, so ExpandHome does it
-// in each flag whose help calls its value a file or a folder.
+// in each flag whose help calls its value a file, a directory or a folder.
 func ExpandHome(cmd *cobra.Command, _ []string) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		name, _ := pflag.UnquoteUsage(f)
-		if name = strings.ToLower(name); err != nil || name != "file" && name != "folder" && name != "dir" {
+		isLocalPath := slices.Contains([]string{"file", "directory", "dir", "folder"}, strings.ToLower(name))
+		if err != nil || !isLocalPath {
 			return
 		}
 		list, isList := f.Value.(pflag.SliceValue)
