@@ -32,10 +32,10 @@ results. Its configuration is coordinator.toml; docs/reference/coordinator-toml.
 When the server is ready, it prints a line that begins with "ready" on standard output. Ctrl-C and SIGTERM stop it
 within five seconds; jobs at the sites continue.
 
-The first coordinator is a cluster of one. Further ones join it with --join; see docs/operators/cluster.md.
-They are ready when they have caught up, and while most of the coordinators run.
+The first coordinator is a single-node cluster. Further coordinators join it with --join; see docs/operators/cluster.md.
+They are ready once they have caught up, as long as a majority of the coordinators is running.
 
-Invite sites with "consort site add". Each of them runs consort-agent.`,
+Invite sites with "consort site add". Each site runs consort-agent.`,
 		Example: `  consort coordinator --config /etc/consort/coordinator.toml
   consort coordinator --config /etc/consort/coordinator.toml --join TOKEN`,
 		Args: cobra.NoArgs,
@@ -93,7 +93,7 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 	}
 	for _, d := range file.Definitions {
 		if info, err := os.Stat(d); err != nil || !info.IsDir() {
-			return fmt.Errorf("%s: definitions: %s is not a folder", path, d)
+			return fmt.Errorf("%s: definitions: %s is not a directory", path, d)
 		}
 		cfg.Definitions = append(cfg.Definitions, definitions.Folder{Name: d, FS: os.DirFS(d)})
 	}
@@ -131,6 +131,6 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 
 // endOnDiskFault prepares the message for a disk that fills while the database writes to it through a memory map.
 func endOnDiskFault(dir, then string) {
-	mapfault.EndWith(fmt.Sprintf("consort: the disk is full, or has failed: the database in %s cannot use its files; "+
-		"make room there, and %s", dir, then))
+	mapfault.EndWith(fmt.Sprintf("consort: the disk is full, or has failed: the database in %s cannot use its "+
+		"files; free some space there, and %s", dir, then))
 }

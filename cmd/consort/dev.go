@@ -45,22 +45,22 @@ func newDevCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Try Consort on this machine: a server and a site in one process",
 		Long: `Run a server and a site in one process, to try Consort or to write job definitions. The site is called
-"local" and runs jobs as processes of this machine.
+"local" and runs jobs as processes on this machine.
 
-Your own account needs no login. Other accounts of this machine are guests: they can run the examples, but cannot see
+Your own account needs no login. Other accounts on this machine are guests: they can run the examples, but cannot see
 your jobs or manage the server. Other machines cannot reach it. Through an ssh tunnel, log in with the printed link.
 
-With --token-file, every request needs the token, and --http may be an address that other machines reach.
+With --token-file, every request needs the token, and --http may be an address that other machines can reach.
 
 With --batch, on a login node, the site is your own account: jobs run in the batch system, and "consort run" can use
-your modules and files. The server makes a token, logs you in, and prints how to reach its pages through ssh.
+your modules and files. The server creates a token, logs you in, and prints how to reach its pages through ssh.
 
-When the server is ready, it prints the address to open in a browser, and one line for scripts on standard output:
+When the server is ready, it prints the URL to open in a browser, and one line for scripts on standard output:
 
     ready http=http://127.0.0.1:8080 sftp=127.0.0.1:2222 peer=127.0.0.1:… metrics=127.0.0.1:…
 
 Ctrl-C stops it. Running jobs continue, and the next start collects their results. Everything is stored in the data
-directory. What the site may run is in agent/policy.toml there; you can change it.`,
+directory. There, agent/policy.toml says what the site may run; you can change it.`,
 		Example: `  consort dev
   consort dev --definitions ./my-codes
   consort dev --data /tmp/trial --http 127.0.0.1:0 --sftp 127.0.0.1:0`,
@@ -76,22 +76,23 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.data, "data", "", "data `folder` (default: consort/dev below $XDG_STATE_HOME or ~/.local/state)")
+	flags.StringVar(&f.data, "data", "", "data `directory` (default: consort/dev in $XDG_STATE_HOME or ~/.local/state)")
 	flags.StringVar(&f.http, "http", "127.0.0.1:8080", "`address` of the HTTP API; port 0 takes any free one")
 	flags.StringVar(&f.sftp, "sftp", "127.0.0.1:2222", "`address` of the SFTP server that receives the results")
 	flags.StringVar(&f.peer, "peer", "", "`address` for other coordinators")
 	flags.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`address` of /metrics, /healthz and /readyz")
-	flags.StringArrayVar(&f.definitions, "definitions", nil, "`folder` with more job definitions; repeatable")
+	flags.StringArrayVar(&f.definitions, "definitions", nil, "`directory` with more job definitions; repeatable")
 	flags.BoolVar(&f.publish, "publish", false, "accept new codes without a login; they run under your account")
 	flags.BoolVar(&f.open, "open", false, "let everybody on this machine manage the server, and so run programs as you")
 	flags.StringVar(&f.tokenFile, "token-file", "", "require the token in this `file` from every client")
 	flags.StringVar(&f.token, "token", "", "require this `token`; other accounts can see it, so prefer --token-file")
 	flags.StringVar(&f.config, "config", "", "coordinator.toml `file` with data, tokens, origins, definitions and more")
 	flags.StringVar(&f.place.Batch, "batch", "", "run jobs in this batch `system`, such as slurm")
-	flags.StringVar(&f.place.Work, "work", "", "with --batch: `folder` for jobs and packages, which the compute nodes see")
-	flags.StringVar(&f.place.Account, "account", "", "with --batch: `name` of the account that pays for jobs")
-	flags.StringVar(&f.place.Partition, "partition", "", "with --batch: `name` of the usual partition")
-	flags.StringVar(&f.place.QOS, "qos", "", "with --batch: `name` of the usual quality of service")
+	flags.StringVar(&f.place.Work, "work", "", "with --batch: `directory` for jobs and packages, visible to the "+
+		"compute nodes")
+	flags.StringVar(&f.place.Account, "account", "", "with --batch: `name` of the account to charge for jobs")
+	flags.StringVar(&f.place.Partition, "partition", "", "with --batch: `name` of the default partition")
+	flags.StringVar(&f.place.QOS, "qos", "", "with --batch: `name` of the default quality of service")
 	flags.StringVar(&f.place.Constraint, "constraint", "", "with --batch: `features` that nodes must have by default")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd
@@ -203,7 +204,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 	}
 	for _, d := range f.definitions {
 		if info, err := os.Stat(d); err != nil || !info.IsDir() {
-			return cfg, "", fmt.Errorf("--definitions %s: not a folder", d)
+			return cfg, "", fmt.Errorf("--definitions %s: not a directory", d)
 		}
 		cfg.Definitions = append(cfg.Definitions, definitions.Folder{Name: d, FS: os.DirFS(d)})
 	}
@@ -275,7 +276,7 @@ func dataDir(given string) (string, error) {
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return "", fmt.Errorf("no default data folder: %w; choose one with --data", err)
+		return "", fmt.Errorf("no default data directory: %w; choose one with --data", err)
 	}
 	return filepath.Join(home, ".local", "state", "consort", "dev"), nil
 }
@@ -320,7 +321,7 @@ func printReady(out, messages io.Writer, server *coordinator.Server, steps strin
 		fmt.Fprintf(messages, "Warning: %s\n", warning)
 	}
 	if notice := server.WaitingDefinitions(); notice != "" {
-		fmt.Fprintf(messages, "The data folder is from an older version, so %s\n", notice)
+		fmt.Fprintf(messages, "The data directory is from an older version, so %s\n", notice)
 	}
 	fmt.Fprintln(out, readyLine("http", a))
 }

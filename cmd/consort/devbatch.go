@@ -93,8 +93,8 @@ func localFolder(given, batch string) (string, error) {
 		_ = os.Remove(dir) // if it is empty
 		reasons = append(reasons, err.Error())
 	}
-	return "", fmt.Errorf("the server's database needs a disk of this machine, because it locks and maps its files: %s; "+
-		"choose a folder with --data", strings.Join(reasons, "; "))
+	return "", fmt.Errorf("the server's database needs a local disk, because it locks and memory-maps its files: "+
+		"%s; choose a directory with --data", strings.Join(reasons, "; "))
 }
 
 func checkLocal(dir string) error {
@@ -113,14 +113,14 @@ func batchSteps(program, address, dir string) string {
 	_, port, _ := net.SplitHostPort(address)
 	warning := ""
 	if strings.HasPrefix(dir, "/var/tmp/") {
-		warning = " Centres delete old files there; choose a lasting disk with --data."
+		warning = " Clusters often delete old files there; choose a permanent disk with --data."
 	}
 	return fmt.Sprintf(`The data are in %[1]s, on %[2]s only.%[3]s
 
 You are logged in. In another terminal on %[2]s:
   %[4]s run job.sh
 
-For the pages, run on your own machine, with -J if this node is behind another name:
+To see the web pages, run this on your own machine (add -J if you reach this node through another host):
   ssh -N -L %[5]s:%[6]s %[7]s
 Then open http://127.0.0.1:%[5]s, and log in with the token in %[1]s/%[8]s.
 
@@ -140,7 +140,7 @@ func (s *localSite) allowOwner(ctx context.Context, cfg agent.Config, key string
 	switch {
 	case cfg.IsPersonal() != (s.place.Batch != ""), cfg.IsPersonal() && cfg.Batch.System != s.place.Batch,
 		!strings.HasPrefix(cfg.Work, s.place.Work):
-		return errors.New("the data folder was made with another --batch or --work; choose a new one with --data")
+		return errors.New("the data directory was created with another --batch or --work; choose a new one with --data")
 	case cfg.IsPersonal():
 		return s.place.AllowKey(ctx, cfg, key)
 	}

@@ -14,26 +14,26 @@ import (
 	"consort/shared/backupstore"
 )
 
-const nextSteps = "Start the coordinator without --join, then invite further nodes. " +
-	"Never start the earlier nodes again: delete their data folders."
+const nextSteps = "Start the coordinator without --join, then invite further nodes. Never start the earlier nodes " +
+	"again: delete their data directories."
 
 func newRestoreCommand() *cobra.Command {
 	cmd := withDataFolder(&cobra.Command{
 		Use:   "restore BACKUP --data DIR",
-		Short: "Make a data folder from a backup",
-		Long: `Make the data folder of a cluster of one from a file of "consort cluster backup", or from the newest backup in a
-folder. DIR must be empty. Stop all earlier nodes first. Users and sites keep their tokens and keys. Changes after the
-backup are lost.
+		Short: "Create a data directory from a backup",
+		Long: `Create the data directory of a single-node cluster from a file written by "consort cluster backup", or from the newest
+backup in a directory. DIR must be empty. Stop all earlier nodes first. Users and sites keep their tokens and keys. Changes
+made after the backup are lost.
 
-Stored files that the backup lacks or that are damaged are left out with a warning. The exit status is then 0, because
+Stored files that are missing or damaged in the backup are left out with a warning. The exit status is then 0, because
 the cluster can start; with --strict it is 1.
 
-The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
+The command needs no server. Run it as the coordinator's user. If it is interrupted, run it again.`,
 		Example: "  consort cluster restore consort.backup --data /var/lib/consort",
 		Args:    cobra.ExactArgs(1),
 	}, restore)
 	cli.AddIdentityFlag(cmd)
-	cmd.Flags().Bool("strict", false, "end with status 1 if a stored file is not restored")
+	cmd.Flags().Bool("strict", false, "exit with status 1 if a stored file is not restored")
 	return cmd
 }
 
@@ -67,12 +67,12 @@ func newRecoverCommand() *cobra.Command {
 	return withDataFolder(&cobra.Command{
 		Use:   "recover --data DIR",
 		Short: "Continue with one node after most were lost",
-		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever, or with --new-keys after a node
-was stolen. It cannot be undone.
+		Long: `Turn a stopped node into a single-node cluster. Use this only if a majority of the nodes is permanently lost, or with
+--new-keys after a node was compromised. It cannot be undone.
 
-The node keeps all changes and files that it has received. Those that only the lost nodes had are lost.
+The node keeps all changes and files that it has received. Changes and files that only the other nodes had are lost.
 
-The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
+The command needs no server. Run it as the coordinator's user. If it is interrupted, run it again.`,
 		Example: "  consort cluster recover --data /var/lib/consort",
 		Args:    cobra.NoArgs,
 	}, func(cmd *cobra.Command, r coordinator.Rebuild) error {
@@ -80,15 +80,16 @@ The command needs no server. Run it as the user of the coordinator. If it is int
 		if err := coordinator.Recover(cmd.Context(), r, new(net.Dialer).DialContext); err != nil {
 			return err
 		}
-		cmd.PrintErrf("This node is now a cluster of one.\n%s\n", nextSteps)
+		cmd.PrintErrf("This node is now a single-node cluster.\n%s\n", nextSteps)
 		return nil
 	})
 }
 
 // withDataFolder completes a command that changes the folder of --data.
 func withDataFolder(cmd *cobra.Command, run func(*cobra.Command, coordinator.Rebuild) error) *cobra.Command {
-	dir := cmd.Flags().String("data", "", "data `folder` of the coordinator (required)")
-	newKeys := cmd.Flags().Bool("new-keys", false, "also replace the SSH host key and cluster.key, after a theft")
+	dir := cmd.Flags().String("data", "", "data `directory` of the coordinator (required)")
+	newKeys := cmd.Flags().Bool("new-keys", false, "also replace the SSH host key and cluster.key, after a node "+
+		"was compromised")
 	_ = cmd.MarkFlagRequired("data")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		log, err := newLogger(cmd.ErrOrStderr(), "text", "warn")

@@ -22,14 +22,14 @@ import (
 func newStateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "state",
-		Short: "Look into the state of a stopped coordinator",
+		Short: "Inspect the state of a stopped coordinator",
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "dump DIR",
 		Short: "Print the state as JSON lines, one for each record",
-		Long: `Print the state of a stopped coordinator as JSON lines, one for each record. DIR is its data folder.
+		Long: `Print the state of a stopped coordinator as JSON lines, one for each record. DIR is its data directory.
 
-Nothing in the folder changes: the command reads a copy, for which it needs as much room in $TMPDIR as the state has.`,
+Nothing in the directory changes: the command reads a copy, so $TMPDIR needs enough free space for the whole state.`,
 		Example: `  consort state dump /var/lib/consort | jq -c 'select(.type == "Job").record.phase' | sort | uniq -c`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,7 +60,7 @@ func dumpState(ctx context.Context, dir string, w io.Writer) error {
 	case errors.Is(err, syscall.EPIPE):
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%s is not the data folder of a coordinator: %w", dir, err)
+		return fmt.Errorf("%s is not the data directory of a coordinator: %w", dir, err)
 	}
 	return err
 }

@@ -217,7 +217,7 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 			return fmt.Errorf("%w: rows such as %s have not started, and this command does not sign them for the changed "+
 				"script; give all rows, or abort the sweep first. Nothing was changed", ErrDiffers, r.Name)
 		case !isSame && m.leaves(state, origin >= 0):
-			m.note("rows stay that were made with an earlier version of the script or of their files")
+			m.note(userapi.EarlierRowsNote)
 			r.Cells, r.Changes, m.next.HasVersions = m.cellsOf(old, before), before.Changes, true
 			m.keep(r, state, origin >= 0)
 		case !isSame:

@@ -113,7 +113,7 @@ func measurePackages(ctx context.Context, b *bench) (err error) {
 				return err
 			}
 			out, err := a.publish(ctx, "brings", "2", fmt.Sprintf(samplerPackages, "")+"\npackages.pip = ['emcee']")
-			b.table.addFigure("after emcee has changed", regexp.MustCompile(`Sending .*`).FindString(out))
+			b.table.addFigure("after emcee has changed", regexp.MustCompile(`Uploading .*`).FindString(out))
 			return err
 		})
 	}

@@ -94,7 +94,7 @@ const (
 // String returns the words that precede the paths with this outcome, in a message for the user.
 func (o Outcome) String() string {
 	return [...]string{
-		Written:      "fetched",
+		Written:      "downloaded",
 		Identical:    "written with the same content",
 		BesideEdited: "files that changed here while the job ran were kept; the job's versions were saved as",
 		BesideProtected: "symbolic links, read-only files and files of another type were not overwritten; the " +

@@ -125,6 +125,9 @@ type SweepFiles struct {
 	Files []SweepFile `json:"files"`
 }
 
+// EarlierRowsNote is among the notes of a SweepChange that keeps rows which differ from the submitted ones.
+const EarlierRowsNote = "the sweep keeps rows that were computed with an earlier version of the script or of their files"
+
 // SweepChange is the response to SubmitSweep and RetrySweep. The counts are those of the rows of the request.
 type SweepChange struct {
 	Sweep    *Sweep   `json:"sweep,omitempty"` // absent after a dry run

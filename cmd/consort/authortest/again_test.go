@@ -143,7 +143,7 @@ func TestCommandsTakeFilters(t *testing.T) {
 	for _, id := range done {
 		wantFile(t, id, dir, id, "answer.txt")
 	}
-	w.alice.want(0, "This will fetch the results of 2 jobs", "job results get --phase completed -d", dir)
+	w.alice.want(0, "This will download the results of 2 jobs", "job results get --phase completed -d", dir)
 
 	for _, command := range []string{"job abort", "job rm"} {
 		w.alice.want(1, waiting, command+" --label night") // shown, and not confirmed
@@ -151,9 +151,9 @@ func TestCommandsTakeFilters(t *testing.T) {
 		w.alice.want(0, waiting, command+" --dry-run", waiting)
 		w.alice.want(2, "--label is empty", command+" --yes --label=")
 		w.alice.want(2, "--param is empty", command+" --yes --param=")
-		w.alice.want(2, "either ids", command+" --yes")
-		w.alice.want(2, "either ids", command+" --yes --shared=false")
-		w.alice.want(2, "either ids", command+" --label night", waiting)
+		w.alice.want(2, "either job ids", command+" --yes")
+		w.alice.want(2, "either job ids", command+" --yes --shared=false")
+		w.alice.want(2, "either job ids", command+" --label night", waiting)
 		w.operator.want(1, "no job matches", command+" --label night --yes")
 		w.operator.want(0, others[1], command+" --label night --owner * --dry-run")
 	}

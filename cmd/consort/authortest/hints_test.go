@@ -15,6 +15,6 @@ func TestHintsForAFirstCode(t *testing.T) {
 
 	u.want(1, "consort run fit.py", "job submit", write(t, "fit.py", ""))
 	u.want(1, "consort definition publish --draft", "job submit -p x=1", code)
-	u.want(0, "The site local runs it", "definition publish", code)
+	u.want(0, "The site local will run this code", "definition publish", code)
 	u.want(3, `[software."python"] and path`, "definition try", code, "-d", filepath.Join(t.TempDir(), "try"))
 }

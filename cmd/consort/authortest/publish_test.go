@@ -193,7 +193,7 @@ func TestDeprecateAndWithdraw(t *testing.T) {
 	queued, pending := w.bob.ok("job submit mine"), w.bob.ok("job submit mine --draft")
 
 	const notice = "mine 2 is withdrawn: wrong-sign"
-	w.alice.want(0, "now means 1", "definition withdraw mine@2 --reason wrong-sign")
+	w.alice.want(0, "is now 1", "definition withdraw mine@2 --reason wrong-sign")
 	for _, line := range []string{"submit mine@2", "submit mine@2 --draft", "submit mine@2 --dry-run", "run " + pending,
 		"submit --like " + queued} {
 		w.bob.want(1, notice, "job "+line)

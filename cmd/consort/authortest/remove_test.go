@@ -91,7 +91,7 @@ func TestRemoveCode(t *testing.T) {
 	w.alice.wantWithout("trial", "definition ls")
 	w.alice.want(1, "trial was removed", "job submit trial")
 	w.operator.want(1, "was removed", "definition open trial")
-	w.alice.want(0, "takes no jobs: mine was removed", publish, folder(t, source("mine", "1", ""), "true"))
+	w.alice.want(0, "closed to new jobs: mine was removed", publish, folder(t, source("mine", "1", ""), "true"))
 	for _, u := range []user{w.alice, w.operator} {
 		u.want(1, "was removed", publish, folder(t, source("mine", "2", ""), "true"))
 	}

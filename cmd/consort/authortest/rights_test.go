@@ -59,7 +59,7 @@ func TestStopIncludesTheDraftWithTheSameFiles(t *testing.T) {
 func TestJobsOfDisabledUserWait(t *testing.T) {
 	w := newWorld(t)
 	waiting := w.alice.ok("job submit trial")
-	w.operator.want(0, "wait or run: 1.", "user set alice --disabled")
+	w.operator.want(0, "running jobs of alice: 1.", "user set alice --disabled")
 	w.operator.want(0, "consort job abort --owner alice", "user set alice --disabled")
 	w.TakeLeaseOf(w.bob.ok("job submit trial")).Commit(siteapi.Facts{}, coordtest.MainOutput("bob's"))
 	w.WantWords(w.job(waiting).Reason, "its owner is disabled")
@@ -77,7 +77,7 @@ func TestSitesNeedGrants(t *testing.T) {
 	}
 	w.Site.Poll(1, 0)
 	code := folder(t, source("mine", "1", ""), "")
-	w.alice.want(0, "no access to it: paris", publish, code, "--draft")
+	w.alice.want(0, "no access to this code: paris", publish, code, "--draft")
 	file := "/files/" + w.definitionFile("mine@draft")
 	for _, ref := range []string{"mine", "mine@draft", "mine@1-draft1?list=true", "mine@draft" + file} {
 		w.WantWords(read(http.StatusNotFound, ref), "consort definition grant mine --site paris")

@@ -141,7 +141,7 @@ func TestFilesOfRows(t *testing.T) {
 		write(t, filepath.Join(dir, name), "data of "+name)
 	}
 	submit := []string{"-f", "extra=@" + dir + "/flat", "--each", "data=@" + dir + "/*night-*"}
-	w.alice.want(0, "Sending 3 of 3 files", "sweep submit trial --name nights", submit...)
+	w.alice.want(0, "Uploading 3 of 3 files", "sweep submit trial --name nights", submit...)
 	for _, l := range w.runRows(2) {
 		if len(l.Inputs) != 2 {
 			t.Errorf("job %s has the inputs %+v, want its night and the flat", l.Label, l.Inputs)
@@ -154,9 +154,9 @@ func TestFilesOfRows(t *testing.T) {
 
 	write(t, filepath.Join(dir, "night-10.fits"), "calibrated again")
 	w.alice.want(1, "differs in 1 row: data of row night-10 was night-10.fits (SHA-256", "sweep submit trial --name nights", submit...)
-	w.alice.want(0, "Sending 1 of 3 files", "sweep submit trial --name nights --replace", submit...)
+	w.alice.want(0, "Uploading 1 of 3 files", "sweep submit trial --name nights --replace", submit...)
 	w.alice.wantRows("nights", "night-2:COMPLETED night-10:QUEUED")
-	w.bob.want(0, "Sending 3 of 3 files", "sweep submit trial --name nights", submit...)
+	w.bob.want(0, "Uploading 3 of 3 files", "sweep submit trial --name nights", submit...)
 
 	// A hash alone gives no access to the file of another user.
 	file := decode[userapi.Job](t, w.alice.ok("job get -o json", rows[0].Job)).Inputs[0]

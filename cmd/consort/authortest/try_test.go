@@ -28,7 +28,7 @@ func TestTry(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "job/meta/secrets.json")); err == nil {
 		t.Error("the secrets are kept")
 	}
-	u.want(1, "make a new folder", "definition try -d", dir, folder(t, source("mine", "1", ""), ""))
+	u.want(1, "create a new directory", "definition try -d", dir, folder(t, source("mine", "1", ""), ""))
 	wantFile(t, "1,2\n", dir, "job/work/curve")
 
 	try(3, `no file matches "answer.txt"`, "", "echo x >other.txt", "-f", curve)

@@ -10,11 +10,11 @@ import (
 )
 
 func (a *App) definitionAdviceCommand() *cobra.Command {
-	cmd := command("advice NAME", "Compare what jobs asked for with what they used",
-		`Compare what recent jobs of a code asked for with what they used: half of the jobs, and 90 %. Jobs that ask for less
-start earlier. If a better value is clear, it is printed below the table.
+	cmd := command("advice NAME", "Compare the resources that jobs requested with what they used",
+		`Compare the resources that a code's recent jobs requested with what they used (the median and the 90th percentile).
+Jobs that request less start earlier. If the numbers suggest a better value, it is printed below the table.
 
-You see your own jobs. Authors of the code and operators see those of all users.`,
+You see your own jobs. The code's authors and operators see the jobs of all users.`,
 		"  consort definition advice periodogram\n  consort definition advice periodogram -o json",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			found, err := c.Advice(ctx, withoutDirectory(args[0]))
@@ -41,7 +41,7 @@ func (a *App) printAdvice(r *userapi.ResourceAdvice) error {
 	if r.Jobs == 0 {
 		a.notify("No job %s has completed.", whose)
 	} else {
-		a.notify("From the last %d completed jobs %s.", r.Jobs, whose)
+		a.notify("Based on the last %d completed jobs %s.", r.Jobs, whose)
 	}
 
 	row := func(name, unlimited string, u userapi.ResourceUse, text func(float64) string) []string {
@@ -67,7 +67,8 @@ func (a *App) printAdvice(r *userapi.ResourceAdvice) error {
 	}
 	counted := ""
 	if r.Memory.Most > 0 {
-		counted = "Memory counts all processes on a node, or the largest process where a site has measured only that."
+		counted = "Memory is the total of all processes on a node, or the largest process if the site measures " +
+			"only that."
 	}
 	return a.printLines(counted, r.Cores.Advice, r.Memory.Advice, r.RunTime.Advice)
 }

@@ -13,9 +13,9 @@ import (
 func (a *App) announcementCommand() *cobra.Command {
 	var until string
 	var remove bool
-	cmd := command("announcement [TEXT]", "Read or set the notice that all users see on every page",
-		`Print the announcement of the operators. With TEXT, set it: every web page shows it, also before a login. It replaces
-the earlier text. Only operators can set and remove it.`,
+	cmd := command("announcement [TEXT]", "Read or set the announcement that all users see on every page",
+		`Print the operators' announcement. With TEXT, replace it: every web page then shows the text, even to visitors who are
+not logged in. Only operators can set and remove the announcement.`,
 		`  consort announcement
   consort announcement "The archive is slow today" --until 12h
   consort announcement --remove`,
@@ -26,7 +26,7 @@ the earlier text. Only operators can set and remove it.`,
 		case len(args) == 0 && until == "" && !remove:
 			return a.printAnnouncement(ctx, c)
 		case remove && (len(args) > 0 || until != ""), !remove && change.Text == "":
-			return usageError(cmd, "expected either a text or --remove")
+			return usageError(cmd, "give either the announcement's text or --remove")
 		}
 		if change.Until, err = flagFuture(cmd, "until", until, time.Now()); err != nil {
 			return err
@@ -36,7 +36,8 @@ the earlier text. Only operators can set and remove it.`,
 		}
 		return a.printAnnouncement(ctx, c)
 	})
-	cmd.Flags().StringVar(&until, "until", "", "`time` in UTC at which it ends, or a duration such as 2d (default: never)")
+	cmd.Flags().StringVar(&until, "until", "", "`time` in UTC when the announcement expires, or a duration such "+
+		"as 2d (default: never)")
 	cmd.Flags().BoolVar(&remove, "remove", false, "remove the announcement")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

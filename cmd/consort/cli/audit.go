@@ -18,8 +18,8 @@ func (a *App) auditCommand() *cobra.Command {
 		limit int
 	)
 	cmd := command("audit", "Show who changed what, and who logged in",
-		`Show the audit log, newest first: logins, changes of accounts, sites and codes, deleted jobs, and changes of jobs by
-others than their owners. Entries are kept for a year. Only operators and auditors can read the log.`,
+		`Show the audit log, newest first: logins, changes to accounts, sites and codes, deleted jobs, and changes to a job by
+someone other than its owner. Entries are kept for a year. Only operators and auditors can read the log.`,
 		`  consort audit
   consort audit --user ada --since 2026-01-01 --limit 0 -o json`,
 		argumentCount(0, 0), nil)
@@ -37,13 +37,13 @@ others than their owners. Entries are kept for a year. Only operators and audito
 			return err
 		}
 		if more && !cmd.Flags().Changed("limit") {
-			defer a.notify("There are more entries. List them with a higher --limit (0: all).")
+			defer a.notify("There are more entries. List them with a higher --limit, or all with --limit 0.")
 		}
 		return a.printAudit(entries)
 	})
-	cmd.Flags().StringVar(&q.User, "user", "", "only what this `user` did, or what concerns it")
+	cmd.Flags().StringVar(&q.User, "user", "", "only entries by or about this `user`")
 	cmd.Flags().StringVar(&since, "since", "", "only what happened at or after this `time` (UTC)")
-	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of entries; 0: all")
+	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of entries; 0 lists all")
 	return cmd
 }
 

@@ -14,8 +14,8 @@ import (
 
 func (a *App) budgetCommand() *cobra.Command {
 	cmd := commandGroup("budget", "List and change the core hours that groups may use",
-		`A budget is how many core hours a group may use in a period of whole months, at all sites together or at one site. From
-80 % on, its users are warned. When it is used up, their new jobs wait; running jobs are not ended.`,
+		`A budget is how many core hours a group may use in a period of whole months, at all sites together or at one site. When
+80 % is used, the group's users are warned. When the budget is used up, their new jobs wait; running jobs continue.`,
 		a.budgetListCommand(), a.budgetSetCommand(), a.budgetRemoveCommand())
 	cmd.Aliases = []string{"budgets"}
 	return cmd
@@ -50,8 +50,8 @@ func (a *App) budgetSetCommand() *cobra.Command {
 	var b userapi.SetBudget
 	var hours string
 	cmd := command("set GROUP", "Give a group a budget",
-		`Give a group a budget. It replaces a budget with the same site and period. What the group has used in the period so far
-counts. Only operators can do this.`,
+		`Give a group a budget. It replaces any budget with the same site and period. Core hours that the group has already used
+in the period are charged to it. Only operators can do this.`,
 		`  consort budget set radio --core-hours 700000 --after 2026-10-01 --before 2027-04-01
   consort budget set radio --core-hours 50000 --after 2026-10-01 --before 2027-04-01 --site meudon`,
 		argumentCount(1, 1), nil)
@@ -76,7 +76,7 @@ counts. Only operators can do this.`,
 func (a *App) budgetRemoveCommand() *cobra.Command {
 	var b userapi.SetBudget
 	cmd := command("rm GROUP", "Remove a budget",
-		`Remove the budget of a group that has this period and site. Only operators can do this.`,
+		"Remove a group's budget for the given period and site. Only operators can do this.",
 		"  consort budget rm radio --after 2026-10-01 --before 2027-04-01",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.RemoveBudget(ctx, args[0], b); err != nil {

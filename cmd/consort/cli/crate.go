@@ -18,13 +18,13 @@ import (
 	"consort/shared/ids"
 )
 
-const crateHelp = `Write one zip file from which anybody can reproduce a figure, or all figures of a paper. The crate has every step behind
-these files, each once: its code, the files that it has read, its results, and the lock file of its dependencies. A job or
-sweep:NAME stands for all its results.
+const crateHelp = `Write one zip file (an RO-Crate) from which anybody can reproduce a figure, or all figures of a paper. The crate contains
+every step that led to these files: its code, the files that it read, its results, and the lock file of its dependencies.
+You can also name a job or sweep:NAME, which means all its results.
 
-Other files of your project stay out, with their names and checksums. If the record cannot tell whether a file was read,
-or an older job has signed the names of all files, the command lists them and asks. It also names everything that looks
-like a secret or a home directory, and writes a suspected secret only if you agree.
+Other files of your project are left out, and so are their names and checksums. If it is not known whether a job read a
+file, or if an older job signed the names of all files, the command lists those files and asks. It also reports anything
+that looks like a secret or a home directory, and includes a suspected secret only if you agree.
 
 Files that have expired on the server are taken from the project and from git. Title, authors and licence come from
 CITATION.cff, unless you give them.
@@ -47,20 +47,22 @@ type crateExport struct {
 
 func (a *App) crateCommand() *cobra.Command {
 	c := &crateExport{App: a, isStrict: true, export: reproduce.Export{Data: true, OnlyRead: true}}
-	cmd := command("crate FILE...", "Export figures with all that is needed to reproduce them", crateHelp,
+	cmd := command("crate FILE...", "Export figures with everything needed to reproduce them", crateHelp,
 		`  consort crate figure3.pdf
   consort crate figures/*.pdf --to paper.crate.zip --license CC-BY-4.0
   consort crate figure3.pdf --with README.md --without '*.log' --dry-run`,
 		argumentCount(1, math.MaxInt), func(cmd *cobra.Command, args []string) error {
 			if c.file == "-" {
-				return usageError(cmd, "--to needs a file, because the crate is checked before it gets its name")
+				return usageError(cmd, "--to must name a file: the crate cannot go to standard output, because it "+
+					"is checked after it is written")
 			}
 			return c.run(cmd.Context(), args)
 		})
 
 	c.addFlags(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&c.file, "to", "", "write to this `file` (default FIGURE.crate.zip, or PROJECT.crate.zip for several)")
+	flags.StringVar(&c.file, "to", "", "write to this `file` (default FIGURE.crate.zip, or PROJECT.crate.zip for "+
+		"several figures)")
 	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
 	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask, except about secrets")
 	flags.BoolVar(&c.allowSecrets, "allow-secrets", false, "write the crate even if it seems to contain a secret")
@@ -75,8 +77,9 @@ func (c *crateExport) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&c.export.Packages, "packages", false, "include the packages of the codes")
 	flags.BoolVar(&c.export.AllFiles, "all-files", false, "include large intermediate files, too")
 	flags.BoolVar(&c.export.Restricted, "restricted", false, "include the source of restricted codes and drafts")
-	flags.StringArrayVar(&c.inputs, "input", nil, "take files that would be left out from this file or `folder`; repeatable")
-	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would have")
+	flags.StringArrayVar(&c.inputs, "input", nil, "look in this file or `directory` for files that would "+
+		"otherwise be missing; repeatable")
+	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would contain")
 	c.citation.add(flags)
 
 	c.shared = flags

@@ -61,7 +61,7 @@ func completeCitation(c *rocrate.Citation, dir string, notef func(string, ...any
 	stated, problems := citation.Read(file)
 	file, _ = filepath.Rel(dir, file) // the search has begun at dir
 	for _, problem := range problems {
-		notef("Warning: not taken from %s: %s", file, problem)
+		notef("Warning: part of %s was ignored: %s", file, problem)
 	}
 
 	var taken []string

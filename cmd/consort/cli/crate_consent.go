@@ -61,15 +61,18 @@ func (c *crateExport) mostLines() int {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	c.sayList("These stay in the crate; check the list, because --without can miss a file that has moved or changed",
+	c.sayList("These files remain in the crate; check the list, because --without can miss a file that has moved "+
+		"or changed",
 		report.Staying, c.mostLines())
-	c.sayList("The record cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
-	c.sayList("Sites cannot tell whether an empty file was read, so the crate has the names of these", report.Empty, c.mostLines())
-	c.sayList("The crate has these steps only because a job may have read their outputs; exclude the outputs to drop a step",
+	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
+	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows the names of these empty files", report.Empty, c.mostLines())
+	c.sayList("These steps are included only because a job may have read their outputs; to drop a step, exclude "+
+		"its outputs",
 		report.UnknownSteps, c.mostLines())
 	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
 		report.OwnPackages, c.mostLines())
-	c.sayList("Older jobs and reproductions sign a plain list of their files, so the crate shows the names and checksums of these too",
+	c.sayList("The crate also shows the names and checksums of these files, because older jobs and reproductions "+
+		"sign a list of all their files",
 		report.Named, c.mostLines())
 }
 
@@ -107,9 +110,9 @@ func (a *App) sayLeaks(all []reproduce.Leak, most int) {
 	for _, home := range slices.Sorted(maps.Keys(homes)) {
 		lines = append(lines, home+" in "+ownscript.Some(slices.Compact(homes[home])))
 	}
-	a.sayList("Warning: the crate shows home directories", lines, most)
+	a.sayList("Warning: the crate reveals the paths of home directories", lines, most)
 	a.sayList("Warning: the search for secrets is incomplete", others, most)
-	a.sayList("Warning: archives go into the crate whole, also with members that --without matches", excluded, most)
+	a.sayList("Warning: archives are included whole, even the files in them that match --without", excluded, most)
 	a.sayList("Warning: the crate seems to contain secrets", secrets, most)
 }
 
@@ -122,8 +125,8 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	hasSecrets := slices.ContainsFunc(review.Leaks, func(leak reproduce.Leak) bool { return leak.IsSecret })
 	if hasSecrets && !c.allowSecrets && !c.agrees(ctx, "Write the crate with these suspected secrets?") {
 		return &advice{errors.New("the crate seems to contain secrets, so it was not written"),
-			"Leave a file out with --without PATH. If a script needs the secret, run it again with consort run --secret NAME.\n" +
-				"If these are no secrets, add --allow-secrets."}
+			"Leave a file out with --without PATH. If a script needs the secret, run it again with consort run " +
+				"--secret NAME.\nIf these are not secrets, add --allow-secrets."}
 	}
 
 	report := &c.export.Report
@@ -132,9 +135,10 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	isListCut := len(report.Staying) > mostListed
 	hasDoubts := len(doubts) > 0 || isListCut || slices.ContainsFunc(review.Leaks, mayBeExcluded)
 	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
-		text := "Leave files out with --without PATTERN, or agree with --yes."
+		text := "Leave files out with --without PATTERN, or confirm with --yes."
 		if len(report.Named) > 0 {
-			text += " To hide the names in an older job's list, run that step again, after the server and its feature level have been upgraded."
+			text += " To hide the file names that an older job has signed, run that step again after the server " +
+				"and its feature level have been upgraded."
 		}
 		return &advice{errors.New("not confirmed, so the crate was not written"), text}
 	}

@@ -18,10 +18,10 @@ import (
 )
 
 func (a *App) credentialCommand() *cobra.Command {
-	cmd := commandGroup("credential", "Store logins for archives whose data are not public",
-		`A credential lets sites fetch inputs for your jobs from an archive that needs a login. It is stored encrypted, and is
-never shown again. Only the sites that you choose get it, and only for a job of yours with an input below one of its
-prefixes. The code does not get it, but the administrators of these sites could read it.`,
+	cmd := commandGroup("credential", "Store credentials for archives whose data are not public",
+		`A credential lets sites download inputs for your jobs from an archive that needs a login. It is stored encrypted, and is
+never shown again. Only the sites that you choose receive it, and only when one of your jobs has an input URL that begins
+with one of its prefixes. The code does not receive it, but the administrators of these sites could read it.`,
 		a.credentialListCommand(), a.credentialAddCommand(), a.credentialRenewCommand(), a.credentialSetCommand(),
 		a.credentialRemoveCommand())
 	cmd.Aliases = []string{"credentials"}
@@ -74,15 +74,16 @@ input or --secret-file. The kinds, with their secrets:
   password  the password of --user, for HTTP Basic
   s3        the secret key of the access key in --user, for inputs such as s3://BUCKET/KEY
 
-A prefix covers its own path and everything below it. If several credentials cover an input, the longest prefix counts.
-Such a job runs only at the sites of the credential. Their administrators could read it.`,
+A prefix covers its own path and everything below it. If several credentials cover an input, the longest prefix wins.
+A job that needs a credential runs only at the sites named with --site. Their administrators could read it.`,
 		`  consort credential add eso --prefix https://dataportal.eso.org/ --site meudon
   consort credential add obs --kind password --user ada --prefix https://archive.example.org/private/ --site meudon
   consort credential add ceph --prefix s3://survey/ --endpoint https://s3.example.org --user KEY --site meudon`,
 		argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) (err error) {
 		if len(r.Prefixes) == 0 || len(r.Sites) == 0 {
-			return usageError(cmd, "name the addresses with --prefix, and the sites that may have the credential with --site")
+			return usageError(cmd, "give the archive's URLs with --prefix, and the sites that may receive the "+
+				"credential with --site")
 		}
 		if r.CredentialSecret, err = a.readCredentialSecret(ctx, cmd, secret); err != nil {
 			return err
@@ -90,8 +91,9 @@ Such a job runs only at the sites of the credential. Their administrators could 
 		return a.printSavedCredential(c.SaveCredential(ctx, args[0], r))
 	})
 	cmd.Flags().StringVar(&r.Kind, "kind", "", "token, cookie, password or s3 (default: s3 for s3://, otherwise token)")
-	cmd.Flags().StringArrayVar(&r.Prefixes, "prefix", nil, "`URL` below which the credential is used; repeatable")
-	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may have the credential; repeatable")
+	cmd.Flags().StringArrayVar(&r.Prefixes, "prefix", nil, "use the credential for this `URL` and everything "+
+		"below it; repeatable")
+	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may receive the credential; repeatable")
 	cmd.Flags().StringVar(&r.Endpoint, "endpoint", "", "`URL` of the S3 server (default: Amazon S3)")
 	cmd.Flags().StringVar(&r.Region, "region", "", "`region` of the bucket")
 	cmd.Flags().StringVar(&r.Header, "header", "", "`header` for a token, such as X-Api-Key or 'Authorization: Token'")
@@ -104,8 +106,8 @@ Such a job runs only at the sites of the credential. Their administrators could 
 func (a *App) credentialRenewCommand() *cobra.Command {
 	var secret secretFlags
 	cmd := command("renew NAME", "Give a credential a new secret",
-		`Replace the secret of a credential. Its prefixes, sites and user stay. Your jobs that are HELD because of it are
-queued again.`,
+		`Replace the secret of a credential. Its prefixes, sites and user do not change. Your jobs that are HELD because of this
+credential are queued again.`,
 		"  consort credential renew eso\n  consort credential renew eso --secret-file token.txt",
 		argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
@@ -122,17 +124,17 @@ queued again.`,
 
 func (a *App) credentialSetCommand() *cobra.Command {
 	var r userapi.ChangeCredential
-	cmd := command("set NAME", "Choose the sites that may have a credential",
-		`Replace the list of sites that may have a credential. Their administrators could read it.`,
+	cmd := command("set NAME", "Choose the sites that may receive a credential",
+		"Replace the list of sites that may receive a credential. Their administrators could read it.",
 		"  consort credential set eso --site meudon --site nice",
 		argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 		if len(r.Sites) == 0 {
-			return usageError(cmd, "name all sites that may have the credential with --site")
+			return usageError(cmd, "name all sites that may receive the credential with --site")
 		}
 		return a.printSavedCredential(c.ChangeCredential(ctx, args[0], r))
 	})
-	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may have the credential; repeatable")
+	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may receive the credential; repeatable")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
@@ -176,7 +178,7 @@ func (f *secretFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.file, "secret-file", "-", "`file` with the secret; - is standard input")
 	cmd.Flags().StringVar(&f.sessionFile, "session-token-file", "", "`file` with the session token of temporary keys for S3")
 	cmd.Flags().StringVar(&f.expires, "expires", "",
-		"`time` when the secret ends, such as 2027-03-01 or 60d (default: what a JSON Web Token says)")
+		"`time` when the secret expires, such as 2027-03-01 or 60d (default: a JSON Web Token's own expiry)")
 }
 
 func (a *App) readCredentialSecret(
@@ -216,7 +218,7 @@ func (a *App) readSecret(ctx context.Context, question, path string) (string, er
 	} else if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		secret, err := a.askSecret(ctx, question)
 		if terminalLines[len(secret)] {
-			return "", fmt.Errorf("the terminal has cut the secret after %d bytes; use --secret-file", len(secret))
+			return "", fmt.Errorf("the terminal truncated the secret after %d bytes; use --secret-file", len(secret))
 		}
 		return secret, err
 	}

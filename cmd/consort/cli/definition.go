@@ -77,7 +77,7 @@ func (a *App) definitionShowCommand() *cobra.Command {
 	var files string
 	cmd := command("show NAME[@VERSION]", "Show the parameters, inputs and outputs of a code",
 		`Show the parameters, inputs and outputs of a code, and its versions. With --source, print its definition.toml.
-With --files, write all its files into a folder.`,
+With --files, write all its files into a directory.`,
 		`  consort definition show periodogram
   consort definition show periodogram@1.3.1 --source > definition.toml
   consort definition show periodogram --files periodogram`,
@@ -97,7 +97,7 @@ With --files, write all its files into a folder.`,
 			switch {
 			case files != "":
 				if present, _ := os.ReadDir(files); len(present) > 0 { // a code could add .profile to a home folder
-					return fmt.Errorf("%s is not empty, so nothing was written; choose a new folder", files)
+					return fmt.Errorf("%s is not empty, so nothing was written; choose a new directory", files)
 				}
 				bundle, err := c.Bundle(cmd.Context(), d)
 				if err != nil {
@@ -112,7 +112,7 @@ With --files, write all its files into a folder.`,
 			return a.printDefinition(d)
 		})
 	cmd.Flags().BoolVar(&source, "source", false, "print definition.toml instead")
-	cmd.Flags().StringVar(&files, "files", "", "write the files of the code into this `folder` instead")
+	cmd.Flags().StringVar(&files, "files", "", "write the code's files into this `directory` instead")
 	cmd.MarkFlagsMutuallyExclusive("source", "files")
 	cmd.ValidArgsFunction = a.completeDefinitions()
 	return cmd
@@ -285,12 +285,12 @@ type lintError struct {
 
 func (a *App) lintCommand() *cobra.Command {
 	return command("lint PATH...", "Check your own job definitions",
-		`Check job definitions and all files that they name, without a server. PATH is the folder of a definition, or its
+		`Check job definitions and all files that they name, without a server. PATH is the directory of a definition, or its
 definition.toml.
 
 Each error is printed with file, line and key, and the exit status is 1. For a correct definition, its version and
-digest are printed. Warnings name what only some sites have, files that are left out, Windows line ends, and what a
-newer format would change.`,
+digest are printed. You get warnings about features that only some sites support, files that are left out, Windows line
+endings, and behaviour that a newer format would change.`,
 		"  consort definition lint examples/periodogram\n  consort definition lint */definition.toml",
 		argumentCount(1, -1), func(_ *cobra.Command, args []string) error {
 			var all []lintResult
@@ -373,7 +373,7 @@ func loadDefinition(dir string) (*definition.Bundle, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return nil, fmt.Errorf("is neither a folder nor a %s", definition.MainFile)
+		return nil, fmt.Errorf("is neither a directory nor a %s", definition.MainFile)
 	}
 	bundle, err := definition.Load(os.DirFS(dir), ".")
 	if err != nil {

@@ -22,11 +22,11 @@ import (
 
 func (a *App) definitionDiffCommand() *cobra.Command {
 	return command("diff [OLD] NEW", "Show how the files of two versions of a code or script differ",
-		`Show how two job definitions differ. Each is a folder, or NAME[@VERSION] on the server. Without OLD, compare with the
+		`Show how two job definitions differ. Each is a directory, or NAME[@VERSION] on the server. Without OLD, compare with the
 version that users get now.
 
-NAME can be a script that you have run, such as fit.py. Without OLD, show the last edit of the script or its modules
-that you have run in this project. "consort definition show fit.py" lists the versions.
+NAME can be a script that you have run, such as fit.py. Without OLD, show the most recent edit to the script or its
+modules among your runs in this project. "consort definition show fit.py" lists the versions.
 
 The exit status is 0 if all files are the same, and 1 if not.`,
 		`  consort definition diff ./light-curve
@@ -128,7 +128,8 @@ func (a *App) readVersion(ctx context.Context, pathOrName string) (*definition.B
 	return a.fetchVersion(ctx, pathOrName)
 }
 
-var errUnknownScript = errors.New("the server has no such version of a script of yours, or is too old to find it by this name")
+var errUnknownScript = errors.New("the server has no script of yours with this name and version, or is too old to " +
+	"look it up by name")
 
 func (a *App) fetchVersion(ctx context.Context, ref string) (*definition.Bundle, *userapi.Definition, error) {
 	c, err := a.client()

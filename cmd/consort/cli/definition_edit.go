@@ -25,7 +25,7 @@ func (a *App) compareLastEdit(ctx context.Context, ref string, stored *userapi.D
 	place := "This project"
 	isWanted := func(v userapi.ScriptVersion) bool { return wanted == "" || v.Version == wanted }
 	if !slices.ContainsFunc(versions, isWanted) {
-		a.notify("Note: this project has no record of a run of %s, so the versions can be those of other projects.", ref)
+		a.notify("Note: this project has no record of running %s, so these versions may come from other projects.", ref)
 		place = "The server"
 		versions = stored.ScriptVersions
 	}

@@ -18,14 +18,14 @@ import (
 
 func (a *App) initCommand() *cobra.Command {
 	var name, from string
-	cmd := command("init FOLDER", "Begin a job definition of your own",
-		`Write a job definition that works into a folder: a Python script that plots a light curve, and an input to try it
-with. Then change it for your code. No existing file is overwritten.
+	cmd := command("init FOLDER", "Start a job definition of your own",
+		`Write a working job definition into a directory: a Python script that plots a light curve, and an input to try it
+with. Then adapt it to your code. No existing file is overwritten.
 
 With --from, the code is your Python script or Jupyter notebook. It is not run, but copied with its own modules. Each
-argument of argparse, or each variable of the cell with the tag "parameters", becomes a parameter, or an input if it
-names a file to read. A script's packages come from its PEP 723 metadata, or from an environment.yml or requirements.txt
-next to it. Notes name the lines that could not be converted.`,
+argparse argument, or each variable in the cell tagged "parameters", becomes a parameter, or an input if it names a file
+to read. A script's packages come from its PEP 723 metadata, or from an environment.yml or requirements.txt next to it.
+The command reports the lines that it could not convert.`,
 		"  consort definition init light-curve\n  consort definition init . --name light-curve\n"+
 			"  consort definition init my-fit --from fit.py\n  consort definition init my-fit --from fit.ipynb",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
@@ -49,8 +49,8 @@ next to it. Notes name the lines that could not be converted.`,
 			a.notify("%s", afterInit(a.system, args[0]))
 			return nil
 		})
-	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: that of the folder)")
-	cmd.Flags().StringVar(&from, "from", "", "make the definition from this `file`: a Python script or a notebook")
+	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: the directory's name)")
+	cmd.Flags().StringVar(&from, "from", "", "create the definition from this `file`: a Python script or a notebook")
 	return cmd
 }
 
@@ -101,11 +101,11 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 	local := newLocalNames(root, a.system, func(string) {})
 	for _, name := range names {
 		if local.file("", name) != name { // the code would not find its file under another name
-			return fmt.Errorf("%q is not possible as a name in %s, or means the same file as another name, "+
-				"so nothing was written; fetch this code on Linux", name, dir)
+			return fmt.Errorf("the file name %q is not allowed in %s, or collides with another name, so nothing "+
+				"was written; download this code on Linux", name, dir)
 		}
 		if _, err := root.Lstat(name); err == nil {
-			return fmt.Errorf("%s exists, so nothing was written; choose another folder", filepath.Join(dir, name))
+			return fmt.Errorf("%s exists, so nothing was written; choose another directory", filepath.Join(dir, name))
 		}
 	}
 	for i, name := range names {
@@ -148,8 +148,8 @@ func (a *App) printRaw(text string) error {
 }
 
 func (a *App) importCommand() *cobra.Command {
-	return command("import FILE FOLDER", "Make a job definition from a job description of OPUS",
-		`Convert a job description of OPUS, a VOTable, into a job definition in a folder. What could not be converted is
+	return command("import FILE FOLDER", "Create a job definition from an OPUS job description",
+		`Convert an OPUS job description (a VOTable) into a job definition in a directory. Anything that could not be converted is
 reported on standard error. Nothing is published. If errors remain in the files, the exit status is 1.
 
 For jdl/votable/NAME_vot.xml, the script is jdl/scripts/NAME.sh if there is one, because OPUS runs that file.`,
@@ -171,8 +171,8 @@ For jdl/votable/NAME_vot.xml, the script is jdl/scripts/NAME.sh if there is one,
 }
 
 func (a *App) exportCommand() *cobra.Command {
-	return command("export FOLDER|NAME[@VERSION]", "Print a job definition as a job description of OPUS",
-		`Convert a job definition into a job description of OPUS, a VOTable. What could not be converted is reported on
+	return command("export FOLDER|NAME[@VERSION]", "Print a job definition as an OPUS job description",
+		`Convert a job definition into an OPUS job description (a VOTable). Anything that could not be converted is reported on
 standard error.`,
 		"  consort definition export light-curve@1.0.0 > light-curve_vot.xml",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
@@ -194,7 +194,7 @@ func (a *App) printConversion(report opus.Report) {
 		a.notify("Everything was converted.")
 		return
 	}
-	a.notify("Check what could not be converted as it is:")
+	a.notify("These parts could not be converted exactly; check them:")
 	for _, line := range report {
 		a.notify("  - %s", safeLine(line))
 	}

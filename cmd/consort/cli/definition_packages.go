@@ -20,19 +20,19 @@ import (
 
 func (a *App) lockCommand() *cobra.Command {
 	var update bool
-	cmd := command("lock FOLDER [--update [PACKAGE...]]", "Choose the exact packages of your code",
-		`Write packages.lock, which names each file of the packages that [packages] in definition.toml asks for. Sites install
-exactly these files. This needs micromamba, and uses your channels, indexes and logins.
+	cmd := command("lock FOLDER [--update [PACKAGE...]]", "Lock the package versions of your code",
+		`Write the lock file packages.lock, which lists every package file needed for [packages] in definition.toml. Sites install
+exactly these files. This needs micromamba, and uses your channels, indexes and credentials.
 
-After a change of the list, the other packages keep their versions. "try" and "publish" do the same by themselves. With
---update, all packages, or the named ones, get their newest versions.`,
+When you change the dependency list, the other packages keep their versions. "try" and "publish" update the lock file
+automatically. With --update, all packages, or the named ones, get their newest versions.`,
 		"  consort definition lock light-curve\n  consort definition lock light-curve --update astropy",
 		argumentCount(1, -1), func(cmd *cobra.Command, args []string) error {
 			var free *solve.Update
 			if update {
 				free = &solve.Update{Names: args[1:]}
 			} else if len(args) > 1 {
-				return usageError(cmd, "give one folder; names of packages need --update")
+				return usageError(cmd, "give only one directory; to name packages, add --update")
 			}
 			own, err := a.openProject(cmd.Context(), args[0], free)
 			if err != nil {
@@ -49,7 +49,7 @@ After a change of the list, the other packages keep their versions. "try" and "p
 			_, err = fmt.Fprintln(a.Out, safeLine(path))
 			return err
 		})
-	cmd.Flags().BoolVar(&update, "update", false, "take the newest versions that the list allows")
+	cmd.Flags().BoolVar(&update, "update", false, "use the newest versions that the dependency list allows")
 	return cmd
 }
 
@@ -89,9 +89,9 @@ func (a *App) sendPackages(ctx context.Context, c *userapi.Client, own *solve.Pr
 		return err
 	}
 	if others := len(d.Lock.All()) - len(missing); others > 0 {
-		a.notify("Sending %s; the server has the other %d.", packages.Count(missing), others)
+		a.notify("Uploading %s; the server has the other %d.", packages.Count(missing), others)
 	} else {
-		a.notify("Sending %s.", packages.Count(missing))
+		a.notify("Uploading %s.", packages.Count(missing))
 	}
 	options, endBar, err := a.uploadOptions()
 	if err != nil {
@@ -141,7 +141,7 @@ func (a *App) reportRefusedPackages(ctx context.Context, c *userapi.Client, ref 
 	d, err := c.Definition(ctx, ref)
 	for i := 0; err == nil && i < len(d.Installations); i++ {
 		if in := d.Installations[i]; in.Reason != "" {
-			a.notify("Warning: the site %s allows it, and gets none of its jobs: %s.", in.Site, in.Reason)
+			a.notify("Warning: the site %s allows this code, but will not get its jobs: %s.", in.Site, in.Reason)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 func (a *App) definitionRemoveCommand() *cobra.Command {
 	var unused, onlyPackages bool
 	cmd := command("rm NAME@VERSION...", "Delete drafts of your code",
-		`Delete drafts with their files, which count towards your limit. A draft stays while a job uses it, also an archived
-job. A draft without jobs expires by itself after 30 days. Published versions cannot be deleted; withdraw them.
+		`Delete drafts and their files, which count towards your storage quota. A draft cannot be deleted while a job uses it,
+even an archived job. A draft without jobs expires after 30 days. Published versions cannot be deleted; withdraw them.
 With --packages, delete only the packages of a withdrawn version. Publishing the same files again brings them back.`,
 		`  consort definition rm light-curve@1.0.0-draft2
   consort definition rm light-curve --unused`,
@@ -27,12 +27,13 @@ With --packages, delete only the packages of a withdrawn version. Publishing the
 				}
 			}
 			if len(refs) == 0 {
-				a.notify("There is no draft without jobs.")
+				a.notify("There are no unused drafts.")
 			}
 			var failures []error
 			remove, done := c.DeleteDraft, "%s is deleted."
 			if onlyPackages {
-				remove, done = c.DeletePackages, "The packages of %s are deleted, except those that other versions have."
+				remove, done = c.DeletePackages, "The packages of %s are deleted, except those that other "+
+					"versions use."
 			}
 			for _, ref := range refs {
 				if err := remove(ctx, ref); err != nil {
@@ -43,7 +44,8 @@ With --packages, delete only the packages of a withdrawn version. Publishing the
 			}
 			return errors.Join(failures...)
 		}))
-	cmd.Flags().BoolVar(&unused, "unused", false, "give only NAME, and delete all its drafts that no job uses")
+	cmd.Flags().BoolVar(&unused, "unused", false, "delete all drafts of NAME that no job uses; give NAME without "+
+		"a version")
 	cmd.Flags().BoolVar(&onlyPackages, "packages", false, "delete only the packages of a withdrawn version")
 	cmd.MarkFlagsMutuallyExclusive("unused", "packages")
 	cmd.Aliases = []string{"delete"}
@@ -73,9 +75,9 @@ func (a *App) definitionGrantCommand() *cobra.Command {
 	var sites []string
 	var undo bool
 	cmd := command("grant NAME --site SITE", "Let a site read the drafts of your code, or a restricted code",
-		`A site can read and run a draft, or a code that only some users may use, after you grant it access. The access is for
+		`A site can read and run a draft, or a code that only some users may use, after you grant it access. The access covers
 all drafts and versions of the code. The site's administrator must still allow the code. "consort access ls" lists the
-sites. Operators and the authors of the code can do this.`,
+sites that have access. Operators and the authors of the code can do this.`,
 		`  consort definition grant light-curve --site meudon
   consort definition grant light-curve --site meudon --undo`,
 		argumentCount(1, 1), nil)
@@ -88,7 +90,7 @@ sites. Operators and the authors of the code can do this.`,
 				return err
 			}
 			if undo {
-				a.notify("The site %s has no access to %s any more. Jobs that it has continue.", site, args[0])
+				a.notify("The site %s has no access to %s any more. Jobs that are already at the site continue.", site, args[0])
 			} else {
 				a.notify("The site %s has access to %s.", site, args[0])
 			}
@@ -96,14 +98,14 @@ sites. Operators and the authors of the code can do this.`,
 		return nil
 	})
 	cmd.Flags().StringSliceVar(&sites, "site", nil, "`name` of the site; repeatable")
-	cmd.Flags().BoolVar(&undo, "undo", false, "end the access")
+	cmd.Flags().BoolVar(&undo, "undo", false, "revoke the access")
 	cmd.ValidArgsFunction = a.completeDefinitions()
 	return cmd
 }
 
 func (a *App) freeAliasCommand() *cobra.Command {
-	cmd := command("free-alias ALIAS", "Take an alias from a code, so that another code can have that name",
-		`End an alias of a code. Addresses with the alias stop working, and the authors of that code cannot take it again.
+	cmd := command("free-alias ALIAS", "Remove an alias from a code, so that another code can use that name",
+		`Remove an alias from a code. URLs with the alias stop working, and the authors of that code cannot use the alias again.
 Only operators can do this.`,
 		"  consort definition free-alias ctbin",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {

@@ -39,15 +39,15 @@ func (a *App) tryCommand() *cobra.Command {
 	var f tryFlags
 	cmd := command("try FOLDER", "Run your code on this machine, without a server",
 		`Run a job definition on this machine in the way that a site does, and check its outputs. What the code prints goes to
-standard error. The working folder is kept.
+standard error. The working directory is kept.
 
-The code runs under your account, without a sandbox. Of your environment variables it gets only PATH. With --policy, it
-gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun. The code's
-[packages] are installed as at a site, once, below ~/.cache/consort.
+The code runs under your account, without a sandbox. PATH is the only environment variable that it gets from you. With
+--policy, it gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun. The
+code's [packages] are installed as at a site, once, in ~/.cache/consort.
 
-With --example, each input that you do not set gets its example.
+With --example, each input that you do not set gets its example file.
 
-With --test, it runs each [[test]] of the definition, and compares the values that the code returns.
+With --test, the command runs each [[test]] of the definition, and checks the values that the code returns.
 
 The exit status is 3 if the job would have failed, or if a test has not passed.`,
 		`  consort definition try light-curve -f curve=@lc.csv
@@ -58,10 +58,10 @@ The exit status is 3 if the job would have failed, or if a test has not passed.`
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
 	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=@FOLDER or NAME=URL; repeatable")
-	flags.StringVarP(&f.dir, "dir", "d", "", "new `folder` for the files of the job (default: a temporary one)")
-	flags.StringVar(&f.policy, "policy", "", "`file` with the environment and software of a site")
+	flags.StringVarP(&f.dir, "dir", "d", "", "new `directory` for the job's files (default: a temporary one)")
+	flags.StringVar(&f.policy, "policy", "", "a site's policy `file`, whose environment and software the code gets")
 	flags.BoolVar(&f.test, "test", false, "run the tests of the definition")
-	flags.BoolVar(&f.example, "example", false, "give the inputs the examples of the definition")
+	flags.BoolVar(&f.example, "example", false, "use the definition's examples as inputs")
 	cmd.MarkFlagsMutuallyExclusive("test", "example")
 	return cmd
 }
@@ -192,7 +192,7 @@ func newTryFolder(dir string) (_ string, err error) {
 		err = os.Mkdir(dir, 0o700)
 	}
 	if err != nil {
-		return "", fmt.Errorf("make a new folder for the job: %w", err)
+		return "", fmt.Errorf("create a new directory for the job: %w", err)
 	}
 	return filepath.Abs(dir)
 }

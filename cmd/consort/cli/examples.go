@@ -13,9 +13,9 @@ import (
 )
 
 func (a *App) examplesCommand() *cobra.Command {
-	return command("examples [FOLDER]", "Write the example codes and their data into a folder",
-		`Write the job definitions that come with Consort, with their input data, into FOLDER (default: examples). It needs
-no server. No existing file is overwritten; those that differ from the examples are named.`,
+	return command("examples [FOLDER]", "Write the example codes and their data into a directory",
+		`Write the job definitions that come with Consort, with their input data, into FOLDER (default: examples). This needs
+no server. No existing file is overwritten; the command lists existing files that differ from the examples.`,
 		"  consort examples\n  consort job submit periodogram -f series=@examples/periodogram/sunspots.csv --wait",
 		argumentCount(0, 1), func(_ *cobra.Command, args []string) error {
 			dir := "examples"
@@ -39,7 +39,7 @@ no server. No existing file is overwritten; those that differ from the examples 
 				delete(files, name)
 			}
 			if len(files) == 0 {
-				a.notify("The folder %s has all examples already.", safeLine(dir))
+				a.notify("The directory %s already contains all examples.", safeLine(dir))
 			}
 			return a.writeFolder(dir, files)
 		})

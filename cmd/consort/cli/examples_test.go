@@ -37,7 +37,7 @@ func TestExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if out, messages := write(); out != "" || !strings.Contains(messages, "has all examples already") {
+	if out, messages := write(); out != "" || !strings.Contains(messages, "already contains all examples") {
 		t.Errorf("a second run printed %q and %q, want only that the examples are there", out, messages)
 	}
 

@@ -68,7 +68,7 @@ func (a *App) reportError(err error) int {
 	}
 	var problem *userapi.Problem
 	if a.loggedInTo != "" && errors.As(err, &problem) && problem.Status == http.StatusUnauthorized {
-		fmt.Fprintf(a.Err, "consort: your login at %s has ended; run consort login\n", safeText(a.loggedInTo))
+		fmt.Fprintf(a.Err, "consort: your login at %s has expired or was revoked; run consort login\n", safeText(a.loggedInTo))
 		return exitAuth
 	}
 	if text := err.Error(); text != "" {
@@ -132,14 +132,15 @@ func adviceFor(err error, s system) []string {
 		case problem.Status == 401:
 			lines = append(lines, "Log in with consort login, or give an access token with --token-file or CONSORT_TOKEN.")
 		case problem.Code == codeForbidden && given == nil && !strings.Contains(problem.Detail, siteapi.ByOperator):
-			lines = append(lines, "Only the owner may do this, or a user with a role that you lack. Ask an operator.")
+			lines = append(lines, "Only the owner may do this, or a user with a role that you do not have. Ask an "+
+				"operator.")
 		case problem.Status >= 500 && problem.RequestID != "":
 			lines = append(lines, "The operator can find this request in the server's log as "+problem.RequestID+".")
 		}
 	}
 
 	if errors.Is(err, userapi.ErrExists) {
-		lines = append(lines, "Choose another folder with -d, or overwrite the file with --replace.")
+		lines = append(lines, "Choose another directory with -d, or overwrite the file with --replace.")
 	}
 	if errors.Is(err, userapi.ErrHash) {
 		lines = append(lines, "The download was deleted. Try again. If it fails again, inform the operator: "+
@@ -148,9 +149,10 @@ func adviceFor(err error, s system) []string {
 	if errno.IsDiskFull(err) {
 		lines = append(lines, "Free some disk space and run the same command again: it continues where it stopped.")
 	} else if errno.IsInUse(err) {
-		lines = append(lines, "Close the programs that have the file open, and check the permissions of the file and its folder.")
+		lines = append(lines, "Close the programs that have the file open, and check the permissions of the file "+
+			"and its directory.")
 	} else if errors.Is(err, fs.ErrPermission) {
-		lines = append(lines, "Check the permissions of the file and its folder.")
+		lines = append(lines, "Check the permissions of the file and its directory.")
 	}
 	return lines
 }

@@ -21,8 +21,8 @@ const allOwners = "*"
 // filterHelp ends the help of commands that take ids or filters.
 const filterHelp = `
 
-Instead of ids, you can give the filters of "consort job ls", such as --label. The command then lists the jobs first,
-and uses exactly these. Filters select only your own jobs, unless you add --owner or --shared.`
+Instead of ids, you can give the filters of "consort job ls", such as --label. The command then lists the matching jobs
+first, and acts on exactly those. Filters select only your own jobs, unless you add --owner or --shared.`
 
 // jobFilter are the flags that select jobs.
 type jobFilter struct {
@@ -37,14 +37,17 @@ func (a *App) addFilterFlags(cmd *cobra.Command, f *jobFilter) {
 	flags.StringVar(&q.Label, "label", "", "only jobs with exactly this `label`; * matches any text")
 	flags.StringVar(&q.Search, "search", "",
 		"only jobs with these `words` in the label, the definition or an input's file name, or with this id or SHA-256")
-	flags.StringArrayVarP(&q.Parameters, "param", "p", nil, "only jobs with this value, `NAME=VALUE`; repeatable")
+	flags.StringArrayVarP(&q.Parameters, "param", "p", nil, "only jobs with this parameter value, `NAME=VALUE`; "+
+		"repeatable")
 	flags.StringVar(&q.Input, "input", "", "only jobs with an input or input file of this `name`; * matches any text")
 	flags.StringArrayVar(&q.Phases, "phase", nil, "only jobs in this `phase`; repeatable")
 	flags.StringVar(&q.Definition, "definition", "", "only jobs of this code or script, `NAME[@VERSION]`")
 	flags.StringVar(&q.Site, "site", "", "only jobs at the site with this `name`")
-	flags.StringVar(&q.Owner, "owner", "", "only jobs of this `user`, or * for all; for operators, and with --shared")
-	flags.BoolVar(&q.Shared, "shared", false, "jobs of others that are shared with you, instead of your own")
-	flags.StringVar(&f.after, "after", "", "only jobs created after this `time`, such as 2026-01-31T12:00Z, or 7d ago: 7d")
+	flags.StringVar(&q.Owner, "owner", "", "only jobs of this `user`, or * for all users; needs --shared unless "+
+		"you are an operator")
+	flags.BoolVar(&q.Shared, "shared", false, "other users' jobs that are shared with you, instead of your own")
+	flags.StringVar(&f.after, "after", "", "only jobs created after this `time`, such as 2026-01-31T12:00Z, or 7d "+
+		"for 7 days ago")
 	flags.StringVar(&f.before, "before", "", "only jobs created before this `time`")
 	f.flags = flags
 	cmd.Flags().AddFlagSet(flags)
@@ -72,7 +75,7 @@ func (f *jobFilter) isSet() (set bool) {
 // idsOrFilters checks the arguments of a command that takes one of both.
 func (f *jobFilter) idsOrFilters(cmd *cobra.Command, args []string) error {
 	if f.isSet() == (len(args) > 0) {
-		return usageError(cmd, "give either ids of jobs, or filters such as --label")
+		return usageError(cmd, "give either job ids, or filters such as --label")
 	}
 	return nil
 }

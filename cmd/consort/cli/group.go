@@ -12,14 +12,14 @@ import (
 
 func (a *App) groupCommand() *cobra.Command {
 	cmd := commandGroup("group", "List and change groups of users",
-		`Groups give their members limits and the right to use some definitions and sites. The limits of a group are those of
-each member; if a user is in several groups, the greatest ones count. Add users with "consort user set --group".
+		`Groups give their members limits and the right to use some definitions and sites. A group's limits apply to each member
+separately; if a user is in several groups, the highest limits apply. Add users with "consort user set --group".
 
-While jobs of several groups wait, each group gets cores according to its share. A user counts for the group with the
-greatest share.
+While jobs of several groups wait, each group gets cores according to its share. A user's jobs are charged to that user's
+group with the highest share.
 
-Two groups always exist: "users" has all users except those of applications, "anonymous" has everybody who sends no
-credentials.`,
+Two groups always exist: "users" contains all users except those of applications, and "anonymous" contains everybody who
+is not logged in.`,
 		a.groupListCommand(), a.groupSaveCommand("add", true), a.groupSaveCommand("set", false),
 		a.groupRemoveCommand())
 	cmd.Aliases = []string{"groups"}
@@ -53,7 +53,8 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	short, long := "Create a group", "Create a group. Only operators can do this."
 	example, done := `  consort group add radio --title "Radio astronomy" --max-jobs 50 --max-size 1TB`, "created"
 	if !create {
-		short, long = "Change a group", "Change the given values of a group. Only operators can do this."
+		short, long = "Change a group", "Change the group's settings that you give as flags. Only operators can "+
+			"do this."
 		example, done = "  consort group set users --max-jobs 100\n  consort group set radio --share 3", "changed"
 	}
 
@@ -89,7 +90,7 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	})
 	cmd.Flags().StringVar(&title, "title", "", "full `name` of the group")
 	cmd.Flags().Int32Var(&share, "share", 1,
-		"`share` of the cores of all sites while other groups wait, too: 1 to 1000, relative to their shares")
+		"the group's `share` of all sites' cores when groups compete: 1 to 1000, relative to the other groups")
 	f.add(cmd.Flags())
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
@@ -97,8 +98,8 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 
 func (a *App) groupRemoveCommand() *cobra.Command {
 	cmd := command("rm NAME", "Delete a group",
-		`Delete a group. Its members stay users, but lose the limits of the group. As long as access rules name the group, it is
-not deleted. Only operators can do this.`,
+		`Delete a group. Its members keep their accounts, but the group's limits stop applying to them. A group cannot be deleted
+while an access rule names it. Only operators can do this.`,
 		"  consort group rm radio",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			deleted, err := c.DeleteGroup(ctx, args[0])
@@ -121,13 +122,13 @@ not deleted. Only operators can do this.`,
 
 func (a *App) accessCommand() *cobra.Command {
 	return commandGroup("access", "List and change who may use definitions and sites",
-		`Everybody who can create jobs may use all definitions and all sites, unless a rule names users or groups. Others do not
-see such a definition, and their jobs do not run at such a site.`,
+		`Everybody who can create jobs may use all definitions and all sites, unless an access rule limits one to some users or
+groups. Other users do not see such a definition, and their jobs do not run at such a site.`,
 		a.accessListCommand(), a.accessSetCommand())
 }
 
 func (a *App) accessListCommand() *cobra.Command {
-	cmd := command("ls", "List the rules", `List the definitions and sites that only some users may use,
+	cmd := command("ls", "List the access rules", `List the definitions and sites that only some users may use,
 and the sites that have access to drafts and restricted codes.`,
 		"  consort access ls\n  consort access ls -o json",
 		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
@@ -152,8 +153,8 @@ and the sites that have access to drafts and restricted codes.`,
 func (a *App) accessSetCommand() *cobra.Command {
 	var rule userapi.Access
 	cmd := command("set definition|site NAME", "Set who may use a definition or a site",
-		`Set who may use a definition or a site. The new users and groups replace the old ones. Without any, everybody may who
-can create jobs. Operators can do this, and for a site or code also its administrators and authors.`,
+		`Set who may use a definition or a site. The new users and groups replace the old ones. If you name none, everybody who
+can create jobs may use it. Operators can do this, and so can a site's administrators and a code's authors.`,
 		`  consort access set definition lofar-imaging --group radio --user ada
   consort access set site meudon --group users
   consort access set site meudon`,
@@ -168,12 +169,13 @@ can create jobs. Operators can do this, and for a site or code also its administ
 			}
 			a.notify("Only these users and groups may use the %s %s.", args[0], args[1])
 			if rule.Kind == "definition" {
-				a.notify("It runs only at sites with access. Grant it with: consort definition grant %s --site SITE", args[1])
+				a.notify("The code now runs only at sites that have access to it. Grant access with: consort "+
+					"definition grant %s --site SITE", args[1])
 			}
 			return nil
 		}))
-	cmd.Flags().StringSliceVar(&rule.Users, "user", nil, "`user`; can be repeated")
-	cmd.Flags().StringSliceVar(&rule.Groups, "group", nil, "`group`; can be repeated")
+	cmd.Flags().StringSliceVar(&rule.Users, "user", nil, "allow this `user`; repeatable")
+	cmd.Flags().StringSliceVar(&rule.Groups, "group", nil, "allow this `group`; repeatable")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

@@ -52,7 +52,7 @@ func (a *App) readInputFolder(dir string) (f *inputFolder, name string, err erro
 	name = f.storedName(name)
 	err = f.add(f.root, name, nil)
 	if len(f.skipped) > 0 {
-		a.notify("Files of Finder and Explorer are not sent: %s", somePaths(f.skipped))
+		a.notify("Metadata files of Finder and Explorer are not uploaded: %s", somePaths(f.skipped))
 	}
 	return f, name, err
 }
@@ -73,9 +73,9 @@ func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
 		f.entries, f.paths[stored] = append(f.entries, filelist.Entry{Path: stored, Size: info.Size()}), local
 		return file.Close()
 	case !info.IsDir():
-		return fmt.Errorf("%q is a pipe, a socket or a device, which cannot be sent", local)
+		return fmt.Errorf("%q is a pipe, a socket or a device, which cannot be uploaded", local)
 	case slices.ContainsFunc(above, func(other fs.FileInfo) bool { return os.SameFile(info, other) }):
-		return fmt.Errorf("%q is a link to a folder that contains it", local)
+		return fmt.Errorf("%q is a symbolic link to a directory that contains the link itself", local)
 	}
 
 	content, err := os.ReadDir(local)
@@ -101,7 +101,7 @@ func (f *inputFolder) stat(local string) (fs.FileInfo, error) {
 	info, err := os.Lstat(local)
 	if err == nil && info.Mode().Type() == fs.ModeIrregular {
 		if info, err = os.Stat(local); err == nil && info.IsDir() {
-			f.notify("Warning: %q is a junction. The folder that it leads to is sent in its place.", local)
+			f.notify("Warning: %q is a junction. The directory that it points to is uploaded in its place.", local)
 		}
 	}
 	if err != nil || info.Mode()&fs.ModeSymlink == 0 {
@@ -109,10 +109,10 @@ func (f *inputFolder) stat(local string) (fs.FileInfo, error) {
 	}
 	target, err := filepath.EvalSymlinks(local)
 	if err != nil {
-		return nil, fmt.Errorf("%q is a link that leads to no file; correct or remove it", local)
+		return nil, fmt.Errorf("%q is a broken symbolic link; correct or remove it", local)
 	}
 	if inside, err := filepath.Rel(f.root, target); err != nil || !filepath.IsLocal(inside) {
-		f.notify("Warning: %q is a link that leads out of the folder. %q is sent in its place.", local, target)
+		f.notify("Warning: the symbolic link %q points outside the folder. Its target %q is uploaded in its place.", local, target)
 	}
 	return os.Stat(local)
 }
@@ -125,7 +125,7 @@ func (f *inputFolder) storedName(local string) string {
 		return err == nil
 	})
 	if stored != name {
-		f.notify("Warning: %q is sent as %q, because its name is not UTF-8 or has control characters.", local, stored)
+		f.notify("Warning: %q is uploaded as %q, because its name is not UTF-8 or has control characters.", local, stored)
 	}
 	return stored
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func (a *App) jobCommand() *cobra.Command {
-	results := commandGroup("results", "List and fetch the results of a job", "List and fetch the results of a job.",
+	results := commandGroup("results", "List and download the results of a job", "List and download the results of a job.",
 		a.resultsListCommand(), a.resultsGetCommand())
 	children := []*cobra.Command{
 		a.submitCommand(), a.jobListCommand(), a.jobGetCommand(), a.waitCommand(), a.logsCommand(), results,
@@ -31,15 +31,15 @@ func (a *App) jobCommand() *cobra.Command {
 			c.ValidArgsFunction = a.completeJobs()
 		}
 	}
-	cmd := commandGroup("job", "Submit jobs, follow them, fetch their results",
+	cmd := commandGroup("job", "Submit jobs, follow them, download their results",
 		`A job runs one code (a job definition) with your parameters and inputs.
 
 Phases of a job:
   PENDING    a draft, which waits until you run it
   QUEUED     waiting for a site to start it
-  EXECUTING  running, or sending its results
+  EXECUTING  running, or uploading its results
   HELD       stopped until you run it again or abort it
-  COMPLETED  ended, with its results
+  COMPLETED  finished successfully; its results are ready
   ERROR      failed
   ABORTED    stopped before it was complete
   ARCHIVED   its files were deleted; its provenance remains`, children...)
@@ -51,7 +51,8 @@ Phases of a job:
 func (a *App) findJob(ctx context.Context, c *userapi.Client, text string) (*userapi.Job, error) {
 	job, err := c.FindJob(ctx, text)
 	if m := arrayName.FindStringSubmatch(text); err != nil && m != nil {
-		return nil, &advice{err, "An array is a sweep. List the jobs of its tasks with: consort sweep table " + m[1]}
+		return nil, &advice{err, "A job array is a sweep. List the jobs of its tasks with: consort sweep table " +
+			m[1]}
 	}
 	if userapi.IsNotFound(err) {
 		return nil, &advice{fmt.Errorf("job %s: %w", text, err), `List your jobs with: consort job ls`}
@@ -86,7 +87,7 @@ func (a *App) jobListCommand() *cobra.Command {
 	cmd.Aliases = []string{"list"}
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	a.addFilterFlags(cmd, &f)
-	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of jobs; 0: all")
+	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of jobs; 0 lists all")
 	return cmd
 }
 
@@ -106,7 +107,7 @@ func (a *App) listJobs(ctx context.Context, q userapi.JobQuery, limit int, limit
 		return err
 	}
 	if more && !limitChosen {
-		defer a.notify("There are more jobs. List them with a higher --limit (0: all).")
+		defer a.notify("There are more jobs. List them with a higher --limit, or all with --limit 0.")
 	}
 	return a.printJobs(jobs, q.Shared)
 }
@@ -150,8 +151,8 @@ func reasonText(j *userapi.Summary) string {
 
 func (a *App) jobGetCommand() *cobra.Command {
 	return command("get ID", "Show everything about a job",
-		`Show a job: its phase and the reason for it, times (UTC), the resources that it asked for and used, parameters with
-defaults, inputs, attempts, results, and notes on what the site left out, renamed, cut or ended.`,
+		`Show a job: its phase and the reason for it, times (UTC), the resources that it requested and used, parameters with
+defaults, inputs, attempts, results, and notes on anything that the site left out, renamed, truncated or killed.`,
 		`  consort job get j01ke5nz
   consort job get j01ke5nz -o json`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
@@ -426,8 +427,9 @@ func (a *App) jobRunCommand() *cobra.Command {
 
 func (a *App) jobAbortCommand() *cobra.Command {
 	var f jobFilter
-	cmd := command("abort ID...", "End jobs before they are complete",
-		`End jobs. Each becomes ABORTED at once, and its site stops the code. Jobs that have ended do not change.`,
+	cmd := command("abort ID...", "Stop jobs before they are complete",
+		"Abort jobs. Each job becomes ABORTED at once, and its site stops the code. Jobs that have already ended "+
+			"do not change.",
 		"  consort job abort j01ke5nz\n  consort job abort --label night-42", f.idsOrFilters,
 		func(cmd *cobra.Command, args []string) error { return a.abortJobs(cmd, &f, args) })
 	cmd.Aliases = []string{"cancel"}
@@ -451,7 +453,7 @@ func (a *App) abortJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
 		if err := c.Abort(cmd.Context(), job.Ref()); err != nil {
 			return fmt.Errorf("job %s: %w", job.ID, err)
 		}
-		a.notify("%s is ended.", job.ID)
+		a.notify("%s has ended.", job.ID)
 	}
 	return nil
 }
@@ -461,7 +463,7 @@ func (a *App) jobDeleteCommand() *cobra.Command {
 	cmd := command("rm ID...", "Delete jobs with their files",
 		`Delete jobs with their inputs, results and logs. Running jobs are stopped. This cannot be undone.
 
-Of the provenance, only the part that results of other jobs depend on remains.`,
+A job's provenance is deleted too, except for the part that the results of other jobs depend on.`,
 		"  consort job rm j01ke5nz\n  consort job rm --phase ERROR --before 30d", f.idsOrFilters,
 		func(cmd *cobra.Command, args []string) error { return a.deleteJobs(cmd, &f, args) })
 	cmd.Aliases = []string{"delete"}

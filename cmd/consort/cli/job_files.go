@@ -22,10 +22,10 @@ import (
 func (a *App) jobFilesCommand() *cobra.Command {
 	var to string
 	cmd := command("files JOB [PATH]", "List or download the files of a running job",
-		`List the files that a running job has written so far, newest first. With the path of a file, download a snapshot of
-that file, and print where it is. With the path of a directory, list only that directory.
+		`List the files that a running job has written so far, newest first. If PATH is a file, download a snapshot of it and
+print where it was saved. If PATH is a directory, list only that directory.
 
-A snapshot is not a result, and never overwrites a local file. It goes to the directory snapshots-JOB, which git and
+A snapshot is not a result, and never overwrites a local file. It is saved in the directory snapshots-JOB, which git and
 later jobs ignore. A second snapshot of trace.png is called trace-2.png.`,
 		`  consort job files j01ke5nz
   consort job files j01ke5nz figs/trace.png
@@ -47,7 +47,8 @@ later jobs ignore. A second snapshot of trace.png is called trace-2.png.`,
 			}
 			return a.printRunningFiles(list)
 		}))
-	cmd.Flags().StringVar(&to, "to", "", "new `file`, or directory, for the snapshot; - is standard output")
+	cmd.Flags().StringVar(&to, "to", "", "save the snapshot as this new `file`, or in this directory; - is "+
+		"standard output")
 	return cmd
 }
 

@@ -23,10 +23,10 @@ import (
 func (a *App) jobHomeCommand() *cobra.Command {
 	var dir string
 	cmd := command("home JOB", "Download what a script has saved in its home directory",
-		`At most sites, a script of "consort run" has a temporary home directory. This command downloads the files that the
-script has saved there, except caches. They can hold logins, so only the job's owner gets them.
+		`At most sites, a script started by "consort run" gets a temporary home directory. This command downloads the files that
+the script saved there, except caches. They can contain credentials, so only the job's owner can download them.
 
-Files that they replace move to .consort-replaced.`,
+Local files that would be overwritten are moved to .consort-replaced.`,
 		"  consort job home j01ke5nz\n  consort job home j01ke5nz -d saved", argumentCount(1, 1),
 		a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			job, err := a.findJob(ctx, c, args[0])
@@ -34,7 +34,7 @@ Files that they replace move to .consort-replaced.`,
 				return err
 			}
 			if job.Home == nil {
-				return fmt.Errorf("job %s has no files of a temporary home directory that you can read", job.ID)
+				return fmt.Errorf("job %s has no saved home directory that you can read", job.ID)
 			}
 			id := a.system.possibleName(allowedName(job.ID))
 			to, err := filepath.Abs(cmp.Or(dir, "home-"+id))
@@ -46,7 +46,7 @@ Files that they replace move to .consort-replaced.`,
 			}
 			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, Received: map[string]string{}})
 		}))
-	cmd.Flags().StringVarP(&dir, "dir", "d", "", "`folder` to write to (default: home-JOB)")
+	cmd.Flags().StringVarP(&dir, "dir", "d", "", "`directory` to write to (default: home-JOB)")
 	must(cmd.MarkFlagDirname("dir"))
 	return cmd
 }

@@ -20,8 +20,8 @@ func (a *App) jobKeepCommand() *cobra.Command {
 		f    jobFilter
 	)
 	cmd := command("keep ID...", "Keep the files of jobs longer",
-		`Keep the files of jobs for the given number of days from now, or as long as their code allows if this is shorter. Files
-that are kept longer already stay so. "consort usage" shows which jobs expire next.`,
+		`Keep the files of jobs for the given number of days from now, or as long as their code allows if that is shorter. This
+never makes files expire earlier. "consort usage" shows which jobs expire next.`,
 		`  consort job keep j01ke5nz
   consort job keep j01ke5nz --days 90
   consort job keep --label 'paper-*' --yes`,

@@ -14,10 +14,10 @@ import (
 
 func (a *App) keyCommand() *cobra.Command {
 	return command("key", "Print the public key with which you sign scripts and codes",
-		`Print your public key. A site runs your scripts only if its policy has this key, so send it to its administrator.
+		`Print your public key. A site runs your scripts only if its policy lists this key, so send it to the site's administrator.
 
-The private key is made at its first use, in ~/.config/consort/keys, and is sent nowhere. Each machine has its own, unless
-you copy that folder. Whoever has it and your login can run programs at these sites.`,
+The private key is created when it is first needed, in ~/.config/consort/keys, and never leaves this machine. Each machine
+has its own key, unless you copy that directory. Anyone with your private key and your login can run programs at these sites.`,
 		"  consort key", argumentCount(0, 0), func(*cobra.Command, []string) error {
 			key, _, err := a.OpenKey()
 			if err != nil {
@@ -45,7 +45,7 @@ func (a *App) OpenKey() (key *userkey.Key, path string, err error) {
 func (a *App) signCode(ctx context.Context, c *userapi.Client, b *definition.Bundle, isDraft bool) error {
 	key, _, err := a.OpenKey()
 	if err != nil {
-		a.notify("It is not signed: %v.", err)
+		a.notify("The code is not signed: %v.", err)
 		return nil
 	}
 	server, err := c.Version(ctx)

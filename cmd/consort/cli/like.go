@@ -27,8 +27,8 @@ func (a *App) addEarlierJob(
 		return err
 	}
 	if job.NewerVersion != "" && r.New.Version == r.Old.Version && r.New.Name == r.Old.Name {
-		a.notify("Warning: this runs %s %s, and the newer version %s exists. "+
-			"To use it: consort job submit %[1]s@%[3]s --like %s",
+		a.notify("Warning: this job runs %s %s, but the newer version %s exists. To use it: consort job submit "+
+			"%[1]s@%[3]s --like %s",
 			job.Definition, job.DefinitionVersion, job.NewerVersion, job.ID)
 	}
 	for _, name := range unset {
@@ -59,10 +59,10 @@ func (a *App) addEarlierJob(
 		if cmd.Flags().Lookup("unset") != nil {
 			hint += ", or leave it out with --unset " + name
 		}
-		return &advice{fmt.Errorf("parameter %s is secret, so it cannot be repeated", name), hint}
+		return &advice{fmt.Errorf("parameter %s is secret, so it cannot be copied from the earlier job", name), hint}
 	}
 	if len(again.Dropped) > 0 {
-		a.notify("Warning: left out, because %s does not have them: %s", s.Definition, strings.Join(again.Dropped, ", "))
+		a.notify("Warning: these values of the earlier job are left out, because %s does not have them: %s", s.Definition, strings.Join(again.Dropped, ", "))
 	}
 	s.Sources = again.Sources
 	return s.AddFields(again.Fields)

@@ -32,8 +32,9 @@ type limitFlags struct{ jobs, size limitFlag }
 func (l *limitFlags) add(flags *pflag.FlagSet) {
 	l.jobs.parse, l.size.parse = userapi.ParseMaxJobs, userapi.ParseMaxBytes
 	flags.Var(&l.jobs, "max-jobs",
-		"greatest `number` of jobs that wait or run; none: no limit; 0: only the limits of other groups count")
-	flags.Var(&l.size, "max-size", "greatest `size` of all input and result files, such as 500GB; none and 0 as above")
+		"maximum `number` of waiting and running jobs; none: no limit; 0: not set, so other groups' limits apply")
+	flags.Var(&l.size, "max-size", "maximum total `size` of input and result files, such as 500GB; none and 0 as "+
+		"for --max-jobs")
 }
 
 // given returns the limits whose flags were given, nil for the others.

@@ -122,7 +122,7 @@ func TestLogin(t *testing.T) {
 	if err := os.WriteFile(file, before, 0o600); err != nil { // as if it was copied
 		t.Fatal(err)
 	}
-	want := "consort: your login at " + n.URL + " has ended; run consort login\n"
+	want := "consort: your login at " + n.URL + " has expired or was revoked; run consort login\n"
 	if name, messages := h.whoami(t); name != "" || messages != want {
 		t.Errorf("after the logout: %q, %q, want %q", name, messages, want)
 	}

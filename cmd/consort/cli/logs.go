@@ -15,7 +15,7 @@ import (
 
 func (a *App) logsCommand() *cobra.Command {
 	var f logFlags
-	cmd := command("logs ID", "Print what a job wrote",
+	cmd := command("logs ID", "Print a job's log",
 		`Print the standard output of a job, or its standard error with --stderr. With -f, continue until the job has ended.
 This is the log of the newest attempt. "consort job get" lists all attempts, such as the parts of a job with checkpoints.
 
@@ -67,7 +67,7 @@ func (a *App) printLog(ctx context.Context, c *userapi.Client, job string, f log
 	if err := a.copyLog(ctx, c, job, stream, f, out); err != nil {
 		_ = closeOut() // it restores the terminal; the first error counts
 		if ctx.Err() != nil {
-			a.notify("Stopped. The job continues.")
+			a.notify("Stopped following the log. The job continues.")
 		}
 		return err
 	}
@@ -199,7 +199,8 @@ func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, ep
 	}
 	for _, l := range job.Attempts[i].Logs {
 		if l.Name == stream && l.FullSize > l.Size {
-			a.notify("(this log of %s was cut, so lines may be missing above; without -f you get its start and its end)",
+			a.notify("(this log has %s and was truncated, so lines may be missing above; without -f you get its "+
+				"start and its end)",
 				bytesText(l.FullSize))
 		}
 	}

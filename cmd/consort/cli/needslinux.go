@@ -18,8 +18,8 @@ func ExplainMissingCommands(root *cobra.Command) {
 	}{
 		{root, GroupServe, "dev", "Try Consort with a server and a site in one process"},
 		{root, GroupServe, "coordinator", "Run the server of a federation"},
-		{root, GroupServe, "state", "Look into the state of a stopped coordinator"},
-		{cluster, "", "restore", "Make a data folder from a backup"},
+		{root, GroupServe, "state", "Inspect the state of a stopped coordinator"},
+		{cluster, "", "restore", "Create a data directory from a backup"},
 		{cluster, "", "recover", "Continue with one node after most were lost"},
 	} {
 		if !slices.ContainsFunc(c.parent.Commands(), func(cmd *cobra.Command) bool { return cmd.Name() == c.name }) {

@@ -14,9 +14,9 @@ import (
 var notifyValues = []string{"mail", "webhook", userapi.NotifyNone}
 
 func (a *App) jobNotifyCommand() *cobra.Command {
-	return command("notify ID mail|webhook|none", "Choose how you hear that a job is done",
-		`Get one mail or one webhook when a job has ended, or when it is HELD and needs you. You can change this until the job
-ends. You hear nothing of jobs that you abort yourself.`,
+	return command("notify ID mail|webhook|none", "Choose how you are notified when a job is done",
+		`Get one email or one webhook call when a job has ended, or when it is HELD and needs you. You can change this until the
+job ends. You are not notified about jobs that you abort yourself.`,
 		`  consort job notify j01ke5nz mail
   consort job notify j01ke5nz none`,
 		argumentCount(2, 2), func(cmd *cobra.Command, args []string) error {
@@ -35,17 +35,17 @@ ends. You hear nothing of jobs that you abort yourself.`,
 			if err := c.SetNotify(cmd.Context(), id, args[1]); err != nil {
 				return err
 			}
-			a.notify("%s: notice when it is done: %s.", id, args[1])
+			a.notify("%s: notification when the job is done: %s.", id, args[1])
 			return nil
 		})
 }
 
 func (a *App) userWebhookCommand() *cobra.Command {
-	cmd := command("set-webhook URL", "Set where you get notices of jobs by HTTP",
-		`Set the address that gets a POST request when a job is done, for jobs with "--notify webhook". The new secret that signs
-the requests is printed on standard output. It is shown only once; a repeated call makes another one.
+	cmd := command("set-webhook URL", "Set the URL that receives your job notifications",
+		`Set the URL that gets a POST request when a job is done, for jobs with "--notify webhook". The new secret that signs the
+requests is printed on standard output. It is shown only once; running the command again creates a new secret.
 
-The requests follow https://www.standardwebhooks.com. An empty URL ends the webhooks.`,
+The requests follow https://www.standardwebhooks.com. An empty URL turns webhooks off.`,
 		`  consort user set-webhook https://example.org/consort
   consort user set-webhook ""`,
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
@@ -54,7 +54,7 @@ The requests follow https://www.standardwebhooks.com. An empty URL ends the webh
 				return err
 			}
 			if secret == "" {
-				a.notify("You get no webhooks any more.")
+				a.notify("Your webhooks are turned off.")
 				return nil
 			}
 			_, err = fmt.Fprintln(a.Out, secret)

@@ -22,22 +22,23 @@ func (a *App) opusImportCommand() *cobra.Command {
 		settings, zone string
 		dryRun         bool
 	)
-	cmd := command("import FOLDER --settings FILE", "Import the codes, users and jobs of an installation of OPUS",
+	cmd := command("import FOLDER --settings FILE", "Import the codes, users and jobs of an OPUS installation",
 		`Import the codes, users, tokens, rights, jobs and files of OPUS into a running server. FOLDER is VAR_PATH in the
-settings of OPUS. Nothing is written there, and OPUS can run meanwhile. Only operators can do this.
+OPUS settings. Nothing is written there, and OPUS can keep running. Only operators can do this.
 
-You can interrupt and repeat the command: it adds what is new, and replaces the jobs that had not ended. It ends with
-the commands for the sites, and with the lines for coordinator.toml and for the proxy at the old address.
+You can interrupt and repeat the command: it adds what is new, and replaces the jobs that had not ended. At the end, it
+prints the commands to run at the sites, and the lines for coordinator.toml and for the proxy at the old URL.
 
 The exit status is 1 if a code, a user or a job was left out.`,
 		`  consort opus import /var/opt/opus --settings /opt/opus/.env --zone Europe/Paris --dry-run
   consort opus import /var/opt/opus --settings settings_local.py --database opus.sql`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) (err error) {
 			if settings == "" {
-				return usageError(cmd, "name the settings of OPUS, its .env or settings_local.py, with --settings")
+				return usageError(cmd, "give the OPUS settings file (.env or settings_local.py) with --settings")
 			}
 			if from.Zone, err = time.LoadLocation(cmp.Or(zone, "Local")); err != nil {
-				return usageError(cmd, "--zone: %q is no time zone of this machine; expected a name such as Europe/Paris", zone)
+				return usageError(cmd, "--zone: this machine does not know the time zone %q; expected a name such "+
+					"as Europe/Paris", zone)
 			}
 			text, err := os.ReadFile(settings)
 			if err != nil {
@@ -47,7 +48,7 @@ The exit status is 1 if a code, a user or a job was left out.`,
 				return fmt.Errorf("%s: %w", settings, err)
 			}
 			if zone == "" {
-				a.notify("The times of OPUS are read in the zone of this machine, %s. --zone names another.",
+				a.notify("Times in OPUS are read in this machine's time zone, %s. Use --zone to choose another.",
 					time.Now().Format("MST"))
 			}
 			from.Folder = args[0]
@@ -108,7 +109,8 @@ func (a *App) importOpus(ctx context.Context, from installation.Config, dryRun b
 		err = a.printOpusReport(report, from.Settings)
 	}
 	if err == nil && !report.Complete() {
-		return &statusError{status: exitFailure, message: "something was left out; correct it, and run the command again"}
+		return &statusError{status: exitFailure, message: "some items were not imported; correct the reported " +
+			"problems, and run the command again"}
 	}
 	return err
 }
@@ -167,16 +169,19 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 	fmt.Fprintf(&text, "\nFiles of these jobs: %d with %s; %d missing, %d changed since OPUS stored them.\n", r.Files,
 		bytesText(r.Bytes), r.MissingFiles, r.ChangedFiles)
 	if r.IdleCallers > 0 {
-		fmt.Fprintf(&text, "Callers without jobs and roles, who get no account: %d.\n", r.IdleCallers)
+		fmt.Fprintf(&text, "Callers that get no account, because they have no jobs and no roles: %d.\n", r.IdleCallers)
 	}
 	if r.EndedTokens+r.DisabledUsers > 0 {
-		fmt.Fprintf(&text, "Replaced or deleted in OPUS since an earlier run: %d tokens are ended, %d users are disabled.\n",
+		fmt.Fprintf(&text, "Replaced or deleted in OPUS since an earlier import: %d tokens are revoked, %d users "+
+			"are disabled.\n",
 			r.EndedTokens, r.DisabledUsers)
 	}
 	if !s.CheckOwner {
-		text.WriteString("CHECK_OWNER was off, so all callers can read the imported jobs at their old addresses. New jobs are private.\n")
+		text.WriteString("CHECK_OWNER was off, so all callers can read the imported jobs at their old URLs. New " +
+			"jobs are private.\n")
 	}
-	text.WriteString("Imported jobs stay. The files of new jobs are deleted after 30 days, unless a code sets a longer retention.\n")
+	text.WriteString("Imported jobs do not expire. The files of new jobs are deleted after 30 days, unless a code " +
+		"sets a longer retention.\n")
 	var leftOut []string
 	for _, n := range r.Notes {
 		leftOut = append(leftOut, noteLine(n))
@@ -187,7 +192,7 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 	for _, name := range r.Invite { // users have chosen these names
 		invited = append(invited, a.system.quote(name))
 	}
-	section("Passwords are not moved. To give a user a new one:", "consort user invite -- ", invited, "")
+	section("Passwords are not imported. To let a user set a new one:", "consort user invite -- ", invited, "")
 	section("Let each site read the codes that have an access rule:", "consort definition grant ", r.Restricted, " --site SITE")
 	section("At each site, allow the codes:", "consort-agent allow ", r.Current, "")
 	section("At the top of coordinator.toml, on each node:", "", r.Coordinator, "")

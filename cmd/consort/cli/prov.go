@@ -20,8 +20,8 @@ const maxLineage = 200
 
 func (a *App) provCommand() *cobra.Command {
 	return commandGroup("prov", "See where results come from and what was made from them",
-		`The provenance of jobs and results: see where a result comes from and what was made from it, export this as a
-document or a picture, compare jobs, check their records, run them again.`,
+		`Work with the provenance of jobs and results: see where a result comes from and what was made from it, export this as a
+document or a graph, compare jobs, check their records, and run them again.`,
 		a.provShowCommand(), a.provLineageCommand(), a.provGraphCommand(), a.provExportCommand(), a.provDiffCommand(),
 		a.provFootprintCommand(), a.provCiteCommand(), a.provKeepCommand(),
 		a.provVerifyCommand(), a.provRerunCommand(), a.provRetractCommand())
@@ -32,8 +32,8 @@ func (a *App) provShowCommand() *cobra.Command {
 	var ascii bool
 	cmd := command("show JOB|FILE|sweep:NAME", "Show what a result was made from",
 		`Show what the main result of a job was made from: the job with its parameters and site, and its inputs with their
-SHA-256. If an input is a result of another job, that job follows, and so on back to the first inputs. A sweep
-that a job has gathered is one step.
+SHA-256. If an input is a result of another job, that job is shown next, and so on back to the first inputs. A sweep
+whose results a job has gathered is shown as one step.
 
 With --format json or n, print the provenance document of this one job instead, as PROV-JSON or PROV-N.`,
 		`  consort prov show j01ke5nz
@@ -174,7 +174,7 @@ func (a *App) readEarlierJobs(ctx context.Context, c *userapi.Client, job *usera
 				continue
 			}
 			if len(seen) >= maxLineage {
-				a.notify("More than %d jobs are behind this result; only these are shown.", maxLineage)
+				a.notify("This result has more than %d upstream jobs; the rest are not shown.", maxLineage)
 				return graph, nil
 			}
 			seen[source.job] = true

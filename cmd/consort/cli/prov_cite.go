@@ -31,11 +31,11 @@ func (a *App) findStudy(ctx context.Context, c *userapi.Client, text string) (st
 func (a *App) provCiteCommand() *cobra.Command {
 	var bibtex bool
 	cmd := command("cite JOB|FILE|sweep:NAME", "Print a paragraph and references for a paper",
-		`Print a paragraph for the methods of a paper: the scripts and codes behind a result, their direct dependencies with the
-locked versions, the git commit, the addresses of inputs, the sites, the core hours, and the footprint where it is known.
+		`Print a paragraph for a paper's methods section: the scripts and codes that produced a result, their direct dependencies
+with the locked versions, the git commit, the URLs of inputs, the sites, the core hours, and the footprint if it is known.
 
-With --bibtex, print the entries instead. Scripts get the title and authors in the project's CITATION.cff. A paper that
-a code asks you to cite has only its DOI or bibcode; ADS has the rest.`,
+With --bibtex, print BibTeX entries instead. A script's title and authors come from the project's CITATION.cff. For a
+paper that a code asks you to cite, only the DOI or bibcode is printed; look up the rest in ADS.`,
 		"  consort prov cite ./figure3.pdf\n  consort prov cite sweep:scan --bibtex >>software.bib",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			id, err := a.findStudy(ctx, c, args[0])
@@ -47,12 +47,13 @@ a code asks you to cite has only its DOI or bibcode; ADS has the rest.`,
 				return err
 			}
 			if a.warnAll(s.Warnings); !s.Expires.IsZero() {
-				a.notify("Warning: the first files behind it expire on %s UTC. Keep all longer with: consort prov keep %s",
+				a.notify("Warning: some of the files that this result depends on expire on %s UTC. Keep them all "+
+					"longer with: consort prov keep %s",
 					timeText(s.Expires), a.system.quote(args[0]))
 			}
 			return a.printCitation(s, args[0], bibtex)
 		}))
-	cmd.Flags().BoolVar(&bibtex, "bibtex", false, "print entries of BibTeX")
+	cmd.Flags().BoolVar(&bibtex, "bibtex", false, "print BibTeX entries")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
@@ -82,9 +83,9 @@ func (a *App) provKeepCommand() *cobra.Command {
 	var days int
 	var k userapi.KeepStudy
 	var cmd *cobra.Command
-	cmd = command("keep JOB|FILE|sweep:NAME", "Keep all files behind a result longer",
-		`Keep the inputs and results of a job, and of all jobs behind it, for some days from now, or as long as their codes
-allow. Say what they use of your quota. Files that are kept longer already stay so.`,
+	cmd = command("keep JOB|FILE|sweep:NAME", "Keep a result, and all files that it depends on, longer",
+		`Keep the inputs and results of a job, and of all its upstream jobs, for some days from now, or as long as their codes
+allow. The command prints how much of your quota they use. It never makes files expire earlier.`,
 		"  consort prov keep ./figure3.pdf\n  consort prov keep j01ke5nz --days 90 --dry-run",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) (err error) {
 			if k.Until = time.Now().AddDate(0, 0, days); days < 1 || days > maxKeepDays {
@@ -111,7 +112,7 @@ allow. Say what they use of your quota. Files that are kept longer already stay 
 			return err
 		}))
 	cmd.Flags().Var(flagvalue.Whole(&days, 365), "days", "`number` of days from now")
-	cmd.Flags().BoolVar(&k.DryRun, "dry-run", false, "only say what it would cost")
+	cmd.Flags().BoolVar(&k.DryRun, "dry-run", false, "change nothing; only show how much storage the files use")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

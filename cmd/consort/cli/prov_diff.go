@@ -17,13 +17,13 @@ func (a *App) provDiffCommand() *cobra.Command {
 	var all, data bool
 	cmd := command("diff JOB|FILE JOB|FILE", "Compare two jobs",
 		`Compare two jobs: definition and version, parameters, inputs and outputs by their SHA-256, resources, site, image and
-software. Only differences, and what cannot be compared because it is hidden, are printed; --all prints everything.
+software. The command prints only the differences, and items that are hidden and cannot be compared; --all prints everything.
 
-Two files can have different bytes and still the same data. With --data, such outputs are fetched and compared: FITS
-files and VOTables without the time when they were made, texts without their line ends, and the content of gzip files.
-If only HISTORY or COMMENT cards differ, or the date of writing in a comment, the data are identical, with a remark.
+Two files can have different bytes and still the same data. With --data, such outputs are downloaded and compared: FITS
+files and VOTables without their creation time, text files without their line endings, and gzip files by their content.
+If only HISTORY or COMMENT cards differ, or a creation date in a comment, the data count as identical, with a remark.
 
-Exit status: 0 no differences, 1 differences. With --data, outputs with identical data are no difference.`,
+Exit status: 0 no differences, 1 differences. With --data, outputs with identical data do not count as a difference.`,
 		`  consort prov diff j01ke5nzv0 j01ke5nzv1
   consort prov diff j01ke5nzv0 j01ke5nzv1 --data
   consort prov diff j01ke5nzv0 j01ke5nzv1 --all -o json`,
@@ -35,8 +35,8 @@ Exit status: 0 no differences, 1 differences. With --data, outputs with identica
 			defer c.Close()
 			return a.compareRecords(cmd.Context(), c, args[0], args[1], all, data)
 		})
-	cmd.Flags().BoolVar(&all, "all", false, "print also what is the same")
-	cmd.Flags().BoolVar(&data, "data", false, "fetch outputs whose bytes differ, and compare their data")
+	cmd.Flags().BoolVar(&all, "all", false, "also print what is the same")
+	cmd.Flags().BoolVar(&data, "data", false, "download outputs whose bytes differ, and compare their data")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

@@ -51,9 +51,10 @@ type exportScope struct {
 func (s *exportScope) flags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&s.depth, "depth", "1", "number of `steps` to follow, or all; one job back is 2 steps")
-	flags.BoolVar(&s.back, "back", false, "include what it was made from (default for a result)")
-	flags.BoolVar(&s.forth, "forth", false, "include what was made from it (default for a job: --back --forth)")
-	flags.BoolVar(&s.descriptions, "descriptions", false, "include the descriptions in the job definition")
+	flags.BoolVar(&s.back, "back", false, "include what the job or file was made from (default for a result)")
+	flags.BoolVar(&s.forth, "forth", false, "include what was made from the job or file (default for a job: "+
+		"--back --forth)")
+	flags.BoolVar(&s.descriptions, "descriptions", false, "include the descriptions from the job definition")
 	flags.StringVar(&s.model, "model", "w3c", "`model` of the document: w3c or ivoa")
 	flags.StringVar(&s.file, "to", "", "write to this `file`; - is standard output")
 	flags.BoolVar(&s.replace, "replace", false, "overwrite the file if it exists")
@@ -65,8 +66,8 @@ func (s *exportScope) flags(cmd *cobra.Command) {
 func (s *exportScope) refuseForCrate(cmd *cobra.Command) error {
 	for _, name := range []string{"depth", "back", "forth", "descriptions", "model"} {
 		if cmd.Flags().Changed(name) && (name != "depth" || !strings.EqualFold(s.depth, "all")) {
-			return usageError(cmd, "--%s cannot be used with --format rocrate: an RO-Crate describes one whole job, "+
-				"or with --depth all everything behind it", name)
+			return usageError(cmd, "--%s cannot be used with --format rocrate: an RO-Crate describes one whole "+
+				"job, or with --depth all the job and all its upstream jobs", name)
 		}
 	}
 	return nil
@@ -81,7 +82,8 @@ func (s *exportScope) parameters(cmd *cobra.Command, ids []string, form string) 
 		return nil, usageError(cmd, "--model %s: unknown model; use w3c or ivoa", s.model)
 	}
 	if s.forth && namesSweep(ids[0]) {
-		return nil, usageError(cmd, "--forth is for a job or a file; of a sweep, you get all steps behind it")
+		return nil, usageError(cmd, "--forth works only for a job or a file; for a sweep, you always get all "+
+			"upstream steps")
 	}
 	values := url.Values{
 		"ID": ids, "RESPONSEFORMAT": {form}, "DEPTH": {strings.ToUpper(s.depth)}, "DIRECTION": {"BACK"},
@@ -102,12 +104,12 @@ func (s *exportScope) parameters(cmd *cobra.Command, ids []string, form string) 
 func (a *App) provGraphCommand() *cobra.Command {
 	var s exportScope
 	var attributes bool
-	cmd := command("graph JOB|JOB/RESULT|FILE|sweep:NAME", "Draw the provenance of a job as a picture",
-		`Draw what a job used and made, or where a result or a file on your disk comes from. Files are recognised by their
+	cmd := command("graph JOB|JOB/RESULT|FILE|sweep:NAME", "Draw the provenance of a job as a graph",
+		`Draw what a job used and produced, or where a result or a file on your disk comes from. Files are recognised by their
 SHA-256, whatever their name.
 
-The picture is written to the file given with --to: SVG, in which nodes are links, or PNG. Without --to, the file is
-JOB.svg in the current folder. Its path is printed on standard output.`,
+The image is written to the file given with --to: SVG, in which nodes are links, or PNG. Without --to, the file is
+JOB.svg in the working directory. Its path is printed on standard output.`,
 		`  consort prov graph j01ke5nz
   consort prov graph j01ke5nz --depth all --to lineage.svg
   consort prov graph j01ke5nz/cleaned --forth --depth 4 --to uses.png --replace
@@ -153,15 +155,15 @@ to the file given with --to.
 Formats:
   json, xml, n, ttl, jsonld  W3C PROV: PROV-JSON, PROV-XML, PROV-N, Turtle, JSON-LD
   vot                        VOTable
-  svg, png                   a picture with all attributes ("consort prov graph" draws a simpler one)
+  svg, png                   an image with all attributes ("consort prov graph" draws a simpler one)
   rocrate                    RO-Crate: a zip file for repositories such as Zenodo; with --data it contains the results
 
 --depth, --back and --forth choose how many jobs the document covers. An RO-Crate describes one whole job.
 
-With --depth all, or for a sweep, the RO-Crate has everything behind it, so that "consort reproduce" can run it again: the
-codes with their locks, all values, the tables of sweeps, and the signatures of the sites. The command says first how
-large it will be, and what is left out. With --data, it has all files that scripts have received, also private ones. To
-publish a crate, use "consort crate".`,
+With --depth all, or for a sweep, the RO-Crate contains all upstream steps, so that "consort reproduce" can run them again:
+the codes with their lock files, all values, the sweeps' tables, and the sites' signatures. The command first says how
+large the crate will be, and what is left out. With --data, the crate contains all files that scripts have received,
+including private ones. To publish a crate, use "consort crate".`,
 		`  consort prov export j01ke5nz --format ttl
   consort prov export j01ke5nz --format xml --depth all --to lineage.xml
   consort prov export j01ke5nz --format json --model ivoa --descriptions
@@ -195,7 +197,8 @@ publish a crate, use "consort crate".`,
 	s.flags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&format, "format", "json", strings.Join(formatNames(), ", "))
-	flags.BoolVar(&crate.export.Data, "data", false, "include the results in the RO-Crate, and with --depth all the inputs")
+	flags.BoolVar(&crate.export.Data, "data", false, "include the results in the RO-Crate; with --depth all, "+
+		"include the inputs too")
 	crate.addFlags(cmd)
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords(formatNames()...)))
 	cmd.ValidArgsFunction = a.completeJobs()

@@ -40,7 +40,7 @@ type doubtError struct {
 }
 
 func (e *doubtError) Error() string {
-	return fmt.Sprintf("several jobs have written the content of %s, and %s", e.file.name, e.why)
+	return fmt.Sprintf("several jobs have produced a file identical to %s, and %s", e.file.name, e.why)
 }
 
 // namesFile reports whether an argument is a file on the disk.
@@ -73,17 +73,19 @@ func (a *App) findFile(ctx context.Context, c *userapi.Client, name string) (*na
 	case len(makers) == 1:
 		return f, a.takeRecorded(ctx, c, f, makers[0])
 	case len(makers) > 1:
-		return nil, withCandidates(ctx, c, &doubtError{f, "the file can be a copy of any of their outputs"}, f.results)
+		return nil, withCandidates(ctx, c, &doubtError{f, "your file could be a copy of any of them"}, f.results)
 	case last.SHA256 != "" && f.inputs == nil:
-		changed := fmt.Errorf("%s has changed since job %s wrote it; for the earlier version, name that job", name, last.Job)
+		changed := fmt.Errorf("%s has changed since job %s wrote it; for the earlier version, give that job's id "+
+			"instead of the file", name, last.Job)
 		return nil, withCandidates(ctx, c, changed, f.results)
 	case last.SHA256 != "":
-		a.notify("Warning: %s has changed since job %s wrote it. This is about the changed file.", name, last.Job)
+		a.notify("Warning: %s has changed since job %s wrote it. What follows is about the changed file.", name, last.Job)
 		return f, nil
 	case f.results == nil && f.inputs == nil:
 		return nil, &advice{
-			fmt.Errorf("no job that you may read has used or made a file with the content of %s (SHA-256 %s)", name, sum),
-			"The file may have changed since it was fetched. A new DATE card in a FITS header is enough.",
+			fmt.Errorf("no job that you may read has used or produced a file with the content of %s (SHA-256 %s)", name, sum),
+			"The file may have changed since it was downloaded. Even a new DATE card in a FITS header changes its " +
+				"SHA-256.",
 		}
 	}
 
@@ -157,7 +159,8 @@ func (a *App) takeRecorded(ctx context.Context, c *userapi.Client, f *namedFile,
 
 func explainMissingJob(ctx context.Context, c *userapi.Client, name string, made history.Product) error {
 	if server, err := c.Version(ctx); err == nil && server.ClusterID != made.Step.Federation {
-		return fmt.Errorf("%s was written by job %s of another federation; choose its server with --server", name, made.Job)
+		return fmt.Errorf("%s was written by job %s in another federation; choose that federation's server with "+
+			"--server", name, made.Job)
 	}
 	return fmt.Errorf("%s was written by job %s, which was deleted or which you may not read", name, made.Job)
 }
@@ -217,7 +220,8 @@ func (a *App) chooseResult(ctx context.Context, c *userapi.Client, f *namedFile)
 
 	f.made = &named[slices.IndexFunc(named, func(n userapi.ProvNode) bool { return n.File.Job == jobs[0].ID })]
 	f.isGuess = true
-	a.printMessage(safeLine(fmt.Sprintf("Warning: %v. This is about your newest job that wrote it under this name: %s (%s).",
+	a.printMessage(safeLine(fmt.Sprintf("Warning: %v. Using your newest job that produced a file with this name: "+
+		"%s (%s).",
 		doubt, jobs[0].ID, describeMaker(jobs[0]))))
 	return nil
 }
@@ -359,7 +363,7 @@ func (a *App) findResult(ctx context.Context, c *userapi.Client, text string) (*
 	}
 	if f.made == nil {
 		return nil, &advice{
-			fmt.Errorf("jobs have used %s, but none that you may read has made it", text),
+			fmt.Errorf("jobs have used %s, but no job that you may read has produced it", text),
 			"List these jobs with: consort prov lineage --forth " + a.system.quote(text),
 		}
 	}
@@ -407,6 +411,6 @@ func (a *App) findCertainNode(ctx context.Context, c *userapi.Client, text strin
 	case f.made == nil && len(named) == 1:
 		return named[0].ID, nil
 	}
-	doubt := fmt.Errorf("%s can mean several files, so nothing was changed", text)
+	doubt := fmt.Errorf("%s matches several stored files, so nothing was changed", text)
 	return "", withCandidates(ctx, c, doubt, slices.Concat(f.results, named))
 }

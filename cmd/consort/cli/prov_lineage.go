@@ -34,8 +34,8 @@ func (a *App) provLineageCommand() *cobra.Command {
 		`Show the jobs and files from which a job, a result or a file on your disk was made. With --forth, show what was made
 from it instead. This covers the jobs of all users and sites.
 
-Name a result as JOB/RESULT, and a file of a collection as JOB/RESULT/PATH. A file on your disk means the job that
-wrote it there. If this machine has no record of the file, it is recognised by its SHA-256.
+Name a result as JOB/RESULT, and a file in a collection as JOB/RESULT/PATH. For a file on your disk, the command starts
+from the job that wrote it. If this machine has no record of the file, the file is recognised by its SHA-256.
 
 Each line is a job or a file. The indented lines below it are what it was made from, or with --forth what was made from
 it. Jobs and files that you may not read are shown without details.`,
@@ -59,11 +59,11 @@ it. Jobs and files that you may not read are shown without details.`,
 			return a.printLineage(cmd.Context(), c, args[0], depth, &f)
 		})
 	flags := cmd.Flags()
-	flags.BoolVar(&f.back, "back", false, "show what it was made from (default)")
-	flags.BoolVar(&f.forth, "forth", false, "show what was made from it; with --back, both")
+	flags.BoolVar(&f.back, "back", false, "show what the job or file was made from (default)")
+	flags.BoolVar(&f.forth, "forth", false, "show what was made from the job or file; with --back, show both")
 	flags.StringVar(&f.depth, "depth", "all", "number of `steps` to follow, or all; one job back is 2 steps")
 	flags.Var(flagvalue.Whole(&f.limit, maxLineage), "limit", "maximum number of `jobs`")
-	flags.BoolVar(&f.same, "same", false, "continue also through other files with the same content")
+	flags.BoolVar(&f.same, "same", false, "also follow other files that have the same content")
 	flags.BoolVar(&f.ascii, "ascii", false, "draw with ASCII characters (default if the locale is not UTF-8)")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
@@ -76,7 +76,7 @@ func parseDepth(cmd *cobra.Command, text string) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		return 0, usageError(cmd, "--depth %s: must be all, or a whole number from 0 on", text)
+		return 0, usageError(cmd, `--depth %s: must be "all", or a whole number, 0 or higher`, text)
 	}
 	return n, nil
 }
@@ -94,7 +94,7 @@ func (f *lineageFlags) direction() string {
 
 func (a *App) printLineage(ctx context.Context, c *userapi.Client, text string, depth int, f *lineageFlags) error {
 	if namesSweep(text) {
-		return &advice{errors.New("this command lists single jobs and files"), "See the steps with: consort prov show " + text}
+		return &advice{errors.New("this command works for single jobs and files, not for sweeps"), "See the steps with: consort prov show " + text}
 	}
 	roots, err := a.findRoots(ctx, c, text)
 	if err != nil {
@@ -186,7 +186,7 @@ func (a *App) findNodes(ctx context.Context, c *userapi.Client, text string) ([]
 	}
 	if info, err := os.Stat(text); err == nil && !ids.ValidJob(text) {
 		if info.IsDir() {
-			return nil, fmt.Errorf("%s is a folder: name one file", text)
+			return nil, fmt.Errorf("%s is a directory: name one file", text)
 		}
 		return a.findFileNodes(ctx, c, text)
 	}

@@ -53,7 +53,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 		return err
 	}
 	if f.timeout != "" && !f.wait {
-		return usageError(cmd, "--timeout limits the time of --wait and needs it")
+		return usageError(cmd, "--timeout works only with --wait")
 	}
 	settings, err := readSettingFlags(cmd)
 	if err != nil {
@@ -108,8 +108,8 @@ func addSecrets(cmd *cobra.Command, job *userapi.Job, given []string, s *userapi
 		name, value, ok := strings.Cut(arg, "=")
 		isSecret := func(p userapi.Parameter) bool { return p.Name == name && p.Secret }
 		if !ok || !slices.ContainsFunc(job.Parameters, isSecret) {
-			return usageError(cmd, "-p %s: expected NAME=VALUE of a secret parameter of job %s; "+
-				"the other parameters are the same as in that job", name, job.ID)
+			return usageError(cmd, "-p %s: expected NAME=VALUE for a secret parameter of job %s; other parameters "+
+				"cannot be changed in a rerun", name, job.ID)
 		}
 		s.Fields = append(s.Fields, userapi.Field{Name: name, Value: value})
 	}
@@ -203,7 +203,8 @@ func (a *App) compareWithRerun(ctx context.Context, c *userapi.Client, before *u
 		err = a.printTable([]string{"RESULT", "COMPARED", "WHERE"}, rows)
 	}
 	if err == nil && !all.Same {
-		return &statusError{status: exitFailure, message: "job " + again + " has other results than job " + before.ID}
+		return &statusError{status: exitFailure, message: "the results of job " + again + " differ from those of job " +
+			before.ID}
 	}
 	return err
 }

@@ -26,7 +26,7 @@ Nothing is deleted.
 The command lists every job that used the result, directly or through other jobs, at all sites, so that you can inform
 the owners. Jobs that you may not read are only counted.
 
-Only the owner of the job that made the result, and operators, can retract it. To undo a retraction, use --withdraw.`,
+Only the owner of the job that produced the result, and operators, can retract it. To undo a retraction, use --withdraw.`,
 		`  consort prov retract j01ke5nz/cleaned --reason "wrong flat field"
   consort prov retract j01ke5nz/cleaned --reason "wrong flat field" --yes -o json
   consort prov retract j01ke5nz/cleaned --withdraw --reason "the flat field was right" --yes`,
@@ -61,7 +61,8 @@ func (a *App) retract(ctx context.Context, c *userapi.Client, text string, r use
 		if err != nil {
 			return adviseNotFound(err, text)
 		}
-		question := fmt.Sprintf("Retract %s? %d jobs that you can read used it, with %d results. [y/N] ",
+		question := fmt.Sprintf("Retract %s? It was used by %d jobs that you can read, which produced %d results. "+
+			"[y/N] ",
 			text, found.JobCount, found.ResultCount)
 		if r.Withdraw {
 			question = fmt.Sprintf("Undo the retraction of %s? [y/N] ", text)
@@ -141,12 +142,12 @@ func (a *App) printImpact(i *userapi.ProvImpact) error {
 		defer a.notify("These files have the same content: %s\nSee what was made from them with: "+
 			"consort prov lineage JOB/RESULT --forth", listSameFiles(i))
 	}
-	defer a.notify("Only operators see the jobs of others that used it.")
+	defer a.notify("Other users' jobs may also have used this result; only operators can see those.")
 	if i.Truncated {
 		defer a.notify("Warning: more jobs may be affected. The search was too large, or a stored list of files is damaged.")
 	}
 	if i.JobCount == 0 && !i.Truncated {
-		a.notify("No job that you can read used it.")
+		a.notify("No job that you can read has used this result.")
 		return nil
 	}
 
@@ -169,7 +170,8 @@ func (a *App) noteUncertain(jobs []userapi.ProvAffected) {
 		}
 	}
 	if uncertain != nil {
-		a.notify("These jobs may be unaffected, because a read is uncertain, or was of a copy with the same bytes: %s",
+		a.notify("These jobs may be unaffected, because it is not certain that they read the file, or they read "+
+			"an identical copy: %s",
 			ownscript.Some(uncertain))
 	}
 }

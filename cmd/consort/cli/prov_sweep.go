@@ -85,7 +85,7 @@ func footprintOf(ctx context.Context, c *userapi.Client, id string, alone bool) 
 	if !namesSweep(id) {
 		return c.Footprint(ctx, id, alone)
 	} else if alone {
-		return nil, errors.New(`--alone is for a job; "consort sweep get" has the core hours of one sweep`)
+		return nil, errors.New(`--alone works only for a job; "consort sweep get" shows the core hours of one sweep`)
 	}
 	s, err := c.Study(ctx, id)
 	s.Footprint.Notes = append(s.Warnings, "Only completed rows are counted.")

@@ -143,7 +143,7 @@ func TestLineageOfAFile(t *testing.T) {
 	if o := w.run("prov", "lineage", file); o.status != exitFailure || !strings.Contains(o.err, sha("unknown")) {
 		t.Errorf("%+v", o)
 	}
-	if o := w.run("prov", "lineage", t.TempDir()); o.status != exitFailure || !strings.Contains(o.err, "is a folder") {
+	if o := w.run("prov", "lineage", t.TempDir()); o.status != exitFailure || !strings.Contains(o.err, "is a directory") {
 		t.Errorf("%+v", o)
 	}
 	for _, args := range [][]string{{"--depth", "-1"}, {"--depth", "deep"}, {"--limit", "0"}, {"--limit", "10001"}} {
@@ -226,7 +226,7 @@ func TestExport(t *testing.T) {
 	}
 	for args, says := range map[string]string{
 		"export --format pdf": "json", "export --data": "rocrate", "export --depth deep": "all",
-		"export --depth -1": "from 0 on", "export --model opm": "ivoa",
+		"export --depth -1": "0 or higher", "export --model opm": "ivoa",
 		"export --format rocrate --depth 2": "--depth", "export --format rocrate --forth": "--forth",
 		"export --format rocrate --model ivoa": "--model",
 		"graph --to x.pdf":                     ".svg or .png", "graph --to a.b/x.ttl": ".svg or .png",
@@ -247,7 +247,7 @@ func TestExport(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 	if o := w.run("prov", "retract", "renamed.fits", "--reason", "x"); o.status != exitFailure ||
-		!strings.Contains(o.err, "Retract renamed.fits? 1 jobs") {
+		!strings.Contains(o.err, "Retract renamed.fits? It was used by 1 jobs") {
 		t.Errorf("%+v", o)
 	}
 	if o := w.run("prov", "graph", fold+"/nothing", "--to", "nothing.svg"); o.status != exitFailure || o.out != "" {
@@ -409,12 +409,12 @@ func TestRetract(t *testing.T) {
 	}
 	for _, answer := range []string{"", "n\n", "what?\n"} {
 		o := w.runWith(t.Context(), answer, "prov", "retract", target, "--reason", "bad")
-		if o.status != exitFailure || !strings.Contains(o.err, "1 jobs that you can read used it, with 3 results") || len(w.submitted) != 0 {
+		if o.status != exitFailure || !strings.Contains(o.err, "used by 1 jobs that you can read, which produced 3 results") || len(w.submitted) != 0 {
 			t.Errorf("%q: %+v", answer, o)
 		}
 	}
 	if o := w.runWith(t.Context(), "y\n", "prov", "retract", target, "--reason", "bad"); o.status != 0 ||
-		!strings.Contains(o.out, fold) || !strings.Contains(o.err, "Only operators see") {
+		!strings.Contains(o.out, fold) || !strings.Contains(o.err, "only operators can see") {
 		t.Errorf("%+v", o)
 	}
 	if o := w.run("prov", "retract", target, "--reason", "good", "--withdraw", "--yes", "-q"); o.status != 0 ||
@@ -514,7 +514,7 @@ func TestReuse(t *testing.T) {
 	w := newWorld(t)
 	w.earlierJob = series
 	if o := w.run("job", "submit", "fold"); o.status != 0 || o.out != fresh+"\n" ||
-		!strings.Contains(o.err, "Job "+series+" has already done the same") || !strings.Contains(o.err, "--reuse") {
+		!strings.Contains(o.err, "The identical job "+series+" has already completed") || !strings.Contains(o.err, "--reuse") {
 		t.Errorf("%+v", o)
 	}
 	if o := w.run("job", "submit", "fold", "--reuse", "-q"); o.status != 0 || o.err != "" {
@@ -526,7 +526,7 @@ func TestReuse(t *testing.T) {
 	}
 	w.submitted = w.submitted[:1]
 	if o := w.run("job", "submit", "fold", "--reuse"); o.status != 0 ||
-		!strings.Contains(o.err, "are those of job "+series) || !strings.Contains(w.submitted[1], "REUSE=true") {
+		!strings.Contains(o.err, "are reused from the identical job "+series) || !strings.Contains(w.submitted[1], "REUSE=true") {
 		t.Errorf("%+v %s", o, w.submitted)
 	}
 	w.earlierJob = ""

@@ -10,8 +10,8 @@ import (
 
 func (a *App) jobPriorityCommand() *cobra.Command {
 	return command("priority ID NUMBER", "Change which of your jobs starts first",
-		`Change the priority of a job, from -10 to 10. Of your own jobs in the queue, those with a greater number start first. A
-new job has 0. The jobs of other users are not affected.`,
+		`Change the priority of a job, from -10 to 10. Among your own queued jobs, those with a higher number start first. A new
+job has priority 0. The jobs of other users are not affected.`,
 		`  consort job priority j01ke5nz 5
   consort job priority j01ke5nz -- -5`,
 		argumentCount(2, 2), func(cmd *cobra.Command, args []string) error {
@@ -38,15 +38,15 @@ new job has 0. The jobs of other users are not affected.`,
 
 func (a *App) jobFirstCommand() *cobra.Command {
 	var undo bool
-	cmd := a.eachJobCommand("first ID...", "Start jobs before those of all users",
-		`Put jobs before the jobs of all users, or with --undo back to their place. The audit log records it. Only operators can
-do this.`,
+	cmd := a.eachJobCommand("first ID...", "Move jobs to the front of the queue",
+		`Move jobs to the front of the queue, ahead of all users' jobs. --undo returns them to their normal place. The audit log
+records the change. Only operators can do this.`,
 		`  consort job first j01ke5nz
   consort job first j01ke5nz --undo`, "has a new place in the queue",
 		func(ctx context.Context, c *userapi.Client, job *userapi.Job) error {
 			return c.PutFirst(ctx, job.ID, !undo)
 		})
-	cmd.Flags().BoolVar(&undo, "undo", false, "put the jobs back to their place")
+	cmd.Flags().BoolVar(&undo, "undo", false, "return the jobs to their normal place in the queue")
 	return cmd
 }
 
@@ -73,9 +73,9 @@ func (a *App) closedCommand(use, short, long, example, done string, change usera
 }
 
 func (a *App) siteDrainCommand() *cobra.Command {
-	return a.closedCommand("drain NAME", "Give a site no new jobs",
-		`Give a site no new jobs, for example before maintenance. The jobs that it has continue. Users see the message. Operators
-and the administrators of the site can do this.`,
+	return a.closedCommand("drain NAME", "Stop giving new jobs to a site",
+		`Stop giving new jobs to a site, for example before maintenance. Jobs that are already there continue. Users see the
+message. Operators and the site's administrators can do this.`,
 		`  consort site drain meudon --message "New disks until Friday"`,
 		"gets no new jobs", userapi.Closed{Kind: "site", Closed: true})
 }
@@ -87,16 +87,16 @@ func (a *App) siteResumeCommand() *cobra.Command {
 }
 
 func (a *App) definitionCloseCommand() *cobra.Command {
-	return a.closedCommand("close NAME", "Accept no new jobs of a code",
-		`Accept no new jobs of a code, in all its versions. Users see the message, and can still create drafts. Jobs in the queue
-wait, and jobs that run continue. Operators and the authors of the code can do this.`,
+	return a.closedCommand("close NAME", "Stop accepting new jobs for a code",
+		`Stop accepting new jobs for all versions of a code. Users see the message, and can still create draft jobs. Queued jobs
+wait, and running jobs continue. Operators and the code's authors can do this.`,
 		`  consort definition close fold --message "Version 2 comes on Monday"`,
 		"takes no new jobs", userapi.Closed{Kind: "definition", Closed: true})
 }
 
 func (a *App) definitionOpenCommand() *cobra.Command {
-	return a.closedCommand("open NAME", "Accept new jobs of a closed code again",
-		`Accept new jobs of a code again, after "consort definition close". Its jobs in the queue can start. What an
-operator has closed, only an operator can open.`,
+	return a.closedCommand("open NAME", "Accept new jobs for a closed code again",
+		`Accept new jobs for a code again, after "consort definition close". Its queued jobs can then start. If an operator
+closed the code, only an operator can open it.`,
 		"  consort definition open fold", "takes new jobs", userapi.Closed{Kind: "definition"})
 }

@@ -12,7 +12,7 @@ import (
 func (a *App) removalCommand(kind, example string) *cobra.Command {
 	var yes bool
 	effect := userapi.Removal{Kind: kind}.Effect()
-	cmd := command("remove NAME", "Remove a "+kind+" for ever", bySentence(effect+" Only operators can do this."),
+	cmd := command("remove NAME", "Remove a "+kind+" permanently", bySentence(effect+" Only operators can do this."),
 		"  consort "+kind+" remove "+example, argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			c, err := a.client()
 			if err != nil {

@@ -30,23 +30,24 @@ import (
 // exitIncomplete is the status of "consort reproduce" if nothing is wrong, but not all could be tried.
 const exitIncomplete = 3
 
-const reproduceHelp = `Run the steps of a crate again, and compare their results with the recorded ones. The crate is a zip file or its folder,
-as "consort crate" has written it.
+const reproduceHelp = `Run the steps of a crate again, and compare their results with the recorded ones. CRATE is a zip file written by
+"consort crate", or the directory into which it was unpacked.
 
-The command checks the crate, shows what would run where, and asks. The steps run as sweeps of your own scripts, each with
-the new results of those before it. After an interruption, the same command continues. The new figures
-come into a folder.
+The command checks the crate, shows what would run where, and asks. The steps run as sweeps under your name, and each uses
+the new results of the steps before it. After an interruption, repeat the command to continue. The new figures are saved
+in a directory.
 
-A crate is a stranger's program. So it runs only in a sandbox that has no network and none of your files, as that of
-"consort dev". Any other site needs --site, and runs it like any of your scripts: read its codes first.
+A crate contains untrusted code. So by default it runs only in a sandbox that has no network and none of your files, such
+as the sandbox of "consort dev". Any other site needs --site, and runs the crate like one of your own scripts: read its
+code first.
 
---check needs no server. It shows that the crate is consistent, not who has made it.
+--check needs no server. It shows that the crate is consistent, but not who created it.
 
-The verdict begins with the files for which the crate was made. Another processor can change the last digits of numbers:
-repeat the command with --tolerance 1e-9 to accept that. The jobs do not run again.
+The report begins with the files for which the crate was created. A different CPU can change the last digits of numbers;
+to accept that, repeat the command with --tolerance 1e-9. The jobs do not run again.
 
 Exit status: 0 nothing differs; 1 a file differs, a job fails, or the crate is not consistent; 3 nothing differs, but some
-jobs could not run, a step or a named file was not compared, the crate lacks a step, or with --check a job has no signature.`
+jobs could not run, a step or a named file was not compared, a step is missing, or with --check a job has no signature.`
 
 // reproduction is one "consort reproduce".
 type reproduction struct {
@@ -62,7 +63,7 @@ type reproduction struct {
 
 func (a *App) reproduceCommand() *cobra.Command {
 	r := &reproduction{scriptServer: scriptServer{App: a}}
-	r.cmd = command("reproduce CRATE", "Make the results of a crate again", reproduceHelp,
+	r.cmd = command("reproduce CRATE", "Reproduce the results in a crate", reproduceHelp,
 		"  consort reproduce figure3.crate.zip\n  consort reproduce figure3.crate.zip --rows 3 --yes\n"+
 			"  consort reproduce --check figure3.crate.zip",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error { return r.start(cmd.Context(), args[0]) })
@@ -70,17 +71,22 @@ func (a *App) reproduceCommand() *cobra.Command {
 	flags.BoolVar(&r.check, "check", false, "only check the crate, and print the keys of its sites")
 	flags.BoolVarP(&r.yes, "yes", "y", false, "do not ask")
 	flags.Var(flagvalue.Whole(&r.run.Rows, 0), "rows", "run only this `number` of rows of each sweep")
-	flags.StringSliceVar(&r.run.Settings.Sites, "site", nil, "trust the crate, and run it at this `site`, even if that has no sandbox")
-	flags.BoolVar(&r.run.As.Unconfined, "unconfined", false, "with --site: no isolation, and the codes keep the network")
-	flags.StringArrayVar(&r.inputs, "input", nil, "take files that the crate lacks from this file or `folder`; repeatable")
-	flags.StringArrayVar(&r.secrets, "secret", nil, "give your variable `NAME` to the scripts that had this secret; repeatable")
-	flags.StringVarP(&r.dir, "dir", "d", "", "`folder` for the new figures (default CRATE-reproduced)")
-	flags.StringVar(&r.run.Name, "name", "", "`name` with which those of the sweeps begin; another one begins anew")
+	flags.StringSliceVar(&r.run.Settings.Sites, "site", nil, "trust the crate, and run it at this `site`, even if "+
+		"the site has no sandbox")
+	flags.BoolVar(&r.run.As.Unconfined, "unconfined", false, "with --site: run without isolation, and with "+
+		"network access")
+	flags.StringArrayVar(&r.inputs, "input", nil, "look in this file or `directory` for files that the crate does "+
+		"not contain; repeatable")
+	flags.StringArrayVar(&r.secrets, "secret", nil, "pass your variable `NAME` to the scripts that used this "+
+		"secret; repeatable")
+	flags.StringVarP(&r.dir, "dir", "d", "", "`directory` for the new figures (default CRATE-reproduced)")
+	flags.StringVar(&r.run.Name, "name", "", "start the sweeps' names with this `name`; a new name runs "+
+		"everything again")
 	flags.String("tolerance", "0", "accept relative differences of numbers up to this `fraction`, such as 1e-9")
-	flags.String("cores", "", "`number` of cores for each task, in place of the recorded one")
-	flags.String("memory", "", "likewise the `size` of the memory")
-	flags.String("scratch", "", "likewise the `size` of the free disk space")
-	flags.StringVar(&r.duration, "duration", "", "likewise the run limit, a `time` such as 4h")
+	flags.String("cores", "", "`number` of cores for each task, instead of the recorded number")
+	flags.String("memory", "", "memory `size`, instead of the recorded size")
+	flags.String("scratch", "", "`size` of the free disk space, instead of the recorded size")
+	flags.StringVar(&r.duration, "duration", "", "`time` limit, such as 4h, instead of the recorded limit")
 	return r.cmd
 }
 
@@ -118,7 +124,7 @@ func (r *reproduction) readTolerance() error {
 	tolerance, err := strconv.ParseFloat(text, 64)
 	isFraction := tolerance >= 0 && tolerance < 1 // NaN is none
 	if err != nil || !isFraction {
-		return usageError(r.cmd, "--tolerance must be a number from 0 to below 1, such as 1e-9 or 0.001, not %q", text)
+		return usageError(r.cmd, "--tolerance must be at least 0 and less than 1, such as 1e-9 or 0.001, not %q", text)
 	}
 	r.run.Tolerance = tolerance
 	return nil
@@ -191,29 +197,29 @@ func (r *reproduction) say(format string, args ...any) {
 func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	const most = 100
 	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
-	r.say("%s is consistent: %s, %s, %s. That does not show who has made it.", name,
+	r.say("%s is consistent: %s, %s, %s. This does not prove who created it.", name,
 		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
-	r.say("Checked the records, not the page (%s) or the descriptions in the metadata.", ownscript.Some(report.Unverified))
+	r.say("The records were checked, but not the page (%s) or the descriptions in the metadata.", ownscript.Some(report.Unverified))
 	for _, key := range keys {
 		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
 	}
 	for _, text := range crate.LeftOut[:min(len(crate.LeftOut), most)] {
-		r.say("Its maker has left out: %s", text)
+		r.say("The crate's author left out: %s", text)
 	}
 	for _, text := range crate.Warnings[:min(len(crate.Warnings), most)] {
-		r.say("Its maker was warned: %s", text)
+		r.say("The crate's author was warned: %s", text)
 	}
 	for _, text := range report.Warnings {
 		r.say("Warning: %s.", text)
 	}
 	if report.Foreign != nil {
-		r.say("Warning: these files are no part of it, and are not checked: %s", ownscript.Some(report.Foreign))
+		r.say("Warning: these files are not part of the crate, and are not checked: %s", ownscript.Some(report.Foreign))
 	}
 	if report.ByOld > 0 {
 		r.say("Warning: for %s, an older agent has signed only the values in the command.", study.Count(report.ByOld, "job"))
 	}
 	if report.Unsigned > 0 {
-		r.say("Warning: it has no signature for %s, whose values and results anybody can have changed.", study.Count(report.Unsigned, "job"))
+		r.say("Warning: the crate has no signature for %s, so anybody could have changed those values and results.", study.Count(report.Unsigned, "job"))
 	}
 }
 
@@ -241,7 +247,7 @@ func (r *reproduction) agree(ctx context.Context) error {
 	}
 	for i, step := range r.run.Steps {
 		planned, sites = planned+step.Planned, append(sites, step.Sites...)
-		r.say("Step %d, %s: it would run %d of %s.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
+		r.say("Step %d, %s: would run %d of %s.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
 		for _, text := range step.Obstacles {
 			r.say("  cannot run: %s", text)
 		}
@@ -250,10 +256,11 @@ func (r *reproduction) agree(ctx context.Context) error {
 		r.say(`"consort dev" has such a sandbox if bubblewrap is installed. If you trust the crate, name a site with --site.`)
 	}
 	if r.lacksSoftware {
-		r.say("A site names its software in its policy. If one has it installed for all, try it with --site NAME.")
+		r.say("Sites list their software in their policies. If a site has this software installed for all jobs, " +
+			"try that site with --site NAME.")
 	}
 	if r.lacksKey {
-		r.say("The administrator of a site allows your scripts with: %s", r.allowCommand(ctx))
+		r.say("A site's administrator can allow your scripts with: %s", r.allowCommand(ctx))
 	}
 	if planned == 0 {
 		return &statusError{status: exitIncomplete, message: "no job can run; nothing was started"}
@@ -266,8 +273,8 @@ func (r *reproduction) agree(ctx context.Context) error {
 	} else if r.run.As.Trusted {
 		how = "under the account of the site's agent, and WITHOUT ISOLATION unless that site has a sandbox"
 	}
-	r.say("By the crate, all its jobs took %s core hours.", usagetext.Hours(crate.Footprint.Total.CoreHours))
-	r.say("They would run as scripts of %s at %s, %s.", cmp.Or(account.Name, "anonymous"),
+	r.say("According to the crate, its jobs took %s core hours in total.", usagetext.Hours(crate.Footprint.Total.CoreHours))
+	r.say("The jobs would run as scripts of %s at %s, %s.", cmp.Or(account.Name, "anonymous"),
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(sites))), ", "), how)
 	if !r.yes && !r.agrees(ctx, "Run "+study.Count(planned, "job")+"?") {
 		return cmp.Or[error](ctx.Err(), &advice{errors.New("not confirmed; nothing was started"), "In a script, use --yes."})
@@ -279,7 +286,8 @@ func (r *reproduction) runSteps(ctx context.Context) error {
 	for i := range r.run.Steps {
 		if err := r.run.RunStep(ctx, i); err != nil {
 			r.saySteps(r.run.Steps[:i])
-			return &advice{fmt.Errorf("step %d: %w", i+1, err), "The same command continues. The names of its sweeps begin with " + r.run.Name + "."}
+			return &advice{fmt.Errorf("step %d: %w", i+1, err), "Repeat the command to continue. The names of its " +
+				"sweeps begin with " + r.run.Name + "."}
 		}
 	}
 	return r.report(ctx)

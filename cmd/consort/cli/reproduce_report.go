@@ -36,7 +36,7 @@ func (r *reproduction) report(ctx context.Context) error {
 
 	saved, err := r.run.Save(ctx, r.dir)
 	if err == nil && saved > 0 {
-		r.say("The reproduction has made %s: see %s", study.Count(saved, "file"), r.dir)
+		r.say("The reproduction has produced %s: see %s", study.Count(saved, "file"), r.dir)
 	}
 
 	status := r.status(subjects)
@@ -170,7 +170,7 @@ func (r *reproduction) sayTolerance() float64 {
 
 	if len(tiny) > 0 {
 		enough := math.Pow10(int(math.Floor(math.Log10(slices.Max(tiny)))) + 1)
-		r.say("In %s, only the last digits of numbers differ, as another processor can cause.", study.Count(len(tiny), "file"))
+		r.say("In %s, only the last digits of numbers differ, which can happen on a different CPU.", study.Count(len(tiny), "file"))
 		r.say("To accept that, repeat the command with --tolerance %g. The jobs do not run again.", enough)
 	}
 	if len(accepted) == 0 {

@@ -42,9 +42,9 @@ func (r *reproduction) plan(ctx context.Context) error {
 			return err
 		}
 		if unlimited > limited {
-			r.say("Warning: %s needs an upgrade, so your trust in the crate CANNOT BE LIMITED to %s. "+
-				"Anybody with your token could run its jobs at other sites that allow your scripts, "+
-				"including personal sites with an old agent.", tooOld, names)
+			r.say("Warning: %s needs an upgrade, so your permission to run this crate CANNOT BE LIMITED to %s. "+
+				"Anybody with your token could run its jobs at other sites that allow your scripts, including "+
+				"personal sites with an old agent.", tooOld, names)
 			return nil
 		}
 		if _, err := r.planFor(ctx, sites); err != nil {
@@ -52,7 +52,7 @@ func (r *reproduction) plan(ctx context.Context) error {
 		}
 	}
 
-	r.say("Your trust in the crate would be signed only for %s.", names)
+	r.say("Your permission to run this crate would be valid only at %s.", names)
 	return nil
 }
 
@@ -73,7 +73,7 @@ func (r *reproduction) resolveSites(ctx context.Context) ([]string, error) {
 	wanted := &r.run.Settings.Sites
 	for _, word := range *wanted {
 		if !ids.ValidSite(word) {
-			return nil, fmt.Errorf("--site: %q cannot be the name of a site or tag", word)
+			return nil, fmt.Errorf("--site: %q is not a valid site name or tag", word)
 		}
 	}
 

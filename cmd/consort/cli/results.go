@@ -80,19 +80,19 @@ type getFlags struct {
 
 func (a *App) resultsGetCommand() *cobra.Command {
 	var f getFlags
-	cmd := command("get ID [RESULT...]", "Fetch results of a job",
-		`Fetch results of a job into a folder: all of them, or those that you name ("result" is the main one). A result
-that is a folder keeps its name and its tree. Another collection gets a folder with the id of the result. The path of
-each file is printed on standard output.
+	cmd := command("get ID [RESULT...]", "Download the results of a job",
+		`Download a job's results into a directory: all of them, or those that you name ("result" is the main one). A result
+that is a folder keeps its name and structure. Any other result with several files gets a subdirectory named after the
+result's id. The path of each file is printed on standard output.
 
 Every file is checked against its SHA-256. After an interruption, run the same command again: it continues where it
-stopped. Existing files are only overwritten with --replace. Files keep their names. A message names each
-one that had to be changed.
+stopped. Existing files are only overwritten with --replace. Files keep their names; if a name has to be changed, a
+message says so.
 
-A folder that the code made gets its name only when it is whole, and is never merged with another one. If a different
-folder has that name, --replace replaces it, and removes what the result does not have.
+A folder result appears under its name only when it is complete, and is never merged with an existing directory. If a
+directory with that name has different content, --replace replaces it, and deletes the files that are not in the result.
 
-With filters, the results of each job go into a folder with its id, and all arguments are names of results.`,
+With filters, each job's results go into a subdirectory named after the job's id, and all arguments are result names.`,
 		`  consort job results get j01ke5nz -d out
   consort job results get j01ke5nz result
   consort job results get j01ke5nz images -d out --replace
@@ -103,8 +103,9 @@ With filters, the results of each job go into a folder with its id, and all argu
 			}
 			return f.idsOrFilters(cmd, args)
 		}, func(cmd *cobra.Command, args []string) error { return a.getResults(cmd, &f, args) })
-	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`folder` to write to; created if it does not exist")
-	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and folders that have different content")
+	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
+	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
+		"content")
 	must(cmd.MarkFlagDirname("dir"))
 	a.acceptFilters(cmd, &f.jobFilter)
 	return cmd
@@ -120,7 +121,7 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 	if !f.isSet() {
 		ids, names = names[:1], names[1:]
 	}
-	jobs, err := a.selectJobs(cmd, c, &f.jobFilter, ids, selection{verb: "fetch the results of"})
+	jobs, err := a.selectJobs(cmd, c, &f.jobFilter, ids, selection{verb: "download the results of"})
 	if err != nil || f.dryRun {
 		return err
 	}
@@ -220,7 +221,7 @@ func (a *App) warnIncomplete(job *userapi.Job) {
 func whyNoResults(job *userapi.Job) string {
 	switch {
 	case job.Phase == string(uws.Archived):
-		return fmt.Sprintf("job %s is archived: its files were deleted, its provenance remains", job.ID)
+		return fmt.Sprintf("job %s is archived: its files were deleted, and only its provenance remains", job.ID)
 	case !uws.Phase(job.Phase).Final():
 		return fmt.Sprintf("job %s is %s and has no results yet; wait with: consort job wait %s", job.ID, job.Phase, job.ID)
 	}

@@ -72,11 +72,11 @@ func (a *App) downloadResults(
 
 func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wanted []userapi.Result, dir string) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return fmt.Errorf("create the folder: %w", err)
+		return fmt.Errorf("create the directory: %w", err)
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return fmt.Errorf("open the folder: %w", err)
+		return fmt.Errorf("open the directory: %w", err)
 	}
 	defer root.Close()
 
@@ -193,8 +193,9 @@ func (f *resultDownload) checkFolders(ctx context.Context, p *plannedResult) err
 		}
 		if folder.old != nil && !folder.isWhole && !f.replace {
 			return &advice{
-				fmt.Errorf("%s exists already, and differs from the result %s: %s", shown, p.ID, folder.old),
-				"Choose another folder with -d. Or use --replace, which also removes all that the result does not have.",
+				fmt.Errorf("%s already exists, and differs from the result %s: %s", shown, p.ID, folder.old),
+				"Choose another directory with -d. Or use --replace, which also deletes the files that are not in " +
+					"the result.",
 			}
 		}
 	}

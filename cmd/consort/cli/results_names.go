@@ -53,10 +53,10 @@ func (n *localNames) folder(parent, relative string) string {
 
 // add returns the local path of a new file or folder directly in parent.
 func (n *localNames) add(parent, name string) string {
-	allowed, why := n.system.possibleName(allowedName(name)), "that name is not possible here"
+	allowed, why := n.system.possibleName(allowedName(name)), "the original name is not allowed on this system"
 	local := path.Join(parent, filelist.WithSuffix(allowed, ""))
 	for number := 2; !n.take(local); number++ {
-		local, why = path.Join(parent, filelist.WithSuffix(allowed, "-"+strconv.Itoa(number))), "that name is taken"
+		local, why = path.Join(parent, filelist.WithSuffix(allowed, "-"+strconv.Itoa(number))), "the original name is taken"
 	}
 
 	if path.Base(local) != name {

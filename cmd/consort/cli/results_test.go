@@ -173,11 +173,11 @@ func TestFolderIsNotMerged(t *testing.T) {
 		refusal, removed string
 	}{
 		{func(f string) error { return write(f, "chunk") }, `also has "chunk"`, `removed from it "chunk"`},
-		{func(f string) error { return write(f, "table.f2") }, `other content in "table.f2"`, ""},
-		{func(f string) error { return os.Remove(f + "/table.f2") }, `lacks "table.f2"`, ""},
+		{func(f string) error { return write(f, "table.f2") }, `content differs in "table.f2"`, ""},
+		{func(f string) error { return os.Remove(f + "/table.f2") }, `is missing "table.f2"`, ""},
 		{func(f string) error { return os.Mkdir(f+"/NEW", 0o777) }, `also has "NEW/"`, `removed from it "NEW/"`},
 		{func(f string) error { return link("../mine", f+"/SUB") }, `also has "SUB"`, `removed from it "SUB"`},
-		{func(f string) error { return link("mine", f) }, "is a file or a link", ""},
+		{func(f string) error { return link("mine", f) }, "is a file or a symbolic link", ""},
 	} {
 		for _, place := range []string{"obs.ms", "vis/out/obs.ms"} {
 			s, dir := newFolderServer(t, ""), t.TempDir()

@@ -56,37 +56,40 @@ type scriptRun struct {
 	sbatchWords      []string
 	isSbatch         bool // the command is "consort sbatch"
 	hasSaidDirectory bool
+	isNextRound      bool // an unchanged sweep in place gets a new version, only to start its failed rows again
 
 	abortOnExit bool
 	tie         *tie // set with abortOnExit
 }
 
-const runHelp = `Run a script as it is, but at a site. Options of this command come before the script; all after it belongs to the
-script. The site's policy must have your key ("consort key"); that of "consort dev" has it.
+const runHelp = `Run a script at a site, without changing it. Put the options of this command before the script; everything after the
+script is passed to it. The site's policy must list your key ("consort key"). "consort dev" does that for you.
 
 The job gets a copy of the project: the working directory without hidden and ignored files, the other files that git
-tracks, the outputs of your earlier jobs, and all that the arguments name. Only what the server lacks is uploaded. The
-dependencies come from the script's PEP 723 metadata, or from the project's list, such as pyproject.toml, requirements.txt
-or environment.yml. An argument consort:JOB/RESULT or sweep:NAME/RESULT becomes the path of that result.
+tracks, the outputs of your earlier jobs, and every file named on the command line. Files that the server already has
+are not uploaded again. Dependencies come from the script's PEP 723 metadata, or from a file such as pyproject.toml,
+requirements.txt or environment.yml. An argument consort:JOB/RESULT or sweep:NAME/RESULT becomes the path of that result.
 
-You see its log, and then get its new and changed files, also after a failure. A file that you have edited meanwhile is
-kept, and other files that would be lost move to .consort-replaced. Hidden files, code and files outside the project come
-back only with --fetch. Ctrl-C asks whether to abort the job.
+The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
+edited meanwhile is kept, and other files that would be lost are moved to .consort-replaced. Hidden files, code and files
+outside the project are downloaded only with --fetch. Ctrl-C asks whether to abort the job.
 
-With --checkpoint, the script is interrupted as by Ctrl-C shortly before its time limit or at a preemption, and starts
-again at the same site with the files that it has written. --duration is then the limit of each part.
+With --checkpoint, the script is interrupted (as by Ctrl-C) shortly before its time limit, or when it is preempted. It
+then restarts at the same site with the files that it has written. --duration is then the time limit of each part.
 
-With --name and --each or --rows, it is a sweep: {NAME} in an argument is the value of a row. "consort sweep submit
---help" explains the values. Each row gets a folder below NAME or -d, and its values.json goes into the table. The same
-command again does what is missing. After an edit, it needs --replace or --only-failed. Values with commas can be
-given as a JSON list of texts: --each 'NAME:=["1,2", "3,4"]'.
+With --name and --each or --rows, the command runs a sweep (a parameter scan): {NAME} in an argument is replaced by each
+row's value. "consort sweep submit --help" explains how to write values. Each row gets a subdirectory in -d, or in a
+directory named after the sweep, and its values.json goes into the sweep's table. Repeat the command to finish whatever
+is missing. After an edit, add --replace or --only-failed. Give values that contain commas as a JSON list of strings:
+--each 'NAME:=["1,2", "3,4"]'.
 
-At a site of your own ("consort site connect"), a script without packages gets your login environment. An argument
-SITE:/path is used in place, also as a pattern in --each; -d SITE:/path leaves the files there. With --chdir, the job
-runs in a directory there, and nothing is copied. #SBATCH lines are obeyed; see also "consort sbatch".
+At your own site ("consort site connect"), a script without dependencies runs in your login environment. An argument
+SITE:/path names a file that is already at the site, and can be a pattern in --each. -d SITE:/path leaves the results
+there. With --chdir, the job runs in a directory at the site, and nothing is copied. #SBATCH lines apply; see also
+"consort sbatch".
 
-The exit status is that of the script, or 128 + n after signal n; of a sweep, that of the first row that failed. It is
-125 if the script did not run to its end, whatever the cause.`
+The command exits with the script's exit status, or 128 + n after signal n. For a sweep, it uses the first row that
+failed. The status is 125 if the script did not finish, whatever the cause.`
 
 func (a *App) newScriptRun() *scriptRun {
 	r := &scriptRun{scriptServer: scriptServer{App: a}}
@@ -108,31 +111,36 @@ func (a *App) newScriptRun() *scriptRun {
 func (r *scriptRun) addFlags() {
 	flags, asked, f := r.cmd.Flags(), &r.asked, &r.flags
 	flags.SetInterspersed(false)
-	flags.StringArrayVar(&asked.With, "with", nil, "also send this `path`; repeatable")
-	flags.StringArrayVar(&asked.Without, "without", nil, "do not send what matches this `pattern`; repeatable")
+	flags.StringArrayVar(&asked.With, "with", nil, "also upload this `path`; repeatable")
+	flags.StringArrayVar(&asked.Without, "without", nil, "do not upload files that match this `pattern`; repeatable")
 	flags.BoolVar(&asked.OnlyNamed, "only-named", false, "upload only the script, its modules and the files on the command line")
 	flags.BoolVar(&r.abortOnExit, "abort-on-exit", false, "abort the job when this command is interrupted or terminated")
-	flags.StringArrayVar(&asked.Fetch, "fetch", nil, "also fetch hidden files or code that match this `pattern`; repeatable")
-	flags.StringVarP(&asked.Results, "dir", "d", "", "`folder` for the new and changed files")
+	flags.StringArrayVar(&asked.Fetch, "fetch", nil, "also download hidden files or code that match this "+
+		"`pattern`; repeatable")
+	flags.StringVarP(&asked.Results, "dir", "d", "", "`directory` for the new and changed files")
 	flags.StringArrayVar(&asked.Software, "software", nil, "use the site's software with this `name`; repeatable")
-	flags.StringVar(&asked.Packages, "packages", "", "`file` with the dependencies; current: the active environment; or none")
+	flags.StringVar(&asked.Packages, "packages", "", "`file` that lists the dependencies, \"current\" for the "+
+		`active environment, or "none"`)
 	flags.StringVar(&asked.Image, "image", "", "run in the Apptainer image in this SIF `file`")
-	flags.BoolVar(&r.update, "update-packages", false, "take the newest versions that the list allows")
-	flags.BoolVarP(&r.yes, "yes", "y", false, "send large files without asking")
-	flags.BoolVar(&r.resend, "resend", false, "send all files, after the server has lost some")
+	flags.BoolVar(&r.update, "update-packages", false, "use the newest versions that the dependency list allows")
+	flags.BoolVarP(&r.yes, "yes", "y", false, "upload large files without asking")
+	flags.BoolVar(&r.resend, "resend", false, "upload all files again, if the server has lost some")
 	flags.BoolVar(&r.detach, "detach", false, "print the id, and do not wait")
-	flags.StringVar(&r.attach, "attach", "", "in place of a script: follow this `job` or sweep of this machine, and fetch its files")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "only say what would be sent, and which sites could run it")
-	flags.BoolVar(&f.reuse, "reuse", false, "use the results of a completed job that did the same, if there is one")
-	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second command with the same key creates no second job")
+	flags.StringVar(&r.attach, "attach", "", "follow a `job` or sweep that was started on this machine, and "+
+		"download its files")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be uploaded, and which sites could run the job")
+	flags.BoolVar(&f.reuse, "reuse", false, "reuse the results of an identical completed job, if there is one")
+	flags.StringVar(&f.key, "key", "", "idempotency `key`: repeating the command with the same key does not "+
+		"create a second job")
 
 	flags.String("cores", "", "`number` of cores for each task (default 1)")
 	flags.String("memory", "", "`size` of the memory on each node (default 2GiB)")
 	flags.String("gpus", "", "`number` of GPUs for each task")
 	flags.String("nodes", "", "`number` of nodes; the script starts once, on the first")
 	flags.String("tasks", "", "`number` of tasks, which the script starts itself")
-	flags.String("scratch", "", "`size` of the free disk space that it needs (default 1GiB)")
-	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a resource as job submit does, `resource_NAME=VALUE`")
+	flags.String("scratch", "", "`size` of the free disk space that the job needs (default 1GiB)")
+	flags.StringArrayVarP(&f.parameters, "param", "p", nil, `set a resource as in "consort job submit": `+
+		"`resource_NAME=VALUE`")
 	addSettingFlags(r.cmd)
 	r.addSiteFlags()
 	r.addSlurmFlags()
@@ -140,12 +148,15 @@ func (r *scriptRun) addFlags() {
 	r.addPartFlags()
 
 	flags.StringVar(&asked.Sweep, "name", "", "`name` of the sweep")
-	flags.StringArrayVar(&f.each, "each", nil, "what varies, `NAME=VALUES` or NAME=@PATTERN; repeatable")
-	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; a cell @PATH is a file that only its row gets")
-	flags.StringArrayVar(&f.columns, "column", nil, "give a column of --rows another name, `NAME=COLUMN`; repeatable")
+	flags.StringArrayVar(&f.each, "each", nil, "run one row for each value or file: `NAME=VALUES` or "+
+		"NAME=@PATTERN; repeatable")
+	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; a cell @PATH uploads a file for that row only")
+	flags.StringArrayVar(&f.columns, "column", nil, "rename a column of --rows: `NAME=COLUMN`; repeatable")
 	flags.BoolVar(&f.replace, "replace", false, "after an edit: run all rows again")
-	flags.BoolVar(&r.onlyFailed, "only-failed", false, "after an edit: keep the rows that have completed or run")
-	flags.BoolVar(&r.again, "again", false, "as --replace, also without an edit, such as after the change of a module")
+	flags.BoolVar(&r.onlyFailed, "only-failed", false, "after an edit: keep the completed and running rows, and "+
+		"run the others again")
+	flags.BoolVar(&r.again, "again", false, "run all rows again, even if nothing was edited (for example after a "+
+		"module has changed)")
 	addLimitFlags(r.cmd)
 }
 
@@ -194,7 +205,8 @@ func (r *scriptRun) checkSingleJob() error {
 	repeats := f.replace || r.onlyFailed
 	describesSweep := r.asked.Sweep != "" || f.columns != nil || readLimitFlags(r.cmd) != userapi.SweepLimits{}
 	if len(f.each) == 0 && f.rows == "" && (repeats || describesSweep) {
-		return usageError(r.cmd, "these options are for a sweep: add --each NAME=VALUES or --rows FILE; a job has a --label")
+		return usageError(r.cmd, "these options apply only to a sweep: add --each NAME=VALUES or --rows FILE; to "+
+			"name a single job, use --label")
 	}
 	return nil
 }
@@ -287,7 +299,8 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	}
 	readsInput := r.flags.rows == "-" || r.isSbatch
 	if in := statOf(r.In); in != nil && !readsInput && (in.Size() > 0 || in.Mode().Type() == fs.ModeNamedPipe) {
-		r.notify("Warning: the script gets no standard input. For a file, write: consort run sh -c 'COMMAND < FILE'")
+		r.notify("Warning: standard input is not passed to the script. To read from a file, write: consort run sh " +
+			"-c 'COMMAND < FILE'")
 	}
 	for i, word := range asked.Words {
 		if asked.Words[i], err = r.withWholeID(ctx, word); err != nil {

@@ -22,8 +22,8 @@ func (a *App) arrayNames() memory {
 	return memory{filepath.Join(a.stateDir(), "array-names"), 400 * 24 * time.Hour}
 }
 
-var contested = warningTopic("tasks share files only with --chdir. Several tasks have written their own versions of " +
-	"these files, and all versions are kept")
+var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +
+	"kept (tasks share files only with --chdir)")
 
 // fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {

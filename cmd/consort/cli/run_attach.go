@@ -23,8 +23,9 @@ func (r *scriptRun) rememberSweep(id string, origin *ownscript.Origin) {
 func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
 	origin := r.readOrigin(s.ID)
 	if origin == nil {
-		return &advice{fmt.Errorf("this machine has no record of having submitted the sweep %s", s.Name),
-			"Repeat its command, or get its files with: consort sweep results get " + s.Name}
+		return &advice{fmt.Errorf("cannot attach to the sweep %s: this machine has no record of submitting it", s.Name),
+			"Repeat the command that created the sweep, or download its files with: consort sweep results get " +
+				s.Name}
 	}
 	if r.asked.Results != "" {
 		origin.Tasks = nil

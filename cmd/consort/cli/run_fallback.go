@@ -98,8 +98,8 @@ func (r *scriptRun) fitOlder(what string) error {
 	}
 	r.unsealFor(what)
 	if r.account.Slurm != nil {
-		r.insist("Warning: %s needs an upgrade. Until then, the time limit, the signals and the environment of a job script "+
-			"differ from those under sbatch.", what)
+		r.insist("Warning: %s needs an upgrade. Until then, a job script's time limit, signals and environment "+
+			"differ from what sbatch would give it.", what)
 	}
 	leftOut, err := r.script.FitOlderSite()
 	warning := "Warning: " + what + " needs an upgrade, so these parts of the project are uploaded only with --with"

@@ -84,7 +84,7 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 		return nil
 	}
 	if allowedName(job.ID) != job.ID || strings.Contains(job.ID, `\`) {
-		return fmt.Errorf("the server has sent %q as the id of a job", job.ID)
+		return fmt.Errorf("the server returned the invalid job id %q", job.ID)
 	}
 	outputs, err := f.list(ctx, job, dir)
 	if err != nil {
@@ -103,7 +103,7 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 		}
 	}
 	for _, w := range withheld {
-		f.say(fileTopic{text: "Not fetched, because " + w.Why}, w.Local)
+		f.say(fileTopic{text: "Not downloaded, because " + w.Why}, w.Local)
 	}
 
 	f.mu.Lock()
@@ -156,7 +156,7 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 	out.Download = func(staging string, wanted map[int]string) error {
 		return f.download(ctx, &out, members, staging, wanted)
 	}
-	out.Waiting = func() { f.notify("Waiting for another command that puts files into %s.", dir) }
+	out.Waiting = func() { f.notify("Waiting for another command that is saving files in %s.", dir) }
 	return out, nil
 }
 

@@ -74,7 +74,7 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if !r.detach {
 		return r.finishJob(ctx, job, &r.script.Origin)
 	}
-	r.notify("The job has %s. Get its log and its files with: consort run --attach %s", r.grantText(job), job.ID)
+	r.notify("The job requests %s. Get its log and its files with: consort run --attach %s", r.grantText(job), job.ID)
 	return r.printID(job.ID, job)
 }
 
@@ -88,10 +88,10 @@ func (r *scriptRun) printID(id string, whole any) error {
 
 func (r *scriptRun) grantText(j *userapi.Job) string {
 	if r.account.AsWritten && (j.RunLimitSeconds == 0 || j.RunLimitSeconds == ownscript.LongestRun) {
-		return "what its #SBATCH lines ask for"
+		return "the resources in its #SBATCH lines"
 	}
 	if r.account.AsWritten {
-		return "what its #SBATCH lines ask for, and a run limit of " + secondsText(float64(j.RunLimitSeconds))
+		return "the resources in its #SBATCH lines, and a time limit of " + secondsText(float64(j.RunLimitSeconds))
 	}
 	cores := "1 core"
 	if n := j.Resources.Cores * j.Resources.Tasks; n > 1 {
@@ -101,7 +101,7 @@ func (r *scriptRun) grantText(j *userapi.Job) string {
 	if j.MaxParts > 0 {
 		limit += fmt.Sprintf(" for each part (at most %d)", j.MaxParts)
 	}
-	return fmt.Sprintf("%s, %s of memory and a run limit of %s", cores, sizeText(j.Resources.MemoryBytes), limit)
+	return fmt.Sprintf("%s, %s of memory and a time limit of %s", cores, sizeText(j.Resources.MemoryBytes), limit)
 }
 
 func adviseAttaching(err error, id string) error {
@@ -156,8 +156,9 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 
 	origin := r.readOrigin(job.ID)
 	if origin == nil {
-		return &advice{fmt.Errorf("job %s is no single script of this machine whose files are still to be fetched", job.ID),
-			"Get its files with: consort job results get " + job.ID + " -d FOLDER"}
+		return &advice{fmt.Errorf("cannot attach to job %s: it was not started by consort run on this machine, "+
+			"belongs to a sweep, or was already downloaded", job.ID),
+			"Get its files with: consort job results get " + job.ID + " -d DIRECTORY"}
 	}
 	if err := r.redirect(origin); err != nil {
 		return err
@@ -176,7 +177,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
 	r.account.AsWritten = origin.AsWritten
 	if origin.InPlace != "" {
-		r.notify("Its files stay in %s.", origin.InPlace)
+		r.notify("The job's files stay in %s.", origin.InPlace)
 		return nil
 	}
 
@@ -185,7 +186,7 @@ func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
 	if r.asked.Results != "" {
 		origin.Results, err = filepath.Abs(r.asked.Results)
 	} else if _, err = os.Stat(origin.Here); err != nil {
-		err = &advice{err, "Choose a folder for its files with -d."}
+		err = &advice{err, "Choose a directory for the job's files with -d."}
 	}
 	if err != nil {
 		return err
@@ -195,7 +196,7 @@ func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
 		r.notify("Warning: %v", err)
 	}
 	if r.python == nil {
-		r.notify("Its files go to %s.", cmp.Or(origin.AtSite, origin.Results))
+		r.notify("The job's files will be saved in %s.", cmp.Or(origin.AtSite, origin.Results))
 	}
 	return nil
 }
@@ -210,7 +211,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 			if err := r.c.Abort(ctx, job.Ref()); err != nil {
 				return err
 			}
-			r.notify("Waiting for the files that it has left.")
+			r.notify("Waiting for the files that the job has written so far.")
 			return r.awaitFiles(ctx, id)
 		})
 		defer stop()
@@ -300,7 +301,7 @@ func (r *scriptRun) offerAbort(
 	isCtrlC := strings.Contains(context.Cause(interrupted).Error(), os.Interrupt.String())
 	if !isCtrlC || !r.canAsk() || !r.agrees(ctx, "\nAbort "+what+"?") {
 		kind, id, _ := strings.Cut(what, " ")
-		return ctx, stop, fmt.Errorf("%s continues; end it with: consort %s abort %s", what, kind, id)
+		return ctx, stop, fmt.Errorf("%s continues; to stop it, run: consort %s abort %s", what, kind, id)
 	}
 	return ctx, stop, abort(ctx)
 }
@@ -391,10 +392,10 @@ func endOfScript(job *userapi.Job) error {
 	code := siteapi.FailureCode(cmp.Or(job.ReasonCode, why.Code), why.Message, "")
 	switch {
 	case code == siteapi.FailureRunLimit && job.MaxParts == 0:
-		return &advice{err, "Give it more time with --duration. A script that saves its state can run in parts, with " +
-			"--checkpoint PATTERN and --max-parts."}
+		return &advice{err, "Give the job more time with --duration. A script that saves its state can run in " +
+			"parts, with --checkpoint PATTERN and --max-parts."}
 	case code == siteapi.FailureMemory:
-		return &advice{err, "Give it more with --memory."}
+		return &advice{err, "Give the job more memory with --memory."}
 	case job.Phase == string(uws.Held):
 		return &advice{err, fmt.Sprintf("Continue with: consort job run %s; consort run --attach %[1]s", job.ID)}
 	}

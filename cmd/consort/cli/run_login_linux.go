@@ -18,7 +18,8 @@ func (r *scriptRun) loginVariables(ctx context.Context) map[string]string {
 
 	status, _ := os.ReadFile("/proc/self/status") // the system call could only read the umask by changing it
 	if text := string(status); strings.Contains(text, "Umask:") && !strings.Contains(text, "Umask:\t"+e.Umask) {
-		r.insist("Warning: the job gets the umask %s of a new login, and not that of your shell; set it in the script.", e.Umask)
+		r.insist("Warning: the job gets the umask %s from a new login, which differs from your shell's umask; set "+
+			"it in the script.", e.Umask)
 	}
 	return e.Variables
 }

@@ -92,7 +92,8 @@ func (r *scriptRun) sameKeyedJob(made userapi.Submitted, err error) (userapi.Sub
 	if !isRefused || problem.Status != http.StatusConflict || earlier == "" {
 		return made, err
 	}
-	r.insist("Warning: this key belongs to job %s. Files of the project have changed since that job received them.", earlier)
+	r.insist("Warning: this --key was already used for job %s, so no new job is created. Some project files have "+
+		"changed since that job received them.", earlier)
 	r.script.Origin.LacksData = true
 	r.script.Origin.HasOtherFiles = true
 	return userapi.Submitted{ID: earlier}, nil

@@ -44,7 +44,7 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 		replaced = len(rows)
 	}
 	return nil, &advice{
-		fmt.Errorf("files at %s have changed since rows of %s have used them: %s", r.account.Name, r.asked.Sweep,
+		fmt.Errorf("files at %s have changed since rows of %s used them: %s", r.account.Name, r.asked.Sweep,
 			safeLine(ownscript.Some(changed))),
 		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results.",
 			countRows(replaced)),

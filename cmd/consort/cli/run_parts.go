@@ -17,8 +17,8 @@ const defaultParts = 20
 func (r *scriptRun) addPartFlags() {
 	flags := r.cmd.Flags()
 	flags.StringArrayVar(&r.asked.Parts.Patterns, "checkpoint", nil,
-		"continue after the time limit while files that match this `pattern` change; repeatable")
-	flags.IntVar(&r.asked.Parts.Most, "max-parts", defaultParts, "with --checkpoint: the greatest `number` of parts")
+		"restart after the time limit, as long as files matching this `pattern` change; repeatable")
+	flags.IntVar(&r.asked.Parts.Most, "max-parts", defaultParts, "with --checkpoint: the maximum `number` of parts")
 }
 
 // readPartFlags needs the job's settings.
@@ -38,11 +38,12 @@ func (r *scriptRun) readPartFlags() error {
 
 	switch {
 	case r.attach != "":
-		return usageError(r.cmd, "--checkpoint cannot be added to a job that exists")
+		return usageError(r.cmd, "--checkpoint cannot be added to an existing job")
 	case parts.Most < 1 || parts.Most > definition.MaxScriptParts:
 		return usageError(r.cmd, "--max-parts must be from 1 to %d", definition.MaxScriptParts)
 	case parts.Limit < definition.ShortestScriptPart:
-		return usageError(r.cmd, "with --checkpoint, --duration is the limit of each part, and must be at least %s",
+		return usageError(r.cmd, "with --checkpoint, --duration is the time limit of each part, and must be at "+
+			"least %s",
 			definition.ShortestScriptPart)
 	}
 	return nil
@@ -54,7 +55,7 @@ func (r *scriptRun) refuseOlderForParts(answers *userapi.SiteAnswers, err error)
 	case r.asked.Parts.Patterns == nil:
 		return nil
 	case isTooNewForServer(err):
-		return fmt.Errorf("--checkpoint needs an upgrade of the server, which has answered: %w", err)
+		return fmt.Errorf("--checkpoint needs an upgrade of the server, which responded: %w", err)
 	case err != nil || slices.ContainsFunc(answers.Sites, mayRun):
 		return nil
 	}
@@ -65,16 +66,16 @@ func (r *scriptRun) refuseOlderForParts(answers *userapi.SiteAnswers, err error)
 	return nil
 }
 
-const rowsStartAfresh = "A row that runs again starts afresh. To continue a row, copy its checkpoint files into the working " +
-	"directory, and run the script as a single job with that row's values."
+const rowsStartAfresh = "A row that runs again starts from the beginning. To continue a row, copy its checkpoint " +
+	"files into the working directory, and run the script as a single job with that row's values."
 
 // adviceAfterParts says how to go on after a script with checkpoints was aborted.
 func adviceAfterParts(job *userapi.Job, origin *ownscript.Origin) string {
 	text := "To continue from the checkpoint files, run the same command again."
 	switch {
 	case origin.Results != origin.Here:
-		text = fmt.Sprintf("The same command would start afresh. To continue, copy the checkpoint files from %s into the "+
-			"working directory, and add them with --with.", origin.Shown(origin.Results))
+		text = fmt.Sprintf("The same command would start from the beginning. To continue, copy the checkpoint "+
+			"files from %s into the working directory, and add them with --with.", origin.Shown(origin.Results))
 	case origin.IsRepeatable:
 		text = "To continue, submit a new job, and add the checkpoint files with --with."
 	}
@@ -85,7 +86,7 @@ func adviceAfterParts(job *userapi.Job, origin *ownscript.Origin) string {
 	case max(1, lastAttempt(job).Part) < job.MaxParts:
 		return "Check that the script saves the files that --checkpoint names, or give each part more time with --duration.\n" + text
 	}
-	return text + " A greater --max-parts or --duration gives a job more time."
+	return text + " A higher --max-parts or --duration gives a job more time."
 }
 
 // doubtsOfParts returns the doubts about earlier parts, because the results build on the files of these parts.

@@ -164,7 +164,7 @@ func (call *pythonCall) connection() (userapi.Config, error) {
 }
 
 // errFilesNotReady makes Python call again, so that no process waits for a job.
-var errFilesNotReady = errors.New("the files of the job are not at the server yet")
+var errFilesNotReady = errors.New("the job's files have not reached the server yet")
 
 // checkEnded is follow without the wait and the logs.
 func (r *scriptRun) checkEnded(ctx context.Context, job *userapi.Job) error {

@@ -17,12 +17,12 @@ import (
 // finishRows waits for a sweep, fetches the files of its rows, and returns their status.
 func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange, origin *ownscript.Origin) error {
 	name := r.asked.Sweep
-	again := "The same command does what is missing."
-	retry := again + " After a correction, add --only-failed."
+	again := "Repeat the command to finish whatever is missing."
+	retry := again + " If you edit a file first, add --only-failed."
 	fetching := "repeat the command with:"
 	if r.attach != "" {
 		again = "Get its files with: consort run --attach " + name
-		retry = "To run the failed rows again, repeat the command that has created the sweep."
+		retry = "To run the failed rows again, repeat the command that created the sweep."
 		fetching = "run: consort run --attach " + name
 	}
 	if origin.IsArray {
@@ -39,7 +39,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		defer stop()
 	} else if last != nil && last.DefinitionVersion != change.Sweep.DefinitionVersion && origin.InPlace == "" {
 		r.tie.set(tied{})
-		return fmt.Errorf("another command has changed the script of the sweep %s meanwhile, so nothing was fetched", name)
+		return fmt.Errorf("another command has changed the script of the sweep %s meanwhile, so nothing was downloaded", name)
 	} else if last != nil && last.HasEnded() {
 		change.Sweep, err = last, nil
 		r.tie.set(tied{})
@@ -76,7 +76,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		return nil
 	}
 	if cmp.Or(ends...) == nil {
-		r.notify("Get its table with: consort sweep table %s", name)
+		r.notify("Show the sweep's table with: consort sweep table %s", name)
 		return nil
 	}
 
@@ -156,7 +156,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 	return ends, err
 }
 
-var earlierRows = warningTopic("these folders have the files of earlier jobs, which are no results of this sweep")
+var earlierRows = warningTopic("these directories contain files from earlier jobs, which are not results of this sweep")
 
 // nameOtherRows reports the folders of an earlier sweep for which this sweep has no row.
 func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {

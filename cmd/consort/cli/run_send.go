@@ -33,7 +33,8 @@ func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 		return err
 	}
 	if r.script.Batch != nil && r.account.Slurm == nil && r.job.Settings.RunLimit == nil {
-		r.asked.Notef("Warning: the script has no #SBATCH --time, so it gets one hour, and not the default of its partition.")
+		r.asked.Notef("Warning: the script has no #SBATCH --time, so its time limit is one hour, not the " +
+			"partition's default.")
 	}
 	return r.seal(ctx)
 }
@@ -84,7 +85,7 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 	if r.hasSent && err == nil {
 		r.c.ReleaseFiles(ctx, r.holder)
 	} else if r.hasSent {
-		r.notify("What was sent is kept for a day. To free its space sooner: consort upload rm %s", r.holder)
+		r.notify("The uploaded files are kept for a day. To free the space sooner: consort upload rm %s", r.holder)
 	}
 	return err
 }
@@ -144,7 +145,8 @@ func (r *scriptRun) explainUpload(ctx context.Context, err error, files filelist
 		}
 		err = fmt.Errorf("%w (%w)", changed, err)
 	}
-	return &advice{err, "The same command continues within a day. To free what has arrived: consort upload rm " + r.holder}
+	return &advice{err, "Repeat the command within a day to resume the upload. To delete the partial upload: " +
+		"consort upload rm " + r.holder}
 }
 
 // announce says which of all files are sent, the largest first, and asks if that is much.
@@ -153,7 +155,7 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 		return nil
 	}
 	if len(files) == 0 {
-		r.notify("Nothing to send: the server has all files.")
+		r.notify("Nothing to upload: the server already has all files.")
 		return nil
 	}
 	slices.SortFunc(files, func(a, b filelist.Entry) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Path, b.Path)) })
@@ -168,12 +170,12 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 	}
 	switch {
 	case r.flags.dryRun:
-		r.notify("It would send %s", what)
+		r.notify("This command would upload %s", what)
 	case doubt == "" || r.yes:
-		r.notify("Sending %s", what)
-	case !r.canAsk() || !r.agrees(ctx, "It would send "+what+"; "+doubt+". Send it?"):
-		return &advice{fmt.Errorf("it would send %s; %s", what, doubt),
-			"Nothing was sent. Leave files out with --without PATTERN, or agree with --yes."}
+		r.notify("Uploading %s", what)
+	case !r.canAsk() || !r.agrees(ctx, "This command would upload "+what+"; "+doubt+". Continue?"):
+		return &advice{fmt.Errorf("this command would upload %s; %s", what, doubt),
+			"Nothing was uploaded. Leave files out with --without PATTERN, or confirm with --yes."}
 	}
 	return nil
 }
@@ -202,7 +204,7 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 		case err != nil && lacksAfter(err):
 			return errNoAfter
 		case r.script.Array != nil && r.script.IsForOlderSite && isTooNewForServer(err):
-			return fmt.Errorf("the server is too old for arrays; ask its operator for an upgrade (%w)", err)
+			return fmt.Errorf("the server is too old for job arrays; ask its operator for an upgrade (%w)", err)
 		case err != nil:
 			return err
 		case r.flags.dryRun && r.output == jsonFormat:
@@ -227,25 +229,27 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 		if isDown(s) {
 			lines = append(lines, "  "+s.Name+": it is offline"+whyDown(s)+userapi.RestartAdvice(s.Name))
 		} else if slices.ContainsFunc(answers.Sites, lacksKey) {
-			lines = append(lines, "Give "+s.Name+" the key of this machine with: consort site connect USER@HOST",
+			lines = append(lines, "Add this machine's key to "+s.Name+" with: consort site connect USER@HOST",
 				"On the cluster itself, leave out USER@HOST.")
 		}
 	}
 	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "policy" && !ids.IsPersonal(s.Site) }) {
-		lines = append(lines, "The administrator of a site allows your scripts with: "+r.allowCommand(ctx))
+		lines = append(lines, "A site's administrator can allow your scripts with: "+r.allowCommand(ctx))
 	}
 	for _, s := range answers.Sites {
 		if needsNewerAgent(s) && ids.IsPersonal(s.Site) {
-			lines = append(lines, "Upgrade its agent with: consort site connect --upgrade "+ids.ShortSite(s.Site))
+			lines = append(lines, "Upgrade the site's agent with: consort site connect --upgrade "+
+				ids.ShortSite(s.Site))
 		}
 	}
 	text := strings.Join(append(lines, answers.Advice...), "\n")
 	isBuiltForOthers := func(s userapi.SiteAnswer) bool { return strings.HasPrefix(s.Needs, siteapi.FeaturePlatform("")) }
 	if slices.ContainsFunc(answers.Sites, isBuiltForOthers) || r.isSbatch {
-		return &advice{noSiteError(answers), text + "\nNothing was sent."}
+		return &advice{noSiteError(answers), text + "\nNothing was uploaded."}
 	} else if !r.detach {
-		return &advice{noSiteError(answers), text + "\nNothing was sent. With --detach, the job waits until a site accepts it."}
+		return &advice{noSiteError(answers), text + "\nNothing was uploaded. With --detach, the job waits until a " +
+			"site accepts it."}
 	}
-	r.notify("Warning: %v, so it waits.\n%s", noSiteError(answers), text)
+	r.notify("Warning: %v, so the job will wait.\n%s", noSiteError(answers), text)
 	return nil
 }

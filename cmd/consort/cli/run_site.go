@@ -27,7 +27,7 @@ func (r *scriptRun) addSiteFlags() {
 	flags.StringArrayVar(&a.Modules, "module", nil, own+"load the module with this `name`; repeatable")
 	flags.StringVar(&a.Conda, "conda", "", own+"use the conda environment with this `name` or path")
 	flags.StringVar(&a.Partition, "partition", "", own+"`name` of the partition")
-	flags.StringVar(&a.Account, "account", "", own+"`name` of the account that pays")
+	flags.StringVar(&a.Account, "account", "", own+"`name` of the account to charge")
 	flags.StringVar(&a.QOS, "qos", "", own+"`name` of the quality of service")
 	flags.StringVar(&r.constraint, "constraint", "", own+"`features` that the nodes must have")
 }
@@ -100,11 +100,12 @@ func (r *scriptRun) readSiteFlags() (err error) {
 	conda, condaErr := a.MustBePath(a.Conda)
 	a.Conda = cmp.Or(strings.TrimPrefix(conda, a.Name+":"), a.Conda)
 	if a.Results, err = a.MustBePath(r.asked.Results); a.Results != "" {
-		r.notify("The new files stay in %s. Later jobs find them there, and not among the results.", r.asked.Results)
+		r.notify("The new files stay in %s, where later jobs can read them. They are not stored among the job's "+
+			"results.", r.asked.Results)
 		r.asked.Results = ""
 	}
 	if strings.Contains(a.Results, "{") {
-		return usageError(r.cmd, "-d takes no {NAME}: each row gets a folder below it")
+		return usageError(r.cmd, "-d cannot contain {NAME}: each row already gets its own subdirectory")
 	}
 	return cmp.Or(condaErr, err)
 }
@@ -187,8 +188,9 @@ func (r *scriptRun) warningsOf(job *userapi.Job, exceptCodes ...string) []string
 		return notes
 	}
 	if last := job.ResultsAttempt(); !last.Running.IsZero() && !last.CollectsAll {
-		notes = append(notes, "the site "+last.Site+" or the server needs an upgrade: files that a script saves above its "+
-			"working directory or in a temporary home directory can be lost, and so can the order of the outputs by time")
+		notes = append(notes, "the site "+last.Site+" or the server needs an upgrade: files that a script "+
+			"saves above its working directory or in a temporary home directory can be lost, and the outputs' "+
+			"modification times can be out of order")
 	}
 	return notes
 }

@@ -25,9 +25,10 @@ import (
 
 func (r *scriptRun) addSlurmFlags() {
 	flags := r.cmd.Flags()
-	flags.String("chdir", "", "run in this `directory` of your own site, and copy nothing; --with puts files there")
-	flags.String("array", "", "create a sweep of these `tasks` as sbatch does, such as 1-200%20")
-	flags.StringArrayVar(&r.sbatchWords, "sbatch", nil, "run a job script with this `option` of sbatch; repeatable")
+	flags.String("chdir", "", "run in the directory with this `path` at your own site, without copying the project; --with "+
+		"uploads files there")
+	flags.String("array", "", "run a job array with these `tasks`, such as 1-200%20, as a sweep")
+	flags.StringArrayVar(&r.sbatchWords, "sbatch", nil, "run as a job script, with this sbatch `option`; repeatable")
 }
 
 var slurmDependency = lazyregexp.New(`^after(ok|any|notok|corr)?:`)
@@ -39,7 +40,7 @@ func (r *scriptRun) readSlurmFlags(ctx context.Context) error {
 	words := slices.DeleteFunc(slices.Clone(r.sbatchWords), func(word string) bool { return word == "" })
 	options, rest, err := sbatch.ParseArguments(words, nil)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%q is no option", rest[0])
+		err = fmt.Errorf("%q is not an option", rest[0])
 	}
 	if err != nil {
 		return usageError(r.cmd, "--sbatch: %v", err)
@@ -65,11 +66,13 @@ func (r *scriptRun) applySlurmOptions() error {
 	r.job.Settings.After = append(r.job.Settings.After, s.After...)
 	r.staysPlain = s.Account.InPlace != nil // it has no private files, and retryInPlace edits its text
 	if s.Account.InPlace != nil && r.flags.key != "" {
-		return usageError(r.cmd, "--key cannot be used with --chdir, because each such command is signed for one start")
+		return usageError(r.cmd, "--key cannot be used with --chdir, because a job that runs in place is signed "+
+			"for a single start")
 	}
 	if r.job.Settings.After != nil && s.Account.InPlace == nil && len(s.References()) == 0 {
-		r.notify("Warning: the job gets a copy of the project as it is now, without the outputs of the jobs that it waits " +
-			"for. To pass files on, run all of them with --chdir, or name the files as consort:JOB/files.")
+		r.notify("Warning: the job gets a copy of the project as it is now, without the outputs of the jobs that " +
+			"it waits for. To pass files between jobs, run all of them with --chdir, or name the files as " +
+			"consort:JOB/files.")
 	}
 	if s.Array == nil {
 		return r.checkSingleJob()
@@ -80,7 +83,7 @@ func (r *scriptRun) applySlurmOptions() error {
 		must(flags.Set("parallel", strconv.Itoa(s.Array.Parallel)))
 	}
 	if r.asked.Sweep == "" && (r.flags.replace || r.onlyFailed) {
-		return usageError(r.cmd, `say which array is to run again with --name NAME; "consort sweep ls" lists the names`)
+		return usageError(r.cmd, `name the array to run again with --name NAME; "consort sweep ls" lists the names`)
 	}
 	if r.asked.Sweep == "" {
 		r.asked.Sweep = s.Sweep
@@ -126,7 +129,7 @@ func (r *scriptRun) awaitSlurm(ctx context.Context, find func() (*userapi.Job, e
 			reason = " (" + job.Reason + ")"
 		}
 	}
-	r.notify("Slurm has not accepted the job yet%s. The job waits, and fails if Slurm refuses it for good.", reason)
+	r.notify("Slurm has not accepted the job yet%s. The job waits, and fails if Slurm refuses it permanently.", reason)
 	return nil
 }
 

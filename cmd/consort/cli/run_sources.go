@@ -26,7 +26,7 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 	}
 
 	if isLastingRefusal(err) {
-		r.asked.Warnf("Warning: the provenance will not say from which commit and jobs the uploaded files come: %v", err)
+		r.asked.Warnf("Warning: the provenance will not record which commit and jobs the uploaded files come from: %v", err)
 		return nil
 	}
 	if err != nil {

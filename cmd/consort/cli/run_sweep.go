@@ -110,7 +110,8 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	case err != nil:
 		return false, err
 	case old.Definition != ids.ScriptName(old.Owner, r.script.Name()):
-		return false, fmt.Errorf("the sweep %s runs %s; choose another name, or delete it first", old.Name,
+		return false, fmt.Errorf("the sweep %s already exists and runs %s; choose another name, or delete that "+
+			"sweep first", old.Name,
 			cmp.Or(old.Script, ids.ShortName(old.Definition)))
 	}
 	earlier, err := storedBundle(ctx, r.c, old)
@@ -131,6 +132,7 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	if err == nil && r.project.Bundle.Digest == earlier.Digest && r.account.InPlace != nil && hasFailed {
 		r.flags.replace = false
 		r.onlyFailed = true
+		r.isNextRound = true
 		r.script.NextVersion(earlier, true)
 		return false, r.makeProject(ctx)
 	}
@@ -147,11 +149,12 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	}
 	done := old.Counts.Completed + old.Counts.Running
 	return false, &advice{
-		fmt.Errorf("the sweep %s exists (%s), and this has changed: %s", old.Name, countsText(old.Counts),
+		fmt.Errorf("the sweep %s already exists (%s), and the following has changed: %s", old.Name, countsText(old.Counts),
 			ownscript.Some(changed)),
-		fmt.Sprintf("Nothing was started. --replace would run its %s again. --only-failed would run %d again, and keep the %d "+
-			"that have completed or run. Both add new rows.\nIf a file does not matter, leave it out with --without.",
-			countRows(old.Counts.Rows), old.Counts.Rows-done, done),
+		fmt.Sprintf("Nothing was started. %s would run its %s again. --only-failed would run %d again, and "+
+			"keep the %d that are completed or running. Both options also add new rows.\nIf a changed file does not "+
+			"matter, leave it out with --without.",
+			r.script.RerunFlag(), countRows(old.Counts.Rows), old.Counts.Rows-done, done),
 	}
 }
 
@@ -189,16 +192,16 @@ func (r *scriptRun) makeNextVersion(ctx context.Context, earlier *definition.Bun
 	return changed, r.makeProject(ctx)
 }
 
-const otherTypes = "the kind of values that vary"
+const otherTypes = "the types of the values that vary"
 
 // otherChanges names what differs in two versions of a script, except for their folders.
 func otherChanges(a, b *definition.Definition) (changed []string) {
 	varying := func(d *definition.Definition) []definition.Parameter {
 		return slices.DeleteFunc(append([]definition.Parameter{}, d.Parameters...), func(p definition.Parameter) bool { return p.Secret })
 	}
-	ofSite := "what it uses at its site"
+	ofSite := "the paths and settings at the site"
 	if a.IsLeftToSlurm() || a.OwnSite().InPlace != nil {
-		ofSite = "its options, its directory or " + ofSite
+		ofSite = "the sbatch options, the directory, or " + ofSite
 	}
 	changed = ownscript.ChangedVariables(a, b)
 	for what, isSame := range map[string]bool{
@@ -244,7 +247,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	} else if r.flags.dryRun {
-		r.notify("The command has %s. Nothing was created.", countRows(r.script.Rows.Len()))
+		r.notify("The sweep would have %s from this command. Nothing was created.", countRows(r.script.Rows.Len()))
 		return nil
 	}
 	r.tie.set(tied{Sweep: change.Sweep.ID})
@@ -253,6 +256,9 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 		r.sweepNumbers().write(r.numberSubject(), place.Number)
 	}
 	r.recordSweep(change)
+	if r.isNextRound { // the earlier version is the same script
+		change.Notes = slices.DeleteFunc(change.Notes, func(note string) bool { return note == userapi.EarlierRowsNote })
+	}
 	r.warnAll(change.Notes)
 	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))
 	if r.flags.replace && !r.again && change.Jobs() == 0 {
@@ -284,7 +290,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	case origin.IsArray:
 		r.notify("Wait for its tasks and get their files with: consort run --attach %s", r.asked.Sweep)
 	default:
-		r.notify("Get its files with the same command without --detach.")
+		r.notify("To download the sweep's files, repeat the command without --detach.")
 	}
 	return r.printID(change.Sweep.ID, change)
 }
@@ -293,7 +299,7 @@ func (r *scriptRun) sayGrant(change *userapi.SweepChange) {
 	d := r.project.Bundle.Definition
 	asked, _ := d.Resources(fieldValues(r.job.Fields))
 	if change.Jobs() > 0 && r.script.Rows.FirstResources() == nil {
-		r.notify("Each row has %s.", r.grantText(&userapi.Job{
+		r.notify("Each row requests %s.", r.grantText(&userapi.Job{
 			Resources:       userapi.Resources{Cores: asked.Cores, Tasks: asked.Tasks, MemoryBytes: asked.MemoryBytes},
 			RunLimitSeconds: *cmp.Or(r.job.Settings.RunLimit, new(int64(d.Duration.Default.Std().Seconds()))),
 		}))

@@ -11,7 +11,8 @@ import (
 
 func (r *scriptRun) addVariableFlags() {
 	flags := r.cmd.Flags()
-	flags.StringArrayVar(&r.asked.Env, "env", nil, "set an environment variable, `NAME[=VALUE]`; without a value, pass yours; repeatable")
+	flags.StringArrayVar(&r.asked.Env, "env", nil, "set an environment variable, `NAME[=VALUE]`; NAME alone "+
+		"passes your current value; repeatable")
 	flags.StringArrayVar(&r.asked.SecretNames, "secret", nil, "pass your variable `NAME`, and keep its value out of all records; repeatable")
 	r.asked.LookupEnv = os.LookupEnv
 }

@@ -16,23 +16,23 @@ import (
 	"consort/shared/sbatch"
 )
 
-const sbatchHelp = `Submit a job script with the options and defaults of Slurm's sbatch, and print the id of the job. This is a front end to
-"consort run". At your own site ("consort site connect"), the cluster's sbatch judges the options.
+const sbatchHelp = `Submit a job script with the options and defaults of Slurm's sbatch, and print the job's id. This is a front end to
+"consort run". At your own site ("consort site connect"), the cluster's sbatch checks the options.
 
-On the cluster, the job runs in the current directory. From another machine, it runs in the directory of --chdir, or in
-the directory of a script SITE:/path/job.slurm. Otherwise it runs in a copy of your project, and --wait or
-"consort run --attach ID" downloads its files.
+On the cluster, the job runs in the working directory. From another machine, it runs in the directory given by --chdir,
+or in the script's directory if you name the script as SITE:/path/job.slurm. Otherwise it runs in a copy of your project,
+and --wait or "consort run --attach ID" downloads its files.
 
   --array=1-200%20         creates a sweep with one row for each task; the id is the name of that sweep
-  --dependency=afterok:ID  takes the ids that this command prints, and those of Slurm
-  --export=ALL,NAME        ALL is the environment of a new login at the cluster; only named variables are sent
+  --dependency=afterok:ID  accepts the ids that this command prints, and Slurm's job ids
+  --export=ALL,NAME        ALL is the environment of a new login on the cluster; only named variables come from your shell
   --parsable               prints only the id
   --test-only              asks the cluster's sbatch about the request, and submits nothing
-  --wait                   waits for the job, and ends with its exit status
+  --wait                   waits for the job, and exits with the job's exit status
   --wrap=COMMAND           runs a shell command; without a script or --wrap, the script is read from standard input
 
-Long options of "consort run" that sbatch lacks work too, such as --site, --with, --secret and --name. -o and -q have the
-meaning of sbatch.`
+You can also use long options of "consort run" that sbatch does not have, such as --site, --with, --secret and --name.
+-o and -q mean the same as in sbatch.`
 
 // sbatchFlags are the flags of Consort that "consort sbatch" takes. Plug-ins of Slurm use others, such as --image.
 var sbatchFlags = strings.Fields(`server token token-file site with without only-named fetch dir env secret conda packages yes resend

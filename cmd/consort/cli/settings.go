@@ -23,7 +23,7 @@ func addSettingFlags(cmd *cobra.Command) {
 			flag.Value, flag.NoOptDefVal = switchValue{flag.Value}, "true"
 		}
 		if s.Alias != "" {
-			flags.Var(flags.Lookup(s.Flag).Value, s.Alias, "the same as --"+s.Flag+", by its name in UWS: `text`")
+			flags.Var(flags.Lookup(s.Flag).Value, s.Alias, "`text`; the UWS name for --"+s.Flag)
 		}
 	}
 }

@@ -27,13 +27,13 @@ func (a *App) jobShareCommand() *cobra.Command {
 		filter jobFilter
 	)
 	cmd := command("share ID...", "Let others read jobs",
-		`Let users, groups, or everybody with a link read jobs: their parameters, results and logs. They can change nothing.
-What other jobs made stays hidden, unless you share these jobs, too. Without flags, show who can read the jobs.
+		`Let users, groups, or everybody with a link read jobs: their parameters, results and logs. They cannot change anything.
+Results of other jobs stay hidden, unless you share those jobs too. Without flags, show who can read the jobs.
 
-With a link, each result gets an address for curl, TOPCAT and Python, which works as long as the link does.
+With a link, each result gets a URL for curl, TOPCAT and Python, which works as long as the link does.
 
-All users are in the group "users". With --stop, the users, groups or links lose the right at once; without others, all
-do.`,
+All users are in the group "users". With --stop, the named users, groups or links lose access at once; --stop alone ends
+all sharing.`,
 		`  consort job share j01ke5nz
   consort job share j01ke5nz --user bob --group radio
   consort job share j01ke5nz --link --days 7
@@ -63,9 +63,10 @@ do.`,
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.users, "user", nil, "share with this `user`; repeatable")
 	flags.StringArrayVar(&f.groups, "group", nil, "share with this `group`; repeatable")
-	flags.BoolVar(&f.link, "link", false, "make a link with which everybody can read the job")
-	flags.Var(flagvalue.Whole(&f.days, 30), "days", "`number` of days until the link ends")
-	flags.BoolVar(&f.transfers, "transfers", false, "let the link's visitors have results sent that stay at their site")
+	flags.BoolVar(&f.link, "link", false, "create a link with which everybody can read the job")
+	flags.Var(flagvalue.Whole(&f.days, 30), "days", "`number` of days until the link expires")
+	flags.BoolVar(&f.transfers, "transfers", false, "let visitors with the link request the transfer of results "+
+		"that are kept at the site")
 	flags.BoolVar(&f.stop, "stop", false, "stop sharing")
 	a.acceptConfirmedFilters(cmd, &filter)
 	return cmd

@@ -79,13 +79,13 @@ func (a *App) describeLink(job string, link *userapi.Link) {
 	case link.FilesExpire.IsZero():
 	case link.FilesExpire.Before(link.Expires.Add(-24 * time.Hour)): // by default, both have 30 days
 		days := max(0, int(time.Until(link.Expires).Hours()/24)) + 1
-		a.notify("The files expire on %s UTC, before link %s ends. To keep them: consort job keep %s --days %d",
+		a.notify("The files expire on %s UTC, earlier than link %s. To keep them: consort job keep %s --days %d",
 			timeText(link.FilesExpire), link.ID, job, days)
 	default:
 		a.notify("The files expire on %s UTC.", timeText(link.FilesExpire))
 	}
 	if len(link.Results) > 0 {
-		a.notify("Addresses for curl, TOPCAT and Python, which work as long as link %s:", link.ID)
+		a.notify("URLs for curl, TOPCAT and Python, which work as long as link %s:", link.ID)
 	}
 	for _, r := range link.Results {
 		a.notify("  %s: %s", r.ID, r.URL)

@@ -32,31 +32,33 @@ type siteConnect struct {
 
 // setupFlags are passed to "consort-agent personal setup".
 var setupFlags = map[string]string{
-	"account":    "`name` of the account that pays for jobs",
-	"partition":  "`name` of the usual partition",
-	"qos":        "`name` of the usual quality of service",
+	"account":    "`name` of the account to charge for jobs",
+	"partition":  "`name` of the default partition",
+	"qos":        "`name` of the default quality of service",
 	"constraint": "`features` that nodes must have by default, as for sbatch; empty: none",
 	"batch":      "batch `system`, such as slurm, or local for a workstation (default: the one in your PATH)",
-	"work":       "`path` for jobs and packages, which the compute nodes see (default: $SCRATCH, $WORK or your home)",
+	"work":       "`path` for jobs and packages, visible to the compute nodes (default: $SCRATCH, $WORK or your home)",
 	"restart":    "`how` the agent is restarted: systemd, scrontab or none (default: what the centre allows)",
 }
 
 func (a *App) siteConnectCommand() *cobra.Command {
 	o := new(siteConnect)
-	cmd := a.ownSiteCommand(&o.ownSite, command("connect [USER@HOST]", "Make your account at a cluster a site of your own",
+	cmd := a.ownSiteCommand(&o.ownSite, command("connect [USER@HOST]", "Turn your account on a cluster into your "+
+		"own site",
 		`Log in once with your own ssh, and set up an agent under your account. Only your jobs run there: your scripts, and the
-codes of "consort site allow". The cluster must reach the server; it needs no administrator. On the cluster itself,
-leave out USER@HOST: that connects the account on this machine, without ssh.
+codes that you allow with "consort site allow". The cluster must be able to reach the server. You need no help from an
+administrator. On the cluster itself, leave out USER@HOST: that connects your account on this machine, without ssh.
 
-Repeat the command to start an agent that has ended, to change the account or the partition, or to add the key of
-another machine. The name of the site is enough then. It never starts a second agent.
+Repeat the command to restart an agent that has stopped, to change the account or the partition, or to add another
+machine's key. You can then give the site's name instead of USER@HOST. The command never starts a second agent.
 
-The agent comes from the server, which you thereby trust, or from --agent. Only --upgrade replaces it.`,
+The agent program is downloaded from the server, so you trust the server with your account. To avoid that, give your own
+copy with --agent. Only --upgrade replaces an installed agent.`,
 		"  consort site connect ada@login.tycho.example.org\n  consort site connect tycho --upgrade --agent ./consort-agent",
 		argumentCount(0, 1), nil), o.connect)
 	flags := cmd.Flags()
-	flags.StringVar(&o.shortName, "name", "", "`name` of the site (default: from the host)")
-	flags.StringVar(&o.agentFile, "agent", "", "`file` with consort-agent for the cluster, in place of the server's")
+	flags.StringVar(&o.shortName, "name", "", "`name` of the site (default: derived from the host name)")
+	flags.StringVar(&o.agentFile, "agent", "", "install this consort-agent `file` instead of downloading the server's")
 	a.addAuthorityFlag(cmd, siteAuthorityUsage)
 	flags.BoolVar(&o.upgrade, "upgrade", false, "replace the agent; its jobs continue")
 	for name, usage := range setupFlags {
@@ -84,24 +86,26 @@ func nameOfHost(destination string) string {
 
 func (o *siteConnect) connect(ctx context.Context, args []string) error {
 	if len(args) == 0 && runtime.GOOS != "linux" {
-		return usageError(o.cmd, "name the cluster as USER@HOST; this machine cannot be a site, which needs Linux")
+		return usageError(o.cmd, "name the cluster as USER@HOST; this machine cannot be a site, because a site "+
+			"needs Linux")
 	}
 	if o.shortName != "" {
 		if o.name = ids.PersonalSite(o.owner, o.shortName); len(o.shortName) < 2 || !ids.ValidSite(o.name) {
-			return usageError(o.cmd, "--name must have 2 to %d small letters, digits and single hyphens", ids.MaxPersonalName)
+			return usageError(o.cmd, "--name must have 2 to %d characters: lower-case letters, digits and single "+
+				"hyphens", ids.MaxPersonalName)
 		}
 	}
 	if setting, err := o.c.PersonalSites(ctx); userapi.IsNotFound(err) || err == nil && setting.Limit == 0 && len(o.sites) == 0 {
-		return &advice{errors.New("this server has no personal sites"),
-			"An operator turns them on with: consort site personal --limit 3"}
+		return &advice{errors.New("this server does not allow personal sites"),
+			"An operator can turn them on with: consort site personal --limit 3"}
 	}
 	if err := o.logIn(ctx, strings.Join(args, "")); err != nil {
 		return err
 	}
 	o.name = cmp.Or(o.name, ids.PersonalSite(o.owner, o.defaultName()))
 	if o.hasAgents && !slices.Contains(o.installed, o.name) && !o.upgrade && o.agentFile == "" { // a server can feign that
-		return &advice{errors.New("this account has an agent, but for another site, user or server"),
-			"For a further site, add --upgrade. " + trustsServer + "; --agent FILE does not."}
+		return &advice{errors.New("this account already has an agent, but for another site, user or server"),
+			"To add another site, use --upgrade. " + trustsServer + "; --agent FILE does not."}
 	}
 	if err := o.checkAgentFlags(); err != nil {
 		return err
@@ -124,7 +128,8 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 		err = o.finish(withToken(token, o.agentLine(setup...)), o.name+" is not ready")
 	}
 	if err != nil {
-		return &advice{err, "The same command continues. To remove what it has made: consort site disconnect " + ids.ShortSite(o.name)}
+		return &advice{err, "Repeat the command to continue. To remove what it has set up so far: consort site " +
+			"disconnect " + ids.ShortSite(o.name)}
 	}
 	if o.checkLogout(ctx) {
 		o.notify("Run a script there with: consort run --site %s SCRIPT", ids.ShortSite(o.name))
@@ -161,8 +166,9 @@ func (o *siteConnect) checkAgentFlags() error {
 func (o *siteConnect) invite(ctx context.Context) (string, error) {
 	if s := ownscript.FindSite(o.sites, o.name); s != nil && s.State != "invited" && s.State != "revoked" {
 		if _, err := o.shell.Run("test -e "+shellword.Quote(o.file("agent.toml")), nil); err != nil {
-			return "", &advice{fmt.Errorf("you have a site %s, and its files are not in this account", o.name),
-				"For a further site, add --name NAME. If its files are lost, first run: consort site revoke " + o.name}
+			return "", &advice{fmt.Errorf("you already have a site %s, but its files are not in this account", o.name),
+				"To add another site, use --name NAME. If the existing site's files are lost, first run: consort " +
+					"site revoke " + o.name}
 		}
 		return "", nil
 	}
@@ -200,7 +206,7 @@ func (o *siteConnect) install(ctx context.Context) error {
 	}
 	if slices.Contains(o.installed, o.name) && !o.upgrade {
 		if o.agentFile != "" {
-			o.notify("The site has an agent. To replace it, add --upgrade.")
+			o.notify("The site already has an agent. To replace it, add --upgrade.")
 		}
 		return nil
 	}
@@ -209,7 +215,7 @@ func (o *siteConnect) install(ctx context.Context) error {
 		return err
 	}
 	if !bytes.HasPrefix(program, []byte(elf.ELFMAG)) {
-		return errors.New("that agent is no program for Linux")
+		return errors.New("that agent file is not a Linux program")
 	}
 	return o.shell.Put(o.file(agentName), program, `chmod 700 "$new" && { "$new" personal run --help </dev/null | `+
 		`grep -q 'consort-agent personal run' || ! echo 'that is no consort-agent with personal sites' >&2; }`)
@@ -233,7 +239,7 @@ func (o *siteConnect) copyAuthority() error {
 func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
 	machine, isLinux := strings.CutPrefix(o.shell.System, "Linux ")
 	if !isLinux {
-		return nil, fmt.Errorf("a site needs Linux, and %s has %s", o.destination, o.shell.System)
+		return nil, fmt.Errorf("a site needs Linux, but %s runs %s", o.destination, o.shell.System)
 	} else if o.agentFile != "" {
 		o.notify("Copying the agent %s.", o.agentFile)
 		return os.ReadFile(o.agentFile)
@@ -242,12 +248,12 @@ func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; give the program with --agent FILE", err)
 	}
-	o.notify("Copying the agent of %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not.",
+	o.notify("Copying the agent from %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not.",
 		o.c.Server(), filelist.Hash(program))
 	return program, nil
 }
 
-const trustsServer = "This trusts the server with your account at the cluster"
+const trustsServer = "This trusts the server with your account on the cluster"
 
 // addOwnSite is "consort site add --personal". Only the token of its lines comes from the server.
 func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title string, authority []byte) error {
@@ -264,7 +270,7 @@ func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title stri
 	if err != nil {
 		return err
 	} else if i.Site != o.name || shellword.Quote(i.Token) != i.Token {
-		return errors.New("this server has no personal sites")
+		return errors.New("this server does not allow personal sites")
 	}
 	i.Command = strings.Join([]string{
 		fmt.Sprintf("(umask 077 && mkdir -p ~/%s) && cd ~/%[1]s", o.folder()),
@@ -277,8 +283,8 @@ func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title stri
 	if a.output == jsonFormat {
 		return a.printJSON(i)
 	}
-	a.notify("Paste these lines into bash at the cluster before %s UTC. They fetch the agent, unless you have put one into "+
-		"that folder. "+trustsServer+".", timeText(i.Expires))
+	a.notify("Paste these lines into bash on the cluster before %s UTC. They download the agent, unless you have "+
+		"already put it in the directory that they name. "+trustsServer+".", timeText(i.Expires))
 	_, err = fmt.Fprintln(a.Out, i.Command)
 	return err
 }

@@ -20,7 +20,8 @@ const logoutTime = 2 * time.Second
 func (o *siteConnect) checkLogout(ctx context.Context) bool {
 	if o.isLocal {
 		if o.Getenv("SLURM_JOB_ID") != "" {
-			o.notify("Warning: an agent that was started in a batch job ends with that job. Connect again on a login node then.")
+			o.notify("Warning: an agent that was started in a batch job stops when that job ends. When that " +
+				"happens, connect again on a login node.")
 		}
 		return true
 	}
@@ -29,9 +30,10 @@ func (o *siteConnect) checkLogout(ctx context.Context) bool {
 	if err != nil {
 		o.notify("Warning: cannot check whether the agent has survived the logout: %v", err)
 	} else if hasEnded {
-		o.notify("Warning: the agent did not survive the logout, so no job starts now. This centre seems to kill the "+
-			"processes of a login.\nUnless your scrontab restarts the agent already, run: consort site connect %s --restart scrontab\n"+
-			"Or ask the centre to allow \"loginctl enable-linger\", and use --restart systemd.", ids.ShortSite(o.name))
+		o.notify("Warning: the agent did not survive the logout, so no job can start. This cluster seems to kill "+
+			"your processes when you log out.\nUnless your scrontab already restarts the agent, run: consort site "+
+			"connect %s --restart scrontab\nOr ask the cluster's administrators to allow \"loginctl enable-linger\", "+
+			"and use --restart systemd.", ids.ShortSite(o.name))
 	}
 	return !hasEnded
 }

@@ -45,7 +45,7 @@ type ownSite struct {
 // ownSiteCommand makes such a command, whose first argument is a site or a destination.
 func (a *App) ownSiteCommand(o *ownSite, cmd *cobra.Command, run func(context.Context, []string) error) *cobra.Command {
 	o.App, o.cmd, cmd.ValidArgsFunction = a, cmd, cobra.NoFileCompletions
-	cmd.Flags().StringArrayVar(&o.sshOptions, "ssh", nil, "further `option` of ssh, such as --ssh=-p2222; repeatable")
+	cmd.Flags().StringArrayVar(&o.sshOptions, "ssh", nil, "extra ssh `option`, such as --ssh=-p2222; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if o.c, err = a.client(); err != nil {
 			return err
@@ -72,7 +72,7 @@ func (o *ownSite) readServer(ctx context.Context) (err error) {
 	if err := cmp.Or(err, meErr); err != nil {
 		return err
 	} else if me.Anonymous {
-		return &advice{errors.New("a personal site needs a login"), "Log in with: consort login URL\n" +
+		return &advice{errors.New("you must be logged in to have a personal site"), "Log in with: consort login URL\n" +
 			"Without a server, run on a login node: consort dev --batch slurm"}
 	}
 	o.owner, o.federation = me.Name, federationFolder(server.ClusterID)
@@ -172,16 +172,16 @@ const agentName = "consort-agent"
 func (a *App) siteAllowCommand() *cobra.Command {
 	o := new(ownSite)
 	cmd := a.ownSiteCommand(o, command("allow SITE CODE [OPTION...]", "Allow a published code at your own site",
-		`Run "consort-agent allow" at your site, if necessary by ssh, with all that follows SITE. It shows the code,
-and asks. The code then runs under your account at the cluster.`,
+		`Run "consort-agent allow" at your site, over ssh if necessary, with all arguments after SITE. It shows the code and
+asks for confirmation. The code then runs under your account on the cluster.`,
 		"  consort site allow tycho periodogram\n  consort site allow tycho fold@1.2 --partition gpu --yes",
 		argumentCount(2, -1), nil), func(ctx context.Context, args []string) error {
 		if err := o.logIn(ctx, args[0]); err != nil {
 			return err
 		} else if !slices.Contains(o.installed, o.name) {
-			return fmt.Errorf("you have no site at %s; make one with: consort site connect %[1]s", o.destination)
+			return fmt.Errorf("you have no site at %s; create one with: consort site connect %[1]s", o.destination)
 		}
-		return o.finish(o.agentLine(append([]string{"allow", "--config", o.file("agent.toml")}, args[1:]...)...), "it is not allowed")
+		return o.finish(o.agentLine(append([]string{"allow", "--config", o.file("agent.toml")}, args[1:]...)...), "the code was not allowed")
 	})
 	cmd.Flags().SetInterspersed(false)
 	return cmd
@@ -190,8 +190,9 @@ and asks. The code then runs under your account at the cluster.`,
 func (a *App) siteDisconnectCommand() *cobra.Command {
 	o := new(ownSite)
 	return a.ownSiteCommand(o, command("disconnect NAME", "Remove your own site",
-		`End the agent, if necessary by ssh, and remove its service, its folders and the site. Results on the server stay, and
-so do the files that your scripts have written elsewhere. If you cannot log in any more, use "consort site revoke".`,
+		`Stop the agent, over ssh if necessary, and remove its service, its directories and the site. Results on the server are
+kept, and so are the files that your scripts have written elsewhere. If you cannot log in to the cluster any more, use
+"consort site revoke".`,
 		"  consort site disconnect tycho", argumentCount(1, 1), nil), o.disconnect)
 }
 
@@ -208,7 +209,8 @@ func (o *ownSite) disconnect(ctx context.Context, args []string) (err error) {
 	if site != nil && site.State != "revoked" {
 		if jobs := *cmp.Or(site.Running, new(int)); jobs > 0 {
 			return &advice{fmt.Errorf("%s still has jobs: %d", o.name, jobs),
-				"Wait for them or abort them, while its agent runs. To give them up: consort site revoke " + o.name}
+				"Wait for the jobs or abort them while the agent is still running. To abandon them: consort site " +
+					"revoke " + o.name}
 		}
 		if err := o.c.RevokeSite(ctx, o.name); err != nil {
 			return err
@@ -218,7 +220,7 @@ func (o *ownSite) disconnect(ctx context.Context, args []string) (err error) {
 	if slices.Contains(o.installed, o.name) {
 		line = o.agentLine("personal", "remove") + " && " + line
 	}
-	if err := o.finish(line, "files of the site are left; repeat the command"); err != nil {
+	if err := o.finish(line, "some of the site's files could not be removed; repeat the command"); err != nil {
 		return err
 	}
 	o.notify("%s is removed.", o.name)
@@ -229,7 +231,7 @@ func (a *App) sitePersonalCommand() *cobra.Command {
 	var limit int
 	cmd := command("personal", "Read or set how many sites each user may have",
 		`Print how many personal sites each user may have. Operators change that with --limit. With 0, no personal site gets
-new jobs. A lower limit removes no site; "consort site revoke" does.`,
+new jobs. Lowering the limit does not remove existing sites; use "consort site revoke" for that.`,
 		"  consort site personal\n  consort site personal --limit 3", argumentCount(0, 0), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 		if cmd.Flags().Changed("limit") {

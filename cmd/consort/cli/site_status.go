@@ -16,8 +16,8 @@ import (
 func (a *App) siteStatusCommand() *cobra.Command {
 	cmd := command("status [SEARCH]", "Show which sites take jobs, and which code works where",
 		`Show the sites that you may use, or those whose name, title or tag contains SEARCH: their state, their planned downtimes,
-and the outcome of the tests of each code: passed, failed or differs. While the test of a code fails at a site, its jobs
-go to other sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs wait there.`,
+and each code's test outcome: passed, failed or differs. While a code's test fails at a site, that code's jobs go to other
+sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs wait there.`,
 		"  consort site status\n  consort site status meudon -o json",
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			search, all := "", []userapi.SiteStatus{}
@@ -122,11 +122,12 @@ func (a *App) siteDowntimeCommand() *cobra.Command {
 	var start, end, reason string
 	var cancel bool
 	cmd := command("downtime NAME", "Plan or cancel a downtime of a site",
-		`Plan a downtime of a site. Before it, the site takes only jobs whose run limit ends in time, and during it none. Users
-read the times and the reason in advance. Times are in UTC, unless they have an offset such as +01:00.
+		`Plan a downtime for a site. Before the downtime, the site accepts only jobs whose time limit lets them finish in time.
+During the downtime, it accepts none. Users see the times and the reason in advance. Times are in UTC, unless they have an
+offset such as +01:00.
 
-To change a downtime, give its start again. --cancel removes one, also if it has begun. Operators and the administrators
-of the site can do this.`,
+To change a downtime, plan it again with the same start. --cancel removes a downtime, even if it has begun. Operators and
+the site's administrators can do this.`,
 		`  consort site downtime meudon --start 2030-01-05T06:00 --end 2030-01-05T18:00 --reason "Upgrade of Slurm"
   consort site downtime meudon --end 2h --reason "New switch"
   consort site downtime meudon --cancel`,
@@ -158,9 +159,9 @@ of the site can do this.`,
 		return err
 	})
 	flags := cmd.Flags()
-	flags.StringVar(&start, "start", "", "`time` of the start, or how long until then, such as 2d (default: now)")
-	flags.StringVar(&end, "end", "", "`time` of the end, or the length, such as 12h")
-	flags.StringVar(&reason, "reason", "", "`text` for users")
+	flags.StringVar(&start, "start", "", "start `time`, or how long until the start, such as 2d (default: now)")
+	flags.StringVar(&end, "end", "", "end `time`, or the downtime's length, such as 12h")
+	flags.StringVar(&reason, "reason", "", "`text` that users will see")
 	flags.BoolVar(&cancel, "cancel", false, "remove the downtime; if the site has several, --start chooses it")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

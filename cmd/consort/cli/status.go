@@ -24,7 +24,7 @@ func (a *App) projectStatusCommand() *cobra.Command {
 	var forget, ignore []string
 	cmd := command("status", "Show which outputs of your project are out of date",
 		`List the files that jobs have produced in this project, and the jobs that are running or not yet downloaded. An output
-is out of date if a file that its job has read has changed, or is out of date itself.
+is out of date if its job read a file that has changed since, or that is itself out of date.
 
 The command then prints the commands that bring everything up to date, in order. It takes them from this machine's
 record of your earlier commands, and runs nothing itself.
@@ -38,8 +38,10 @@ up to date but the server could not be asked about retractions.`,
 			return a.showStatus(cmd.Context(), check, forget, ignore)
 		})
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
-	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop listing the command with this `output`, job or sweep; repeatable")
-	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "accept the new data, or the missing files of rows, at this `path`; repeatable")
+	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop listing the command that produced this `output`, job "+
+		"or sweep; repeatable")
+	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "stop reporting the new data file, or the missing file of "+
+		"a row, at this `path`; repeatable")
 	return cmd
 }
 
@@ -135,7 +137,8 @@ func ignoreFiles(record *history.Record, top string, names []string) error {
 	for _, name := range names {
 		steps := status.New(record, top, top).Ignore(realPath(name))
 		if name == "" || steps == nil {
-			return fmt.Errorf("--ignore %s: this is neither new data nor the missing file of a row", name)
+			return fmt.Errorf("--ignore %s: consort status does not report this path as new data or as the "+
+				"missing file of a row", name)
 		}
 		for _, s := range steps {
 			if err := record.Save(s); err != nil {

@@ -41,25 +41,26 @@ Set inputs with -f:
   -f NAME=@FOLDER             a folder with all its content, if the definition has format 2
   -f NAME=consort:JOB/RESULT  a result of another job; if that job has not ended, the new job waits for it
   -f NAME=sweep:SWEEP/RESULT  a result of every row of a sweep, in the order of the rows; the job waits for the sweep.
-                              It needs all rows, unless you add --partial or write RESULT:partial
+                              All rows must complete, unless you add --partial or write RESULT:partial
   -f NAME=consort:JOB/input:INPUT
                               an input of an earlier job
-  -f NAME=upload:ID           a file that "consort upload send" or another tus client has sent
-  -f NAME=URL                 an http, https or s3 URL, which the site fetches; for a login, see consort credential
+  -f NAME=upload:ID           a file uploaded with "consort upload send" or another tus client
+  -f NAME=URL                 an http, https or s3 URL, which the site downloads; for passwords, see consort credential
 
-With --like JOB, repeat a job except for what you give: the same version, parameters, inputs, resources, label and
-sites. No file is uploaded again. Add NAME to use the current version of the code. Secrets must be given again.
+--like JOB repeats a job with the same version, parameters, inputs, resources, label and sites, except for those that
+you set. No file is uploaded again. Add NAME to use the current version of the code. Secrets must be given again.
 
-Files from 32 MiB are sent as resumable uploads. After an interruption, run the same command again to continue.
+Uploads of 32 MiB or more can be resumed. After an interruption, run the same command again to continue.
 
 If the connection fails, the command retries and never creates a second job. To repeat a submission yourself, for
 example in a script that may run twice, use the same --key each time.
 
-If a completed job already did the same (same version, inputs and parameters), a message names it. With --reuse, the
+If an identical job has already completed (same version, inputs and parameters), a message names it. With --reuse, the
 new job gets the results of that job at once, and its provenance says so.
 
-With --dry-run, no job is created and no file is sent. The command prints which sites could run the job, why the others
-cannot, and how long such jobs usually wait: half of them, and 90 %. The exit status is 0 if some site could run it.`,
+With --dry-run, no job is created and no file is uploaded. The command prints which sites could run the job, why the
+others cannot, and how long such jobs usually wait (the median and the 90th percentile). The exit status is 0 if at
+least one site could run the job.`,
 		`  consort job submit periodogram -p min_period=2 -f series=@sunspots.csv --wait
   consort job submit fold -f series=@sunspots.csv -p period=11.0
   consort job submit probe -f input=consort:j01ke5nz/answer --run-id night-42
@@ -94,15 +95,16 @@ func (f *submitFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
 	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=URL and so on; repeatable")
 	flags.BoolVar(&f.partial, "partial", false, "with -f NAME=sweep:SWEEP/RESULT: run without the rows that failed")
-	flags.StringVar(&f.like, "like", "", "repeat this `job`, except for what is given")
+	flags.StringVar(&f.like, "like", "", "repeat this `job`, except for the values that you set")
 	flags.StringArrayVar(&f.unset, "unset", nil, "with --like: do not repeat the parameter or input `name`; repeatable")
-	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second submission with the same key creates no second job")
+	flags.StringVar(&f.key, "key", "", "idempotency `key`: submitting again with the same key does not create a "+
+		"second job")
 	addSettingFlags(cmd)
 	flags.BoolVar(&f.draft, "draft", false, "leave the job PENDING instead of running it")
 	flags.BoolVarP(&f.wait, "wait", "w", false, "wait until the job has ended; the exit status is as for \"job wait\"")
 	flags.StringVar(&f.timeout, "timeout", "", "with --wait: stop waiting after this `time`, such as 10m")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "create nothing: check the job, and show which sites could run it")
-	flags.BoolVar(&f.reuse, "reuse", false, "use the results of a completed job that did the same, if there is one")
+	flags.BoolVar(&f.reuse, "reuse", false, "reuse the results of an identical completed job, if there is one")
 }
 
 func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
@@ -225,7 +227,7 @@ func (f *submitFlags) check(cmd *cobra.Command) error {
 	case f.draft && f.reuse:
 		return usageError(cmd, "--draft and --reuse cannot be used together: a draft has no results")
 	case f.timeout != "" && !f.wait:
-		return usageError(cmd, "--timeout limits the time of --wait and needs it; to limit the run, use --duration")
+		return usageError(cmd, "--timeout works only with --wait; to set the job's time limit, use --duration")
 	}
 	return f.allowMissingRows(cmd)
 }
@@ -235,7 +237,8 @@ func (f *submitFlags) allowMissingRows(cmd *cobra.Command) error {
 	if !f.partial {
 		return nil
 	}
-	err := usageError(cmd, "--partial needs an input that gathers a sweep: -f NAME=sweep:SWEEP/RESULT")
+	err := usageError(cmd, "--partial needs an input that takes the results of a whole sweep: -f "+
+		"NAME=sweep:SWEEP/RESULT")
 	for i, given := range f.inputs {
 		name, value, _ := strings.Cut(given, "=")
 		if ref, ok := definition.ParseReference(value).Sweep(); ok {
@@ -261,7 +264,7 @@ func (a *App) warnAboutJob(made *userapi.Submitted) {
 func (a *App) reportReuse(ctx context.Context, c *userapi.Client, made *userapi.Submitted, reuse bool) {
 	if !reuse {
 		if made.Computed != "" {
-			a.notify("Job %s has already done the same. Fetch its results, or use them with --reuse.", made.Computed)
+			a.notify("The identical job %s has already completed. Download its results, or reuse them with --reuse.", made.Computed)
 		}
 		return
 	}
@@ -269,11 +272,11 @@ func (a *App) reportReuse(ctx context.Context, c *userapi.Client, made *userapi.
 	switch {
 	case err != nil: // the job exists; "consort job get" shows where its results are from
 	case job.ReusedFrom != "":
-		a.notify("The results are those of job %s, which did the same.", job.ReusedFrom)
+		a.notify("The results are reused from the identical job %s.", job.ReusedFrom)
 	case slices.ContainsFunc(job.Inputs, func(in userapi.Input) bool { return in.Awaited }):
-		a.notify("When its inputs are there, the job takes the results of a job that did the same, if there is one.")
+		a.notify("When its inputs are ready, the job reuses the results of an identical job, if there is one.")
 	default:
-		a.notify("No completed job did the same, so this job runs.")
+		a.notify("No identical job has completed, so this job runs.")
 	}
 }
 
@@ -327,17 +330,17 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		return errNoAfter
 	case errors.As(err, &p) && refusedInputReference(p, s) != "":
 		return &advice{
-			errors.New("the server is too old to use an input of a job that has a result of the same name"),
-			fmt.Sprintf("Ask its operator for an upgrade, or send the file again: "+
-				"consort job submit --like JOB -f %s=@FILE", refusedInputReference(p, s)),
+			errors.New("the server is too old to reuse a job's input when that job has a result with the same name"),
+			fmt.Sprintf("Ask its operator for an upgrade, or upload the file again: consort job submit --like JOB "+
+				"-f %s=@FILE", refusedInputReference(p, s)),
 		}
 	case errors.As(err, &p) && p.Status == 400 && ids.IsScript(s.Definition):
 		return err // only "consort run" can give a script other values
 	case errors.As(err, &p) && (p.Status == 400 || p.Code == "missing-parameters"):
 		return &advice{err, "See its parameters and inputs with: consort definition show " + s.Definition + hint}
 	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:
-		return &advice{err, "The job may exist or not. Run the same command with --key " + s.Key +
-			" to find it or to create it; it never creates a second one."}
+		return &advice{err, "The job may or may not have been created. Run the same command with --key " + s.Key +
+			" to find it or to create it; that never creates a second job."}
 	}
 	return err
 }
@@ -348,7 +351,7 @@ func missingAtSign(inputs []string, refused error) string {
 	for _, given := range inputs {
 		name, value, _ := strings.Cut(given, "=")
 		if strings.Contains(refused.Error(), name+": ") && looksLikeFile(value) {
-			hint += fmt.Sprintf("\nTo send a file, write -f %s=@%s", name, value)
+			hint += fmt.Sprintf("\nTo upload a file, write -f %s=@%s", name, value)
 		}
 	}
 	return hint
@@ -421,18 +424,18 @@ func splitInput(cmd *cobra.Command, given string) (name, value string, err error
 // completeReference completes the job's id in consort:JOB/RESULT. It refuses the name of a file without @.
 func completeReference(cmd *cobra.Command, c *userapi.Client, code findCode, given, value string) (string, error) {
 	if c == nil && definition.ParseReference(value).NamesSweep() {
-		return "", usageError(cmd, "-f %s needs a server; fetch the results first, and give their files", given)
+		return "", usageError(cmd, "-f %s needs a server; download the results first, and give their files", given)
 	}
 	rest, ok := strings.CutPrefix(value, definition.ResultScheme)
 	if !ok {
 		name := strings.TrimSuffix(given, "="+value)
 		if _, err := os.Stat(value); err == nil && looksLikeFile(value) && !code.takesOnlyIdentifiers(name) {
-			return "", usageError(cmd, "-f %s: to send the file, write -f %s=@%s", given, name, value)
+			return "", usageError(cmd, "-f %s: to upload the file, write -f %s=@%s", given, name, value)
 		}
 		return value, nil
 	}
 	if c == nil {
-		return "", usageError(cmd, "-f %s needs a server; fetch the result first, and give its file", given)
+		return "", usageError(cmd, "-f %s needs a server; download the result first, and give its file", given)
 	}
 	job, result, ok := strings.Cut(rest, "/")
 	if !ok || job == "" || result == "" {

@@ -18,8 +18,8 @@ import (
 
 func (a *App) sweepCommand() *cobra.Command {
 	return commandGroup("sweep", "Run a code for many values or files, and get one table",
-		`A sweep is many jobs of one code as one piece of work. It has a name, values for all its jobs, and rows: each row has
-its own values or files, and one job.
+		`A sweep (a parameter scan or job array) runs one code many times. It has a name, values that all its jobs share, and
+rows. Each row has its own values or files, and one job.
 
 NAME is one of your sweeps. For a sweep that somebody shares with you, write OWNER:NAME.`,
 		a.sweepSubmitCommand(), a.sweepListCommand(), a.sweepGetCommand(), a.sweepWaitCommand(), a.sweepRetryCommand(),
@@ -124,7 +124,7 @@ func countRows(n int) string {
 
 func (a *App) sweepGetCommand() *cobra.Command {
 	return a.sweepAction("get NAME", "Show a sweep",
-		"Show how far a sweep is, the values of all its rows, and its failures, grouped by their reason.",
+		"Show a sweep's progress, the values that all its rows share, and its failures, grouped by their reason.",
 		"  consort sweep get scan\n  consort sweep get ada:scan -o json", 1,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			s, err := c.Sweep(ctx, args[0])
@@ -254,8 +254,8 @@ func timeLeftText(s *userapi.Sweep) string {
 
 func (a *App) sweepAbortCommand() *cobra.Command {
 	return a.sweepAction("abort NAME", "Stop a sweep",
-		`Abort all jobs of a sweep that have not ended. Rows without a job get none. Completed rows stay. To resume it,
-submit the sweep again, or retry it.`,
+		`Abort all jobs of a sweep that have not ended. Rows that have no job yet are not started. Completed rows are kept. To
+continue the sweep, submit it again, or retry it.`,
 		"  consort sweep abort scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.AbortSweep(ctx, args[0]); err != nil {
 				return err
@@ -284,7 +284,7 @@ func (a *App) reportSweep(ctx context.Context, c *userapi.Client, name string, t
 
 func (a *App) sweepRemoveCommand() *cobra.Command {
 	cmd := a.sweepAction("rm NAME", "Delete a sweep and its jobs",
-		`Delete a sweep with all its jobs, their values and their files. Jobs that run are aborted. This cannot be undone.
+		`Delete a sweep with all its jobs, their values and their files. Running jobs are aborted. This cannot be undone.
 Jobs that have used its results keep their copies.`,
 		"  consort sweep rm scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.DeleteSweep(ctx, args[0]); err != nil {
@@ -301,8 +301,8 @@ func (a *App) sweepKeepCommand() *cobra.Command {
 	var days int
 	var cmd *cobra.Command
 	cmd = a.sweepAction("keep NAME", "Keep the files of a sweep longer",
-		`Keep the files of all jobs of a sweep for the given number of days from now, or as long as their code allows if this
-is shorter. The table of a sweep stays when its files expire.`,
+		`Keep the files of all jobs of a sweep for the given number of days from now, or as long as their code allows if that
+is shorter. A sweep's table is kept even after its files expire.`,
 		"  consort sweep keep scan\n  consort sweep keep scan --days 90", 1,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			if days < 1 || days > maxKeepDays {
@@ -325,8 +325,9 @@ is shorter. The table of a sweep stays when its files expire.`,
 func (a *App) sweepShareCommand() *cobra.Command {
 	var f shareFlags
 	cmd := a.sweepAction("share NAME", "Let others read a sweep",
-		`Let users or groups read a sweep, its table and all its jobs, also later ones. They can change nothing. Without
-flags, show who can read it. With --stop, the users or groups lose the right; without others, all do.`,
+		`Let users or groups read a sweep, its table and all its jobs, including later ones. They cannot change anything.
+Without flags, show who can read the sweep. With --stop, the named users or groups lose access; --stop alone ends all
+sharing.`,
 		`  consort sweep share scan --user bob --group radio
   consort sweep share scan --stop --user bob
   consort sweep share scan --stop`, 1,

@@ -18,7 +18,7 @@ import (
 func addLimitFlags(cmd *cobra.Command) {
 	cmd.Flags().Var(flagvalue.Whole(new(int), 0), "parallel", "run at most this `number` of rows at once; 0 removes the limit")
 	cmd.Flags().Var(flagvalue.Whole(new(int), 0), "max-failures",
-		"start no further row after this `number` of failures; 0 removes the limit")
+		"stop starting rows after this `number` of failures; 0 removes the limit")
 }
 
 // readLimitFlags leaves out the limits that the user has not given.
@@ -34,10 +34,10 @@ func readLimitFlags(cmd *cobra.Command) userapi.SweepLimits {
 }
 
 func (a *App) sweepPauseCommand() *cobra.Command {
-	return a.sweepAction("pause NAME", "Start no further rows",
-		`Let the running rows of a sweep finish, and start no others until "consort sweep resume". Sites give back the jobs
-that have not started. Those jobs are aborted, and their rows get new jobs when you resume. Rows at a site that is
-offline or has an older agent can still start; the command names these sites.`,
+	return a.sweepAction("pause NAME", "Stop starting new rows",
+		`Let the running rows of a sweep finish, and start no others until "consort sweep resume". Jobs that are waiting at a
+site are aborted, and their rows get new jobs when you resume. Rows at a site that is offline or has an older agent can
+still start; the command names these sites.`,
 		"  consort sweep pause scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.PauseSweep(ctx, args[0]); err != nil {
 				return err
@@ -53,7 +53,7 @@ func (a *App) sweepResumeCommand() *cobra.Command {
 	var cmd *cobra.Command
 	cmd = a.sweepAction("resume NAME", "Continue a sweep, or change its limits",
 		`Continue a sweep that is paused, or that has stopped at --max-failures. Rows that have failed or were aborted need
-"consort sweep retry". The flags also change the limits of a sweep that runs.`,
+"consort sweep retry". The flags can also change the limits of a running sweep.`,
 		"  consort sweep resume scan\n  consort sweep resume scan --parallel 20", 1,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.ResumeSweep(ctx, args[0], readLimitFlags(cmd)); err != nil {
@@ -78,8 +78,9 @@ func (a *App) sweepResumeCommand() *cobra.Command {
 
 func (a *App) sweepLogsCommand() *cobra.Command {
 	var f logFlags
-	cmd := a.sweepAction("logs NAME ROW", "Print what the job of a row wrote",
-		`Print the log of the current job of a row, as "consort job logs" does. ROW is its name, also as a terminal shortens it.`,
+	cmd := a.sweepAction("logs NAME ROW", "Print the log of a row's job",
+		`Print the log of a row's current job, as "consort job logs" does. ROW is the row's name, or the shortened name that
+the table shows on a terminal.`,
 		"  consort sweep logs scan 0.2\n  consort sweep logs nights night-17 --stderr", 2,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			row, err := findRow(ctx, c, args[0], args[1])
@@ -87,7 +88,7 @@ func (a *App) sweepLogsCommand() *cobra.Command {
 				return err
 			}
 			if row.Job == "" {
-				return fmt.Errorf("row %s has no job: %s", row.Name, cmp.Or(row.Reason, "it still waits for one"))
+				return fmt.Errorf("row %s has no job: %s", row.Name, cmp.Or(row.Reason, "it has not started yet"))
 			}
 			if row.Phase == string(uws.Error) && !f.stderr {
 				defer a.notify("The row has failed: %s. For its standard error, add --stderr.", row.Reason)
@@ -115,7 +116,7 @@ func findRow(ctx context.Context, c *userapi.Client, name, wanted string) (*user
 	}
 	if len(found) != 1 {
 		return nil, &advice{fmt.Errorf("sweep %s has %s with the name %q", name, countRows(len(found)), wanted),
-			"List their names with: consort sweep table " + name + " --columns row --to -"}
+			"List the row names with: consort sweep table " + name + " --columns row --to -"}
 	}
 	return &found[0], nil
 }
@@ -129,7 +130,7 @@ func newerAdvice(s *userapi.Sweep, name string) string {
 func retryAdvice(s *userapi.Sweep, name string) (lines []string) {
 	for _, f := range s.Failures {
 		if f.Elsewhere {
-			lines = append(lines, fmt.Sprintf("%s failed only at %s, where %d completed. Try another site with: "+
+			lines = append(lines, fmt.Sprintf("%s failed, all at %s, where %d completed. Try another site with: "+
 				"consort sweep retry %s --where failure=%s --avoid-site %[2]s",
 				countRows(f.Rows), f.Site, f.CompletedThere, name, f.ID))
 		}
@@ -138,7 +139,8 @@ func retryAdvice(s *userapi.Sweep, name string) (lines []string) {
 		lines = append(lines, newerAdvice(s, name))
 	}
 	if s.HasEnded() && s.Counts.Waiting > 0 {
-		lines = append(lines, "It has stopped at --max-failures. Run only the waiting rows with: consort sweep resume "+name)
+		lines = append(lines, "The sweep has stopped at --max-failures. Run only the waiting rows with: consort "+
+			"sweep resume "+name)
 	}
 	return lines
 }

@@ -147,7 +147,7 @@ func (s *sweepFiles) eachInput(
 	for _, part := range parts {
 		pattern, isFile := strings.CutPrefix(part, "@")
 		if isNoValue(part) {
-			return nil, usageError(cmd, "--each %s=%s: to send files, write --each %[1]s=@%[3]s", input, part,
+			return nil, usageError(cmd, "--each %s=%s: to upload files, write --each %[1]s=@%[3]s", input, part,
 				s.app.system.alwaysQuote(part))
 		}
 		if !isFile {
@@ -191,7 +191,8 @@ func matchingFiles(s system, pattern string) ([]string, error) {
 		return nil, fmt.Errorf(`no file matches %s; in cmd.exe, write "double quotes"`, pattern)
 	}
 	if len(paths) == 0 {
-		return nil, fmt.Errorf("no file matches %s; a pattern can have *, ? and [0-9], and several are @A,@B", pattern)
+		return nil, fmt.Errorf("no file matches %s; a pattern can contain *, ? and [0-9]; write several patterns "+
+			"as @A,@B", pattern)
 	}
 	slices.SortFunc(paths, sweep.CompareNames)
 	return paths, nil
@@ -243,7 +244,8 @@ func findNextTo(table, path string) (string, error) {
 	here, errHere := os.Stat(path)
 	switch {
 	case errNear == nil && errHere == nil && !os.SameFile(ofTable, here):
-		return "", fmt.Errorf("%s can be the file in this folder, or %s; write its absolute path", path, near)
+		return "", fmt.Errorf("%s is ambiguous: it can mean the file in the working directory, or %s; write its "+
+			"absolute path", path, near)
 	case errNear != nil && errHere == nil:
 		return path, nil
 	}
@@ -327,7 +329,7 @@ func (s *sweepFiles) upload(ctx context.Context, c *userapi.Client, name string)
 	if len(files) == 0 {
 		return nil
 	}
-	s.app.notify("Sending %d of %d files, %s.", len(files), len(byHash), bytesText(bytes))
+	s.app.notify("Uploading %d of %d files, %s.", len(files), len(byHash), bytesText(bytes))
 	transfer, endBar, err := s.app.uploadOptions()
 	if err != nil {
 		return err
@@ -345,7 +347,8 @@ func (s *sweepFiles) upload(ctx context.Context, c *userapi.Client, name string)
 		return nil
 	})
 	if _, isRefused := errors.AsType[*userapi.Problem](err); err != nil && !isRefused {
-		return &advice{err, "Nothing was started. Run the same command again: files that have arrived are not sent again."}
+		return &advice{err, "Nothing was started. Run the same command again: files that are already uploaded are " +
+			"skipped."}
 	}
 	return err
 }

@@ -58,8 +58,9 @@ func (a *App) retryInPlace(ctx context.Context, c *userapi.Client, name string) 
 	requests := strings.Fields(a.signedRows().read(stored.Definition.OwnSite().InPlace.Number))
 	isOwn := r.signedSweeps().read(r.versionOf(stored.Digest)) != ""
 	if !isOwn || len(requests) == 0 || len(stored.Definition.Script.Secrets) > 0 {
-		return "", fmt.Errorf("the sweep runs in place, and has secrets or was submitted on another machine; to run its "+
-			"failed rows again, repeat its command with: --name %s --only-failed", r.asked.Sweep)
+		return "", fmt.Errorf("cannot retry this sweep, because it runs in place and either has secrets or was "+
+			"submitted on another machine; to run its failed rows again, repeat its command with: --name %s "+
+			"--only-failed", r.asked.Sweep)
 	}
 	next, err := nextRound(stored)
 	if err != nil {
@@ -102,7 +103,8 @@ func (r *scriptRun) numberSubject() string {
 func (r *scriptRun) checkRestart(stored *definition.Bundle) error {
 	sharesFiles := r.account.InPlace != nil || r.script.Array != nil
 	if stored == nil && r.onlyFailed && sharesFiles {
-		return fmt.Errorf(`there is no sweep %s whose failed rows could run again; "consort sweep ls" lists the names`, r.asked.Sweep)
+		return fmt.Errorf(`--only-failed needs an existing sweep, and there is no sweep %s; "consort sweep ls" `+
+			"lists the names", r.asked.Sweep)
 	}
 	if r.account.InPlace == nil || r.flags.replace {
 		return nil

@@ -20,7 +20,7 @@ import (
 
 func addWhereFlag(cmd *cobra.Command, where *[]string) {
 	cmd.Flags().StringArrayVar(where, "where", nil,
-		"only rows with this `condition`: NAME=VALUE, 'NAME<VALUE' or 'NAME>VALUE'; repeatable")
+		"only rows that meet this `condition`: NAME=VALUE, 'NAME<VALUE' or 'NAME>VALUE'; repeatable")
 }
 
 // tableFormats are the formats of a sweep's table, by the endings of files.
@@ -35,14 +35,15 @@ func (a *App) sweepTableCommand() *cobra.Command {
 		cmd *cobra.Command
 	)
 	cmd = a.sweepAction("table NAME", "Get the table of a sweep",
-		`Print the table of a sweep as CSV, or write it to a file. It has one line for each row: its name, what varies, the
-values that the code returned, phase, reason, job, core seconds, and links to the results. A terminal gets a short form with
-what varies and what was returned; --to - prints the CSV there. --columns chooses the columns in any form.
+		`Print a sweep's table as CSV, or write it to a file. It has one line for each row: the row's name, the values that
+vary, the values that the code returned, phase, reason, job, core seconds, and links to the results. On a terminal, you
+see a short table with only the varying and returned values; --to - prints the full CSV there. --columns chooses the
+columns in any format.
 
 --where selects rows by any of these columns; numbers are compared by their value. Put < and > in quotes. With several
 conditions, all must be true.
 
---stack joins the tables that the rows made as their result RESULT, with the name of the row as the first column.`,
+--stack RESULT concatenates the tables that the rows produced as that result, with the row's name as the first column.`,
 		`  consort sweep table scan
   consort sweep table scan --to scan.fits --where phase=COMPLETED
   consort sweep table nights --stack catalogue --to all.ecsv`, 1,
@@ -63,9 +64,10 @@ conditions, all must be true.
 			}
 			return a.getTable(ctx, c, args[0], q, config.ExpandHome(to))
 		})
-	cmd.Flags().StringVar(&to, "to", "", "write to this `file`; its ending chooses the format: .csv, .ecsv, .vot or .fits")
-	cmd.Flags().StringVar(&q.Stack, "stack", "", "join the tables of this `result` of all rows")
-	cmd.Flags().StringSliceVar(&q.Columns, "columns", nil, "only these columns, as `names` with commas")
+	cmd.Flags().StringVar(&to, "to", "", "write to this `file`; its extension chooses the format: .csv, .ecsv, "+
+		".vot or .fits")
+	cmd.Flags().StringVar(&q.Stack, "stack", "", "concatenate the tables that the rows produced as this `result`")
+	cmd.Flags().StringSliceVar(&q.Columns, "columns", nil, "only the columns with these `names`, separated by commas")
 	addWhereFlag(cmd, &q.Where)
 	return cmd
 }
@@ -133,21 +135,22 @@ func (a *App) sweepResultsCommand() *cobra.Command {
 		where []string
 	)
 	const anyNumber = 1000
-	get := a.sweepAction("get NAME [RESULT...]", "Fetch the results of all rows",
-		`Fetch the results of all completed rows of a sweep: all of them, or those that you name. Each row gets a folder
-with its name, such as out/night-17/catalogue.fits. As with "consort job results get", run it again to continue, or to
-add the rows that have completed since.`,
+	get := a.sweepAction("get NAME [RESULT...]", "Download the results of all rows",
+		`Download the results of a sweep's completed rows: all results, or those that you name. Each row gets a subdirectory
+with its name, such as out/night-17/catalogue.fits. As with "consort job results get", run the command again to
+continue, or to add the rows that have completed since.`,
 		`  consort sweep results get nights -d out
   consort sweep results get nights catalogue -d out --where band=r`, anyNumber,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			return a.getSweepResults(ctx, c, args[0], args[1:], where, &f)
 		})
-	get.Flags().StringVarP(&f.dir, "dir", "d", ".", "`folder` to write to; created if it does not exist")
-	get.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and folders that have different content")
+	get.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
+	get.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
+		"content")
 	must(get.MarkFlagDirname("dir"))
 	addWhereFlag(get, &where)
-	return commandGroup("results", "Fetch the results of a sweep",
-		"Fetch the files that the rows of a sweep have made.", get)
+	return commandGroup("results", "Download the results of a sweep",
+		"Download the files that the rows of a sweep have produced.", get)
 }
 
 func (a *App) getSweepResults(
@@ -166,11 +169,11 @@ func (a *App) getSweepResults(
 		rows = append(rows, row)
 	}
 	if err := os.MkdirAll(f.dir, 0o777); err != nil {
-		return fmt.Errorf("create the folder: %w", err)
+		return fmt.Errorf("create the directory: %w", err)
 	}
 	root, err := os.OpenRoot(f.dir)
 	if err != nil {
-		return fmt.Errorf("open the folder: %w", err)
+		return fmt.Errorf("open the directory: %w", err)
 	}
 	defer root.Close()
 
@@ -230,7 +233,8 @@ func (a *App) planRows(root *os.Root, rows []userapi.SweepRow, results []string)
 		job := &userapi.Job{ID: row.Job, Results: row.Results}
 		wanted, why := rowResults(row, job, results)
 		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {
-			messages = append(messages, fmt.Sprintf("Warning: %s is not from the row's current job, which is %s.", dir, row.Phase))
+			messages = append(messages, fmt.Sprintf("Warning: the files in %s do not come from the row's current "+
+				"job, which is %s.", dir, row.Phase))
 		}
 		if why != "" {
 			lacking = append(lacking, row.Name+" ("+why+")")

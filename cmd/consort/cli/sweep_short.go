@@ -48,7 +48,7 @@ func (a *App) printShortTable(ctx context.Context, c *userapi.Client, name strin
 	}
 	a.warnAll(siteapi.JoinNotes(notes, nil).Without(siteapi.NoteUnits).Texts())
 	if q.Columns == nil {
-		a.notify("All columns and digits are in a pipe, or with --to FILE.")
+		a.notify("This table is shortened. For all columns and digits, pipe the output or use --to FILE.")
 	}
 	return err
 }

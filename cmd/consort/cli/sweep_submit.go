@@ -31,24 +31,24 @@ func (a *App) sweepSubmitCommand() *cobra.Command {
 		`Create a sweep, upload its files, and run it. All rows are checked before anything starts. -p, -f and the other flags
 of "consort job submit" apply to all rows.
 
-Say what varies with --each. With several, there is a row for every combination:
+Say what varies with --each. If you give --each several times, there is a row for every combination:
   --each NAME=g,r,i              these values
-  --each NAME=1..50              whole numbers, with both ends
-  --each NAME=lin:1.1:2.1:200    200 numbers at equal steps
-  --each NAME=log:0.2:3.2:5      5 numbers at equal factors
+  --each NAME=1..50              whole numbers, including both ends
+  --each NAME=lin:1.1:2.1:200    200 evenly spaced numbers
+  --each NAME=log:0.2:3.2:5      5 logarithmically spaced numbers
   --each NAME=@'night-*.fits'    files or folders; the quotes keep the shell from expanding the pattern
-  --each NAME=sweep:OTHER/RESULT the result of each row of another sweep, as soon as it is there
+  --each NAME=sweep:OTHER/RESULT the result of each row of another sweep, as soon as it is ready
   --each NAME=each:JOB/RESULT    each file of a collection, when JOB has completed
-With --pair, the files or rows of several inputs are joined by their names instead.
+With --pair, the files or rows of several inputs are matched by name instead of being combined.
 
 Or give a table with --rows: CSV, ECSV, VOTable, FITS or IPAC. Its columns are parameters, inputs, resources such as
-resource_memory, and "row" for the names of rows. Use it for values that contain commas. A cell of an input is the path
-of a file, a URL or consort:JOB/RESULT. For a catalogue with other names and more columns, use --column and --keep.
+resource_memory, and "row" for the row names. Use a table for values that contain commas. In an input's column, each cell
+is a file path, a URL or consort:JOB/RESULT. For a catalogue with other names and more columns, use --column and --keep.
 
-Submitting again under the same name does only what is missing: completed and running rows stay, failed rows get a new
-job, and new rows are added. So you can simply run a script again. The sweep keeps its version of the code. If values or
-files differ from those of the sweep, the command says which and changes nothing; --replace runs such rows again, and
-all that depends on them.`,
+Submitting again under the same name does only what is missing: completed and running rows are kept, failed rows get a
+new job, and new rows are added. So you can simply run a script again. The sweep keeps its version of the code. If your
+values or files differ from the sweep's, the command lists the differences and changes nothing; --replace runs those rows
+again, and all jobs that depend on them.`,
 		`  consort sweep submit fold --name scan -f series=@sunspots.csv --each period=lin:9:13:200 --wait
   consort sweep submit periodogram --name stars --each series=@'star-*.csv'
   consort sweep submit periodogram --name targets --rows targets.csv --dry-run
@@ -65,13 +65,15 @@ all that depends on them.`,
 	flags.StringArrayVar(&f.each, "each", nil, "a parameter or input that varies, `NAME=VALUES`; repeatable")
 	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; - is standard input")
 	flags.StringArrayVar(&f.columns, "column", nil,
-		"take a value from a column of --rows, `NAME=COLUMN`, and leave out unknown columns; repeatable")
-	flags.StringArrayVar(&f.keep, "keep", nil, "copy this `column` of --rows into the table of the sweep; repeatable")
-	flags.BoolVar(&f.pair, "pair", false, "join the files or rows of several --each by their names")
+		"read NAME from a column of --rows, `NAME=COLUMN`, and ignore unknown columns; repeatable")
+	flags.StringArrayVar(&f.keep, "keep", nil, "copy this `column` of --rows into the sweep's table; repeatable")
+	flags.BoolVar(&f.pair, "pair", false, "match the files or rows of several --each by name, instead of "+
+		"combining all with all")
 	addLimitFlags(cmd)
-	flags.BoolVar(&f.replace, "replace", false, "run rows again whose values or files differ from those of the sweep")
-	flags.Lookup("like").Usage = "take the values of all rows from this `job`, except for what is given"
-	flags.Lookup("key").Usage = "idempotency `key`: a second submission with the same key does not even retry failed rows"
+	flags.BoolVar(&f.replace, "replace", false, "run rows again if their values or files have changed")
+	flags.Lookup("like").Usage = "copy the values that all rows share from this `job`, except for those that you set"
+	flags.Lookup("key").Usage = "idempotency `key`: submitting again with the same key changes nothing, not even " +
+		"failed rows"
 	flags.Lookup("wait").Usage = `wait until all rows have ended; the exit status is as for "sweep wait"`
 	flags.Lookup("dry-run").Usage = "create nothing: check and count the rows, and show which sites could run the first"
 	must(flags.MarkHidden("draft"))
@@ -135,7 +137,8 @@ func explainSweepError(err error, code string) error {
 	p, _ := errors.AsType[*userapi.Problem](err)
 	switch {
 	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:
-		return &advice{err, "The sweep may exist or not. Run the same command again: it does only what is missing."}
+		return &advice{err, "The sweep may or may not have been created. Run the same command again: it does only " +
+			"what is missing."}
 	case p != nil && lacksAfter(err):
 		return errNoAfter
 	case p != nil && p.Status == 400:
@@ -253,7 +256,7 @@ func fieldValues(fields []userapi.Field) map[string][]string {
 // changeText says what a change does to the rows, such as "3 new rows, 2 that had failed; 45 stay".
 func changeText(c *userapi.SweepChange) string {
 	if c.RowsFollow {
-		return "its rows are made when their files exist"
+		return "its rows will be created when their input files exist"
 	}
 	if c.Jobs() == 0 {
 		return "nothing is missing"
@@ -316,7 +319,7 @@ func (a *App) printDryRun(
 		err = errors.Join(a.printFirstRows(r.Name, change), a.printSiteAnswers(answers, ""))
 	}
 	if err = errors.Join(err, noSiteError(answers)); err == nil {
-		a.notify("All rows are correct. Nothing was created.")
+		a.notify("All rows are valid. Nothing was created.")
 	}
 	return err
 }
@@ -372,15 +375,15 @@ func (a *App) sweepRetryCommand() *cobra.Command {
 		version string
 		cmd     *cobra.Command
 	)
-	cmd = a.sweepAction("retry NAME", "Give new jobs to the rows that failed",
-		`Give new jobs to the rows of a sweep that failed, were aborted or are HELD. Your jobs that failed only because of
-these rows get new jobs, too. The earlier jobs stay, with their logs and provenance.
+	cmd = a.sweepAction("retry NAME", "Run the failed rows again",
+		`Start new jobs for the rows of a sweep that failed, were aborted or are HELD. Your other jobs that failed only because
+of these rows are run again, too. The earlier jobs are kept, with their logs and provenance.
 
--p and the other flags change values for these rows. The table shows them, and they are no difference when you submit
-the sweep again. With --where, only some of the rows are retried; "consort sweep table --help" explains it.
+-p and the other flags change values for these rows. The table shows the new values, and they do not count as a change
+when you submit the sweep again. With --where, only some rows are retried; see "consort sweep table --help".
 
-With --version, these rows and all that start later get another version of the code. Completed and running rows stay,
-and the table shows the version of each row.`,
+With --version, these rows and all that start later get another version of the code. Completed and running rows are
+kept, and the table shows the version of each row.`,
 		`  consort sweep retry scan
   consort sweep retry scan -p resource_memory=4GiB --where e_min=0.2
   consort sweep retry scan --version 1.0.1

@@ -80,9 +80,9 @@ func sweepError(s *userapi.Sweep, name string) error {
 
 	lines := failureLines(s, name)
 	if len(s.Failures) == 1 && s.Failures[0].ID == userapi.InputFailed {
-		lines = append(lines, "Retry the earlier step that failed. These rows then get new jobs by themselves.")
+		lines = append(lines, "Retry the earlier step that failed. These rows then run again automatically.")
 	} else {
-		lines = append(lines, "Give these rows new jobs with: consort sweep retry "+name)
+		lines = append(lines, "Run these rows again with: consort sweep retry "+name)
 		lines = append(lines, retryAdvice(s, name)...)
 	}
 	text := fmt.Sprintf("sweep %s has ended: %s", s.Name, countsText(c))

@@ -155,7 +155,7 @@ func TestDesktopFilesAreNotSent(t *testing.T) {
 	dir := filepath.Join(writeEmptyFiles(t, "in/.lock", "in/._a", "in/a", "in/empty/.DS_Store", "in/thumbs.db"), "in")
 	for s, want := range map[system]string{
 		onLinux: "in/._a in/.lock in/a in/empty/.DS_Store in/thumbs.db",
-		onMacOS: `in/.lock in/a in/empty/Files of Finder and Explorer are not sent: ` +
+		onMacOS: `in/.lock in/a in/empty/Metadata files of Finder and Explorer are not uploaded: ` +
 			`"in/._a", "in/thumbs.db", "in/empty/.DS_Store"` + "\n",
 	} {
 		var messages bytes.Buffer

@@ -17,14 +17,14 @@ const defaultTokenDays = 90
 
 func (a *App) tokenCommand() *cobra.Command {
 	cmd := commandGroup("token", "List, create and revoke tokens",
-		`A token lets a program act for a user. Create one for each program, so that you can revoke it alone. The scope limits
-what it can be used for:
+		`A token lets a program act for a user. Create one for each program, so that you can revoke them separately. The scope
+limits what a token can be used for:
   all     everything that the user may do
   jobs    read everything that the user may read, and create and change jobs
   read    only read
   backup  only make backups; for operators
 
-The token of an application lets the server of a portal act for its own users, with some codes.`,
+An application's token lets a portal's server run selected codes for the portal's own users.`,
 		a.tokenListCommand(), a.tokenAddCommand(), a.tokenRevokeCommand())
 	cmd.Aliases = []string{"tokens"}
 	return cmd
@@ -36,8 +36,8 @@ func (a *App) tokenListCommand() *cobra.Command {
 		all               bool
 	)
 	cmd := command("ls", "List your tokens and logins",
-		`List your tokens and logins, also those that are expired or revoked. To log out a browser or program, revoke its
-login. Operators can list those of other users, and of applications.`,
+		`List your tokens and logins, including expired and revoked ones. To log out a browser or program, revoke its
+login. Operators can list the tokens of other users and of applications.`,
 		"  consort token ls\n  consort token ls --user ada\n  consort token ls --all -o json",
 		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			if all {
@@ -89,12 +89,12 @@ func (a *App) tokenAddCommand() *cobra.Command {
 	cmd := command("add", "Create a token",
 		`Create a token and print it. It is shown only once. Operators can create tokens for other users.
 
-A token cannot outlast the login or token with which you create it. Without --days, it ends when that login ends, but
-after 90 days at the latest.
+A token cannot outlast the login or token with which you create it. Without --days, it expires together with that login,
+but after 90 days at the latest.
 
-With --application and --code, an operator creates the token of an application, which does not end with the login. The
-application sends it by HTTP Basic with any name, and then acts as the user NAME@APPLICATION. That user can run only
-these codes, and sees only its own jobs.`,
+With --application and --code, an operator creates a token for an application, which does not expire with the login. The
+application sends the token as its HTTP Basic password with any user name, and then acts as the user NAME@APPLICATION.
+That user can run only these codes, and sees only its own jobs.`,
 		`  consort token add --name "notebook on my laptop" --scope jobs
   consort token add --user ada --days 365 > ada.token
   consort token add --application archive --code periodogram --code fold --days 365`,
@@ -123,15 +123,17 @@ these codes, and sees only its own jobs.`,
 		_, err = fmt.Fprintln(a.Out, safeLine(added.Token))
 		return err
 	})
-	cmd.Flags().StringVar(&token.User, "user", "", "create it for this `user`")
-	cmd.Flags().StringVar(&token.Application, "application", "", "create it for the application with this `name`")
+	cmd.Flags().StringVar(&token.User, "user", "", "create the token for this `user`")
+	cmd.Flags().StringVar(&token.Application, "application", "", "create the token for the application with this "+
+		"`name`")
 	cmd.Flags().StringSliceVar(&token.Codes, "code", nil, "`code` that the application's users may run; repeatable")
 	cmd.MarkFlagsMutuallyExclusive("user", "application")
 	cmd.MarkFlagsRequiredTogether("application", "code")
 	cmd.Aliases = []string{"create"}
 	cmd.Flags().StringVar(&token.Name, "name", "", "what the token is for")
-	cmd.Flags().StringVar(&token.Scope, "scope", "all", "what it can be used for: all, jobs, read or backup")
-	cmd.Flags().Var(flagvalue.Whole(&days, defaultTokenDays), "days", "`number` of days until it expires; 0: never")
+	cmd.Flags().StringVar(&token.Scope, "scope", "all", "what the token may do: all, jobs, read or backup")
+	cmd.Flags().Var(flagvalue.Whole(&days, defaultTokenDays), "days", "`number` of days until the token expires; "+
+		"0 means never")
 	return cmd
 }
 

@@ -19,16 +19,17 @@ import (
 const envUploadPatience = "CONSORT_UPLOAD_PATIENCE"
 
 func (a *App) uploadCommand() *cobra.Command {
-	return commandGroup("upload", "Send large files ahead of a job, and list or delete unfinished uploads",
-		`"consort job submit" and "consort sweep submit" send files from 32 MiB as resumable uploads by themselves.
-An upload counts for your space with its whole size until a job takes it. It expires a week after its last piece.`,
-		command("send FILE", "Send a file, and print the value that gives it to an input",
-			`Send a file as a resumable upload, and print upload:ID. Use that as the value of an input, for any number of jobs.
-After an interruption, run the same command again: it continues where it stopped.`,
+	return commandGroup("upload", "Upload large files ahead of a job, and list or delete unfinished uploads",
+		`"consort job submit" and "consort sweep submit" automatically use resumable uploads for files of 32 MiB or more.
+An upload's full size counts towards your quota until a job uses it. It expires a week after its last data arrived.`,
+		command("send FILE", "Upload a file, and print a value that you can use as an input",
+			`Upload a file, and print upload:ID. Use that as the value of an input, for any number of jobs. After an interruption,
+run the same command again: it continues where it stopped.`,
 			`  cube=$(consort upload send cube.fits) && consort job submit moments -f cube="$cube"`,
 			argumentCount(1, 1), a.withClient(a.sendUpload)),
-		command("ls", "List your uploads that no job has taken",
-			"List your uploads that count for your space: the unfinished ones, and the complete ones that no job has taken.",
+		command("ls", "List your uploads that no job has used",
+			"List the uploads that count towards your quota: the unfinished ones, and the complete ones that no "+
+				"job has used.",
 			"  consort upload ls", argumentCount(0, 0), a.withClient(a.listUploads)),
 		command("rm ID...", "Delete uploads",
 			"Delete uploads, and free their space. Jobs keep their files.",
@@ -95,8 +96,8 @@ func adviseResuming(err error) error {
 	if !errors.Is(err, userapi.ErrInterrupted) {
 		return err
 	}
-	return &advice{err, "Run the same command again within a week, for a folder within a day: " +
-		"the upload continues where it stopped."}
+	return &advice{err, "Run the same command again within a week (within a day for a folder): the upload " +
+		"continues where it stopped."}
 }
 
 // uploadOptions returns the options with which large files get a progress bar. The caller must call endBar.

@@ -13,16 +13,16 @@ import (
 
 func (a *App) usageCommand() *cobra.Command {
 	var q userapi.UsageQuery
-	cmd := command("usage [NAME]", "Show what uses your space, or sum core hours and energy",
-		`Show how much of your limits your jobs use, the jobs with the largest files, and those whose files are deleted next.
-An input that several jobs use counts once, until the last of them is deleted. Operators can show other users.
+	cmd := command("usage [NAME]", "Show what uses your storage, or sum core hours and energy",
+		`Show how much of your limits your jobs use, the jobs with the largest files, and the jobs whose files are deleted next.
+An input that several jobs use counts once, until the last of those jobs is deleted. Operators can show other users.
 
-CORE-HOURS is the core time of your jobs in the last weeks. At the end of each week it is halved. While many jobs wait,
-those of users and groups that used less start earlier.
+CORE-HOURS is your jobs' recent core time; it is halved at the end of each week. While many jobs wait, users and groups
+that have used less get their jobs started earlier.
 
-With --by, show sums instead: jobs, core hours, GPU hours, energy and CO2e. They count failed attempts and deleted jobs,
-and are never halved. You see yourself, your groups, and the sites that you administer. The sums are kept by month, so
---after and --before must be beginnings of months, in UTC.`,
+With --by, show totals instead: jobs, core hours, GPU hours, energy and CO2e. They include failed attempts and deleted jobs,
+and are never halved. You see yourself, your groups, and the sites that you administer. Totals are kept by month, so
+--after and --before must be the first day of a month, in UTC.`,
 		`  consort usage
   consort usage ada -o json
   consort usage --by month,code

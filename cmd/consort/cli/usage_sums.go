@@ -31,12 +31,12 @@ func (f formatOrCSV) Set(s string) error {
 // addSumFlags adds the flags of usage that ask for sums.
 func (a *App) addSumFlags(cmd *cobra.Command, q *userapi.UsageQuery) {
 	flags := cmd.Flags()
-	flags.StringSliceVar(&q.By, "by", nil, "sum by these `names`: month, user, group, code, site")
-	flags.StringVar(&q.After, "after", "", "with --by: from the beginning of this `month` on, such as 2026-01-01")
+	flags.StringSliceVar(&q.By, "by", nil, "show totals grouped by these `names`: month, user, group, code, site")
+	flags.StringVar(&q.After, "after", "", "with --by: from the start of this `month`, such as 2026-01-01")
 	flags.StringVar(&q.Before, "before", "", "with --by: until the beginning of this `month`")
-	flags.StringVar(&q.User, "user", "", "with --by: only of this `user`; the same as NAME")
-	flags.StringVar(&q.Group, "group", "", "with --by: only of this `group`")
-	flags.StringVar(&q.Code, "code", "", "with --by: only of this `code`")
+	flags.StringVar(&q.User, "user", "", "with --by: only this `user`; the same as NAME")
+	flags.StringVar(&q.Group, "group", "", "with --by: only this `group`")
+	flags.StringVar(&q.Code, "code", "", "with --by: only this `code`")
 	flags.StringVar(&q.Site, "site", "", "with --by: only at this `site`")
 	flags.VarP(formatOrCSV{&a.output}, "output", "o", "`format` of the output: table or json; with --by also csv")
 	must(cmd.RegisterFlagCompletionFunc("output", fixedWords("table", "json", "csv")))
@@ -47,7 +47,7 @@ func (a *App) addSumFlags(cmd *cobra.Command, q *userapi.UsageQuery) {
 func (a *App) checkSumFlags(cmd *cobra.Command, q *userapi.UsageQuery, args []string) error {
 	switch {
 	case len(q.By) == 0 && (len(q.Values()) > 0 || a.output == csvFormat || cmd.Flags().Changed("by")):
-		return usageError(cmd, "sums need --by, with some of month, user, group, code and site")
+		return usageError(cmd, "these options need --by, with one or more of month, user, group, code and site")
 	case len(args) > 0 && q.User != "":
 		return usageError(cmd, "NAME and --user cannot be used together")
 	case len(args) > 0:
@@ -69,7 +69,7 @@ func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQ
 		return usagetext.WriteCSV(a.Out, sums)
 	}
 	if len(sums.Rows) == 0 {
-		a.notify("No job that has ended matches, among %s.", sums.Of)
+		a.notify("Among %s, no ended job matches.", sums.Of)
 		return nil
 	}
 
@@ -80,7 +80,7 @@ func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQ
 	}
 	total := slices.Concat([]string{"(total)"}, make([]string, len(sums.By)-1), useCells(&sums.Total))
 	heading := append(strings.Fields(strings.ToUpper(strings.Join(sums.By, " "))), useHeadings...)
-	defer a.notify("\nOf %s. USED is the CPU time as a share of the core hours.\n%s", sums.Of, sums.Method)
+	defer a.notify("\nThese totals cover %s. USED is the CPU time as a share of the core hours.\n%s", sums.Of, sums.Method)
 	return a.printTable(heading, append(rows, total))
 }
 
@@ -95,9 +95,10 @@ func useCells(u *userapi.Use) []string {
 
 func (a *App) provFootprintCommand() *cobra.Command {
 	var alone bool
-	cmd := command("footprint JOB|JOB/RESULT|FILE|sweep:NAME", "Show the core hours, energy and CO2e behind a result",
-		`Sum the core hours of all jobs from which a job, a result or a file on your disk was made, with their failed attempts.
-Each job counts once, and in full. Energy and CO2e are estimated from the factors that the sites stated.`,
+	cmd := command("footprint JOB|JOB/RESULT|FILE|sweep:NAME", "Show the core hours, energy and CO2e that went "+
+		"into a result",
+		`Sum the core hours of all jobs that led to a job, a result or a file on your disk, including their failed attempts.
+Each job counts once, and in full. Energy and CO2e are estimated from the factors that the sites have reported.`,
 		"  consort prov footprint ./figure.png\n  consort prov footprint j01ke5nz --alone -o json",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			node, err := a.findStudy(ctx, c, args[0])
@@ -120,7 +121,8 @@ Each job counts once, and in full. Energy and CO2e are estimated from the factor
 			heading := slices.Concat([]string{"SITE"}, useHeadings, []string{"FACTORS"})
 			return errors.Join(a.printTable(heading, rows), a.printLines(f.Method))
 		}))
-	cmd.Flags().BoolVar(&alone, "alone", false, "only this job, or the job that made this file")
+	cmd.Flags().BoolVar(&alone, "alone", false, "count only this job, or the job that produced this file, without "+
+		"upstream jobs")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

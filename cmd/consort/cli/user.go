@@ -14,9 +14,9 @@ import (
 
 func (a *App) userCommand() *cobra.Command {
 	cmd := commandGroup("user", "List and change the users of the server",
-		`Users have roles and groups. Without a role, a user creates jobs and sees only these. The roles are:
+		`Users have roles and groups. A user without a role can create jobs, and sees only those jobs. The roles are:
   operator         sees and changes everything
-  auditor          sees everything and changes nothing, except its own tokens
+  auditor          sees everything and changes nothing, except their own tokens
   site-admin:SITE  manages one site
   author           publishes new codes, and gets author:CODE for each
   author:CODE      publishes and withdraws versions of one code, chooses who may use it, and can always use it
@@ -70,7 +70,7 @@ func (a *App) userListCommand() *cobra.Command {
 }
 
 func (a *App) userShowCommand() *cobra.Command {
-	cmd := command("show [NAME]", "Show your account and what it uses",
+	cmd := command("show [NAME]", "Show your account and its usage",
 		`Show your roles and groups, and how much of your limits your jobs use. Operators can show other users.`,
 		"  consort user show\n  consort user show ada -o json",
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
@@ -95,7 +95,7 @@ func (a *App) printAccount(account *userapi.Account) error {
 	jobs, size := limitTexts(account.MaxJobs, account.MaxBytes)
 	heading := []string{"NAME", "ROLES", "GROUPS", "JOBS", "MAX JOBS", "SIZE", "MAX SIZE", "CORE-HOURS"}
 	if account.PackageBytes > 0 {
-		defer a.notify("SIZE includes %s for their packages; see consort definition rm --help.", bytesText(account.PackageBytes))
+		defer a.notify("SIZE includes %s for the packages of codes and drafts; see consort definition rm --help.", bytesText(account.PackageBytes))
 	}
 	if account.DefinitionBytes > 0 {
 		defer a.notify("SIZE includes %s for the files of codes and drafts.", bytesText(account.DefinitionBytes))
@@ -120,7 +120,7 @@ func (f *userFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.email, "email", "", "e-mail `address`")
 	flags.StringSliceVar(&f.roles, "role", nil,
 		"`role`: operator, auditor, author, author:CODE or site-admin:SITE; repeatable")
-	flags.StringSliceVar(&f.groups, "group", nil, "`group`; can be repeated")
+	flags.StringSliceVar(&f.groups, "group", nil, "`group` that the user belongs to; repeatable")
 	f.limitFlags.add(flags)
 }
 
@@ -181,8 +181,8 @@ func (a *App) userAddCommand() *cobra.Command {
 
 func (a *App) userInviteCommand() *cobra.Command {
 	cmd := command("invite NAME", "Let a user set a password",
-		`Print a link to a page on which the user sets a password, or connects a login at an OpenID Connect provider. It works
-once, within seven days. Send it only to the user. It is also for a user who has forgotten the password. Only operators
+		`Print a link to a page on which the user sets a password, or connects an OpenID Connect login. The link works once,
+within seven days. Send it only to that user. Use it also when a user has forgotten their password. Only operators
 can do this.`,
 		`  consort user invite ada`,
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
@@ -204,8 +204,8 @@ can do this.`,
 func (a *App) userSetCommand() *cobra.Command {
 	var f userFlags
 	cmd := command("set NAME", "Change or disable a user",
-		`Change the given values of a user. --role and --group replace all roles and groups; an empty value removes them. A
-disabled user cannot log in, and its jobs that wait do not start. Only operators can do this.`,
+		`Change the user's settings that you give as flags. --role and --group replace all roles and groups; an empty value removes
+them. A disabled user cannot log in, and their waiting jobs do not start. Only operators can do this.`,
 		`  consort user set ada --group radio,solar --max-jobs 100 --max-size 2TB
   consort user set ada --max-jobs none
   consort user set ada --disabled
@@ -226,7 +226,7 @@ disabled user cannot log in, and its jobs that wait do not start. Only operators
 		return nil
 	})
 	f.add(cmd.Flags())
-	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "refuse the user from now on; --disabled=false allows it again")
+	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable the user; --disabled=false enables the user again")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
@@ -238,20 +238,20 @@ func (a *App) reportJobsOf(ctx context.Context, c *userapi.Client, user string, 
 	case err != nil:
 		a.notify("The jobs of %s cannot be counted: %v", user, err)
 	case disabled && account.UsedJobs == 0:
-		a.notify("No job of %s waits or runs.", user)
+		a.notify("%s has no waiting or running jobs.", user)
 	case disabled:
-		a.notify("Jobs of %s that wait or run: %d. Those in the queue wait until the user is enabled again; those that "+
-			"a site has continue.", user, account.UsedJobs)
+		a.notify("Waiting or running jobs of %s: %d. Queued jobs wait until the user is enabled again; jobs that "+
+			"are already at a site continue.", user, account.UsedJobs)
 		a.notify("To abort them all: consort job abort --owner %s", a.system.quote(user))
 	case account.UsedJobs > 0:
-		a.notify("Jobs of %s that wait or run: %d. Those in the queue can start.", user, account.UsedJobs)
+		a.notify("Waiting or running jobs of %s: %d. Queued jobs can start again.", user, account.UsedJobs)
 	}
 }
 
 func (a *App) userDisconnectCommand() *cobra.Command {
 	cmd := command("disconnect NAME", "Let a user connect with another OpenID Connect identity",
-		`Forget with which identities at OpenID Connect providers a user logs in. A verified e-mail address or an invitation
-connects the user again. Only operators can do this.`,
+		`Unlink a user from their identities at OpenID Connect providers. A verified email address or an invitation connects
+the user again. Only operators can do this.`,
 		"  consort user disconnect ada",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.DisconnectUser(ctx, args[0]); err != nil {

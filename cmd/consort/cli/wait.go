@@ -159,14 +159,14 @@ func phaseError(doc *uws.Job, id string) error {
 	case uws.Error:
 		return &advice{
 			&statusError{status: exitJobError, message: "job " + id + " ended in ERROR" + why},
-			"See its messages with: consort job logs --stderr " + id,
+			"See its error messages with: consort job logs --stderr " + id,
 		}
 	case uws.Aborted:
 		return &statusError{status: exitJobAborted, message: "job " + id + " was ABORTED" + why}
 	case uws.Held:
 		return &advice{
 			&statusError{status: exitFailure, message: "job " + id + " is HELD" + why},
-			fmt.Sprintf("Run it again with: consort job run %s\nOr end it with: consort job abort %s", id, id),
+			fmt.Sprintf("Run it again with: consort job run %s\nOr abort it with: consort job abort %s", id, id),
 		}
 	}
 	return &statusError{status: exitFailure, message: fmt.Sprintf("job %s is %s%s", id, doc.Phase, why)}

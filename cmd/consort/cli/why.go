@@ -15,9 +15,9 @@ import (
 
 func (a *App) jobWhyCommand() *cobra.Command {
 	return command("why ID", "Explain why a job waits",
-		`Explain why a job waits: its place in the queue, what each site that is online answers to it, and which changes would
-let more sites run it. The usual wait is that of recent jobs of the same code with the same resources: of half of them,
-and of 90 %. For a job in a batch queue, the command shows how long the job has waited there.`,
+		`Explain why a job waits: its place in the queue, whether each online site can run it, and which changes would let more
+sites run it. The usual wait is the median and the 90th percentile for recent jobs of the same code with the same
+resources. For a job in a batch queue, the command shows how long the job has waited there.`,
 		`  consort job why j01ke5nz
   consort job why j01ke5nz -o json`,
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
@@ -119,7 +119,7 @@ func (a *App) dryRun(ctx context.Context, c *userapi.Client, s *userapi.Submissi
 		}
 	}
 	if err = cmp.Or(err, noSiteError(answers)); err == nil {
-		a.notify("The job is correct. It was not created.")
+		a.notify("The job is valid. It was not created.")
 	}
 	return err
 }

@@ -35,10 +35,10 @@ func TestLoginEnvironment(t *testing.T) {
 	u.want(125, "cp job ~; consort run env A=1 bash local:~/job", "the #SBATCH lines in")
 	u.ok(`printf '#!/bin/sh\n#SBATCH -o %s/log%%a\necho $SLURM_ARRAY_TASK_ID' ~ >job
 		consort run --name a --each i=1,2 env SLURM_ARRAY_TASK_ID={i} sh job; [ ! -L ~/log1 ]; grep . ~/log?`, "log1:1", "log2:2")
-	u.want(125, "consort run --name b --each i=1,2 job {i}", "all rows would write to one file")
+	u.want(125, "consort run --name b --each i=1,2 job {i}", "all rows would write to the same file")
 	u.want(125, "consort run --conda nothing true", "no conda environment nothing")
 	u.want(125, "consort run --partition gpu true", "does not support partitions")
-	u.want(125, "consort run --site rome --module gcc true", "--site names none")
+	u.want(125, "consort run --site rome --module gcc true", "--site does not name one")
 	u.want(125, "consort run -d tycho:/tmp true", "no personal site tycho")
 }
 
@@ -66,7 +66,7 @@ func TestFilesInPlace(t *testing.T) {
 	u.want(3, "consort run -d local:~/one sh -c 'mkdir -p a/empty; echo x >a/b; exit 3'")
 	u.ok("ls ~/one/a/b ~/one/a/empty; [ ! -e a ]")
 	u.ok("consort run -d local:~/one/a touch b; grep . ~/one/a/.consort-replaced/*/b", "replaced existing files", "\nx")
-	u.want(125, "consort run -d local:out true", "begins with /")
+	u.want(125, "consort run -d local:out true", "must begin with /")
 	u.want(125, "consort run -d local:~/raw/a.txt true", "the outputs cannot be written to")
 	u.ok(`printf 'f,n\nlocal:~/raw/a.txt,1\n' >~/rows.csv; consort run --name rows --rows ~/rows.csv cp {f} x; cat rows/a/x`, "\n3")
 	u.want(125, "rm -r ~/.config/consort/keys; consort run cat 'local:~/raw/*'", "lacks the key")
@@ -94,11 +94,11 @@ func TestJobScriptAtSharedSite(t *testing.T) {
 		return `printf '%b\n' '#!/bin/sh' '` + lines + `' 'echo $CONSORT_MEMORY_MB; echo oh >&2' >job; consort run `
 	}
 	u.ok(script(`#SBATCH -t 3 --mem=300 -J me\n#SBATCH -o %x.out -e %x.err --no-requeue`)+"job; grep . me.*",
-		"run limit of 3", "me.out:300", "me.err:oh")
-	u.ok(script(`#SBATCH -t 3 --mem=300`)+"--memory 100MiB --duration 7m job", "run limit of 7", "\n100")
+		"time limit of 3", "me.out:300", "me.err:oh")
+	u.ok(script(`#SBATCH -t 3 --mem=300`)+"--memory 100MiB --duration 7m job", "time limit of 7", "\n100")
 	u.ok(script(`#SBATCH -o me.out\necho new; cp me.out seen; echo more >>me.out; exit`)+"job; grep . seen me.out",
 		"seen:new", "me.out:more", "!:300")
-	u.want(125, script("#SBATCH -p gpu")+"job", "line 2: #SBATCH --partition=gpu: only your own site", "!Sending")
+	u.want(125, script("#SBATCH -p gpu")+"job", "line 2: #SBATCH --partition=gpu: this option works only at your own site", "!Uploading")
 	u.want(125, "consort run --conda astro true", "consort site connect")
 }
 

@@ -76,7 +76,7 @@ func TestOwnCluster(t *testing.T) {
 	// None of these harms the site.
 	u.want(1, connect+"tycho --partition none", "The site was not changed")
 	u.want(1, connect+"tycho --upgrade --agent $(which consort)", "no consort-agent")
-	u.want(1, connect+"login1.tycho.example --name other", "add --upgrade", "!Copying")
+	u.want(1, connect+"login1.tycho.example --name other", "use --upgrade", "!Copying")
 
 	t.Run("scripts", func(t *testing.T) {
 		for name, step := range map[string]func(u, ada *user){
@@ -127,7 +127,7 @@ func fitWithPackages(u, ada *user) {
 }
 
 func (c *cluster) jobScripts(u, _ *user) {
-	u.ok("cd cluster; consort run pi.slurm", "run limit of 5")
+	u.ok("cd cluster; consort run pi.slurm", "time limit of 5")
 	u.ok("cd cluster; cat pi.txt logs/pi-[0-9]*.out", "3.141593 by 3 ranks", "pi in low for radio, 200 MB a core")
 	u.ok(`cd model; consort run --memory 200MiB --module quadrature --partition low --account optical --qos long \
 		--constraint fast sh -c 'echo $SLURM_JOB_PARTITION $SLURM_JOB_ACCOUNT $SLURM_JOB_QOS $SLURMD_NODENAME $PYTHONPATH'`,

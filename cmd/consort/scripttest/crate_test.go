@@ -290,7 +290,7 @@ func TestCrateAndTheLastRelease(t *testing.T) {
 	u.ok(`echo 'cat in >fig # see old.sh' >plot.sh; seq 9 >in; echo Capella >old.sh; echo Vega >notes.md; ` + released.Consort + " run" + plot)
 	const keyed = " run --key k -d ~/other plot.sh 2"
 	u.ok(released.Consort + keyed + "; consort run -d ~/other plot.sh 3; consort" + keyed)
-	u.ok("consort run --reuse"+plot, "which did the same")
+	u.ok("consort run --reuse"+plot, "reused from the identical job")
 	u.want(1, crateOf+"~/out/fig", "names and checksums", "notes.md", "not confirmed")
 	u.ok(crateOf+"~/out/fig --yes; "+runCrate, "fig: identical")
 	wantNotInCrate(u, "Capella", "Vega")

@@ -15,7 +15,7 @@ func TestOnlyCopiesStay(t *testing.T) {
 	u.ok("[ ! -s catalogue ]; wc -l .consort-replaced/*/catalogue", "1000 ")
 
 	u.ok(`consort run --name grid --each a=1,2,3 sh -c 'echo good $0 >chain' {a}; consort sweep rm grid`)
-	u.ok(`consort run --name grid --each a=1,2 touch plot{a}`, "were moved to", "no results of this sweep: grid/3\n")
+	u.ok(`consort run --name grid --each a=1,2 touch plot{a}`, "were moved to", "not results of this sweep: grid/3\n")
 	u.want(1, `consort run --replace --name grid --each a=1,2 touch /no/plot{a}`, "were moved to")
 	u.ok("cat grid/.consort-replaced/*/{1,2}/chain grid/.consort-replaced/*/2/plot2; ls grid/{1,2}", "good 1\ngood 2", "!plot")
 
@@ -32,8 +32,8 @@ func TestFilesInUnusualPlaces(t *testing.T) {
 	u := atDev(t)
 	first := u.ok("consort run -q --detach sh -c 'echo 1 | tee a b'")
 	u.ok("consort run sh -c 'cp $1/a $1/a.crop; sed -i s/1/5/ $1/b' - consort:"+first+"/files",
-		"Fetched: consort-inputs/earlier_1/files/a.crop, consort-inputs/earlier_1/files/b\n", "!Warning")
-	u.ok("consort run cat consort:"+first+"/files/b", "\n1", "!Fetched")
+		"Downloaded: consort-inputs/earlier_1/files/a.crop, consort-inputs/earlier_1/files/b\n", "!Warning")
+	u.ok("consort run cat consort:"+first+"/files/b", "\n1", "!Downloaded")
 
 	u.ok(`consort run sh -c 'touch $(basename $PWD).fits'`, "differs from the name of your directory")
 }
@@ -47,7 +47,7 @@ func TestTemporaryHome(t *testing.T) {
 	job := f.alice.ok(`consort run -q --detach sh -c 'mkdir ~/fits; echo key$((6*7)) | tee ~/.netrc >~/fits/n$((6*7)); echo >a'`)
 	f.alice.ok("consort run --attach "+job, "~/fits/n42, ~/.netrc", "consort job home "+job)
 	f.alice.ok("consort job home "+job+"; cat home-*/{.netrc,fits/n42}; consort prov verify "+job, "key42\nkey42", "!%!")
-	f.alice.ok("consort run find .", "can hold logins", "!n42")
+	f.alice.ok("consort run find .", "can contain credentials", "!n42")
 
 	var view userapi.Job
 	f.JSON(coordtest.Alice, "/jobs/"+job, &view)
@@ -55,7 +55,7 @@ func TestTemporaryHome(t *testing.T) {
 	f.alice.ok("consort job share " + job + " --user bob")
 	for _, other := range []*user{f.bob, f.operator} {
 		other.ok("consort job get -o json "+job+"; consort prov export "+job+"; consort job results get "+job+"; grep -r '' .", secrets...)
-		other.want(1, "consort job home "+job, "no files")
+		other.want(1, "consort job home "+job, "no saved home directory")
 	}
 	for _, token := range []string{coordtest.Bob, coordtest.Operator} {
 		if got := f.Do(coordtest.Request{Path: "/api/v1/jobs/" + job + "/home", Token: token}).Status; got != http.StatusNotFound {

@@ -142,7 +142,7 @@ func (c comparison) check(t *testing.T, u user) {
 		u.env = append(slices.Clip(u.env), "RUN="+run, "SCRIPT="+c.script, "DIR="+top+"/project/scripts")
 		said := u.ok(`mkdir -p "$DIR"; cd "$DIR"; echo "$SCRIPT" >job.sh; ` + c.before + "\n" + cmp.Or(c.runs, "$RUN sh job.sh"))
 		for _, m := range advised.FindAllStringSubmatch(said, -1) {
-			u.ok(m[1]+" || [ $? != 125 ]", "!Not fetched")
+			u.ok(m[1]+" || [ $? != 125 ]", "!Not downloaded")
 		}
 		return treeOf(t, top), said
 	}

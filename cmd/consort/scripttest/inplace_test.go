@@ -8,7 +8,7 @@ func TestRunInPlace(t *testing.T) {
 		printf '#!/bin/sh\ncat par; basename $PWD; echo run >>runs; echo {\\"n\\": 7} >values.json\n' >go.sh`)
 	const there = "consort run --chdir local:~/sim "
 
-	u.ok("echo new >par; "+there+"go.sh par; ls", "old\nsim", "add --with: par", "!Sending", "!runs\n", "!values.json")
+	u.ok("echo new >par; "+there+"go.sh par; ls", "old\nsim", "name them with --with: par", "!Uploading", "!runs\n", "!values.json")
 	u.ok(there+"--with par -o json go.sh", "new\nsim", "previous versions", "the job ran in place", `"value": 7`, `"directory": "~/sim"`)
 	u.ok("cd ~/sim; cat .consort-replaced/*/par runs snapshot", "old\nrun\nrun\nbig")
 	u.ok(`cd ~/sim; touch -d 2020-01-01 par; cd -; `+there+"--with par true; date -r ~/sim/par +%Y", "2020", "!previous")
@@ -16,19 +16,19 @@ func TestRunInPlace(t *testing.T) {
 	// The script of the site has its #SBATCH lines, and a job script of this machine is not put there.
 	u.ok(`printf '#!/bin/sh\n#SBATCH -t 3 -o %%x.log\necho theirs $1\n' >~/sim/job
 		consort sbatch -W local:~/sim/job 1; cat ~/sim/job.log`, "Submitted batch job j", "theirs 1")
-	u.ok("sed s/theirs/mine/ ~/sim/job >job; "+there+"job 2; cat ~/sim/job", "run limit of 3", "mine 2", "echo theirs")
+	u.ok("sed s/theirs/mine/ ~/sim/job >job; "+there+"job 2; cat ~/sim/job", "time limit of 3", "mine 2", "echo theirs")
 
 	// The results of another job stay outside the directory.
 	u.ok(`j=$(consort run --detach sh -c 'echo made >m'); `+there+`cat consort:$j/files/m; ls ~/sim`, "made", "!consort-inputs")
 
 	u.ok(`printf '#!/bin/sh\n#SBATCH -t 1 -o /dev/null --chdir=/.\npwd >~/seen' >~/sim/top; consort sbatch -W local:~/sim/top; cat ~/seen`,
-		"\n/\n", "!Sending")
+		"\n/\n", "!Uploading")
 	u.ok("echo key >mine; install -m 644 /dev/null ~/sim/mine; chmod 700 mine; "+there+"--with mine sh -c 'stat -c %a mine; echo >mine'", "\n700", "were changed at the site")
 
 	u.want(125, "consort run --chdir local:~/none true", "there is no directory")
-	u.want(125, there+"-d out true", "neither -d nor --fetch")
+	u.want(125, there+"-d out true", "-d and --fetch cannot be used")
 	u.want(125, "echo true >own.sh; "+there+"own.sh", "--with own.sh")
-	u.want(125, "touch ../above; "+there+"--with ../above true", "below the current directory")
+	u.want(125, "touch ../above; "+there+"--with ../above true", "inside the working directory")
 	u.want(125, "ln -s snapshot ~/sim/link; echo x >link; "+there+"--with link true", "is a symbolic link")
 	u.want(125, "consort run -d afterok:1 true", "--after")
 }
@@ -44,9 +44,9 @@ echo "{\"square\": $((SLURM_ARRAY_TASK_ID * SLURM_ARRAY_TASK_ID))}" >$CONSORT_VA
 END`)
 	runs := func(want string) { u.Helper(); u.ok("echo runs $(cat runs).", "runs "+want+".") }
 
-	u.want(1, "consort sbatch --name a --wait job", "consort sweep retry a", "!Sending")
+	u.want(1, "consort sbatch --name a --wait job", "consort sweep retry a", "!Uploading")
 	runs("1 3 5")
-	u.ok("consort sweep retry a; ! consort run --attach a; ! consort sbatch --name a --wait job")
+	u.ok("consort sweep retry a; ! consort run --attach a; ! consort sbatch --name a --wait job", "!earlier version")
 	runs("1 3 5 3 3")
 	u.ok("sed -i s/fixed/job/ job; consort sbatch --name a --only-failed -W job; consort sweep table a", "25", "9")
 	u.ok(`consort sbatch --name a -W job; [ $(ls slurm-*_?.out | cut -d_ -f1 | uniq | wc -l) = 1 ]`)
@@ -69,7 +69,7 @@ END`)
 	u.ok(`! consort sbatch -Wt1 --name c -a1,2 --wrap 'ls mended'; touch mended
 		! consort sbatch -Wt1 --name c -a1 --only-failed --wrap 'ls mended'; consort sweep retry c --wait`)
 	u.want(1, "consort sbatch -a1 --wrap 'sbatch -d afterok:$SLURM_ARRAY_JOB_ID next'", "would not wait")
-	u.want(1, "consort sbatch --name 2024 job", "needs a letter")
+	u.want(1, "consort sbatch --name 2024 job", "must contain a letter")
 	u.want(3, "consort sbatch -Wt1 -a 1,3,2 --wrap 'exit $SLURM_ARRAY_TASK_ID'")
 	u.ok(`printf '#!/bin/sh\necho $A $B $C.' | A=1 C=3 consort sbatch -Wt1 -o log --export=ALL,A,B=2; cat log`, "1 2 .", "shell: C")
 }
@@ -89,7 +89,7 @@ END`)
 
 	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!changed here while the job ran")
 	u.ok("cat logs/*; ls out; consort status", "seed 1\n2 of 2, seed 1\nagain\n1\n2", "job has changed")
-	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "versions are kept: all", "1\n2")
+	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "versions are kept (tasks share files only with --chdir): all", "1\n2")
 	u.want(1, "consort sbatch --array 1-x job", "--array=1-x: expected task numbers")
-	u.want(1, "consort sbatch --signal USR1 job", "only your own site")
+	u.want(1, "consort sbatch --signal USR1 job", "only at your own site")
 }

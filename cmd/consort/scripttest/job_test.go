@@ -24,11 +24,11 @@ func TestFilesGoAndComeBack(t *testing.T) {
 		list.sh ../data/x "$PWD/a b.txt" ~/study/data/named /no/such --help '' '{x}'`
 	u.ok(list+"; rm ../data/named",
 		"<./a b.txt>", "<./extra.dat>", "<../data/x>", "<./raw>", "!<./raw/", "!<./.", "!<./big.log>", "!/token>", "!/ed25519.pem>",
-		"[../data/x][a b.txt][../data/named][/no/such][--help][][{x}]", "in order", "Sending 4 of 4 files", "Rewritten",
-		"runs at local, with 1 core, 2 GiB of memory and a run limit of 1 h", "Fetched: ../data/named, empty\n",
+		"[../data/x][a b.txt][../data/named][/no/such][--help][][{x}]", "in order", "Uploading 4 of 4 files", "Paths rewritten",
+		"runs at local, with 1 core, 2 GiB of memory and a time limit of 1 h", "Downloaded: ../data/named, empty\n",
 		"outside the project: ../data/other")
-	u.ok("echo '# edited' >>list.sh; "+list+"; cat empty", "Sending 1 of 5 files", "more\nmore", "!in order")
-	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was sent")
+	u.ok("echo '# edited' >>list.sh; "+list+"; cat empty", "Uploading 1 of 5 files", "more\nmore", "!in order")
+	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was uploaded")
 
 	u.ok(`rm -r ./*; echo old | tee notes kept gone >helper.py; cat >job.sh <<-'END'
 		mkdir -p deep/empty __pycache__; rm gone; touch -r kept "$TMPDIR/time"
@@ -39,10 +39,10 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	u.want(7, "echo mine >notes; cd /; consort run --attach "+job,
 		"hidden: .bashrc", "code: helper.py, json.py\n", `stay in your folder: "gone"`, "notes."+job)
 	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", "./kept:new", "./deep/file:new", "./helper.py:old", "!.pyc:")
-	u.want(7, "consort run --fetch .bashrc --attach "+job, "Fetched: .bashrc")
+	u.want(7, "consort run --fetch .bashrc --attach "+job, "Downloaded: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
 	u.ok(`touch -d 2001-01-01 out/found; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
-		"which did the same", "neither its inputs nor its outputs: out/found")
+		"reused from the identical job", "neither its inputs nor its outputs: out/found")
 }
 
 func TestRecordOfScript(t *testing.T) {
@@ -76,7 +76,7 @@ func TestManyFilesAndALostOne(t *testing.T) {
 	u := atDev(t)
 	u.ok(`mkdir data; for n in $(seq 400); do echo $n >data/$n; done; echo 'cat data/* | wc -l' >count.sh; consort run count.sh`, "\n400")
 	u.want(125, `find ~/.local/state/consort/dev -name "*$(sha256sum data/7 | cut -c 9-64)" -delete
-		echo >>count.sh; consort run count.sh`, "Sending 1 of 401", "--resend")
+		echo >>count.sh; consort run count.sh`, "Uploading 1 of 401", "--resend")
 	u.ok("consort run --resend count.sh", "\n400")
 }
 
@@ -86,11 +86,11 @@ func TestExitStatus(t *testing.T) {
 	u.want(3, `consort run do.sh 'exit 3'`)
 	u.want(127, `consort run do.sh no-such-program`)
 	u.want(139, `consort run do.sh 'kill -SEGV $$'`, "SIGSEGV")
-	u.want(125, `consort run --duration 1s do.sh 'echo >partial; sleep 600'`, "--duration", "Fetched: partial")
+	u.want(125, `consort run --duration 1s do.sh 'echo >partial; sleep 600'`, "--duration", "Downloaded: partial")
 	u.want(125, `consort run no-such-program`, "could not be started")
 	u.want(125, `consort run --no-such-flag do.sh`)
 	u.want(125, `consort run --memory much do.sh`, "must be a size")
-	u.want(125, `HOME=$PWD/.other consort run do.sh`, "allows no scripts", "Nothing was sent")
+	u.want(125, `HOME=$PWD/.other consort run do.sh`, "allows no scripts", "Nothing was uploaded")
 }
 
 func TestLiveLogAndCtrlC(t *testing.T) {
@@ -102,7 +102,7 @@ func TestLiveLogAndCtrlC(t *testing.T) {
 	u.ok("echo 'echo >partial; echo begun; sleep 600' >long.sh")
 	u.want(125, "answer=n; "+interrupt, "continues", "--attach")
 	u.ok("consort job abort $(consort job ls | grep EXECUTING | cut -d' ' -f1)")
-	u.want(125, "answer=y; "+interrupt, "ABORTED", "Fetched: partial")
+	u.want(125, "answer=y; "+interrupt, "ABORTED", "Downloaded: partial")
 }
 
 // TestSameFolderAsHere runs the scripts of testdata twice at a site, and twice on this machine.
@@ -127,5 +127,5 @@ func TestSameFolderAsHere(t *testing.T) {
 			u.ok("diff -r . ../here")
 		}
 	}
-	u.ok("cd fit; echo >>fit.py; consort run fit.py config.yaml", "60 steps", "Sending 1 of", "!Choosing")
+	u.ok("cd fit; echo >>fit.py; consort run fit.py config.yaml", "60 steps", "Uploading 1 of", "!Choosing")
 }

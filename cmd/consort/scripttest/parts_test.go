@@ -66,7 +66,7 @@ func hangsInPart(u *user) {
 func continuesInNewJob(u *user) {
 	const run = inParts + "--max-parts 1 --checkpoint '.n*' --checkpoint '../out/s?' " +
 		"sh -c 'cat .n ../out/st && exit; echo hidden >.n; echo outside >../out/st; sleep 600'"
-	u.want(125, "mkdir -p a/out a/work; cd a/work; "+run, "run the same command again", "greater --max-parts", "!PATTERN")
+	u.want(125, "mkdir -p a/out a/work; cd a/work; "+run, "run the same command again", "higher --max-parts", "!PATTERN")
 	u.ok("cd a/work; "+run, "hidden\noutside")
 }
 

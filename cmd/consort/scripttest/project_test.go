@@ -30,7 +30,7 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 		"add --replace: ../data/a, ../paper.tex\n", "3:flux")
 
 	const keyed = "consort run --key k sh -c 'echo >>../all'"
-	u.ok(keyed+"; "+keyed, "this key belongs to job")
+	u.ok(keyed+"; "+keyed, "this --key was already used for job")
 
 	u.ok("truncate -s 101M ../cube; git add ..; consort run -q fit.sh 3", "only with --yes: ../cube\n", "3:more")
 }
@@ -51,7 +51,7 @@ func TestProjectAndTheLastRelease(t *testing.T) {
 	old := newUser(t)
 	old.startDevOf(released, "")
 	old.until("consort site ls | grep -q online")
-	old.ok(withData+"consort run fit.sh 1", "the server needs an upgrade", "--with: ../data", "Fetched: out")
+	old.ok(withData+"consort run fit.sh 1", "the server needs an upgrade", "--with: ../data", "Downloaded: out")
 	old.ok("consort run --with ../data fit.sh 1", "1:flux")
 }
 
@@ -65,6 +65,6 @@ func TestAbortOnExit(t *testing.T) {
 		u.until("! consort job ls | grep -E 'QUEUED|EXECUTING'")
 	}
 	u.ok("consort job ls", "ABORTED", "!COMPLETED", "!ERROR")
-	u.ok("consort run --abort-on-exit touch done", "Fetched: done", "!Abort")
+	u.ok("consort run --abort-on-exit touch done", "Downloaded: done", "!Abort")
 	u.want(125, "consort run --abort-on-exit --detach long.sh", "cannot be used together")
 }

@@ -18,5 +18,5 @@ func TestRemovedFiles(t *testing.T) {
 
 	u.ok("consort run mv made new", "were moved", "!"+stay, "!"+later)
 	u.ok("cp -p new ../new; consort run --reuse rm new; cp -p ../new .", "were moved")
-	u.ok("consort run --reuse rm new; test -e new", "which did the same", stay+`"new"`, later)
+	u.ok("consort run --reuse rm new; test -e new", "reused from the identical job", stay+`"new"`, later)
 }

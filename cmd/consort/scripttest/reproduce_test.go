@@ -51,7 +51,7 @@ func TestEveryWayRunsAgain(t *testing.T) {
 	}
 	u.ok(export+"$(cat ~/last)", "5 steps with 9 jobs", "!Left out")
 
-	u.ok("consort reproduce --check "+crate, "Checked the records, not the page", "!Warning")
+	u.ok("consort reproduce --check "+crate, "The records were checked, but not the page", "!Warning")
 
 	again := "consort reproduce --site rome " + crate
 	f.bob.want(1, again, "as scripts of bob at rome", "nothing was started")

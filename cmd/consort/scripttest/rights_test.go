@@ -15,11 +15,11 @@ import (
 func TestScriptsArePrivate(t *testing.T) {
 	f := newFederation(t)
 	key := f.alice.ok("echo 'cp data copy # my idea' >probe.sh; head -c 50000 /dev/urandom >data; consort key")
-	f.alice.want(125, "consort run probe.sh", "allow --scripts --key "+key+" --owners alice", "Nothing was sent")
+	f.alice.want(125, "consort run probe.sh", "allow --scripts --key "+key+" --owners alice", "Nothing was uploaded")
 	f.allow("--scripts --owners alice --max-memory 2GiB --key " + f.bob.ok("consort key") + " --key " + key)
 	job := f.View(f.alice.ok("consort run -q --detach probe.sh"))
 	code := job.Definition + "@" + job.DefinitionVersion
-	f.alice.ok("consort run --attach "+job.ID+"; consort prov verify "+job.ID, "runs at rome", "Fetched: copy")
+	f.alice.ok("consort run --attach "+job.ID+"; consort prov verify "+job.ID, "runs at rome", "Downloaded: copy")
 	f.alice.want(1, "consort job submit --dry-run -p resource_memory=3GiB "+code, "2 GiB")
 	f.alice.ok("consort definition ls", "!"+job.Definition)
 
@@ -32,7 +32,7 @@ func TestScriptsArePrivate(t *testing.T) {
 	f.bob.want(1, "consort job submit "+code)
 	f.operator.want(6, "consort job submit "+code)
 	f.operator.want(1, "consort-agent --config ~/site/agent.toml allow --yes "+code, "!my idea")
-	f.bob.ok("cp "+f.alice.home+"/study/work/data .; consort run --detach true", "Sending 1 of 1")
+	f.bob.ok("cp "+f.alice.home+"/study/work/data .; consort run --detach true", "Uploading 1 of 1")
 
 	f.alice.ok("consort job rm --yes $(consort -q job submit --like " + job.ID + " --wait)")
 	archive := coordtest.Form(job.URL+"/destruction", "DESTRUCTION", time.Now().UTC().Add(2*time.Second).Format(time.RFC3339))

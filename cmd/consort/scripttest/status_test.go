@@ -110,7 +110,7 @@ func linksOfFiles(u *user) {
 
 	// A link is no privilege.
 	u.ok(`cd b; echo got >.gitignore; consort run -q sh -c 'test -z "$(ls got)"'`)
-	u.ok(`cd a; consort run sh -c 'echo x=42 >gen.py' 2>&1 | grep 'Not fetched'; cat gen.py`, "x=41")
+	u.ok(`cd a; consort run sh -c 'echo x=42 >gen.py' 2>&1 | grep 'Not downloaded'; cat gen.py`, "x=41")
 }
 
 func namesOfFiles(u *user) {
@@ -123,7 +123,7 @@ func namesOfFiles(u *user) {
 	u.want(1, "cp figure.txt copy.txt; consort prov cite copy.txt", "several jobs", jobs[1], jobs[2])
 
 	const withoutRecord = "XDG_CONFIG_HOME=$PWD/.none consort prov "
-	u.ok(withoutRecord+"cite figure.txt", "under this name: "+jobs[2]+" (plot.sh")
+	u.ok(withoutRecord+"cite figure.txt", "with this name: "+jobs[2]+" (plot.sh")
 	u.want(1, withoutRecord+"cite copy.txt", jobs...)
 	u.ok(withoutRecord+"lineage copy.txt", append(jobs, "3 of 3 candidates")...)
 	u.want(1, withoutRecord+"retract figure.txt --reason wrong --yes", "nothing was changed")
@@ -139,7 +139,7 @@ func refusedSources(u *user) {
 	}
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server) }}
 
-	for status, warning := range map[int]string{http.StatusNotFound: "!Warning", http.StatusRequestEntityTooLarge: "will not say"} {
+	for status, warning := range map[int]string{http.StatusNotFound: "!Warning", http.StatusRequestEntityTooLarge: "will not record"} {
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.URL.Path, "/sources") {
 				w.WriteHeader(status)

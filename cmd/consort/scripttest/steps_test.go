@@ -78,7 +78,7 @@ func sweepOfItsOwnRows(u *user) {
 		consort run --name grow --each f=@a grow.sh {f}; consort run --with grow pick.sh
 		consort run --name grow --replace --each f=@b grow.sh {f}`)
 	u.ok(in+"consort prov show sweep:grow; "+export+"sweep:grow", "3 steps with 3 jobs")
-	u.want(1, in+runCrate, "Step 1, sweep grow", "Step 2, job of pick: different", "Step 3, sweep grow", "has made 2 files", "!author's copy")
+	u.want(1, in+runCrate, "Step 1, sweep grow", "Step 2, job of pick: different", "Step 3, sweep grow", "has produced 2 files", "!author's copy")
 	u.ok(in+"consort run --name grow --replace --each f=@grow/b/o grow.sh {f}; "+export+"sweep:grow", "4 steps with 4 jobs")
 }
 

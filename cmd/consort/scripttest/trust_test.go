@@ -16,7 +16,7 @@ func TestTrustNamesItsSites(t *testing.T) {
 	u.until("consort run --dry-run --site rome true && consort run --dry-run --site oslo true")
 
 	u.ok("consort run sh -c 'echo 1 >out'; " + export + "out")
-	u.ok("consort reproduce --site rome -y ~/s.crate.zip", "signed only for rome.", "identical")
+	u.ok("consort reproduce --site rome -y ~/s.crate.zip", "valid only at rome.", "identical")
 
 	moved := u.ok(`consort job submit -q --site oslo --like $(consort job ls | grep -m1 ' re-' | cut -d' ' -f1)`)
 	u.until("consort job why " + moved + " | grep -q 'code to run only at rome'")

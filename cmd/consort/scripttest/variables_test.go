@@ -57,7 +57,7 @@ func TestNotebookRuns(t *testing.T) {
 	u := atDev(t)
 	u.ok(`mkdir nb; echo 'slope = 42' >nb/model.py; cp ` + testdata("analysis.ipynb") + ` nb`)
 
-	u.want(1, "consort run nb/analysis.ipynb", "slope 42 in nb", "KeyError", "Fetched: nb/analysis.executed.ipynb\n")
+	u.want(1, "consort run nb/analysis.ipynb", "slope 42 in nb", "KeyError", "Downloaded: nb/analysis.executed.ipynb\n")
 	u.ok("cat nb/analysis.executed.ipynb", "slope 42 in nb", "KeyError", "my-env", "!stale")
 
 	u.ok("consort run --env BAND=r nb/analysis.ipynb; cmp nb/analysis.ipynb "+testdata("analysis.ipynb"),

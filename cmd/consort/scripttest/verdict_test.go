@@ -16,7 +16,7 @@ func TestVerdictIsAboutTheFigure(t *testing.T) {
 	u.ok(in+elsewhere+" --tolerance 1e-9 -o json", "reuses 1 row", "job of fit: within tolerance",
 		`"largestAccepted": 6.66`, `"name": "run.log"`, `"same": true`)
 	for _, bad := range []string{"-1", "1", "nan", "1%"} {
-		u.want(2, in+runCrate+" --tolerance="+bad, "--tolerance must be a number")
+		u.want(2, in+runCrate+" --tolerance="+bad, "--tolerance must be at least 0 and less than 1")
 	}
 
 	u.want(3, enter("printed")+`consort run --name h0 --each n=1 sh -c 'date +%N; mkdir out; touch done' {n}; `+export+"sweep:h0; "+runCrate,

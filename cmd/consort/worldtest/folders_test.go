@@ -208,7 +208,7 @@ func foldersAreRefused(u *user) {
 		u.Fatal(err)
 	}
 	_, messages := u.cli(0, "job", "submit", "folders", "--draft", "-p", "line=true", "-f", "store=@"+dir)
-	if !strings.Contains(messages, "leads out of the folder") {
+	if !strings.Contains(messages, "points outside the folder") {
 		u.Errorf("a link in a folder: got %q, want a warning", messages)
 	}
 

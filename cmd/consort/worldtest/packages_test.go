@@ -63,7 +63,7 @@ func (o *island) agentOf(name string) string {
 
 func (o *island) publish(code string) {
 	o.Helper()
-	o.says(o.consort+"definition publish "+code, "Sending", code+"@1")
+	o.says(o.consort+"definition publish "+code, "Uploading", code+"@1")
 	for name := range o.site {
 		o.says(o.agentOf(name)+"allow --yes "+code, "packages for linux-64", "Added")
 	}
@@ -112,7 +112,7 @@ func TestPackagesTravel(t *testing.T) {
 	o.says(`grep '"installing"' cluster/state/audit.jsonl`, second, `"batchId":`)
 
 	o.says(`sed -i s/first/second/ fit/mylib/mylib.py; sed -i 's/"1"/"2"/' fit/definition.toml`)
-	o.says(o.consort+"definition publish fit", "Sending mylib-0.3-py3-none-any.whl")
+	o.says(o.consort+"definition publish fit", "Uploading mylib-0.3-py3-none-any.whl")
 	o.says(o.agentOf("here")+"allow --yes fit", "\n- mylib 0.3", "\n+ mylib 0.3")
 }
 

@@ -93,7 +93,7 @@ def test_failure_and_withheld_files(c, capsys):
     with pytest.raises(consort.Failed, match="diverged"):
         job.result()
     assert (Path("out.txt").read_text(), Path("open.ipynb").read_text()) == ("half\n", "mine")
-    assert "Not fetched, because it is hidden: .state" in capsys.readouterr().err
+    assert "Not downloaded, because it is hidden: .state" in capsys.readouterr().err
 
     assert c.run(attach=job, fetch=".state").id == job.id
     assert Path(".state").exists()

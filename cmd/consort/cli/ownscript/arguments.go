@@ -15,9 +15,9 @@ import (
 
 // What is said about paths that lead out of the current folder.
 const (
-	rewritten = "Rewritten for the site"
-	kept      = "Passed as it is, and the same at the site"
-	ofSite    = "Passed as it is and not sent, so it is a path of the site"
+	rewritten = "Paths rewritten for the site"
+	kept      = "Paths passed unchanged, because they also work at the site"
+	ofSite    = "Not uploaded; the job will look for these paths at the site"
 )
 
 var (
@@ -117,7 +117,7 @@ func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
 	s.given = append(s.given, extension.ReplaceAllString(s.relative(forSite), ""))
 	for text := range s.Rows.instances(forSite) {
 		if filepath.IsAbs(text) {
-			s.note(ofSite+" (write @ before the files of rows to send them)", text)
+			s.note(ofSite+" (to upload a row's file, write @ before its path)", text)
 		} else if err := s.addArgument(ctx, text, forSite == typed); err != nil {
 			return "", err
 		}
@@ -164,13 +164,14 @@ func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) e
 		case isAncestor(p):
 			s.Origin.Named = append(s.Origin.Named, p)
 			if s.OnlyNamed || levelsUp(p) > s.Origin.ProjectLevels {
-				s.note("Passed as it is, but its other content is sent only with --with", p)
+				s.note("These parent directories are not uploaded in full; add the files that the job needs with "+
+					"--with", p)
 			}
 		case s.isExcluded(p):
 			s.Origin.Named = append(s.Origin.Named, p)
 		default:
 			if s.ignored[p] && strings.ContainsAny(text, "*?") {
-				s.note("Warning: sent although git ignores it, because an argument matches it", p)
+				s.note("Warning: git ignores these files, but they are uploaded because an argument matches them", p)
 			}
 			if levelsUp(p) > 0 && isAsTyped {
 				s.note(kept, text)

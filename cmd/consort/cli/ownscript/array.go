@@ -45,7 +45,7 @@ func (s *Script) readArray(context.Context) error {
 		return nil
 	}
 	if s.Rows.columns != nil {
-		return s.job.refuse(*o, "an array is a sweep already, so it cannot have --each or --rows")
+		return s.job.refuse(*o, "a job array is already a sweep, so it cannot be combined with --each or --rows")
 	}
 	array, err := sbatch.ParseArray(o.Value, sweep.MaxRows)
 	if err != nil {
@@ -56,7 +56,8 @@ func (s *Script) readArray(context.Context) error {
 		return err
 	}
 	if mail := s.job.find("mail-type"); mail != nil && !mailsEachOrNone.MatchString(mail.Value) {
-		s.Notef("Warning: Slurm sends mail only about the last task. For one mail about the whole array, add --notify mail.")
+		s.Notef("Warning: Slurm sends an email only for the last task. To get one email for the whole array, add " +
+			"--notify mail.")
 	}
 
 	id := strconv.Itoa(leastArrayID + rand.IntN(arrayIDs))
@@ -80,17 +81,19 @@ func (s *Script) readArray(context.Context) error {
 // checkArrayID looks for ways in which the id of an array would be taken for one of Slurm.
 func (s *Script) checkArrayID(o sbatch.Option) error {
 	if s.Sweep != "" && strings.Trim(s.Sweep, "0123456789_+") == "" {
-		return s.job.refuse(o, "its --name needs a letter, because a dependency would take a number for a job of Slurm")
+		return s.job.refuse(o, "the array's --name must contain a letter, because --dependency would mistake a "+
+			"number for a Slurm job id")
 	}
 
 	text := notForSlurm.ReplaceAllString(string(s.job.text)+"\n"+strings.Join(s.Words, "\n"), "")
 	if waitsForArray.MatchString(text) {
-		return s.job.refuse(o, "the script makes a job depend on $"+sbatch.ArrayIDVariable+", and Slurm would not wait for "+
-			"that number. Submit that job yourself, with: consort sbatch --dependency=afterok:ID")
+		return s.job.refuse(o, "the script makes another job depend on $"+sbatch.ArrayIDVariable+
+			", but Slurm does not know that id and would not wait. Submit the dependent job yourself with: consort "+
+			"sbatch --dependency=afterok:ID")
 	}
 	if strings.Contains(text, sbatch.ArrayIDVariable) && callsSlurm.MatchString(text) {
-		s.warnf("Warning: Slurm's commands do not know $%s, so a dependency on that number does not wait. "+
-			"Use $SLURM_JOB_ID for one task, and Consort's commands for the array.", sbatch.ArrayIDVariable)
+		s.warnf("Warning: Slurm's commands do not know the id in $%s, so a job that depends on it will not wait. "+
+			"Use $SLURM_JOB_ID for one task, and Consort's commands for the whole array.", sbatch.ArrayIDVariable)
 	}
 	return nil
 }

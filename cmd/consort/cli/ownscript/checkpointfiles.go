@@ -126,7 +126,8 @@ func (s *Script) settleCheckpoints(context.Context) error {
 	}
 	if leftOut != nil {
 		s.leaveOutState(leftOut)
-		s.warnf("The rows start without these files, which match --checkpoint; add an input with --with: %s", Some(leftOut))
+		s.warnf("The rows start without these files, which match --checkpoint; if one of them is an input, add it "+
+			"with --with: %s", Some(leftOut))
 	}
 	switch {
 	case given == nil:

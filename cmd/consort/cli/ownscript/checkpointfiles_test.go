@@ -40,7 +40,7 @@ func TestCheckpointUploads(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "would resume") {
 		t.Errorf("a sweep that names a checkpoint through a link: %v, want a refusal", err)
 	}
-	if want := "add an input with --with: a.ck, st/1/x"; !strings.Contains(p.notes, want) {
+	if want := "is an input, add it with --with: a.ck, st/1/x"; !strings.Contains(p.notes, want) {
 		t.Errorf("the messages lack %q:\n%s", want, p.notes)
 	}
 }

@@ -46,7 +46,7 @@ func (s *Script) checkImage(context.Context) error {
 	case s.Packages != "" && s.Packages != NoPackages:
 		return errors.New("--image and --packages cannot be used together; install the packages in the image")
 	case strings.Contains(s.Image, "://"):
-		return fmt.Errorf("--image needs a SIF file; make one with: apptainer pull image.sif %s", shellword.Quote(s.Image))
+		return fmt.Errorf("--image needs a SIF file; create one with: apptainer pull image.sif %s", shellword.Quote(s.Image))
 	}
 
 	s.Image = s.relative(config.ExpandHome(s.Image))
@@ -70,7 +70,7 @@ func (s *Script) findDependencies(context.Context) error {
 	var err error
 	d.project.Launcher, err = lists.ParseLauncher(s.Words)
 	if err != nil {
-		s.warnf("Warning: %v, so the command runs as it is written, and needs %s at the site.", err, s.Words[0])
+		s.warnf("Warning: %v, so the command runs unchanged and needs %s to be installed at the site.", err, s.Words[0])
 	}
 
 	switch {
@@ -101,7 +101,8 @@ func (s *Script) planNamedList() error {
 	case s.Packages == lists.Current.File:
 		d.add([]lists.Source{lists.Current})
 	default:
-		return fmt.Errorf("--packages %s: there is no such file; name a list such as requirements.txt, or %s, or %s",
+		return fmt.Errorf("--packages %s: there is no such file; give a dependency list such as requirements.txt, "+
+			"or the word %s or %s",
 			s.Packages, lists.Current.File, NoPackages)
 	}
 
@@ -116,9 +117,9 @@ func (s *Script) planNamedList() error {
 func (s *Script) whyNoList() string {
 	switch {
 	case s.Account.Conda != "" || s.Account.Modules != nil || s.Account.AsWritten, s.Account.InPlace != nil:
-		return "the script uses what is at " + s.Account.Name
+		return "the script uses the software installed at " + s.Account.Name
 	case len(s.Software) > 0:
-		return "the command has --software"
+		return "you gave --software"
 	}
 	return ""
 }
@@ -198,7 +199,7 @@ func (s *Script) earlierPlan() (_ plan, isKept bool) {
 		return plan{}, false
 	}
 	if best := d.plans[0].File; best != from {
-		s.Notef("The sweep was created without %s, and continues that way. To use that file, add --again.", best)
+		s.Notef("The sweep was created without %s, and continues without it. To use that file, add --again.", best)
 	}
 	return d.plans[i], true
 }

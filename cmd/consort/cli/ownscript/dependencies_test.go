@@ -110,7 +110,7 @@ func TestCommandWorksWithoutNewList(t *testing.T) {
 		{Command{}, "pixi.toml", "install pixi"},
 		{Command{}, "pyproject.toml=\n[project", "pyproject.toml:2"},
 		{Command{Words: []string{"uv", "run", "a.py"}}, "pyproject.toml", "../pyproject.toml cannot be used"},
-		{Command{Words: []string{"uv", "run", "--isolated", "a.py"}}, "README", "needs uv at the site"},
+		{Command{Words: []string{"uv", "run", "--isolated", "a.py"}}, "README", "needs uv to be installed at the site"},
 		{Command{Software: []string{"casa"}}, "pyproject.toml", "Not used: ../pyproject.toml"},
 		{Command{Words: []string{"make"}, Account: ownSite}, "pyproject.toml", "No dependency list was chosen"},
 	} {
@@ -130,7 +130,7 @@ func TestCommandWorksWithoutNewList(t *testing.T) {
 
 func TestNamedListFails(t *testing.T) {
 	for file, want := range map[string]string{
-		"pyproject.toml": "micromamba", "pyproject.toml=[tool.ruff]": "only settings", "pixi.toml": "install pixi",
+		"pyproject.toml": "micromamba", "pyproject.toml=[tool.ruff]": "only tool settings", "pixi.toml": "install pixi",
 		"poetry.lock": "not supported", "a.txt=": "dependency list is empty", "a.txt=-r b.txt": "b.txt does not exist",
 	} {
 		name, _, _ := strings.Cut(file, "=")

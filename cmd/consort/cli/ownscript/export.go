@@ -61,10 +61,10 @@ func (s *Script) exportOwn(name string) (item string) {
 	case name == "PATH" && s.isAtSite():
 		return name + "=" + value
 	case s.isOfNoUse(name) && !s.isAtSite(), checkVariableName(name) != nil, !utf8.ValidString(value):
-		s.note("The job gets these variables from a login at the site, and not from this shell", name)
+		s.note("These variables get their values from a login at the site, not from this shell", name)
 	default:
 		s.variables[name] = escape(value)
-		s.note("The job and its record get your values of", name)
+		s.note("Your values of these variables are passed to the job and stored in its record", name)
 	}
 	return name
 }
@@ -105,8 +105,8 @@ func (s *Script) warnOfVariables(isNamed map[string]bool, isUntrusted bool) {
 	if s.IsJobScript {
 		option = "--export=ALL," + names[0]
 	}
-	s.warnf("Warning: the job starts from a new login, without these variables of your shell: %s. "+
-		"Set them in the script, or pass them as in %s", Some(names), option)
+	s.warnf("Warning: the job starts in a new login environment, without these variables from your shell: %s. Set "+
+		"them in the script, or pass them with an option such as %s", Some(names), option)
 }
 
 // readsVariable reports whether a script uses a variable before it sets it.

@@ -38,9 +38,9 @@ type file struct {
 	isOfNewRow bool // the stored sweep gives it to all rows, so isOfRow is off
 }
 
-const notSent = "Not sent"
+const notSent = "Not uploaded"
 
-var errTooMany = fmt.Errorf("there are %w; start in a smaller folder, or use --without", filelist.ErrTooMany)
+var errTooMany = fmt.Errorf("there are %w; start in a smaller directory, or use --without", filelist.ErrTooMany)
 
 func (s *Script) checkOptions(context.Context) error {
 	for _, pattern := range slices.Concat(s.Without, s.Fetch) {
@@ -49,7 +49,7 @@ func (s *Script) checkOptions(context.Context) error {
 		}
 	}
 	if info, err := os.Stat(s.Origin.Results); err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is a file, so it cannot get the results; choose a folder with -d", s.Results)
+		return fmt.Errorf("%s is a file, so the results cannot be saved there; choose a directory with -d", s.Results)
 	}
 	return s.checkWritable()
 }
@@ -67,7 +67,7 @@ func (s *Script) checkWritable() error {
 		return os.Remove(f.Name())
 	}
 	if s.Account.Results == "" {
-		s.Notef("Warning: %s cannot get the job's files: %v. Choose another folder with -d.", dir, errors.Unwrap(err))
+		s.Notef("Warning: the job's files cannot be saved in %s: %v. Choose another directory with -d.", dir, errors.Unwrap(err))
 	}
 	return nil
 }
@@ -194,13 +194,13 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 		s.note(notSent+ofVanished, p)
 		return nil
 	case err != nil, isSpecial(info), slices.ContainsFunc(above, isIt):
-		s.note(notSent+", because it is a broken or circular link, a pipe or a device", p)
+		s.note(notSent+", because it is a broken or circular symbolic link, a pipe or a device", p)
 		return nil
 	case slices.ContainsFunc(s.Secret, isIt):
 		s.note(notSent+ofSecret, p)
 		return nil
 	case !isNamed && slices.ContainsFunc(s.Own, isIt):
-		s.note(notSent+", because this command uses it; add it with --with", p)
+		s.note(notSent+", because consort run itself reads or writes it; add it with --with", p)
 		return nil
 	case !isAncestor(p):
 		s.files[p] = &file{info: info, isNamed: isNamed || s.files[p] != nil && s.files[p].isNamed}
@@ -234,7 +234,8 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 			p = s.relative(p)
 		}
 		if job := delivery.UnfinishedJob(e.Name()); ids.ValidJob(job) && dir == "." {
-			s.Notef("Warning: only some files of job %s have arrived here. Get the others with: consort run --attach %[1]s", job)
+			s.Notef("Warning: only some files of job %s have been downloaded. Get the others with: consort run "+
+				"--attach %[1]s", job)
 		}
 		why := s.whyLeftOut(p, e, isNamed)
 		if why != "" && isInDataset() {
@@ -248,7 +249,7 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 			}
 		case why == "":
 			if e.Type() == fs.ModeSymlink && s.exists(p) {
-				s.note("Links are sent as what they lead to", p)
+				s.note("Symbolic links are followed, and their targets are uploaded", p)
 				s.links = append(s.links, p)
 			}
 			if err := s.add(ctx, p, isNamed, above); err != nil {
@@ -303,7 +304,8 @@ func (s *Script) checkLinks(context.Context) error {
 			s.Origin.HasLinkedDir = true
 		}
 		if target := s.Origin.Shown(delivery.WithoutLinks(s.local(p))); s.files[target] != nil {
-			s.note("Warning: the job gets separate copies, so a change of one does not reach the other", p+" and "+target)
+			s.note("Warning: the job gets a link and its target as separate copies, so changing one does not "+
+				"change the other", p+" and "+target)
 		}
 	}
 	return nil
@@ -328,10 +330,10 @@ const SnapshotMarker = definition.ReservedDir + "-snapshots"
 const (
 	noContent   = "nothing to say"
 	ofGit       = ", because git ignores it; add it with --with"
-	ofSecret    = ", because it has your key or a token"
+	ofSecret    = ", because it contains your key or a token"
 	ofBadName   = ", because its name is not UTF-8, has control characters or is too long"
 	ofOwnRows   = "results of this sweep"
-	ofOtherRows = ", the results of another sweep; add them with --with"
+	ofOtherRows = ", because these are the results of another sweep; add them with --with"
 )
 
 // whyLeftOut continues notSent, or returns "".
@@ -355,22 +357,22 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	case strings.HasPrefix(name, ".") && !delivery.IsMetadata(name):
 		return ", because it is hidden; add it with --with"
 	case e.IsDir() && s.exists(p+"/"+HomeMarker):
-		return ", because the home directory of a job can hold logins; add it with --with"
+		return ", because a job's home directory can contain credentials; add it with --with"
 	case isNamed:
 	case s.Origin.isSkippedNotebook(p):
 		return ", because a notebook changes whenever it is saved; add it with --with"
 	case e.IsDir() && s.exists(p+"/"+SnapshotMarker):
 		return ", because it holds snapshots of a running job; add it with --with"
 	case p == script.InputsDir:
-		return ", because jobs get the results of other jobs there; move its files elsewhere"
+		return ", because Consort puts the results of other jobs in this directory; move your files elsewhere"
 	case e.IsDir() && isEnvironment(s.local(p)):
-		return ", because it is an environment of this machine"
+		return ", because it is a local conda or virtual environment"
 	case s.local(p) == s.Origin.Results && (s.ignored[p] || s.Sweep == "" && s.files[p] == nil && s.glob(p+"/*.py") == nil):
-		return ", because it gets the results; add it with --with"
+		return ", because the results are saved there; add it with --with"
 	case s.ignored[p] && (e.IsDir() || s.files[delivery.DatabaseOf(p)] == nil):
 		return ofGit
 	case s.Sweep != "" && (ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
-		return ", because a log that grows would be an edit of the sweep; add it with --with"
+		return ", because a growing log file would count as a change to the sweep; add it with --with"
 	}
 	return ""
 }

@@ -84,7 +84,7 @@ func TestWhatIsSent(t *testing.T) {
 		{name: "plain files", files: "mkdir d e; echo 1 | tee 'a b.txt' d/f; touch empty", sent: "a b.txt, d/, d/f, e/, empty"},
 		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; add it with --with: .env"},
 		{name: "caches", files: "mkdir __pycache__; touch a __pycache__/a.pyc .DS_Store", sent: "a"},
-		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "environment of this machine: v"},
+		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "virtual environment: v"},
 		{name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
 		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
 		{
@@ -97,15 +97,15 @@ func TestWhatIsSent(t *testing.T) {
 		{name: "directory of the results", files: "mkdir out; touch a out/b", command: Command{Results: "out"}, sent: "a"},
 		{
 			name: "file above", files: data, command: Command{Words: []string{"cat", "../data/x"}},
-			sent: "../data/, ../data/x", arguments: []string{"../data/x"}, note: "the same at the site: ../data/x",
+			sent: "../data/, ../data/x", arguments: []string{"../data/x"}, note: "also work at the site: ../data/x",
 		},
 		{
 			name: "absolute directory", files: data, command: Command{Words: []string{"ls", "~/study/data"}},
-			sent: "../data/, ../data/x, ../data/y", arguments: []string{"../data"}, note: "Rewritten",
+			sent: "../data/, ../data/x, ../data/y", arguments: []string{"../data"}, note: "Paths rewritten",
 		},
 		{
 			name: "absolute file", files: "touch 'a b.txt'", command: Command{Words: []string{"cat", "~/study/work/a b.txt"}},
-			sent: "a b.txt", arguments: []string{"a b.txt"}, note: "Rewritten",
+			sent: "a b.txt", arguments: []string{"a b.txt"}, note: "Paths rewritten",
 		},
 		{
 			name: "absolute output", files: data, command: Command{Words: []string{"touch", "~/study/data/new"}},
@@ -113,11 +113,11 @@ func TestWhatIsSent(t *testing.T) {
 		},
 		{
 			name: "path of the site", command: Command{Words: []string{"cat", "/no/such"}},
-			arguments: []string{"/no/such"}, note: "of the site: /no/such",
+			arguments: []string{"/no/such"}, note: "these paths at the site: /no/such",
 		},
 		{
 			name: "parent directory", files: data, command: Command{Words: []string{"find", "../.."}},
-			arguments: []string{"../.."}, note: "sent only with --with",
+			arguments: []string{"../.."}, note: "not uploaded in full",
 		},
 		{
 			name: "keys and tokens", files: "mkdir ~/.config; touch token ~/.config/{key.pem,other}",
@@ -187,10 +187,10 @@ func TestRefusedScripts(t *testing.T) {
 	for _, c := range []struct{ name, files, script, want string }{
 		{"missing", "", "missing.py", "no file missing.py"},
 		{"for macOS", `printf '\xcf\xfa\xed\xfe' >model; echo ./model >m.sh`, "m.sh", "model was built for macOS"},
-		{"partition", jobScript("#SBATCH -p gpu"), "job", "line 2: #SBATCH --partition=gpu: only your own site"},
-		{"exclusive", jobScript(`\n#SBATCH --exclusive`), "job", "line 3: #SBATCH --exclusive: only your own site"},
-		{"log above", jobScript("#SBATCH -o ../log"), "job", "must be in this folder"},
-		{"no time limit", jobScript("#SBATCH -t 0"), "job", "needs a limit"},
+		{"partition", jobScript("#SBATCH -p gpu"), "job", "line 2: #SBATCH --partition=gpu: this option works only at your own site"},
+		{"exclusive", jobScript(`\n#SBATCH --exclusive`), "job", "line 3: #SBATCH --exclusive: this option works only at your own site"},
+		{"log above", jobScript("#SBATCH -o ../log"), "job", "must be in the working directory"},
+		{"no time limit", jobScript("#SBATCH -t 0"), "job", "expected a time limit"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := newProject(t, c.files).read(Command{Words: []string{c.script}})

@@ -20,7 +20,7 @@ func (s *Script) askGit(ctx context.Context, dir string) {
 	if hasRepository && !s.exists(dir+"/.git") &&
 		exec.CommandContext(ctx, "git", "-C", filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
 		hasRepository = false
-		s.note("Warning: git ignores these folders as a whole, so only their own .gitignore counts", dir)
+		s.note("Warning: git ignores these directories entirely, so only the .gitignore files inside them apply", dir)
 	}
 
 	var listed []string
@@ -31,7 +31,7 @@ func (s *Script) askGit(ctx context.Context, dir string) {
 		listed, err = listWithoutRepository(ctx, local)
 	}
 	if err != nil {
-		s.Doubt = fmt.Sprintf("git cannot say which files it ignores (%v)", err)
+		s.Doubt = fmt.Sprintf("git could not list the files that it ignores (%v)", err)
 	}
 	for i, p := range listed {
 		if !strings.HasSuffix(p, "/") || i+1 == len(listed) || !strings.HasPrefix(listed[i+1], p) { // else only its files are

@@ -131,7 +131,7 @@ func listEdited(ctx context.Context, top string, paths []string) (map[string]boo
 	filters, _ := config.Output() // it fails if there are none
 	for _, key := range splitAtNUL(filters) {
 		if strings.Contains(key, "=") {
-			return nil, errors.New(`the name of a filter contains "="`)
+			return nil, errors.New(`the name of a git filter contains "="`)
 		}
 		words = append(words, "-c", key+"=")
 	}

@@ -100,10 +100,10 @@ func (s *Script) parseHeader() (err error) {
 	obeysPBS := j.header.Foreign != nil && len(candidates) == 1 && s.Account.hasSlurm(candidates[0])
 	j.isJobScript = s.IsJobScript || j.header.Options != nil || j.header.Skipped != nil || obeysPBS
 	if s.IsJobScript && strings.Contains(string(j.text), "\r#SBATCH") {
-		return fmt.Errorf("%s has carriage returns as line ends; save it with the line ends of Unix", j.name)
+		return fmt.Errorf("%s has carriage returns as line endings; save it with Unix line endings (LF)", j.name)
 	}
 	if j.isJobScript && hashindex.PlatformOf(j.text) == "" && strings.Contains(string(j.text), "\r\n") {
-		return fmt.Errorf("%s has the line ends of Windows, with which it cannot run; save it with those of Unix", j.name)
+		return fmt.Errorf("%s has Windows line endings and cannot run; save it with Unix line endings (LF)", j.name)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (a *Account) SiteHere(options []sbatch.Option) (string, error) {
 
 	names := slices.DeleteFunc(a.candidates(), func(name string) bool { return !slices.Contains(a.Here, name) })
 	if len(names) > 1 {
-		return "", fmt.Errorf("several of your sites share this home directory; choose with --site among %s", Some(names))
+		return "", fmt.Errorf("several of your sites share this home directory; choose one with --site: %s", Some(names))
 	}
 	return strings.Join(names, ""), nil
 }
@@ -133,7 +133,8 @@ func (s *Script) readPlace(context.Context) error {
 	}
 
 	if o != nil && o.Line == 0 {
-		s.warnf("Warning: %s is relative, so the job runs in a copy. For a directory of the cluster, write SITE:/path.", o)
+		s.warnf("Warning: %s is a relative path, so the job runs in a copy of the project. To run in a directory "+
+			"on the cluster, write SITE:/path.", o)
 	}
 	if o != nil && path.Clean(o.Value) != "." {
 		s.job.startsIn = o.Value
@@ -146,18 +147,20 @@ func (s *Script) askForPlace(start, submit string) error {
 	a := s.Account
 	switch {
 	case s.Results != "" || a.Results != "" || s.Fetch != nil:
-		return errors.New("a job that runs in place leaves its files where it writes them, so it takes neither -d nor --fetch")
+		return errors.New("-d and --fetch cannot be used for a job that runs in place, because its files stay " +
+			"where it writes them")
 	case slices.ContainsFunc(s.Rows.columns, func(c *column) bool { return c.kind == ofFiles || c.kind == ofResults }):
-		return fmt.Errorf("the rows of a job that runs in place take only values and paths of the site, such as %s:/path", a.Name)
+		return fmt.Errorf("in a sweep that runs in place, rows can contain only values and paths at the site, "+
+			"such as %s:/path", a.Name)
 	case s.Image != "":
-		return errors.New("a job that runs in place takes no --image; start the container in the script")
+		return errors.New("--image cannot be used for a job that runs in place; start the container in the script")
 	case s.Rows.template(start) != escape(start):
-		return errors.New("--chdir takes no {NAME}; pass the directory as an argument, and use cd in the script")
+		return errors.New("--chdir cannot contain {NAME}; pass the directory as an argument, and use cd in the script")
 	}
 
 	answer, err := a.Ask(siteapi.FileQuestion{Directory: start})
 	if err != nil && strings.HasPrefix(start, config.ExpandHome("~")+"/") && !s.isAtSite() {
-		return fmt.Errorf("%w; if your shell has replaced a ~, write %s:~/…", err, ids.ShortSite(a.Name))
+		return fmt.Errorf("%w; if your shell has expanded a ~, write %s:~/…", err, ids.ShortSite(a.Name))
 	}
 	if err != nil {
 		return err
@@ -247,7 +250,8 @@ func (s *Script) noteUnsent(typed string) {
 	}
 }
 
-const ofCluster = "Warning: the job uses the cluster's versions of these files; to put yours there, add --with"
+const ofCluster = "Warning: the job uses the cluster's versions of these files; to upload your local versions, " +
+	"name them with --with"
 
 func (s *Script) beginCommandInPlace() error {
 	j := &s.job
@@ -265,9 +269,9 @@ func (s *Script) beginCommandInPlace() error {
 	case s.isFile(typed) && !j.isFromSite:
 		return fmt.Errorf("%s is empty", typed)
 	case s.isFile(typed):
-		return fmt.Errorf("%s has no file %s; put yours there with --with %[2]s", s.Origin.InPlace, typed)
+		return fmt.Errorf("%s has no file %s; upload your local file with --with %[2]s", s.Origin.InPlace, typed)
 	case !programName.MatchString(typed):
-		return fmt.Errorf("there is no file %s, neither here nor in %s", typed, s.Origin.InPlace)
+		return fmt.Errorf("there is no file %s, either here or in %s", typed, s.Origin.InPlace)
 	}
 	s.argv = []string{escape(typed)}
 	return nil
@@ -276,7 +280,8 @@ func (s *Script) beginCommandInPlace() error {
 // beginWithText begins a command whose script is not among the job's files.
 func (s *Script) beginWithText(file string) error {
 	if ending(file) == ".ipynb" {
-		return errors.New("a notebook runs only in a copy; in place, write: jupyter nbconvert --execute --to notebook FILE")
+		return errors.New("a notebook cannot run in place directly; use this command instead: jupyter nbconvert " +
+			"--execute --to notebook FILE")
 	}
 	words, err := s.interpreterOf(file, s.job.text)
 	if err != nil {
@@ -302,7 +307,7 @@ func (s *Script) spool(context.Context) error {
 		return nil
 	}
 	if len(j.text) >= MaxSource {
-		return fmt.Errorf("the job script %s has more than %s; move its data to another file", j.name, config.Size(MaxSource).Text())
+		return fmt.Errorf("the job script %s is larger than %s; move its data to another file", j.name, config.Size(MaxSource).Text())
 	}
 	if err := s.Account.Bind("this job script"); err != nil {
 		return err
@@ -320,7 +325,8 @@ func (s *Script) spool(context.Context) error {
 func (s *Script) checkEdits(context.Context) error {
 	for _, p := range s.Origin.Named {
 		if levelsUp(p) > 0 {
-			return fmt.Errorf("--with %s: the file gets the same relative path in %s, so it must be below the current directory",
+			return fmt.Errorf("--with %s: the file is uploaded to the same relative path in %s, so it must be "+
+				"inside the working directory",
 				p, s.Origin.InPlace)
 		}
 	}

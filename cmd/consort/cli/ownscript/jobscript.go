@@ -55,7 +55,8 @@ func (s *Script) obeyDirectives() error {
 	}
 
 	if a.InPlace == nil && submitsJobs.Match(j.text) {
-		s.Notef("Warning: %s calls sbatch. Its folder is deleted when it ends, so those jobs need --wait or --chdir.", j.name)
+		s.Notef("Warning: %s calls sbatch. The job's directory is deleted when the job ends, so those sbatch "+
+			"calls need --wait or --chdir.", j.name)
 	}
 	switch {
 	case j.header.Skipped != nil:
@@ -103,11 +104,12 @@ func (s *Script) onlyAtOwnSlurm() string {
 	case s.Earlier != nil:
 		return "the sweep was created by an older version of Consort; add --again or --only-failed"
 	}
-	return "the server or the site's agent is too old for that; upgrade the agent with: consort site connect --upgrade " +
-		ids.ShortSite(s.Account.Name)
+	return "the server or the site's agent is too old for this option; upgrade the agent with: consort site " +
+		"connect --upgrade " + ids.ShortSite(s.Account.Name)
 }
 
-const onlyAtOwnSite = "only your own site with Slurm obeys that; make one with: consort site connect USER@HOST"
+const onlyAtOwnSite = "this option works only at your own site with Slurm; create one with: consort site connect " +
+	"USER@HOST"
 
 // obey obeys an option that Consort has a setting for, or says why it cannot.
 func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
@@ -118,7 +120,7 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 		return true, unless(a.Name != "", onlyAtOwnSite)
 	case "time":
 		s.RunLimit = sbatch.Seconds(o.Value)
-		return true, unless(s.RunLimit > 0, "a job needs a limit such as 30, 2:00:00 or 3-12")
+		return true, unless(s.RunLimit > 0, "expected a time limit such as 30, 2:00:00 or 3-12")
 	case "job-name":
 		s.Batch.JobName, s.Label = o.Value, o.Value
 	case "output", "error":
@@ -126,15 +128,15 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 		name, unknown := sbatch.FileName(o.Value, "", s.Words)
 		isOfRow := strings.Contains(name, "SLURM_JOB_ID") || s.Rows.template(name) != escape(name) || s.Array != nil
 		if s.Rows.columns != nil && path.IsAbs(o.Value) && !sbatch.IsDevice(o.Value) && !isOfRow {
-			return true, "all rows would write to one file; put %j into its name"
+			return true, "all rows would write to the same file; put %j in the file name"
 		}
 		isWritable := filepath.IsLocal(o.Value) && !isHidden(o.Value) || path.IsAbs(o.Value) && a.Name != "" || o.Value == "/dev/null"
 		return true, cmp.Or(unless(unknown == "", unknown+" is not known"),
-			unless(isWritable, "the file must be in this folder, or have an absolute path at your own site"))
+			unless(isWritable, "the file must be in the working directory, or have an absolute path at your own site"))
 	case "requeue", "no-requeue":
 		s.runsOnce = o.Name == "no-requeue"
 	case "open-mode":
-		return true, unless(o.Value == "truncate", "each job writes its logs anew")
+		return true, unless(o.Value == "truncate", "only truncate is supported, because each job starts new log files")
 	case "export":
 		return true, s.translateExport(o.Value)
 	case "get-user-env": // a job has the environment of a login anyway
@@ -177,7 +179,7 @@ func (s *Script) isReplaced(o sbatch.Option) bool {
 func (s *Script) resourceOptions() (options []sbatch.Option, _ error) {
 	for _, key := range slices.Sorted(maps.Keys(replacedBy)) {
 		if s.Account.AsWritten && s.Rows.Varies(definition.ResourcePrefix+key) {
-			return nil, fmt.Errorf("the #SBATCH lines of %s hold for all rows, so the %s cannot vary", s.job.name, key)
+			return nil, fmt.Errorf("the #SBATCH lines of %s apply to all rows, so the %s cannot vary", s.job.name, key)
 		}
 		text, isGiven := s.givenResources[key]
 		if size, err := config.ParseSize(text); key == "memory" && err == nil {

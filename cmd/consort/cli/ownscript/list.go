@@ -31,7 +31,7 @@ func (s *Script) hashFiles(ctx context.Context) error {
 		size += f.info.Size()
 	}
 	if size > 1e9 {
-		s.Notef("Reading %s, to find what the server lacks.", config.Size(size).Text())
+		s.Notef("Reading %s to find out which files need uploading.", config.Size(size).Text())
 	}
 
 	work, ctx := errgroup.WithContext(ctx)
@@ -69,7 +69,9 @@ func (s *Script) describe() error {
 	return s.checkPrograms()
 }
 
-func errChanged(p string) error { return fmt.Errorf("%s has changed while it was read; try again", p) }
+func errChanged(p string) error {
+	return fmt.Errorf("%s changed while it was being read; try again", p)
+}
 
 func (s *Script) listFolder() {
 	s.Folder = nil

@@ -24,7 +24,7 @@ func (e *listError) Error() string {
 	if e.file == lists.Current.File {
 		what = "--packages " + e.file
 	}
-	return fmt.Sprintf("%s: %v\nTo use only what a site has, add --software NAME or --packages %s", what, e.cause, NoPackages)
+	return fmt.Sprintf("%s: %v\nTo use only the software installed at a site, add --software NAME or --packages %s", what, e.cause, NoPackages)
 }
 
 func (s *Script) warnOfFailure(failed plan, err error) {
@@ -33,7 +33,8 @@ func (s *Script) warnOfFailure(failed plan, err error) {
 	case !hasFailed:
 	case used == "":
 		s.warnf("Warning: the dependencies in %s cannot be used: %v", failed.File, failure.cause)
-		s.warnf("The job runs with the software that the site has installed. To skip this attempt, add --packages %s.", NoPackages)
+		s.warnf("The job runs with the software that the site has installed. To skip the dependency list next "+
+			"time, add --packages %s.", NoPackages)
 	default:
 		s.warnf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
 	}
@@ -60,7 +61,7 @@ func (s *Script) reportLists(list *lists.List) {
 	switch {
 	case s.Image != "":
 		s.Notef("Dependencies: the image %s.", s.Image)
-		advice = "The image must have all packages."
+		advice = "The image must contain all packages."
 	case s.Packages == NoPackages:
 		return
 	case d.used.Source == lists.Current:
@@ -68,7 +69,7 @@ func (s *Script) reportLists(list *lists.List) {
 	case used != nil:
 		s.Notef("Dependencies: %s.", Some(used))
 	case s.whyNoList() != "":
-		advice = "The reason is that " + s.whyNoList() + ". For both, add --packages FILE."
+		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."
 	case d.hasList: // a warning explains why the job lacks it
 	case len(unused) > 0:
 		s.Notef("No dependency list was chosen, so %s", withoutList)
@@ -85,7 +86,8 @@ func (s *Script) reportLists(list *lists.List) {
 	}
 }
 
-const withoutList = "the job uses the site's software. To take your active conda or virtual environment, add --packages current."
+const withoutList = "the job uses the site's software. To use your active conda or virtual environment, add " +
+	"--packages current."
 
 var lacksSoftware = lazyregexp.New(`ModuleNotFoundError|ImportError|No module named|no package called|` +
 	`(: |command )not found|could not be (started|found)|exit code 127|No such file or directory: '[\w-]+'`)
@@ -97,7 +99,8 @@ func (s *Script) AdviseOnList(job *userapi.Job) {
 		return
 	}
 	if lacksSoftware.MatchString(job.Error.Message) {
-		s.warnf("The job ran with the dependencies in %s. Add what is missing to them, or use the site's software with --packages %s.",
+		s.warnf("The job ran with the dependencies in %s. Add the missing package there, or use the site's "+
+			"software with --packages %s.",
 			file, NoPackages)
 	}
 }

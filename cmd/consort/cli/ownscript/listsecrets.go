@@ -30,8 +30,8 @@ func (s *Script) warnOfKeys(context.Context) error {
 
 	if exposed != nil {
 		slices.Sort(exposed)
-		s.warnf("Warning: these files are uploaded, and seem to have a login or key in a URL: %s. "+
-			"Move the login to ~/.netrc, or add --without FILE.", Some(exposed))
+		s.warnf("Warning: these files are uploaded, and seem to contain a password or key in a URL: %s. Move the "+
+			"credential to ~/.netrc, or add --without FILE.", Some(exposed))
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (s *Script) variablesOf(ctx context.Context, list *lists.List) map[string]s
 			list.VariablesFile, why, all)
 		return nil
 	}
-	s.warnf("These variables of %s enter the job's record with their values: %s", list.VariablesFile, all)
+	s.warnf("These variables from %s are stored in the job's record with their values: %s", list.VariablesFile, all)
 	return list.Variables
 }
 

@@ -94,7 +94,7 @@ func (s *Script) findProgram(ctx context.Context) error {
 		launcher, _ := lists.ParseLauncher(s.Words) // findDependencies reports a failure
 		isExpected := found != nil || launcher.Tool != "" || s.IsJobScript
 		if s.job.name == "" && !isExpected {
-			s.Notef("There is no file %s here, so it is taken for a program of the site or of the packages.", typed)
+			s.Notef("%s is not a local file; the job will look for it in its PATH.", typed)
 		}
 		if s.job.name == "" {
 			return nil
@@ -154,7 +154,8 @@ func (s *Script) interpreterOf(file string, text []byte) ([]string, error) {
 	case ending(file) == ".ipynb":
 		return s.readNotebook(file)
 	default:
-		return nil, fmt.Errorf(`%s has no "#!" line and no known ending; name its program, as in: consort run sh %[1]s`, file)
+		return nil, fmt.Errorf(`%s has no "#!" line and no known extension; name its interpreter, as in: consort `+
+			"run sh %[1]s", file)
 	}
 	return words, nil
 }
@@ -226,7 +227,8 @@ func (s *Script) readSource() error {
 		}
 		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
 			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.isNamed(p) && s.exists(p) {
-				s.note("Warning: the script names paths above this folder, which are uploaded only with --with", p)
+				s.note("Warning: the script mentions these paths above the working directory, which are uploaded "+
+					"only with --with", p)
 			}
 		}
 	}
@@ -247,7 +249,7 @@ func (s *Script) addSource(p string) (err error) {
 	switch f := s.files[p]; {
 	case f == nil || f.info.IsDir() || f.isOfRow || f.Platform != "" || s.source[p] != nil:
 	case f.info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
-		s.note("The source is too large, so the provenance keeps only the SHA-256 of", p)
+		s.note("These source files exceed the limits of the provenance, which keeps only their SHA-256", p)
 	default:
 		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.SHA256 {
 			s.ForgetHashes(filelist.List{s.entry(p)})
@@ -264,13 +266,13 @@ func (s *Script) checkPrograms() error {
 		switch platform := s.files[p].Platform; {
 		case !s.isMentioned(p), s.extras[p] != nil:
 			if platform != packages.X86 {
-				s.note("Warning: built for "+platform, p)
+				s.note("Warning: these programs were built for "+platform, p)
 			}
 		case packages.Machines[platform] == "":
-			return fmt.Errorf("%s was built for %s, and the sites run Linux; build it for Linux, or let the script compile "+
-				"it and add --without %[1]s", p, platform)
+			return fmt.Errorf("%s was built for %s, but the sites run Linux; build it for Linux, or let the "+
+				"script compile it and add --without %[1]s", p, platform)
 		case s.platform != "" && s.platform != platform:
-			return fmt.Errorf("%s was built for %s, and another program for %s; leave one out with --without", p, platform, s.platform)
+			return fmt.Errorf("%s was built for %s, but another program was built for %s; leave one out with --without", p, platform, s.platform)
 		default:
 			s.platform = platform
 		}

@@ -54,7 +54,8 @@ func (s *Script) chooseDirectory(context.Context) error {
 func (s *Script) checkProject(context.Context) error {
 	place := path.Join(s.Origin.lastNames(s.Origin.ProjectLevels + 1)...)
 	if s.Origin.ProjectLevels > 0 && !definition.ValidPlace(place) {
-		s.Notef("Warning: the job gets only the working directory, because the path %q is too deep or not plain text.", place)
+		s.Notef("Warning: only the working directory is uploaded, because the path %q is too deep or has unusual "+
+			"characters.", place)
 		s.Origin.ProjectLevels = 0
 	}
 	return nil

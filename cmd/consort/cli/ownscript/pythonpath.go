@@ -33,7 +33,7 @@ func (s *Script) splitPythonPath(list string, isForSite bool) (entries []string)
 		case s.isWithinProject(p):
 			entries = append(entries, p)
 		case isForSite && path.IsAbs(typed):
-			s.Notef("The entry %s of PYTHONPATH is outside the project, so it is taken for a path of the site.", typed)
+			s.Notef("The PYTHONPATH entry %s is outside the project, so the job will look for it at the site.", typed)
 			entries = append(entries, typed)
 		default:
 			outside = append(outside, typed)
@@ -41,7 +41,7 @@ func (s *Script) splitPythonPath(list string, isForSite bool) (entries []string)
 	}
 
 	if outside != nil {
-		s.Notef("These entries of PYTHONPATH are outside the project, so the job does not get them: %s", Some(outside))
+		s.Notef("These PYTHONPATH entries are outside the project, so the job does not get them: %s", Some(outside))
 	}
 	return entries
 }

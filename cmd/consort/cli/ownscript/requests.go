@@ -43,10 +43,12 @@ func (s *Script) addRows(ctx context.Context) error {
 	isForAll, isOfRow := maps.Clone(s.visited), map[string]bool{}
 	for cell, p := range s.rowPaths() {
 		if s.isExcluded(p) {
-			return fmt.Errorf("%s is the file of a row, and --without leaves it out; name the rows without it", p)
+			return fmt.Errorf("%s is the file of a row, but --without excludes it; remove that row, or change "+
+				"--without", p)
 		}
 		if err := s.addNamed(ctx, p); err != nil || s.files[p] == nil {
-			return cmp.Or(err, fmt.Errorf("%s: there is no such file or folder, as seen from the current folder", cell))
+			return cmp.Or(err, fmt.Errorf("%s: there is no such file or directory; paths are relative to the "+
+				"working directory", cell))
 		}
 		if isOfRow[p] = true; filepath.IsAbs(cell[1:]) {
 			s.note(rewritten, cell[1:]+" as "+p)
@@ -109,7 +111,8 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 		all = append(all, script.Request(d, values, inputs))
 	}
 	if s.Account.InPlace != nil && len(slices.Compact(slices.Sorted(slices.Values(all)))) < len(all) {
-		return nil, errors.New("several rows have the same arguments, and a request runs in place only once; add a column that differs")
+		return nil, errors.New("several rows have the same arguments, but identical rows run in place only once; " +
+			"add a column with a different value in each row")
 	}
 	return all, nil
 }

@@ -83,7 +83,7 @@ func (r *Rows) addAxis(length int, columns ...*column) error {
 		r.columns = append(r.columns, c)
 	}
 	if r.lengths = append(r.lengths, length); r.Len() > sweep.MaxRows || length == 0 {
-		return fmt.Errorf("these are %d rows; a sweep has 1 to %d", r.Len(), sweep.MaxRows)
+		return fmt.Errorf("the command gives %d rows, but a sweep must have 1 to %d", r.Len(), sweep.MaxRows)
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (r *Rows) AddValues(ctx context.Context, name, text string) (doubt string, 
 func (r *Rows) AddList(name, list string) error {
 	c := &column{name: name}
 	if json.Unmarshal([]byte(list), &c.cells) != nil {
-		return errors.New(`expected a JSON list of texts after :=, such as ["1,2", "3,4"]`)
+		return errors.New(`expected a JSON list of strings after :=, such as ["1,2", "3,4"]`)
 	}
 	r.Each = append(r.Each, userapi.Each{Name: script.Field(name), Values: c.cells})
 	return r.addAxis(len(c.cells), c)
@@ -178,7 +178,7 @@ func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 		columns, t.Columns[i] = append(columns, c), script.Field(name)
 	}
 	if r.Table = t; columns == nil {
-		return fmt.Errorf("no argument has a column as {NAME}; the columns are %s", Some(t.Columns))
+		return fmt.Errorf("no argument refers to a column; write {NAME} in an argument, where NAME is one of: %s", Some(t.Columns))
 	}
 	return r.addAxis(len(t.Rows), columns...)
 }
@@ -194,12 +194,12 @@ func (r *Rows) checkUse(arguments []string, notef func(string, ...any)) error {
 			return nil
 		}
 		if !isUsed(c.name, arguments) {
-			return fmt.Errorf("%s varies, but no argument of the script has {%[1]s}, and no --env has it", c.name)
+			return fmt.Errorf("%s varies, but {%[1]s} appears in no argument of the script and in no --env", c.name)
 		}
 	}
 	for _, name := range placeholder.FindAllString(strings.Join(arguments, " "), -1) {
 		if r.columns != nil && r.column(name) == nil {
-			notef("Warning: %s is not the plain name of something that varies, so the script gets it as it is written.", name)
+			notef("Warning: %s does not match a name from --each or --rows, so it is passed to the script unchanged.", name)
 		}
 	}
 	return nil

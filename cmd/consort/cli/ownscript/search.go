@@ -107,7 +107,8 @@ func (s *Script) newSearch(ctx context.Context) *search {
 	top := s.local(s.Origin.top())
 	tracked, err := listFiles(ctx, top, nil, "--cached", "--recurse-submodules")
 	if err != nil {
-		s.Notef("Warning: git cannot say which files it tracks (%v), so none above the working directory is uploaded.", err)
+		s.Notef("Warning: git could not list the files that it tracks (%v), so no files above the working "+
+			"directory are uploaded.", err)
 	}
 	for _, p := range tracked {
 		local := filepath.Join(top, p)
@@ -219,7 +220,8 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 			return allLacking
 		}
 		if w.isExhausted(p) {
-			w.note("Warning: there are too many ignored files and directories, so the job lacks subdirectories of", group(p))
+			w.note("Warning: there are too many ignored files and directories, so the job does not get all "+
+				"subdirectories of", group(p))
 			return allLacking
 		}
 	}

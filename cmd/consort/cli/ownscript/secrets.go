@@ -27,7 +27,7 @@ func ReadSecrets(names []string, lookupEnv func(string) (string, bool)) (map[str
 		value, _ := lookupEnv(name)
 		switch {
 		case name == pythonPathName:
-			return nil, fmt.Errorf("--secret: %s is part of the job's record; use --env", name)
+			return nil, fmt.Errorf("--secret: %s cannot be secret, because it is stored in the job's record; use --env", name)
 		case value == "":
 			return nil, fmt.Errorf("--secret: the variable %s is empty or not set; export it first", name)
 		case len(value) > script.MaxSecret:

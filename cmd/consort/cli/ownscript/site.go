@@ -53,11 +53,11 @@ func (a *Account) candidates() (names []string) {
 func (a *Account) Bind(what string) error {
 	switch names := a.candidates(); {
 	case len(a.Sites) == 0:
-		return fmt.Errorf("%s needs a site of your own; make one with: consort site connect USER@HOST", what)
+		return fmt.Errorf("%s needs a site of your own; create one with: consort site connect USER@HOST", what)
 	case len(names) == 0:
-		return fmt.Errorf("%s needs a site of your own, and --site names none", what)
+		return fmt.Errorf("%s needs a site of your own, but --site does not name one", what)
 	case len(names) > 1:
-		return fmt.Errorf("%s is for one site; choose with --site among %s", what, Some(names))
+		return fmt.Errorf("%s needs a single site; choose one with --site: %s", what, Some(names))
 	default:
 		a.Name = names[0]
 		return nil
@@ -89,7 +89,7 @@ func (a *Account) MustBePath(text string) (string, error) {
 	if m := atSite.FindStringSubmatch(text); p == "" && err == nil && m != nil {
 		return "", fmt.Errorf("%s: you have no personal site %s; see: consort site ls", text, m[1])
 	} else if site, _, isCut := strings.Cut(text, ":"); m == nil && isCut && FindSite(a.Sites, site) != nil {
-		return "", fmt.Errorf("%s: a path at a site begins with / or ~/", text)
+		return "", fmt.Errorf("%s: a path at a site must begin with / or ~/", text)
 	}
 	return p, err
 }
@@ -103,7 +103,7 @@ func (a *Account) Expand(pattern string) ([]string, error) {
 	}
 	if len(answer.Matches) != 1 || len(answer.Matches[0]) == 0 {
 		if strings.HasPrefix(pattern, config.ExpandHome("~")+"/") {
-			pattern += "; if your shell has replaced a ~, put the argument in quotes"
+			pattern += "; if your shell has expanded a ~, put the argument in quotes"
 		}
 		return nil, fmt.Errorf("nothing at %s matches %s", a.Name, pattern)
 	}
@@ -111,7 +111,7 @@ func (a *Account) Expand(pattern string) ([]string, error) {
 	for i, p := range found {
 		isMatch := path.Clean(p) == clean || doublestar.MatchUnvalidated(clean, path.Clean(p))
 		if !isMatch || strings.ContainsFunc(p, unicode.IsControl) {
-			return nil, fmt.Errorf("%q cannot be used for %s", p, pattern)
+			return nil, fmt.Errorf("the site returned %q, which is not a valid match for %s", p, pattern)
 		} else if p[0] == '~' {
 			found[i] = a.Name + ":" + p
 		}
@@ -124,13 +124,15 @@ func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
 	p, err := s.Account.Path(text)
 	if p == "" {
 		if atSite.MatchString(text) && len(s.Account.Sites) > 0 {
-			s.note("Warning: passed as it is, because you have no such site", text)
+			s.note("Warning: these arguments look like SITE:/path, but you have no such site, so they are passed "+
+				"unchanged", text)
 		}
 		return nil, err
 	}
 	file := extension.ReplaceAllString(p, "")
 	if recorded := s.Rows.template(file); strings.Contains(recorded, "{input.") {
-		return nil, fmt.Errorf("%s: a path at a site can have values of rows, but not their files", text)
+		return nil, fmt.Errorf("%s: a path at a site can contain a {NAME} that stands for a value, but not one "+
+			"that stands for a file", text)
 	} else if !slices.Contains(s.Account.Paths, recorded) {
 		s.Account.Paths = append(s.Account.Paths, recorded)
 	}
@@ -138,7 +140,7 @@ func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
 	if !strings.ContainsAny(file, "*?[") {
 		return []string{p}, nil
 	} else if !mayExpand || file != p || s.Rows.template(p) != escape(p) {
-		s.note("The script gets these patterns as they are", text)
+		s.note("These patterns are passed to the script without being expanded", text)
 		return []string{p}, nil
 	}
 	return s.Account.Expand(p)
@@ -152,7 +154,7 @@ func (s *Script) readSiteColumns(context.Context) error {
 			if err != nil {
 				return err
 			} else if i > 0 && (p != "") != c.isAtSite {
-				return fmt.Errorf("%s has both paths at a site and other values, such as %s and %s", c.name, c.cells[0], cell)
+				return fmt.Errorf("%s mixes paths at a site with other values, such as %s and %s", c.name, c.cells[0], cell)
 			}
 			if c.isAtSite = p != ""; c.isAtSite {
 				c.kind = ofValues

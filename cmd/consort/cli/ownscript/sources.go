@@ -90,7 +90,8 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 	}
 
 	if doubtful != nil {
-		s.Notef("Warning: several jobs have written the content of these files, so their provenance ends here: %s", Some(doubtful))
+		s.Notef("Warning: several jobs have produced files identical to these, so the provenance cannot say which "+
+			"job they come from: %s", Some(doubtful))
 	}
 	sources.Git = s.gitState(ctx, own)
 	return sources

@@ -102,12 +102,14 @@ func (s *Script) ReportProducts() {
 	switch {
 	case added == nil:
 	case s.isVariation():
-		s.warnf("Each job starts with these outputs of earlier jobs; leave a checkpoint out with --without: %s", Some(added))
+		s.warnf("Each job starts with these outputs of earlier jobs; if one of them is a checkpoint, leave it out "+
+			"with --without: %s", Some(added))
 	default:
-		s.Notef("Added, because earlier jobs have produced these files: %s", Some(added))
+		s.Notef("Also included, because earlier jobs have produced these files: %s", Some(added))
 	}
 	if s.keptBack != nil {
-		s.warnf("Warning: these outputs are from the same script or from a later step, so the job gets them only with --with: %s",
+		s.warnf("Warning: these files are left out, because this script or a later step produced them; add them "+
+			"with --with if the job needs them: %s",
 			Some(s.keptBack))
 	}
 }

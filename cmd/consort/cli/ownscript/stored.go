@@ -100,8 +100,8 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 		return edits
 	}
 	if changed != nil {
-		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created with; "+
-			"if the script reads them, add --replace: %s", Some(changed))
+		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
+			"with; if the script reads them, add %s: %s", s.RerunFlag(), Some(changed))
 	}
 
 	for _, p := range slices.Concat(added, changed) {
@@ -109,10 +109,18 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 	}
 	s.tooNew = added
 	if s.Folder = earlier; added != nil {
-		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with --replace or --only-failed: %s",
-			Some(slices.Sorted(slices.Values(added))))
+		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
+			s.RerunFlag(), Some(slices.Sorted(slices.Values(added))))
 	}
 	return nil
+}
+
+// RerunFlag returns the flag that messages name for running all rows of an edited sweep again.
+func (s *Script) RerunFlag() string {
+	if s.Array != nil || s.job.isJobScript {
+		return "--again"
+	}
+	return "--replace"
 }
 
 // mayKeepStored reports whether a sweep continues with its stored version of a file that has changed or is gone. That is

@@ -81,7 +81,7 @@ func (s *Script) readVariable(text string) error {
 	}
 
 	if p := s.relative(value); filepath.IsAbs(value) && s.isWithinProject(p) {
-		s.Notef("Warning: the value of %s is a path of this machine. In the job's copy of the project, that path is %s", name, p)
+		s.Notef("Warning: the value of %s is a path on this machine. In the job's copy of the project, that path is %s", name, p)
 	}
 	s.variables[name] = template
 	return nil
@@ -92,7 +92,7 @@ func (s *Script) environment() map[string]string {
 	all := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.listedVariables)) {
 		if err := checkVariableName(name); err != nil {
-			s.Notef("Warning: a variable in the list of dependencies is left out: %v", err)
+			s.Notef("Warning: a variable in the dependency list is left out: %v", err)
 		} else if name != pythonPathName && !slices.Contains(s.SecretNames, name) {
 			all[name] = escape(s.listedVariables[name])
 		}

@@ -86,7 +86,7 @@ func TestPythonPath(t *testing.T) {
 		want, note string
 	}{
 		"default":      {want: "lib:../src", note: "does not get them: /opt/lib, ../.."},
-		"explicit":     {env: []string{"PYTHONPATH=/opt/lib:lib"}, want: "/opt/lib:lib", note: "path of the site"},
+		"explicit":     {env: []string{"PYTHONPATH=/opt/lib:lib"}, want: "/opt/lib:lib", note: "look for it at the site"},
 		"empty":        {env: []string{"PYTHONPATH="}},
 		"older site":   {change: func(s *Script) { s.IsForOlderSite = true }, note: "need an upgrade"},
 		"stored sweep": {change: func(s *Script) { s.Earlier = plain }, note: "add --env PYTHONPATH"},

@@ -26,7 +26,7 @@ func TestRepeatedUpdate(t *testing.T) {
 	w := newWorld(t)
 	w.do("mk <raw >cat; add ?cat >cat; add ?cat >cat")
 	w.want("[cat] may be out of date", "")
-	w.want("more than once. A clean run has these steps: mk; add", "")
+	w.want("more than once. To rebuild the file, run these steps: mk; add", "")
 
 	facts := Facts{Retracted: map[string]bool{w.step(0).Inputs.Files[w.dir+"/raw"].SHA256 + ".raw": true}}
 	r := New(w.record, w.dir, w.dir).Report(t.Context(), history.NewDisk(hashindex.Open("", "")), facts, Shell{Quote: shellword.Quote})
@@ -44,7 +44,7 @@ func TestListedFiles(t *testing.T) {
 	w.step(1).Inputs.Files[w.dir+"/c.dat"] = history.Input{} // uploaded, and not read
 	w.step(1).KeepNew(w.step(0).Inputs)
 	w.step(1).Finish()
-	w.want("run it with these added: c.dat", "")
+	w.want("run it again with these new files added: c.dat", "")
 
 	New(w.record, w.dir, w.dir).Ignore(w.dir + "/c.dat")
 	w.want("[s] up to date", "")

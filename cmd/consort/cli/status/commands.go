@@ -123,7 +123,7 @@ func (w commandWriter) linesOf(t *task) []string {
 	case !t.mustRun && s.Sweep == "":
 		return []string{w.attach(t.awaited, w.quote(t.awaited.ID))}
 	case t.obstacle != "":
-		w.notef("There is no command for %s, because %s.", title(s), t.obstacle)
+		w.notef("No command can be suggested for %s, because %s.", title(s), t.obstacle)
 		return nil
 	case s.Kind == history.Older:
 		return nil

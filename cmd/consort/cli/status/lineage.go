@@ -111,7 +111,8 @@ func (p *Project) judgeOtherMaker(t *task) {
 			continue
 		}
 
-		p.notef(`%s was made from %s; %s now comes from %s. To keep the earlier result, run "consort status --forget %s".`,
+		p.notef(`%s was produced from %s, but %s now comes from %s. To keep the earlier result, run "consort `+
+			`status --forget %s".`,
 			p.some(t.files), title(before.last()), p.shown(in.path), title(in.maker.last()), t.done.ID)
 		if p.hasSuccessor(t, in.maker) {
 			t.block(p.shown(in.path) + " no longer comes from " + title(before.last()))

@@ -217,7 +217,8 @@ func (p *Project) judgeNewData(ctx context.Context, t *task) {
 		reason := p.shown(found.paths[0]) + " is new"
 		if found.isListed {
 			t.find(MaybeOutdated, reason)
-			p.notef("%s lists its files, so run it with these added: %s. "+toIgnore, title(t.done), p.some(found.paths))
+			p.notef("%s names its input files one by one, so run it again with these new files added: %s. "+
+				toIgnore, title(t.done), p.some(found.paths))
 			continue
 		}
 		t.outdate(MaybeOutdated, reason)

@@ -118,14 +118,14 @@ func (p *Project) warnOfRepeats(t *task) {
 			return
 		}
 		if t.hasRepeated(in) {
-			p.notef("%s may have updated %s more than once. A clean run has these steps: %s. "+
-				`If the file is right, run "consort status --forget %s".`,
+			p.notef("%s may have updated %s more than once. To rebuild the file, run these steps: %s. If the file "+
+				`is correct, run "consort status --forget %s".`,
 				title(t.done), p.shown(in.path), p.titles(in.Writers), in.maker.last().ID)
 			return
 		}
 		isFirstUpdate := in.IsUpdated && len(in.Writers) == 1
 		if isDue && isFirstUpdate && in.maker.mustRun {
-			p.notef("If %s adds to an existing %s, delete that file before you run the commands.", title(in.maker.last()), p.shown(in.path))
+			p.notef("If %s appends to an existing %s, delete that file before you run the commands.", title(in.maker.last()), p.shown(in.path))
 			return
 		}
 	}

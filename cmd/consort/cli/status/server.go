@@ -72,7 +72,8 @@ func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 		}
 	}
 	if hasOthers {
-		p.notef("Some jobs belong to another federation than %s, so their phases and retractions were not checked.", c.Server())
+		p.notef("Some jobs were not submitted to %s but to another federation, so their phases and retractions "+
+			"were not checked.", c.Server())
 	}
 	if err := askRetractions(ctx, c, facts.Retracted); err != nil || len(facts.Retracted) == 0 {
 		return facts, err

@@ -55,7 +55,8 @@ func (p *Project) exportCurrent() (*environment, error) {
 		return nil, fmt.Errorf("%s is neither a conda environment nor a virtual environment; activate another one", prefix)
 	}
 	if venvSeesSystem.MatchString(settings) {
-		p.Notef("Warning: %s also sees the packages of the system. The job gets only those in the environment itself.", prefix)
+		p.Notef("Warning: %s also uses the system's packages. The job gets only the packages installed in the "+
+			"environment itself.", prefix)
 	}
 
 	e.Dependencies = append(e.Dependencies, pipEntry(slices.Sorted(maps.Values(pip))))
@@ -174,7 +175,8 @@ func (p *Project) requirementOf(info, name, version string) string {
 	case local == origin.URL:
 		return name + " @ " + origin.URL + fragment
 	case !p.exists(local):
-		p.Notef("Warning: %s was installed from %s, which is gone. Its version %s is taken from the index.", name, local, version)
+		p.Notef("Warning: %s was installed from %s, which no longer exists. Version %s from the package index is "+
+			"used instead.", name, local, version)
 		return name + "==" + version
 	case origin.Dir.Editable:
 		return "-e " + p.pathInList(path.Join(local, origin.Subdirectory))

@@ -68,7 +68,7 @@ func ParseLauncher(words []string) (Launcher, error) {
 
 	for _, request := range l.values("--python") {
 		if l.python = versionIn(request); l.python == "" {
-			return Launcher{}, fmt.Errorf("--python %s is no version such as 3.12", request)
+			return Launcher{}, fmt.Errorf("--python %s is not a version such as 3.12", request)
 		}
 	}
 	for _, value := range l.values("--with") {

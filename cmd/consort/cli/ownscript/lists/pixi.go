@@ -75,7 +75,8 @@ func (p *Project) exportPixi(ctx context.Context, source Source) (*environment, 
 	for _, name := range slices.Sorted(maps.Keys(e.Variables)) {
 		e.Variables[name] = pixiRoot.ReplaceAllString(e.Variables[name], path.Dir(source.manifest))
 		if strings.Contains(e.Variables[name], "$") {
-			p.Notef("Warning: %s of %s is not set, because it refers to another variable. Set it with --env.", name, source.manifest)
+			p.Notef("Warning: the variable %s from %s is not set, because it refers to another variable. Set it "+
+				"with --env.", name, source.manifest)
 			delete(e.Variables, name)
 		}
 	}

@@ -101,7 +101,8 @@ func (p *Project) exportProject(file string) (*environment, error) {
 	case !m.isProject() && hasSetup:
 		return withPip([]string{"-e ."}), nil
 	case !m.isProject():
-		return nil, errors.New("the file has only settings of tools; list the packages as dependencies in its table [project]")
+		return nil, errors.New("the file contains only tool settings; list the packages under dependencies in its " +
+			"[project] table")
 	case len(uv.Sources)+len(uv.Workspace) > 0 || uv.DefaultGroups != nil:
 		return nil, errors.New("the settings in [tool.uv] need a lock file; create it with: uv lock")
 	case m.isDynamic() && !m.isPackage() && m.Tool.Poetry.Dependencies != nil:

@@ -77,7 +77,8 @@ func (s *taskScript) add(name, environment, arguments string) error {
 	case !isKnown || isOther(environment) || isOther(t.Environment):
 		return fmt.Errorf("the task %s needs another environment; choose one with: pixi run -e NAME %[1]s", name)
 	case len(t.Args) > 0 || strings.Contains(t.Cmd, "{{"):
-		return fmt.Errorf("the task %s is a template; write its command after pixi run", name)
+		return fmt.Errorf("the task %s is a template, which is not supported; write the task's command itself "+
+			"after pixi run", name)
 	}
 
 	s.isAdded[name] = true

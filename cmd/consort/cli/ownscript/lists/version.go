@@ -53,7 +53,7 @@ func (p *Project) AddPython(source Source, list *List) error {
 			list.addFile(file)
 			return nil
 		}
-		p.Notef("Warning: %s is not used, because %.40q is no version of Python such as 3.12.", file, lines[0])
+		p.Notef("Warning: %s is not used, because %.40q is not a Python version such as 3.12.", file, lines[0])
 		break
 	}
 
