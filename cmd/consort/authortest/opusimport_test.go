@@ -280,9 +280,9 @@ func TestOpusImportReportsDamage(t *testing.T) {
 		t.Errorf("want the URL without its key in %s", got)
 	}
 	r.wantNote(t, "a00003", "n.txt is a symbolic link", false)
-	r.wantNote(t, "CountWords", "is called countwords-2", false)
+	r.wantNote(t, "CountWords", "is named countwords-2", false)
 	r.wantNote(t, "lost", "no readable description", false)
-	r.wantNote(t, "carol", "ends 90 days", false)
+	r.wantNote(t, "carol", "expires 90 days", false)
 	r.wantNote(t, "dave", "was not imported", false)
 	if r.Jobs != (move.Counts{Added: 11, LeftOut: 2}) || w.jobs()["expired"].Phase != "ARCHIVED" {
 		t.Errorf("%+v; want 11 jobs, of which the archived one without files stays ARCHIVED", r.Jobs)
