@@ -37,7 +37,7 @@ func TestReplacedHostKeyIsNeverAcceptedAgain(t *testing.T) {
 		for _, key := range offered {
 			p.acceptNewHostKey(named(key), cfg.hostKeysFile())
 		}
-		if !p.isPinned(next.PublicKey()) || p.isPinned(old.PublicKey()) || p.isPinned(thief.PublicKey()) {
+		if !isPinned(p.pinned, next.PublicKey()) || isPinned(p.pinned, old.PublicKey()) || isPinned(p.pinned, thief.PublicKey()) {
 			t.Errorf("pinned: %v; want only the key that was offered first", p.pinned)
 		}
 	}
