@@ -316,8 +316,8 @@ func (s *Server) refuseCrossOrigin(c *fiber.Ctx) error {
 	if site == "cross-site" || site == "same-site" || (origin != "" && !s.isOwnOrigin(c, origin)) {
 		return &httperror.Error{
 			Status: http.StatusForbidden, Code: "foreign-origin",
-			Message: "the request came from a web page of another origin; such pages cannot change anything here, " +
-				"except through the APIs if the operator lists them as origins",
+			Message: "the request came from a web page of another origin; such a page can change things here only " +
+				"through the APIs, and only if the operator lists it in the origins setting",
 		}
 	}
 	return c.Next()

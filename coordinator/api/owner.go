@@ -26,8 +26,8 @@ const (
 	ownerLoginPath = "/login/owner"
 	ownerCookie    = "consort-owner"
 
-	guestNotice = `You are a guest of this server. If you have started "consort dev", use the link or the token file ` +
-		`that it has printed.`
+	guestNotice = `You are a guest on this server. If you started "consort dev", use the link or the token file ` +
+		"that it printed."
 )
 
 // Link returns the address that logs a browser in as the owner.
@@ -40,7 +40,7 @@ func (o *Owner) isToken(text string) bool {
 // logIn answers the Link.
 func (o *Owner) logIn(c *fiber.Ctx) error {
 	if !o.isToken(c.Query("token")) {
-		return fmt.Errorf(`%w: this link is not valid; "consort dev" prints a new one at each start`, auth.ErrForbidden)
+		return fmt.Errorf(`%w: this link is not valid; "consort dev" prints a new link each time it starts`, auth.ErrForbidden)
 	}
 
 	if !o.isDirect(c) { // browsers also send a cookie to other ports, where another account may listen

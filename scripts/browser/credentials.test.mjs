@@ -12,7 +12,7 @@ play("a credential on the account page", async (open) => {
   assert.equal(await form.getByLabel("S3 server").isVisible(), false);
   await form.getByLabel("Name", { exact: true }).fill("survey");
   await form.getByLabel("Kind").selectOption("Keys for S3");
-  await form.getByLabel("Addresses that begin with").fill("s3://survey/" + "long".repeat(30));
+  await form.getByLabel("URLs that begin with").fill("s3://survey/" + "long".repeat(30));
   await form.getByLabel("User name or access key").fill("KEY");
   await form.getByLabel("Secret", { exact: true }).fill("never-shown");
   await form.getByLabel("S3 server").fill("https://s3.example.org");

@@ -44,7 +44,7 @@ play("wrong identities are refused", async (open) => {
     ["late", "This login has ended; log in again."],
     ["stray", "The login server sent an invalid identity"],
     ["forger", "The login server sent an invalid identity"],
-    ["bob", "You have no account on this server"],
+    ["bob", "No account on this server is connected"],
   ]) {
     await logIn(page, name);
     await page.getByRole("alert").getByText(problem).waitFor();

@@ -34,7 +34,7 @@ play("a job is shared by a link", async (open) => {
   const hers = await open({ ...alice, path: job.path });
   await hers.context().grantPermissions(["clipboard-read", "clipboard-write"]);
   await hers.getByRole("link", { name: "Share…" }).click();
-  await hers.getByRole("button", { name: /Make a link/ }).click();
+  await hers.getByRole("button", { name: /Create a link/ }).click();
   const link = await hers.getByLabel("New link").inputValue();
   await hers.getByRole("button", { name: "Copy" }).click();
   await hers.getByRole("button", { name: "Copied" }).waitFor();

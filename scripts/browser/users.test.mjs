@@ -68,7 +68,7 @@ play("a user shares a job by a link", async (open) => {
   const done = await run("probe", { RUNID: "shared by alice", text: "for everybody" }, alice);
   const page = await open({ ...alice, path: done.path, viewport: { width: 390, height: 600 } });
   await page.getByRole("link", { name: "Share…" }).click();
-  await page.getByRole("button", { name: "Make a link" }).click();
+  await page.getByRole("button", { name: "Create a link" }).click();
   const link = page.getByLabel("New link");
   await link.waitFor();
   await page.waitForFunction(() => {

@@ -201,7 +201,7 @@ func Classify(err error) Response {
 
 	return Response{
 		Status: http.StatusInternalServerError, Code: "internal",
-		Message: "internal error; the log of the server has the reason, under the id of this request",
+		Message: "internal error; the operator can find the reason in the server's log, under this request's id",
 	}
 }
 
@@ -211,7 +211,7 @@ func routerMessage(e *fiber.Error) string {
 	case http.StatusNotFound:
 		return "unknown address"
 	case http.StatusMethodNotAllowed:
-		return "this address does not support the method; the Allow header lists those that it supports"
+		return "this URL does not support this HTTP method; the Allow header lists the supported methods"
 	case http.StatusRequestHeaderFieldsTooLarge:
 		return "the header of the request is too large"
 	case http.StatusRequestTimeout:

@@ -20,22 +20,22 @@ import (
 func (h *Handlers) accountRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /account", "getAccount", h.getAccount, "Read your account").With(byUser).Gives(userapi.Account{}),
-		route.New("PUT /account/webhook", "setWebhook", h.setWebhook, "Set where you get notices").
+		route.New("PUT /account/webhook", "setWebhook", h.setWebhook, "Set where your notifications go").
 			Takes(userapi.Webhook{}).Gives(userapi.Webhook{}),
-		route.New("GET /usage", "getUsage", h.getUsage, "Read what uses your space").With(byUser).Gives(userapi.Usage{}),
-		route.New("POST /login", "beginLogin", h.beginLogin, "Begin the login of a program").
+		route.New("GET /usage", "getUsage", h.getUsage, "Read what uses your storage").With(byUser).Gives(userapi.Usage{}),
+		route.New("POST /login", "beginLogin", h.beginLogin, "Start logging in a program").
 			Takes(userapi.BeginLogin{}).Gives(userapi.LoginPage{}),
 		route.New("GET /tokens", "listTokens", h.listTokens, "List tokens").
 			With(route.Text("user", "name of another user, or "+userapi.AllUsers+" for all; for operators")).
 			Gives(userapi.TokenList{}),
-		route.New("POST /tokens", "addToken", h.addToken, "Make a token").Takes(userapi.AddToken{}).Creates(userapi.Token{}),
+		route.New("POST /tokens", "addToken", h.addToken, "Create a token").Takes(userapi.AddToken{}).Creates(userapi.Token{}),
 		route.New("DELETE /tokens/:id", "revokeToken", h.revokeToken, "Revoke a token").GivesNothing(),
 		route.New("GET /users", "listUsers", h.listUsers, "List the users").Gives(userapi.UserList{}),
 		route.New("POST /users", "addUser", h.addUser, "Add a user").Takes(userapi.SaveUser{}).Creates(nil),
 		route.New("PATCH /users/:name", "changeUser", h.changeUser, "Change a user").Takes(userapi.SaveUser{}).GivesNothing(),
-		route.New("DELETE /users/:name/openid", "disconnectUser", h.disconnectUser, "End a user's login by OpenID").
+		route.New("DELETE /users/:name/openid", "disconnectUser", h.disconnectUser, "Disconnect a user's OpenID login").
 			GivesNothing(),
-		route.New("POST /users/:name/invitation", "inviteUser", h.inviteUser, "Make a link to set a password").
+		route.New("POST /users/:name/invitation", "inviteUser", h.inviteUser, "Create a link to set a password").
 			Creates(userapi.UserInvitation{}),
 		route.New("GET /groups", "listGroups", h.listGroups, "List the groups").Gives(userapi.GroupList{}),
 		route.New("POST /groups", "addGroup", h.addGroup, "Add a group").Takes(userapi.SaveGroup{}).Creates(nil),
@@ -46,10 +46,10 @@ func (h *Handlers) accountRoutes() []*route.Route {
 			Gives(userapi.AccessList{}),
 		route.New("PUT /access", "setAccess", h.setAccess, "Set who may use a definition or site").
 			Takes(userapi.Access{}).GivesNothing(),
-		route.New("POST /removals", "remove", h.remove, "Remove a user, a site or a definition for ever").
-			Note("For operators. Its jobs stay, and its name cannot be used again.").Takes(userapi.Removal{}).GivesNothing(),
+		route.New("POST /removals", "remove", h.remove, "Remove a user, a site or a definition permanently").
+			Note("For operators. Its jobs are kept, and its name cannot be used again.").Takes(userapi.Removal{}).GivesNothing(),
 		route.New("GET /audit", "readAudit", h.readAudit, "Read the audit log").
-			With(route.Text("user", "only what concerns this user"), route.Text("since", "earliest time"),
+			With(route.Text("user", "only entries about this user"), route.Text("since", "earliest time"),
 				route.Flag("logins", "only the logins of one user; default: yours"), byCursor, byLimit).
 			Gives(userapi.AuditList{}),
 	}

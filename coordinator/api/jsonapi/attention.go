@@ -11,9 +11,9 @@ import (
 func (h *Handlers) attentionRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /attention", "getAttention", h.getAttention, "Read what needs attention").
-			Note("Operators and auditors get all lines; the administrator of a site gets those about that site.").
+			Note("Operators and auditors get all problems; a site's administrator gets the problems of that site.").
 			Gives(userapi.AttentionList{}),
-		route.New("PUT /account/alerts", "setAlerts", h.setAlerts, "Set how you hear of what needs attention").
+		route.New("PUT /account/alerts", "setAlerts", h.setAlerts, "Choose how you receive alerts").
 			Takes(userapi.Alerts{}).GivesNothing(),
 	}
 }

@@ -19,13 +19,16 @@ func (h *Handlers) backupRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("POST /cluster/backup", "downloadBackup", h.sendBackup, "Download a backup").GivesFile(userapi.TarType),
 		route.New("POST /cluster/backup/state", "downloadBackupState", h.sendBackupState,
-			"Download a backup that only lists its files").GivesFile(userapi.TarType),
-		route.New("POST /cluster/backup/files", "downloadBackupFiles", h.sendBackupFiles, "Download files of such a list").
-			Note(fmt.Sprintf("At most %d in one request. Those that were deleted since are left out.", backupfile.MaxAskedFiles)).
+			"Download a backup that lists its files but does not contain them").GivesFile(userapi.TarType),
+		route.New("POST /cluster/backup/files", "downloadBackupFiles", h.sendBackupFiles, "Download files that a "+
+			"backup lists").
+			Note(fmt.Sprintf("At most %d in one request. Files that were deleted in the meantime are left out.", backupfile.MaxAskedFiles)).
 			Takes(userapi.FileHashes{}).GivesFile(userapi.TarType),
-		route.New("PUT /cluster/backup/running", "holdBackup", h.holdBackup, "Keep the files of such a backup for an hour").
+		route.New("PUT /cluster/backup/running", "holdBackup", h.holdBackup, "Keep the files that a backup lists "+
+			"for an hour").
 			Takes(userapi.SavedBackup{}).GivesNothing(),
-		route.New("PUT /cluster/backup/last", "recordBackup", h.recordBackup, "Report that such a backup is saved").
+		route.New("PUT /cluster/backup/last", "recordBackup", h.recordBackup, "Report that a backup and its "+
+			"listed files are saved").
 			Takes(userapi.SavedBackup{}).GivesNothing(),
 	}
 }

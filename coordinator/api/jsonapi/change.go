@@ -25,17 +25,17 @@ func (h *Handlers) changeRoutes() []*route.Route {
 		route.New("POST /jobs", "createJob", h.createJob, "Create a job").
 			Header(keyHeader).Takes(userapi.CreateJob{}).TakesFiles(route.FilesOfJob).Creates(userapi.SavedJob{}),
 		route.New("PATCH /jobs/:id", "changeJob", h.changeJob, "Change a job").
-			Note("Values and sites can change while it is PENDING, the run limit until a site has it, the priority " +
-				"until it ends, and the other settings at any time.").
+			Note("You can change values and sites while the job is PENDING, the time limit until a site takes the " +
+				"job, the priority until the job ends, and the other settings at any time.").
 			Takes(userapi.ChangeJob{}).TakesFiles(route.FilesOfJob).Gives(userapi.SavedJob{}),
 		route.New("POST /jobs/:id/run", "runJob", h.runJob, "Start a job that is PENDING or HELD").Gives(userapi.Job{}),
 		route.New("POST /jobs/:id/abort", "abortJob", h.abortJob, "Abort a job").
-			Note("A job that has ended stays as it is.").Gives(userapi.Job{}),
+			Note("A job that has already ended is not changed.").Gives(userapi.Job{}),
 		route.New("POST /jobs/:id/repeat", "repeatJob", h.repeatJob, "Create a job like an earlier one").
 			Header(keyHeader).MayTake(userapi.RepeatJob{}).TakesFiles(route.FilesOfJob).Creates(userapi.SavedJob{}),
 		route.New("DELETE /jobs/:id", "deleteJob", h.deleteJob, "Delete a job and its files").GivesNothing(),
 		route.New("POST /jobs/delete", "deleteJobs", h.deleteJobs, "Delete many jobs").
-			Note("The answer has those that were deleted.").Takes(userapi.JobIDs{}).Gives(userapi.JobIDs{}),
+			Note("The response lists the jobs that were deleted.").Takes(userapi.JobIDs{}).Gives(userapi.JobIDs{}),
 	}
 }
 
@@ -64,7 +64,7 @@ func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload
 		return err
 	}
 	if r.Reuse && !r.Run {
-		return httperror.BadRequest("reuse needs run: earlier results are reused by a job that runs at once")
+		return httperror.BadRequest(`"reuse" needs "run": only a job that starts immediately can reuse earlier results`)
 	}
 	asked, err := h.jobRequest(r.Definition, r.ChangeJob, files)
 	if err != nil {
@@ -198,7 +198,8 @@ func checkChange(r userapi.ChangeJob, files []jobs.Upload) error {
 		for name, texts := range fields {
 			if len(texts) == 0 {
 				return httperror.BadRequest(fmt.Sprintf(
-					"%.64q has no value, and a change cannot remove one; give a value, or repeat the job without it", name))
+					"%.64q has no value, and changing a job cannot remove a value; give a value, or repeat the "+
+						"job without it", name))
 			}
 		}
 	}

@@ -137,7 +137,7 @@ func TestWrongRequestsForJobs(t *testing.T) {
 			`"message":"must be at most 9"},{"name":"DESTRUCTION"`},
 		{"POST /sweeps", `{"name":"x","definition":"trial","each":[{"name":"text","values":[{}]}]}`, 400, "arrays of strings"},
 		{"POST /jobs", `{"definition":"trial","settings":{"label":"x"}}`, 400, "the settings are RUNID"},
-		{"POST /jobs", `{"definition":"trial","reuse":true}`, 400, "reuse needs run"},
+		{"POST /jobs", `{"definition":"trial","reuse":true}`, 400, "only a job that starts immediately can reuse earlier results"},
 		{"POST /jobs", `{"definition":"nothing"}`, 404, "nothing"},
 		{"POST /jobs", `{"definition":"trial","values":{"text":"` + strings.Repeat("x", 70<<10) + `"}}`, 413, "text"},
 		{"POST /sweeps", `{"name":"x","definition":"trial","every":[]}`, 400, `unknown field \"every\"`},

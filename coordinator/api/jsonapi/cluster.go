@@ -11,7 +11,7 @@ import (
 func (h *Handlers) clusterRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /version", "getVersion", h.getVersion, "Read the version of the server").Gives(userapi.Version{}),
-		route.New("GET /openapi.json", "getOpenAPI", h.getOpenAPI, "Read this API as OpenAPI 3.1").Gives(map[string]any{}),
+		route.New("GET /openapi.json", "getOpenAPI", h.getOpenAPI, "Read the OpenAPI 3.1 description of this API").Gives(map[string]any{}),
 		route.New("GET /cluster", "getCluster", h.getCluster, "Read the state of nodes and files").Gives(userapi.Cluster{}),
 		route.New("POST /cluster/invitations", "inviteNode", h.inviteNode, "Invite a node").
 			MayTake(userapi.InviteNode{}).Creates(userapi.NodeInvitation{}),

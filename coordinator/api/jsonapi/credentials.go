@@ -12,7 +12,7 @@ func (h *Handlers) credentialRoutes() []*route.Route {
 	const restarts = "Your jobs that are HELD because of this credential are queued again."
 	return []*route.Route{
 		route.New("GET /credentials", "listCredentials", h.listCredentials, "List your credentials for archives").
-			Note("No answer has a secret.").Gives(userapi.CredentialList{}),
+			Note("Responses never contain a secret.").Gives(userapi.CredentialList{}),
 		route.New("PUT /credentials/:name", "saveCredential", h.saveCredential, "Store or replace a credential").
 			Note(restarts).Takes(userapi.SaveCredential{}).Gives(userapi.SavedCredential{}),
 		route.New("PATCH /credentials/:name", "changeCredential", h.changeCredential, "Renew a credential, or set its sites").

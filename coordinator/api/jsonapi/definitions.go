@@ -28,21 +28,24 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /definitions", "listDefinitions", h.listDefinitions, "List the codes").Gives(userapi.DefinitionList{}),
 		route.New("GET /definitions/:name", "getDefinition", h.getDefinition, "Read a definition").
-			With(route.Text("digest", "of a script: read the version with this digest")).Gives(userapi.Definition{}),
-		route.New("GET /definitions/:name/schema", "getSchema", h.getSchema, "Read the JSON Schema of a request for a job").
+			With(route.Text("digest", "for a script: read the version with this digest")).Gives(userapi.Definition{}),
+		route.New("GET /definitions/:name/schema", "getSchema", h.getSchema, "Read the JSON Schema for job requests").
 			Answer(route.Answer{Status: http.StatusOK, JSON: schema{}, Types: []string{schemaType}}),
 		route.New("GET /definitions/:name/files/:sha256", "getDefinitionFile", h.getDefinitionFile,
 			"Download a file or package of a definition").GivesStoredFile(),
 		route.New("POST /definitions/:name/check", "checkJob", h.checkJob, "Check a job without creating it").
 			Takes(userapi.Trial{}).Gives(userapi.SiteAnswers{}),
-		route.New("POST /uploads/check", "checkUpload", h.checkUpload, "Check the sizes of files before they are sent").
+		route.New("POST /uploads/check", "checkUpload", h.checkUpload, "Check file sizes before uploading").
 			Takes(userapi.UploadCheck{}).GivesNothing(),
-		route.New("GET /definitions/:name/advice", "getAdvice", h.getAdvice, "Compare what jobs asked for and used").
+		route.New("GET /definitions/:name/advice", "getAdvice", h.getAdvice, "Compare the resources that jobs "+
+			"requested and used").
 			Gives(userapi.ResourceAdvice{}),
 		route.New("POST /definitions", "publishDefinition", h.publishDefinition, "Publish a version").
-			With(route.Flag("draft", "only its authors can use it"),
-				route.Flag("when_allowed", "if sites run only earlier versions, it waits until one of them allows it"),
-				route.Text("key", "the public key of its author"), route.Text("signature", "by that key")).
+			With(route.Flag("draft", "publish a draft, which only its authors can use"),
+				route.Flag("when_allowed", "if sites run only earlier versions, publish this version when one of "+
+					"them allows it"),
+				route.Text("key", "the author's public key"), route.Text("signature", "the signature made with "+
+					"that key")).
 			TakesFiles(route.FilesByPath).
 			Gives(userapi.Publication{}),
 		route.New("PUT /definitions/:name/status", "setDefinitionStatus", h.setDefinitionStatus,
@@ -51,12 +54,13 @@ func (h *Handlers) definitionRoutes() []*route.Route {
 		route.New("POST /definitions/:name/packages/check", "checkPackages", h.checkPackages,
 			"Find the packages that must be uploaded").Takes(userapi.PackageList{}).Gives(userapi.PackageList{}),
 		route.New("DELETE /definitions/:name/packages", "deletePackages", h.deletePackages,
-			"Free the packages of a withdrawn version").GivesNothing(),
+			"Release the stored packages of a withdrawn version").GivesNothing(),
 		route.New("PUT /definitions/:name/sites/:site", "grantSite", h.grantSite,
 			"Let a site read the drafts and restricted versions").GivesNothing(),
-		route.New("DELETE /definitions/:name/sites/:site", "endGrant", h.grantSite, "End the grant of a site").
+		route.New("DELETE /definitions/:name/sites/:site", "endGrant", h.grantSite, "Revoke a site's access to "+
+			"drafts and restricted versions").
 			GivesNothing(),
-		route.New("DELETE /aliases/:name", "freeAlias", h.freeAlias, "Free an alias").GivesNothing(),
+		route.New("DELETE /aliases/:name", "freeAlias", h.freeAlias, "Release an alias").GivesNothing(),
 	}
 }
 

@@ -26,8 +26,9 @@ const (
 func (h *Handlers) eventRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /events", "followEvents", h.followEvents, "Follow jobs and sweeps as server-sent events").
-			Note("Without job and sweep, it follows all your sweeps, and your jobs that are not rows of a sweep. "+
-				"A stream ends after five minutes; connect again, at any node, with the id of the last event.").
+			Note("Without the parameters job and sweep, the stream follows all your sweeps, and your jobs that "+
+				"are not rows of a sweep. A stream ends after five minutes; reconnect to any node with the id of "+
+				"the last event.").
 			With(route.Text("job", fmt.Sprintf("id of a job; at most %d jobs and sweeps", maxFollowed)).Repeatable(),
 				route.Text("sweep", "name or id of a sweep, or OWNER:NAME").Repeatable()).
 			Header(route.Text(lastEventHeader, "id of the last event of an earlier stream with the same query")).

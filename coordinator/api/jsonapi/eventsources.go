@@ -32,7 +32,8 @@ func (h *Handlers) newEventSource(c *fiber.Ctx) (eventSource, error) {
 	}
 	if len(pairs) > maxFollowed {
 		return nil, httperror.BadRequest(fmt.Sprintf(
-			"a stream follows at most %d jobs and sweeps; without job and sweep it follows all of yours", maxFollowed))
+			"a stream can follow at most %d jobs and sweeps; leave out the parameters job and sweep to follow all "+
+				"of yours", maxFollowed))
 	}
 	r := eventReader{h, request.Principal(c), request.Base(c)}
 	last := c.Get(lastEventHeader)

@@ -11,24 +11,25 @@ import (
 )
 
 func (h *Handlers) importRoutes() []*route.Route {
-	batch := fmt.Sprintf("For operators. A request has at most %d entries, and can be repeated.", userapi.MaxImportBatch)
+	batch := fmt.Sprintf("For operators. A request has at most %d entries, and is safe to repeat.", userapi.MaxImportBatch)
 	return []*route.Route{
 		route.New("GET /imports/accounts", "listImportedAccounts", h.listImportedAccounts,
 			"List the users and tokens that imports have added").Note("For operators.").Gives(userapi.EarlierImports{}),
 		route.New("POST /imports/applications", "importApplication", h.importApplication,
-			"Import the token of an application of another system").Note("For operators. A repetition sets its codes.").
+			"Import an application's token from another system").Note("For operators. Repeating the request " +
+			"updates the application's list of codes.").
 			Takes(userapi.ImportedApplication{}).Gives(userapi.ImportOutcome{}),
-		route.New("POST /imports/users", "importUsers", h.importUsers, "Import accounts of another system").
+		route.New("POST /imports/users", "importUsers", h.importUsers, "Import accounts from another system").
 			Note(batch).Takes(userapi.UserImport{}).Gives(userapi.ImportOutcomes{}),
 		route.New("POST /imports/jobs/check", "checkImportedJobs", h.checkImportedJobs,
-			"Ask what an import would do with some jobs").Note(batch).
+			"Preview the import of some jobs").Note(batch).
 			Takes(userapi.ImportCheck{}).Gives(userapi.ImportOutcomes{}),
 		route.New("POST /imports/files/check", "checkImportedFiles", h.checkImportedFiles,
-			"Ask which files an import must send").Note(batch).Takes(userapi.FileHashes{}).Gives(userapi.FileHashes{}),
-		route.New("POST /imports/files", "importFiles", h.importFiles, "Send files for jobs that are imported next").
-			Note("For operators. The body is a tar archive. The names in it do not count.").
+			"Ask which files an import must upload").Note(batch).Takes(userapi.FileHashes{}).Gives(userapi.FileHashes{}),
+		route.New("POST /imports/files", "importFiles", h.importFiles, "Upload the files of jobs before importing them").
+			Note("For operators. The body is a tar archive. Its file names are ignored.").
 			TakesFiles(route.OneFile).GivesNothing(),
-		route.New("POST /imports/jobs", "importJobs", h.importJobs, "Import jobs of another system").
+		route.New("POST /imports/jobs", "importJobs", h.importJobs, "Import jobs from another system").
 			Note(batch).Takes(userapi.JobImport{}).Gives(userapi.ImportOutcomes{}),
 	}
 }

@@ -26,14 +26,14 @@ import (
 
 func (h *Handlers) jobRoutes() []*route.Route {
 	return []*route.Route{
-		route.New("GET /jobs", "listJobs", h.listJobs, "List jobs, the newest first").
+		route.New("GET /jobs", "listJobs", h.listJobs, "List jobs, newest first").
 			With(request.JobQueryParameters...).Gives(userapi.JobList{}),
 		route.New("GET /jobs/:id", "getJob", h.getJob, "Read a job, or wait for it").
 			With(byWait, byVersion).Gives(userapi.Job{}),
 		route.New("GET /jobs/:id/why", "explainJob", h.getWhy, "Read what a job waits for").Gives(userapi.Why{}),
 		route.New("GET /jobs/:id/logs/:stream", "getLog", h.getLog, "Read a part of a log, also while the job runs").
-			With(route.Integer("offset", "first byte"), route.Integer("wait", "seconds to wait for more text"),
-				route.Integer("attempt", "its epoch; default: the newest attempt")).
+			With(route.Integer("offset", "offset of the first byte to return"), route.Integer("wait", "seconds to wait for more text"),
+				route.Integer("attempt", "number of the attempt (its epoch); default: the newest attempt")).
 			Answer(route.Answer{Status: http.StatusOK, Types: []string{fiber.MIMETextPlain}, Headers: []route.Parameter{
 				route.Integer(userapi.LogNextHeader, "offset for the next request"),
 				route.Flag(userapi.LogCompleteHeader, "this is the end of the log"),
@@ -43,14 +43,14 @@ func (h *Handlers) jobRoutes() []*route.Route {
 		route.New("GET /jobs/:id/results/:result", "getResult", h.getResult, "Download a result that is one file").
 			Note("The main result is also called result.").GivesStoredFile(),
 		route.New("GET /jobs/:id/results/:result/table", "getResultTable", h.getResultTable, "Read a result as a table").
-			With(route.Text("path", "a file of a collection")).Gives(userapi.ResultTable{}),
+			With(route.Text("path", "path of a file in a collection")).Gives(userapi.ResultTable{}),
 		route.New("GET /jobs/:id/results/:result/members", "listMembers", h.listMembers, "List the files of a collection").
 			With(byCursor).Gives(userapi.MemberList{}),
 		route.New("GET /jobs/:id/results/:result/tar", "getMembers", h.getMembersTar, "Download a collection").
-			With(route.Integer("offset", "files to skip"), route.Integer("limit", "files to send")).GivesFile(userapi.TarType),
+			With(route.Integer("offset", "number of files to skip"), route.Integer("limit", "number of files to return")).GivesFile(userapi.TarType),
 		route.New("GET /jobs/:id/home", "getHome", h.getHome, "Download a script's temporary home directory").
 			Note("Only the job's owner gets this tar file.").GivesFile(userapi.TarType),
-		route.New("PUT /jobs/:id/notify", "setNotify", h.setNotify, "Ask for a notice when a job is done").
+		route.New("PUT /jobs/:id/notify", "setNotify", h.setNotify, "Ask for a notification when a job is done").
 			Takes(userapi.Notify{}).GivesNothing(),
 	}
 }
@@ -178,7 +178,8 @@ func (h *Handlers) getResult(c *fiber.Ctx) error {
 		return err
 	}
 	if o.Collection {
-		return httperror.BadRequest("the result is a collection; add /members to the path to list it, or /tar to get it")
+		return httperror.BadRequest("the result is a collection; add /members to the path to list it, or /tar to " +
+			"download it")
 	}
 	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
 		return err

@@ -29,25 +29,29 @@ func (h *Handlers) provenanceRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /jobs/:id/provenance", "getProvenance", h.getProvenance, "Download the provenance of a job").
 			With(route.Text("format", "one of "+strings.Join(names, ", ")), route.Text("model", "IVOA or W3C"),
-				route.Text("gd", "direction of a picture: LR, RL, TB or BT"),
-				route.Flag("sweeps", "one activity for each gathered sweep, in place of its rows; default for pictures"),
-				route.Flag("attributes", "show attributes in a picture"), route.Flag("data", "put the files into an RO-Crate")).
+				route.Text("gd", "layout direction of a diagram: LR, RL, TB or BT"),
+				route.Flag("sweeps", "show each gathered sweep as one activity instead of its rows; default for "+
+					"diagrams"),
+				route.Flag("attributes", "show attributes in a diagram"), route.Flag("data", "include the files in an "+
+					"RO-Crate")).
 			GivesFile(types...),
-		route.New("GET /provenance/lineage", "getLineage", h.getLineage, "Follow what a job or file came from, or led to").
+		route.New("GET /provenance/lineage", "getLineage", h.getLineage, "Trace what a job or file came from, or "+
+			"what was derived from it").
 			With(route.Text("id", "identifier of a job or file").Required(),
 				route.Text("direction", "back (default), forth or both"), route.Text("depth", "number of steps, or all"),
 				route.Flag("same", "also follow files with the same content"), byCursor,
-				route.Integer("limit", fmt.Sprint("nodes of a page, at most ", provenance.MaxLineage))).
+				route.Integer("limit", fmt.Sprint("number of nodes per page, at most ", provenance.MaxLineage))).
 			Gives(userapi.Lineage{}),
 		route.New("GET /provenance/users", "listUses", h.listUses, "List the jobs that used a file").
 			With(file, byCursor, byLimit).Gives(userapi.ProvUses{}),
-		route.New("GET /provenance/content/:sha256", "listSameContent", h.listSameContent, "List files with one content").
+		route.New("GET /provenance/content/:sha256", "listSameContent", h.listSameContent, "List files with the "+
+			"same content").
 			With(byCursor, byLimit).Gives(userapi.ProvContent{}),
 		route.New("GET /provenance/jobs", "searchProvenance", h.searchJobs, "Find jobs by their provenance").
-			With(route.Text("definition", "name of the code"), route.Text("version", "of the code"),
+			With(route.Text("definition", "name of the code"), route.Text("version", "version of the code"),
 				route.Text("image", "container image"), route.Text("software", "NAME@VERSION of a program or package"),
-				route.Text("parameter", "name of a parameter"), route.Text("value", "of this parameter"),
-				route.Text("site", "where it ran"), route.Text("owner", "name of a user"),
+				route.Text("parameter", "name of a parameter"), route.Text("value", "value of this parameter"),
+				route.Text("site", "site where the job ran"), route.Text("owner", "name of a user"),
 				route.Text("since", "earliest time"), route.Text("until", "latest time"), byCursor, byLimit).
 			Gives(userapi.ProvJobs{}),
 		route.New("GET /provenance/computed", "listEqualJobs", h.listEqualJobs, "List completed jobs with the same request").
@@ -61,7 +65,8 @@ func (h *Handlers) provenanceRoutes() []*route.Route {
 			With(file, byCursor, byLimit).Gives(userapi.ProvImpact{}),
 		route.New("GET /provenance/retractions", "listRetractions", h.listRetractions, "List the retracted files").
 			With(byCursor, byLimit).Gives(userapi.ProvRetractions{}),
-		route.New("POST /provenance/retractions", "retractFile", h.postRetraction, "Retract a file, or withdraw that").
+		route.New("POST /provenance/retractions", "retractFile", h.postRetraction, "Retract a file, or undo a "+
+			"retraction").
 			Takes(userapi.Retract{}).Gives(userapi.Retracted{}).GivesNothing(),
 	}
 }
@@ -186,12 +191,12 @@ func readLineageQuery(c *fiber.Ctx) (q provenance.LineageQuery, err error) {
 	}
 	if text := v["depth"]; text != "" && !strings.EqualFold(text, "all") {
 		if q.Depth, err = strconv.Atoi(text); err != nil || q.Depth < 0 {
-			return q, httperror.BadRequest("depth must be \"all\" or a whole number from 0")
+			return q, httperror.BadRequest(`depth must be "all" or a whole number of at least 0`)
 		}
 	}
 	if text := v["same"]; text != "" {
 		if q.Same, err = value.ParseBoolean(text); err != nil {
-			return q, httperror.BadRequest("same must be true or false")
+			return q, httperror.BadRequest(`the parameter "same" must be true or false`)
 		}
 	}
 	q.Limit, err = parseLimit(v["limit"], 0, provenance.MaxLineage)
@@ -325,7 +330,7 @@ func (h *Handlers) compareJobs(c *fiber.Ctx) error {
 		return err
 	}
 	if v["a"] == "" || v["b"] == "" {
-		return httperror.BadRequest("a or b is missing: give the ids of two jobs")
+		return httperror.BadRequest(`the parameter "a" or "b" is missing: give the ids of two jobs`)
 	}
 	d, err := h.Provenance.Diff(request.Context(c), request.Principal(c), v["a"], v["b"])
 	if err != nil {
@@ -420,7 +425,7 @@ func (h *Handlers) postRetraction(c *fiber.Ctx) error {
 	entity := provformat.IDFromURL(request.Base(c), r.Entity)
 	message, err := h.Provenance.Retract(request.Context(c), request.Principal(c), entity, r.Reason, r.Withdraw)
 	if errors.Is(err, provenance.ErrNotRetracted) {
-		return httperror.NotFound("the file is not retracted, so there is nothing to withdraw")
+		return httperror.NotFound("the file is not retracted, so there is no retraction to undo")
 	}
 	if err != nil {
 		return hideUnknownNode(err)

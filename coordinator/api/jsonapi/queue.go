@@ -16,7 +16,7 @@ func (h *Handlers) queueRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("PUT /jobs/:id/priority", "setPriority", h.setPriority, "Set the priority among the owner's jobs").
 			Takes(userapi.Priority{}).GivesNothing(),
-		route.New("PUT /jobs/:id/first", "putFirst", h.putFirst, "Put a job before those of all owners, or back").
+		route.New("PUT /jobs/:id/first", "putFirst", h.putFirst, "Move a job ahead of all users' jobs, or undo that").
 			Takes(userapi.First{}).GivesNothing(),
 	}
 }

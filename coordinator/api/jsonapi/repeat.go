@@ -63,7 +63,8 @@ func (h *Handlers) repeatJob(c *fiber.Ctx) error {
 		warnings = append(warnings, fmt.Sprintf("%s is left out, because %s does not have it", name, r.Definition))
 	}
 	if newer := h.Definitions.Newer(p, published.Record.Name, published.Record.Version); newer != "" {
-		warnings = append(warnings, fmt.Sprintf(`this runs %s, and the newer version %s exists; to use it, give "definition"`,
+		warnings = append(warnings, fmt.Sprintf("this runs %s, but the newer version %s exists; to use it, set "+
+			`the field "definition"`,
 			published.Record.Ref(), newer))
 	}
 	r.ChangeJob = withFields(r.ChangeJob, again.Fields)

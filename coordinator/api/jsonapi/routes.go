@@ -27,7 +27,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Provenance", Routes: append(h.provenanceRoutes(), h.studyRoutes()...)},
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Credentials for archives", Routes: h.credentialRoutes()},
-		{Title: "Use and budgets", Routes: h.sumRoutes()},
+		{Title: "Usage and budgets", Routes: h.sumRoutes()},
 		{Title: "Sites", Routes: slices.Concat(h.siteRoutes(), h.siteStatusRoutes())},
 		{Title: "Cluster", Routes: slices.Concat(h.clusterRoutes(), h.attentionRoutes())},
 		{Title: "Backups", Routes: h.backupRoutes()},
@@ -54,18 +54,21 @@ var PathParameters = map[string]string{
 	"users/:name":       "name of the user",
 	"credentials/:name": "name of the credential",
 	"groups/:name":      "name of the group",
-	"tokens/:id":        "id of the token; " + userapi.ThisToken + " is that of the request",
+	"tokens/:id":        "id of the token; " + userapi.ThisToken + " means the token sent with the request",
 	"nodes/:node":       "id or address of the node",
 }
 
 // Parameters that several routes have.
 var (
-	keyHeader = route.Text(userapi.KeyHeader, "a text of your own, such as a UUID, that makes the request safe to repeat")
-	byCursor  = route.Text("cursor", "next of the page before")
-	byLimit   = route.Integer("limit", fmt.Sprintf("entries of a page, at most %d; default: %d", maxLimit, defaultLimit))
-	byUser    = route.Text("user", "name of another user, for operators")
-	byWait    = route.Integer("wait", "answer when it has ended or is HELD, or after so many seconds, at most 50")
-	byVersion = route.Integer("version", "with wait: answer as soon as it has another version than this one, or new progress")
+	keyHeader = route.Text(userapi.KeyHeader, "a unique string of your choice, such as a UUID, that makes the "+
+		"request safe to repeat")
+	byCursor = route.Text("cursor", "the value of next from the previous page")
+	byLimit  = route.Integer("limit", fmt.Sprintf("number of entries per page, at most %d; default: %d", maxLimit, defaultLimit))
+	byUser   = route.Text("user", "name of another user, for operators")
+	byWait   = route.Integer("wait", "seconds to wait, at most 50; the response comes earlier if the job or "+
+		"sweep ends or is HELD")
+	byVersion = route.Integer("version", "with wait: respond as soon as the version differs from this one, or "+
+		"there is new progress")
 )
 
 // AddRoutes adds the routes. Each refuses query parameters that it does not declare.

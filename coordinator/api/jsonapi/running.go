@@ -12,7 +12,8 @@ import (
 
 func (h *Handlers) runningRoutes() []*route.Route {
 	return []*route.Route{
-		route.New("GET /jobs/:id/use", "getRunningUse", h.getRunningUse, "Read the memory and CPU use of a running job").
+		route.New("GET /jobs/:id/use", "getRunningUse", h.getRunningUse, "Read the memory and CPU usage of a "+
+			"running job").
 			Gives(userapi.RunningUse{}),
 		route.New("GET /jobs/:id/files", "listRunningFiles", h.listRunningFiles, "List what a running job has written").
 			Note("The status is 409 if the job is not running, or if its site does not show its files.").
@@ -20,7 +21,7 @@ func (h *Handlers) runningRoutes() []*route.Route {
 		route.New("GET /jobs/:id/files/content", "getSnapshot", h.getSnapshot, "Download a file of a running job").
 			Note("The ETag is the SHA-256. The header " + userapi.SnapshotChangedHeader +
 				" is 1 if the job wrote to the file while the site copied it.").
-			With(route.Text("path", "the file, as in the list")).GivesFile("*/*"),
+			With(route.Text("path", "the file's path, as given in the file list")).GivesFile("*/*"),
 	}
 }
 

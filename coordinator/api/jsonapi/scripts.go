@@ -16,14 +16,15 @@ import (
 
 func (h *Handlers) scriptRoutes() []*route.Route {
 	return []*route.Route{
-		route.New("POST /scripts/check", "checkScript", h.forScripts(h.checkScript), "Check a script before it is sent").
+		route.New("POST /scripts/check", "checkScript", h.forScripts(h.checkScript), "Check a script before "+
+			"uploading it").
 			Takes(userapi.ScriptTrial{}).Gives(userapi.SiteAnswers{}),
 		route.New("POST /scripts", "uploadScript", h.forScripts(h.uploadScript), "Store a version of a script").
 			TakesFiles(route.FilesByPath).Gives(userapi.DefinitionSummary{}),
 		route.New("POST /scripts/:name/signatures", "signScript", h.forScripts(h.signScript), "Sign jobs of a script").
 			Takes(userapi.SignedRequests{}).GivesNothing(),
 		route.New("POST /scripts/:name/sources", "storeSources", h.forScripts(h.storeSources),
-			"Say where the files of a script come from").Takes(userapi.ScriptSources{}).Gives(userapi.StoredSources{}),
+			"Record where a script's files come from").Takes(userapi.ScriptSources{}).Gives(userapi.StoredSources{}),
 	}
 }
 

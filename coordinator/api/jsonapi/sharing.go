@@ -17,9 +17,10 @@ func (h *Handlers) sharingRoutes() []*route.Route {
 	return []*route.Route{
 		route.New("GET /jobs/:id/sharing", "getSharing", h.getSharing, "Read who else can read a job").
 			Gives(userapi.Sharing{}),
-		route.New("PATCH /jobs/:id/sharing", "shareJob", h.changeSharing, "Share a job with users and groups, or end that").
+		route.New("PATCH /jobs/:id/sharing", "shareJob", h.changeSharing, "Share a job with users and groups, or "+
+			"stop sharing it").
 			Takes(userapi.ChangeSharing{}).GivesNothing(),
-		route.New("POST /jobs/:id/links", "addLink", h.addLink, "Make a link with which anybody can read a job").
+		route.New("POST /jobs/:id/links", "addLink", h.addLink, "Create a link that lets anybody read a job").
 			Takes(userapi.AddLink{}).Creates(userapi.Link{}),
 		route.New("DELETE /jobs/:id/links/:link", "revokeLink", h.revokeLink, "Revoke a link").GivesNothing(),
 	}

@@ -23,11 +23,13 @@ func (h *Handlers) siteRoutes() []*route.Route {
 		route.New("DELETE /sites/:name", "revokeSite", h.revokeSite, "Revoke a site").GivesNothing(),
 		route.New("POST /sites/:name/files", "askSite", h.forScripts(h.askSite), "Ask your personal site about its files").
 			Takes(siteapi.FileQuestion{}).Gives(siteapi.FileAnswer{}),
-		route.New("GET /personal-sites", "getPersonalSites", h.getPersonalSites, "How many sites a user may have").
+		route.New("GET /personal-sites", "getPersonalSites", h.getPersonalSites, "Read how many personal sites a "+
+			"user may have").
 			Gives(userapi.PersonalSites{}),
-		route.New("PUT /personal-sites", "limitPersonalSites", h.limitPersonalSites, "Limit the sites of users").
+		route.New("PUT /personal-sites", "limitPersonalSites", h.limitPersonalSites, "Limit the number of "+
+			"personal sites per user").
 			Takes(userapi.PersonalSites{}).GivesNothing(),
-		route.New("PUT /closed", "setClosed", h.setClosed, "Drain a site or close a definition, or end that").
+		route.New("PUT /closed", "setClosed", h.setClosed, "Drain a site or close a definition, or undo that").
 			Takes(userapi.Closed{}).GivesNothing(),
 	}
 }

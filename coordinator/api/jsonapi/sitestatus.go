@@ -17,19 +17,21 @@ import (
 
 func (h *Handlers) siteStatusRoutes() []*route.Route {
 	return []*route.Route{
-		route.New("GET /site-status", "getSiteStatus", h.getSiteStatus, "Which sites take jobs, and which code works where").
-			With(route.Text("search", "a part of the name, the title or a tag of a site"), byCursor, byLimit).
+		route.New("GET /site-status", "getSiteStatus", h.getSiteStatus, "Read which sites accept jobs, and which "+
+			"code works where").
+			With(route.Text("search", "part of a site's name, title or tag"), byCursor, byLimit).
 			Gives(userapi.SiteStatusList{}),
 		route.New("PUT /sites/:name/downtime", "planDowntime", h.planDowntime, "Plan a downtime of a site").
 			Note("It replaces a downtime with the same start, and must not overlap another one.").
 			Takes(userapi.Downtime{}).GivesNothing(),
 		route.New("DELETE /sites/:name/downtime", "cancelDowntime", h.cancelDowntime, "Cancel or end a downtime").
-			With(route.Text("start", "of the downtime; needed if the site has several")).GivesNothing(),
+			With(route.Text("start", "start time of the downtime; required if the site has several")).GivesNothing(),
 		route.New("POST /sites/:name/tests", "runTests", h.runTests, "Run the tests of all codes at a site again").
 			GivesNothing(),
-		route.New("GET /announcement", "getAnnouncement", h.getAnnouncement, "Read the text that every page shows").
+		route.New("GET /announcement", "getAnnouncement", h.getAnnouncement, "Read the announcement that every "+
+			"page shows").
 			Gives(userapi.Announcement{}),
-		route.New("PUT /announcement", "announce", h.announce, "Set or remove the text that every page shows").
+		route.New("PUT /announcement", "announce", h.announce, "Set or remove the announcement that every page shows").
 			Takes(userapi.Announcement{}).GivesNothing(),
 	}
 }

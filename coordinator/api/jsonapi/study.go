@@ -25,13 +25,16 @@ func (h *Handlers) studyRoutes() []*route.Route {
 	also := route.Text("also", "further identifiers, separated by commas; shared steps are listed once")
 	without := route.Text("without", "ids of steps to leave out unless a job is known to have read their outputs")
 	return []*route.Route{
-		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps behind a result").
+		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps that led to a result").
 			With(id, also, without).Gives(userapi.Study{}),
-		route.New("GET /provenance/study/jobs", "getStudyJobs", h.getStudyJobs, "Download the records of these jobs").
+		route.New("GET /provenance/study/jobs", "getStudyJobs", h.getStudyJobs, "Download the records of all jobs "+
+			"that led to a result").
 			With(id, also, without).GivesFile(linesType),
-		route.New("POST /provenance/study/files", "getStudyFiles", h.getStudyFiles, "Download files that records name").
-			With(route.Integer("offset", "bytes to leave out")).Takes(userapi.StudyFiles{}).GivesFile(fiber.MIMEOctetStream),
-		route.New("POST /provenance/study/keep", "keepStudy", h.keepStudy, "Keep all files behind a result longer").
+		route.New("POST /provenance/study/files", "getStudyFiles", h.getStudyFiles, "Download files that these "+
+			"records refer to").
+			With(route.Integer("offset", "number of bytes to skip")).Takes(userapi.StudyFiles{}).GivesFile(fiber.MIMEOctetStream),
+		route.New("POST /provenance/study/keep", "keepStudy", h.keepStudy, "Keep the files of a result and its "+
+			"upstream jobs longer").
 			Takes(userapi.KeepStudy{}).Gives(userapi.KeptStudy{}),
 	}
 }
@@ -84,7 +87,7 @@ func (h *Handlers) getStudyFiles(c *fiber.Ctx) error {
 	}
 	offset, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 63)
 	if err != nil {
-		return httperror.BadRequest("offset must be a whole number from 0")
+		return httperror.BadRequest("offset must be a whole number of at least 0")
 	}
 	if err := h.Studies.AllowFiles(request.Context(c), request.Principal(c), asked.Files); err != nil {
 		return err

@@ -22,9 +22,9 @@ func (h *Handlers) sumRoutes() []*route.Route {
 	after := route.Text("after", "beginning of the first month in UTC, such as 2026-01-01")
 	before := route.Text("before", "beginning of the month after the last one")
 	sums := []route.Parameter{
-		route.Text("by", "some of month, user, group, code and site, with commas"), after, before,
-		route.Text("user", "only of this user"), route.Text("group", "only of this group"),
-		route.Text("code", "only of this code"), route.Text("site", "only at this site"),
+		route.Text("by", "any of month, user, group, code and site, separated by commas"), after, before,
+		route.Text("user", "only this user's jobs"), route.Text("group", "only this group's jobs"),
+		route.Text("code", "only jobs of this code"), route.Text("site", "only jobs at this site"),
 	}
 	return []*route.Route{
 		route.New("GET /usage/sums", "getUsageSums", h.getSums, "Sum jobs, core hours and energy").
@@ -35,10 +35,11 @@ func (h *Handlers) sumRoutes() []*route.Route {
 		route.New("PUT /groups/:name/budget", "setBudget", h.setBudget, "Give a group a budget").
 			Takes(userapi.SetBudget{}).GivesNothing(),
 		route.New("DELETE /groups/:name/budget", "removeBudget", h.removeBudget, "Remove a budget").
-			With(after.Required(), before.Required(), route.Text("site", "of the budget")).GivesNothing(),
-		route.New("GET /provenance/footprint", "getFootprint", h.getFootprint, "Sum the use and energy of a lineage").
+			With(after.Required(), before.Required(), route.Text("site", "site of the budget")).GivesNothing(),
+		route.New("GET /provenance/footprint", "getFootprint", h.getFootprint, "Sum the usage and energy of a job "+
+			"and its upstream jobs").
 			With(route.Text("id", "identifier of a job or file").Required(),
-				route.Flag("alone", "leave out the jobs from which it came")).
+				route.Flag("alone", "leave out the upstream jobs")).
 			Gives(userapi.Footprint{}),
 	}
 }
@@ -133,7 +134,7 @@ func (h *Handlers) getFootprint(c *fiber.Ctx) error {
 	alone := false
 	if v["alone"] != "" {
 		if alone, err = value.ParseBoolean(v["alone"]); err != nil {
-			return httperror.BadRequest("alone must be true or false")
+			return httperror.BadRequest(`the parameter "alone" must be true or false`)
 		}
 	}
 	id := provformat.IDFromURL(request.Base(c), v["id"])

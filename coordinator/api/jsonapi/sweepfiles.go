@@ -46,7 +46,8 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 		return err
 	}
 	if stored.SHA256 != c.Params("sha256") {
-		return httperror.BadRequest("the file has the SHA-256 " + stored.SHA256 + "; did it change while it was sent?")
+		return httperror.BadRequest("the uploaded file has the SHA-256 " + stored.SHA256 + "; did it change during " +
+			"the upload?")
 	}
 	return sendSaved(c, false, h.Sweeps.Hold(request.Context(c), p, name, []content.File{stored}))
 }

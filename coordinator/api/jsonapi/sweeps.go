@@ -30,34 +30,36 @@ const (
 )
 
 func (h *Handlers) sweepRoutes() []*route.Route {
-	where := route.Text("where", "NAME=VALUE, NAME<VALUE or NAME>VALUE: only rows for which all are true").Repeatable()
-	notes := []route.Parameter{route.Text(userapi.NoteHeader, "what the file lacks or has changed, with %XX escapes")}
+	where := route.Text("where", "NAME=VALUE, NAME<VALUE or NAME>VALUE: only rows that meet all conditions").Repeatable()
+	notes := []route.Parameter{route.Text(userapi.NoteHeader, "notes on what was left out of the file or changed "+
+		"in it, with %XX escapes")}
 	return []*route.Route{
-		route.New("POST /sweeps", "submitSweep", h.submitSweep, "Create a sweep, or do what it lacks").
+		route.New("POST /sweeps", "submitSweep", h.submitSweep, "Create a sweep, or add its missing rows").
 			Header(keyHeader).Takes(userapi.SubmitSweep{}).Gives(userapi.SweepChange{}).Creates(userapi.SweepChange{}),
 		route.New("POST /sweeps/:name/missing", "findMissingFiles", onSweep(h.findMissingFiles),
 			"Ask which files a sweep still needs").Takes(userapi.SweepFiles{}).Gives(userapi.SweepFiles{}),
 		route.New("PUT /sweeps/:name/files/:sha256", "putSweepFile", onSweep(h.putSweepFile),
 			"Upload a file, before the sweep is submitted").
-			With(route.Text("upload", "id of a complete upload that has the file; the body is then empty")).
+			With(route.Text("upload", "id of a completed upload that contains the file; the body is then empty")).
 			TakesFiles(route.OneFile).GivesNothing(),
 		route.New("PUT /sweeps/:name/files", "putSweepFiles", onSweep(h.putSweepFiles), "Upload several small files").
-			Note("The body is a tar archive. The names in it must differ, and do not count otherwise.").
+			Note("The body is a tar archive. Its file names must be unique, but are otherwise ignored.").
 			TakesFiles(route.OneFile).GivesNothing(),
 		route.New("DELETE /sweeps/:name/files", "releaseSweepFiles", onSweep(h.releaseSweepFiles),
 			"Delete the files of a sweep that was not submitted").Note("Jobs keep their files.").GivesNothing(),
-		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, the newest first").
+		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, newest first").
 			With(byCursor, byLimit).Gives(userapi.SweepList{}),
 		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
-			Note("With where, the counts, failures and phase are those of these rows; wait is still about all rows.").
+			Note("With the parameter where, the counts, failures and phase describe only the selected rows; wait "+
+				"still applies to all rows.").
 			With(byWait, byVersion, where).Gives(userapi.Sweep{}),
 		route.New("GET /sweeps/:name/rows", "listRows", h.listRows, "List the rows of a sweep").
-			With(where, byCursor, route.Integer("limit", fmt.Sprint("rows of a page, at most ", maxRowsLimit))).
+			With(where, byCursor, route.Integer("limit", fmt.Sprint("number of rows per page, at most ", maxRowsLimit))).
 			Gives(userapi.SweepRows{}),
 		route.New("GET /sweeps/:name/table", "getSweepTable", h.getSweepTable, "Download the table of a sweep").
 			With(route.Text("format", "csv (default), ecsv, vot or fits"), where,
-				route.Text("columns", "only these columns, with commas between their names"),
-				route.Text("stack", "a result that is a table: join the tables of all rows")).
+				route.Text("columns", "only these columns, separated by commas"),
+				route.Text("stack", "name of a result that is a table: stack the tables of all rows")).
 			Answer(route.Answer{Status: http.StatusOK, Types: export.ContentTypes(), Headers: notes}),
 		route.New("GET /sweeps/:name/results", "getSweepResults", h.getSweepResults, "Download the results of the rows").
 			With(where, route.Text("result", "only this result")).
@@ -65,12 +67,15 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("POST /sweeps/:name/retry", "retrySweep", onSweep(h.retrySweep), "Run the failed rows again").
 			Header(keyHeader).Takes(userapi.RetrySweep{}).Gives(userapi.SweepChange{}),
 		route.New("POST /sweeps/:name/abort", "abortSweep", onSweep(h.abortSweep), "Abort a sweep").GivesNothing(),
-		route.New("POST /sweeps/:name/pause", "pauseSweep", onSweep(h.pauseSweep), "Start no further rows").GivesNothing(),
-		route.New("POST /sweeps/:name/resume", "resumeSweep", onSweep(h.resumeSweep), "Continue a sweep, or change its limits").
+		route.New("POST /sweeps/:name/pause", "pauseSweep", onSweep(h.pauseSweep), "Pause a sweep").GivesNothing(),
+		route.New("POST /sweeps/:name/resume", "resumeSweep", onSweep(h.resumeSweep), "Resume a sweep, or change "+
+			"its limits").
 			Takes(userapi.SweepLimits{}).GivesNothing(),
-		route.New("PUT /sweeps/:name/destruction", "keepSweep", onSweep(h.keepSweep), "Set when its files are deleted").
+		route.New("PUT /sweeps/:name/destruction", "keepSweep", onSweep(h.keepSweep), "Set when a sweep's files "+
+			"are deleted").
 			Takes(userapi.KeepSweep{}).GivesNothing(),
-		route.New("PATCH /sweeps/:name/sharing", "shareSweep", onSweep(h.shareSweep), "Share a sweep, or end that").
+		route.New("PATCH /sweeps/:name/sharing", "shareSweep", onSweep(h.shareSweep), "Share a sweep, or stop "+
+			"sharing it").
 			Takes(userapi.ChangeSharing{}).GivesNothing(),
 		route.New("DELETE /sweeps/:name", "deleteSweep", onSweep(h.deleteSweep), "Delete a sweep and its jobs").
 			GivesNothing(),

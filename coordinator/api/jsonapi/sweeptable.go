@@ -107,7 +107,7 @@ func (h *Handlers) getResultTable(c *fiber.Ctx) error {
 		return err
 	}
 	if o.Collection == (path == "") {
-		return httperror.BadRequest("a collection needs the path of one file, and other results take no path")
+		return httperror.BadRequest("for a collection, give the path of one file; for other results, give no path")
 	}
 	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
 		return err
@@ -180,8 +180,8 @@ func (h *Handlers) getSweepResults(c *fiber.Ctx) error {
 		files += response.CountFiles(chosenResults(sheet.Row(i), result))
 	}
 	if files > maxZipFiles {
-		return fmt.Errorf("%w: the rows have %d files, and a ZIP file can have %d; select fewer, or use: "+
-			"consort sweep results get", command.ErrInvalid, files, maxZipFiles)
+		return fmt.Errorf("%w: the rows have %d files, but a ZIP file can hold only %d; select fewer rows, or "+
+			"use: consort sweep results get", command.ErrInvalid, files, maxZipFiles)
 	}
 	if err := h.Jobs.Fetch(request.Context(c), unsent); err != nil {
 		return err

@@ -23,36 +23,40 @@ const tusExtensions = "creation,creation-with-upload,expiration,checksum,termina
 
 func (h *Handlers) uploadRoutes() []*route.Route {
 	offset := route.Integer(userapi.UploadOffsetHeader, "bytes that have arrived")
-	progress := []route.Parameter{offset, route.Text("Upload-Expires", "when the upload is removed, unless it continues")}
-	location := route.Text(fiber.HeaderLocation, "address of the upload")
+	progress := []route.Parameter{offset, route.Text("Upload-Expires", "when the upload expires, unless it is "+
+		"continued")}
+	location := route.Text(fiber.HeaderLocation, "URL of the upload")
 	return []*route.Route{
-		route.New("OPTIONS /uploads", "describeUploads", tus(h.describeUploads), "Ask what the server supports of tus").
+		route.New("OPTIONS /uploads", "describeUploads", tus(h.describeUploads), "Ask which tus features the "+
+			"server supports").
 			Answer(route.Answer{Status: http.StatusNoContent, Headers: []route.Parameter{
-				route.Text("Tus-Extension", "the supported extensions"), route.Integer("Tus-Max-Size", "bytes of one file"),
+				route.Text("Tus-Extension", "the supported extensions"), route.Integer("Tus-Max-Size", "maximum size of a file "+
+					"in bytes"),
 			}}),
-		route.New("POST /uploads", "beginUpload", tus(h.beginUpload), "Begin an upload that can be resumed").
-			Note("Your space and the free disk space are checked first. With the key of an upload that still exists, the " +
-				"answer is that upload; read it to learn its offset.").
-			Header(route.Integer(userapi.UploadLengthHeader, "bytes of the file").Required()).
+		route.New("POST /uploads", "beginUpload", tus(h.beginUpload), "Start a resumable upload").
+			Note("Your storage limit and the free disk space are checked first. If you repeat the key of an " +
+				"upload that still exists, the response is that upload; read it to learn its offset.").
+			Header(route.Integer(userapi.UploadLengthHeader, "size of the file in bytes").Required()).
 			Header(route.Text(userapi.UploadMetadataHeader, "filename, filetype and sha256, with their values in Base64")).
 			Header(keyHeader).
 			Answer(route.Answer{Status: http.StatusCreated, JSON: userapi.ResumableUpload{}, Headers: []route.Parameter{location}}),
-		route.New("GET /uploads", "listUploads", h.listUploads, "List your uploads that no job has taken").
+		route.New("GET /uploads", "listUploads", h.listUploads, "List your uploads that no job uses yet").
 			With(byCursor, byLimit).Gives(userapi.UploadList{}),
 		route.New("GET /uploads/:id", "getUpload", tus(h.getUpload), "Read an upload").
-			Note("Clients of tus use HEAD.").
-			With(route.Integer("wait", "if it is being stored: answer when it is complete, or after so many seconds, at most 20")).
+			Note("tus clients use HEAD.").
+			With(route.Integer("wait", "seconds to wait, at most 20, while the upload is being stored; the "+
+				"response comes as soon as it is complete")).
 			Answer(route.Answer{Status: http.StatusOK, JSON: userapi.ResumableUpload{}, Headers: progress}),
 		route.New("PATCH /uploads/:id", "continueUpload", tus(h.continueUpload), "Send the next bytes of an upload").
 			Note("If the connection breaks, the bytes that have arrived are kept, unless the request has a checksum.").
 			Header(offset.Required()).
-			Header(route.Text("Upload-Checksum", "sha256 or sha1, a blank, and that hash of the body in Base64")).
+			Header(route.Text("Upload-Checksum", "sha256 or sha1, a space, and that hash of the body in Base64")).
 			TakesFiles(route.PieceOfFile).Answer(route.Answer{Status: http.StatusNoContent, Headers: progress}),
 		route.New("POST /uploads/:id", "overrideUploadMethod", tus(h.overrideUploadMethod),
 			"Continue or delete an upload, for clients without PATCH or DELETE").
 			Header(route.Text(userapi.MethodHeader, "PATCH or DELETE").Required()).GivesNothing(),
 		route.New("DELETE /uploads/:id", "deleteUpload", tus(h.deleteUpload), "Delete an upload").
-			Note("Jobs keep their file.").GivesNothing(),
+			Note("Jobs that use the file keep it.").GivesNothing(),
 	}
 }
 

@@ -33,7 +33,8 @@ const (
 func (f *Feeds) Stream(c *fiber.Ctx, s Source, fingerprint string) error {
 	if site := c.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
 		return &httperror.Error{
-			Status: http.StatusForbidden, Code: "foreign-origin", Message: "pages of other origins cannot follow this one",
+			Status: http.StatusForbidden, Code: "foreign-origin", Message: "pages of other origins cannot receive " +
+				"this page's live updates",
 		}
 	}
 	s.Key = fmt.Sprintf("%#v %q %s", request.Principal(c), request.Base(c), s.Key) // never share between users

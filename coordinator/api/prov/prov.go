@@ -118,7 +118,7 @@ func fileName(focus []prov.QName) string {
 // sendCrate answers with the RO-Crate of the one job that the ID names.
 func (h *Handlers) sendCrate(c *fiber.Ctx, q *query) error {
 	if len(q.IDs) > 1 {
-		return httperror.BadRequest("an " + provformat.ROCrate + " has only one job; give one ID")
+		return httperror.BadRequest("an " + provformat.ROCrate + " describes only one job; give one ID")
 	}
 	found, err := h.Provenance.Resolve(request.Context(c), request.Principal(c), q.IDs[0])
 	if err != nil {

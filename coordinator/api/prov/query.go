@@ -111,7 +111,7 @@ func (r *parameterReader) maxrec(most int) (n int, none bool) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		r.Fail(provformat.InvalidValue("MAXREC", text, "whole numbers from 0"))
+		r.Fail(provformat.InvalidValue("MAXREC", text, "whole numbers of at least 0"))
 		return most, false
 	}
 	return min(max(n, 1), most), n == 0

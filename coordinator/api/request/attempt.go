@@ -21,7 +21,7 @@ func Attempt(c *fiber.Ctx) (uint64, error) {
 	}
 	epoch, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || epoch == 0 {
-		return 0, httperror.BadRequest("attempt must be the number of an attempt, from 1")
+		return 0, httperror.BadRequest("attempt must be an attempt number, starting at 1")
 	}
 	return epoch, nil
 }

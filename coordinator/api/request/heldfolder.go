@@ -23,7 +23,7 @@ import (
 func (p *formReader) takeFolder(ctx context.Context, upload jobs.Upload, part io.Reader) error {
 	store, ok := p.store.(FolderStore)
 	if !ok {
-		return httperror.BadRequest("this address does not accept folders")
+		return httperror.BadRequest("this URL does not accept folders")
 	}
 	upload.FileName = cmp.Or(upload.FileName, upload.Name)
 	about := "the folder " + shorten(upload.FileName)

@@ -39,7 +39,7 @@ func JSONWithFiles(c *fiber.Ctx, store Store, v any) ([]jobs.Upload, error) {
 	}
 	if len(form.Values) > 0 {
 		return nil, httperror.BadRequest(fmt.Sprintf(
-			"the part %s has no file name; values belong into the JSON of the part %s, and all other parts are files",
+			"the part %s has no file name; values belong in the JSON of the part %s, and all other parts must be files",
 			shorten(slices.Min(slices.Collect(maps.Keys(form.Values)))), userapi.RequestPart))
 	}
 	if !given {

@@ -18,18 +18,19 @@ import (
 // JobQueryParameters are the parameters of a list of jobs, in the JSON API and on the page.
 var JobQueryParameters = []route.Parameter{
 	route.Text("label", "the whole label; * matches any text"),
-	route.Text("search", "words; each is the start of a word in the label, the code's name or an input's file name"),
-	route.Text("param", "NAME=VALUE: a value that the job has").Repeatable(),
+	route.Text("search", "search words; each must match the start of a word in the label, the code's name or an "+
+		"input's file name"),
+	route.Text("param", "NAME=VALUE: only jobs with this value").Repeatable(),
 	route.Text("input", "name of an input, or its file name; * matches any text"),
 	route.Text("definition", "NAME or NAME@VERSION; NAME can be the file of a script, such as fit.py"),
 	route.Text("phase", "such as COMPLETED; default: all but ARCHIVED").Repeatable(),
-	route.Text("site", "of the newest attempt"),
+	route.Text("site", "site of the newest attempt"),
 	route.Text("owner", "name of a user, for operators"),
-	route.Flag("shared", "the jobs that others share with you, instead of yours"),
+	route.Flag("shared", "list the jobs that others share with you, instead of your own"),
 	route.Text("after", "created after this time, or this long ago, such as 2d"),
 	route.Text("before", "created before this time, or this long ago"),
-	route.Integer("limit", fmt.Sprintf("jobs of a page, at most %d; default: 50", maxPageJobs)),
-	route.Text("cursor", "next of the page before"),
+	route.Integer("limit", fmt.Sprintf("number of jobs per page, at most %d; default: 50", maxPageJobs)),
+	route.Text("cursor", "the value of next from the previous page"),
 }
 
 // JobQueryNames are the names of JobQueryParameters.
@@ -72,7 +73,7 @@ func setFilter(q *jobs.Query, name, value string) (err error) {
 	case "definition":
 		q.Definition, q.Version, _ = strings.Cut(value, "@")
 		if strings.HasPrefix(value, "@") || strings.HasSuffix(value, "@") || q.Version == "draft" {
-			err = errors.New("write NAME or NAME@VERSION; the version of a draft is like 1.0.0-draft1")
+			err = errors.New("write NAME or NAME@VERSION; a draft's version looks like 1.0.0-draft1")
 		}
 	case "site":
 		q.Site = value
@@ -87,7 +88,7 @@ func setFilter(q *jobs.Query, name, value string) (err error) {
 	case "param":
 		parameter, wanted, ok := strings.Cut(value, "=")
 		if !ok || parameter == "" || len(q.Parameters) == maxParameterFilters {
-			return fmt.Errorf("param must have the form NAME=VALUE, and can be given %d times", maxParameterFilters)
+			return fmt.Errorf("param must have the form NAME=VALUE, and can be given at most %d times", maxParameterFilters)
 		}
 		q.Parameters = append(q.Parameters, userapi.Field{Name: parameter, Value: wanted})
 	case "phase":

@@ -49,7 +49,7 @@ func KnownJSON(c *fiber.Ctx, limit int64, v any) error {
 }
 
 func decodeStrictly(c *fiber.Ctx, data []byte, v any) error {
-	return decodeKnownFields(c, data, v, `; parameters and inputs belong into "values"`)
+	return decodeKnownFields(c, data, v, `; parameters and inputs belong in "values"`)
 }
 
 // decodeKnownFields refuses a field that v does not have, and adds advice to that message.

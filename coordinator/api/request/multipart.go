@@ -51,7 +51,7 @@ func (l *fieldLimiter) Read(p []byte) (int, error) {
 		return l.r.Read(p)
 	}
 	if l.left <= 0 {
-		return 0, httperror.TooLarge("the fields of the form are too large together; send large values as files")
+		return 0, httperror.TooLarge("the form's fields are too large in total; send large values as files")
 	}
 	n, err := l.r.Read(p[:min(int64(len(p)), l.left)])
 	l.left -= int64(n)
@@ -167,7 +167,7 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 		return httperror.TooLarge(fmt.Sprintf("too many files in one request; the limit is %d", p.limits.Files))
 	}
 	if p.store == nil {
-		return httperror.BadRequest("this address does not accept files")
+		return httperror.BadRequest("this URL does not accept files")
 	}
 
 	if p.fieldLimit != nil {
@@ -207,7 +207,7 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 func (p *formReader) takeUpload(ctx context.Context, upload jobs.Upload, part io.Reader) error {
 	store, ok := p.store.(InputStore)
 	if !ok {
-		return httperror.BadRequest("this address does not accept resumable uploads")
+		return httperror.BadRequest("this URL does not accept resumable uploads")
 	}
 	id, err := io.ReadAll(io.LimitReader(part, 100))
 	if err != nil {
@@ -231,7 +231,7 @@ func (p *formReader) takeUpload(ctx context.Context, upload jobs.Upload, part io
 func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source *errorRecorder) error {
 	store, ok := p.store.(FolderStore)
 	if !ok {
-		return httperror.BadRequest("this address does not accept folders")
+		return httperror.BadRequest("this URL does not accept folders")
 	}
 	upload.FileName = cmp.Or(upload.FileName, upload.Name)
 	about, total := "the folder "+shorten(upload.FileName), p.limits.File*int64(p.limits.Files-len(p.form.Files))
@@ -240,7 +240,7 @@ func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source
 	case source.err != nil:
 		return source.err
 	case errors.Is(err, content.ErrTooLarge):
-		return httperror.TooLarge(fmt.Sprintf("%s is too large: %v; the limit is %s for a file, and %s for all",
+		return httperror.TooLarge(fmt.Sprintf("%s is too large: %v; the limit is %s per file and %s in total",
 			about, err, config.Size(p.limits.File), config.Size(total)))
 	case errors.Is(err, filelist.ErrTooMany):
 		return httperror.TooLarge(fmt.Sprintf("%s has %v", about, err))
@@ -250,7 +250,7 @@ func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
 	if _, err := io.CopyN(io.Discard, source, maxTarPadding); err == nil {
-		return httperror.BadRequest(about + ": there are data after the end of the tar file")
+		return httperror.BadRequest(about + ": there is extra data after the end of the tar file")
 	}
 	upload.Folder, upload.ContentType = list, ""
 	upload.Content = content.File{SHA256: list.Hash(), Size: list.Size()}

@@ -128,7 +128,7 @@ func decodeSegment(raw string) (string, error) {
 	bad := s == "" || s == "." || s == ".." || len(s) > MaxSegment || !utf8.ValidString(s) ||
 		strings.ContainsFunc(s, func(r rune) bool { return r == '/' || unicode.IsControl(r) })
 	if bad {
-		return "", httperror.NotFound("the address has an invalid name")
+		return "", httperror.NotFound("the URL contains an invalid name")
 	}
 	return strings.Clone(s), nil
 }

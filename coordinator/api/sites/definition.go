@@ -49,7 +49,8 @@ func (h *Handlers) findDefinition(c *fiber.Ctx) (*state.Definition, []*state.Def
 	found, all, err := h.Definitions.ForSite(site, ref)
 	switch {
 	case errors.Is(err, definitions.ErrNotFound):
-		return nil, nil, fmt.Errorf("%w; if it is a draft or a restricted code, ask its author or an operator for: %s",
+		return nil, nil, fmt.Errorf("%w; if it is a draft or a restricted code, ask its author or an operator to "+
+			"run: %s",
 			err, shape.GrantCommand(usertext.Clip(name, 64), site))
 	case err != nil:
 		return nil, nil, err

@@ -178,7 +178,7 @@ func (h *Handlers) stays(c *fiber.Ctx) error {
 		return err
 	}
 	if ids.IsPersonal(site) {
-		return httperror.NotFound("no result can stay at a personal site")
+		return httperror.NotFound("results cannot be kept at a personal site")
 	}
 	var r siteapi.StaysRequest
 	if err := readPoll(c, maxPoll, &r); err != nil {

@@ -168,7 +168,7 @@ func takeRun(f *request.Form) (bool, error) {
 func takeJobRequest(f *request.Form) (jobs.Request, error) {
 	var r jobs.Request
 	if _, given, err := f.Take("ACTION"); err != nil || given {
-		return r, httperror.BadRequest("ACTION is not allowed here; POST ACTION=DELETE to the address of the job")
+		return r, httperror.BadRequest("ACTION is not allowed here; POST ACTION=DELETE to the job's URL")
 	}
 	for _, upload := range f.TakeAll("UPLOAD") { // of the query; request.ParseForm has applied those of the body
 		name, from, _ := strings.Cut(upload, ",")

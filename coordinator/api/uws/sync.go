@@ -32,7 +32,8 @@ func (h *Handlers) getSync(c *fiber.Ctx) error {
 		return err
 	case c.Method() == fiber.MethodHead:
 		c.Set(fiber.HeaderAllow, "GET, POST")
-		return &httperror.Error{Status: http.StatusMethodNotAllowed, Code: "method-not-allowed", Message: "HEAD runs no job"}
+		return &httperror.Error{Status: http.StatusMethodNotAllowed, Code: "method-not-allowed", Message: "a HEAD request does not " +
+			"run a job"}
 	case !mayBeFromBrowser(c):
 		return h.runSync(c)
 	case page.WantsHTML(c):
@@ -41,8 +42,8 @@ func (h *Handlers) getSync(c *fiber.Ctx) error {
 	}
 	return &httperror.Error{
 		Status: http.StatusForbidden, Code: "foreign-origin",
-		Message: "this request looks like one of a browser, and a link or image must not start a job; " +
-			"use POST, or send a token as Authorization: Bearer",
+		Message: "this request seems to come from a browser, and a link or image must not start a job; use POST, " +
+			"or send a token as Authorization: Bearer",
 	}
 }
 

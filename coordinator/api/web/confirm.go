@@ -112,7 +112,8 @@ func (p *confirmPage) setTexts(active int) {
 		p.Title, p.Text = "Nothing to "+p.Do, "None of the selected jobs can be changed any more."
 	case p.Do == "abort":
 		p.Title, p.Button = "Abort "+n+"?", "Abort "+n
-		p.Text = "What they have computed so far is kept where possible. Jobs that have ended are not changed."
+		p.Text = "Results that the jobs have produced so far are kept where possible. Jobs that have ended are " +
+			"not changed."
 	default:
 		p.Title, p.Button = "Delete "+n+"?", "Delete "+n
 		p.Text = "Parameters, results and logs are deleted. This cannot be undone."

@@ -37,7 +37,7 @@ func (h *Handlers) postConsent(c *fiber.Ctx) error {
 		return err
 	}
 	if !slices.Contains(h.Origins, origin) {
-		return httperror.BadRequest("the operator has not listed this portal in origins")
+		return httperror.BadRequest("the operator has not listed this portal in the server's origins setting")
 	}
 	restarted, err := h.Credentials.AllowPortal(request.Context(c), request.Principal(c), origin,
 		form.TakeAll("credential"))
@@ -46,7 +46,7 @@ func (h *Handlers) postConsent(c *fiber.Ctx) error {
 	}
 	done := "Your choice for " + origin + " is saved."
 	if restarted > 0 {
-		done += " Held jobs that run again: " + page.Number(int64(restarted)) + "."
+		done += " Held jobs that were restarted: " + page.Number(int64(restarted)) + "."
 	}
 	return h.sendConsent(c, done)
 }

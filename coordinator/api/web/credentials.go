@@ -182,7 +182,7 @@ func (h *Handlers) changeCredential(
 	case "remove":
 		return "The credential " + name + " is removed.", h.Credentials.Delete(ctx, p, name)
 	default:
-		return "", httperror.BadRequest("do must be add, change or remove")
+		return "", httperror.BadRequest(`the field "do" must be add, change or remove`)
 	}
 	if err != nil {
 		return "", err

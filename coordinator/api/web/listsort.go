@@ -125,8 +125,8 @@ func parseOrder(text string) (order, error) {
 			names = append(names, c.name)
 		}
 	}
-	return order{}, httperror.BadRequest(fmt.Sprintf(`jobs cannot be sorted by %.40q; use %s, with "-" before it for `+
-		"the greatest value first", text, strings.Join(names, ", ")))
+	return order{}, httperror.BadRequest(fmt.Sprintf(`jobs cannot be sorted by %.40q; use %s, with a leading "-" `+
+		"for descending order", text, strings.Join(names, ", ")))
 }
 
 func (o order) String() string {
@@ -164,7 +164,8 @@ func parsePlace(text string, now time.Time) (place, error) {
 		return p, nil
 	}
 	if data, err := base64.RawURLEncoding.DecodeString(text); err != nil || json.Unmarshal(data, &p) != nil || p.ID == "" {
-		return p, httperror.BadRequest("the value of from is not one of a link to the next page; remove it")
+		return p, httperror.BadRequest(`the parameter "from" does not come from a link to the next page; remove ` +
+			"it from the URL")
 	}
 	return p, nil
 }

@@ -75,7 +75,7 @@ func TestOpenID(t *testing.T) {
 				want = ""
 			}
 			b, text := logIn(t, n, p, c.userInfo)
-			if got := userOf(b); got != want || want == "" && !strings.Contains(text, "You have no account on this server") {
+			if got := userOf(b); got != want || want == "" && !strings.Contains(text, "No account on this server is connected") {
 				t.Errorf("%s, create %t: user %q, want %q: %s", c.what, create, got, want, text)
 			}
 		}

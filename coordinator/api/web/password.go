@@ -65,7 +65,7 @@ func (h *Handlers) postPassword(c *fiber.Ctx) error {
 	err = h.setPassword(c, key, old, accounts.NewPassword{Password: password, EndTokens: tokens == "end"})
 	switch {
 	case errors.Is(err, auth.ErrBadCredentials):
-		p.Problem = "The old password is wrong. If you have none, ask an operator for a link."
+		p.Problem = "The old password is wrong. If you have no password yet, ask an operator for a link to set one."
 		c.Status(http.StatusForbidden)
 	case errors.Is(err, auth.ErrWeakPassword):
 		p.Problem = page.Sentence(httperror.Classify(err).Message)

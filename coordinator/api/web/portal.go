@@ -99,7 +99,7 @@ func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*por
 	switch n := len(asked) + len(jobIDs); {
 	case !slices.Contains(h.Origins, origin):
 		return nil, &httperror.Error{Status: http.StatusForbidden, Code: "foreign-origin", Message: fmt.Sprintf(
-			"the page at %.200q cannot use this server, because the operator has not listed it in origins", origin)}
+			"the page at %.200q cannot use this server, because the operator has not listed it in the origins setting", origin)}
 	case n == 0 || n > state.MaxTokenCodes:
 		return nil, httperror.BadRequest(fmt.Sprintf("the portal must ask for 1 to %d codes", state.MaxTokenCodes))
 	}

@@ -102,7 +102,7 @@ func TestConnectWhileLoggedIn(t *testing.T) {
 	w := newProviderWorld(t, false)
 	w.addAda()
 	coordtest.CheckHas(t, w.browser().Open(200, "/login"), "Log in with OpenID Connect", "Log in with orcid")
-	coordtest.CheckHas(t, w.follow(w.browser(), "/login/openid", atCILogon).Text(), "on the page of your account")
+	coordtest.CheckHas(t, w.follow(w.browser(), "/login/openid", atCILogon).Text(), "on your account page")
 
 	ada := w.browser()
 	ada.Submit("/login", "username", "ada", "password", adaPassword)
@@ -118,7 +118,7 @@ func TestConnectWhileLoggedIn(t *testing.T) {
 	w.Want(http.StatusSeeOther, w.follow(ada, first, atCILogon))
 	w.Want(http.StatusSeeOther, w.follow(ada, second, atORCID))
 	coordtest.CheckHas(t, ada.Open(200, "/account"), "0000-0000-0000-0017", "serverA/users/17")
-	coordtest.CheckHas(t, w.follow(ada, first, atEntra).Text(), "connected with another login at this provider")
+	coordtest.CheckHas(t, w.follow(ada, first, atEntra).Text(), "connected to another login at this provider")
 
 	w.wantUser("ada", "/login/openid", atCILogon)
 	w.wantUser("ada", "/login/openid/orcid", atORCID)
@@ -146,8 +146,8 @@ func TestConnectByInvitation(t *testing.T) {
 	alice := w.browser()
 	w.Want(http.StatusSeeOther, w.follow(alice, address, atORCID))
 	w.wantUser("alice", "/login/openid/orcid", atORCID)
-	coordtest.CheckHas(t, w.follow(w.browser(), address, atEntra).Text(), "was used or has expired")
-	coordtest.CheckHas(t, w.follow(w.browser(), invite("bob"), atORCID).Text(), "connected with another account")
+	coordtest.CheckHas(t, w.follow(w.browser(), address, atEntra).Text(), "was already used or has expired")
+	coordtest.CheckHas(t, w.follow(w.browser(), invite("bob"), atORCID).Text(), "connected to another account")
 
 	last := w.Want(http.StatusBadRequest, alice.Send(coordtest.Form("/account/disconnect", "issuer", w.second.URL)))
 	coordtest.CheckHas(t, last.Text(), "only way to log in")

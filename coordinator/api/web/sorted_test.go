@@ -54,7 +54,7 @@ func TestSortedList(t *testing.T) {
 		follow(linkWith(page, column), "night-100 alpha night-9 Zeta night-10")
 	}
 	older := follow(linkWith(page, "Older jobs")+"&sort=job", "night-9 night-10 Zeta")
-	coordtest.CheckHas(t, older, "This list has 3 of them", "Newest jobs")
+	coordtest.CheckHas(t, older, "Only 3 consecutive jobs", "Newest jobs")
 	page = follow(linkWith(page, "Job"), "alpha night-9 night-10 night-100 Zeta")
 	coordtest.CheckHas(t, page, `aria-sort="ascending"><a href="?limit=2&amp;sort=-job">`, `name="sort" value="job"`)
 	follow(linkWith(page, "Job"), "Zeta night-100 night-10 night-9 alpha")

@@ -59,7 +59,7 @@ export class JobElement extends LiveElement {
 
   /** #next returns the job after a change or a while. It outlasts a restart of the server. */
   async #next(job: Job, problem: HTMLElement, signal: AbortSignal): Promise<Job> {
-    const retrying = "There is no connection to the server. The job continues, and this page tries again.";
+    const retrying = "There is no connection to the server. The job continues, and this page keeps trying to connect.";
     try {
       const next = await readChange(job, signal);
       if (problem.textContent === retrying) fill(problem);

@@ -45,7 +45,7 @@ export function logIn(codes: string[] = [], jobs: string[] = []): Promise<string
   const all = new Set([...codes, ...forms, ...(portalToken?.codes ?? [])]);
   const query = new URLSearchParams({ origin: location.origin, codes: [...all].join(), jobs: jobs.join() });
   const popup = open(`${server}/login/portal?${query}`, "_blank", "popup,width=520,height=680");
-  if (!popup) return Promise.reject(new Error("the browser has blocked the window for the login; allow it, and retry"));
+  if (!popup) return Promise.reject(new Error("the browser blocked the login window; allow pop-ups and try again"));
 
   return new Promise((resolve, reject) => {
     const listening = new AbortController();
@@ -83,8 +83,8 @@ export class Problem extends Error {
 }
 
 /** unreachable is all that a browser lets a script know about a network error, or an origin that is not listed. */
-const unreachable = () => new Problem(`there is no answer from ${server}. The connection has failed, its ` +
-  `operator has not listed ${location.origin} in origins, or the path is not one that other pages can call`);
+const unreachable = () => new Problem(`there is no response from ${server}. Either the connection failed, or its ` +
+  `operator has not listed ${location.origin} in the origins setting, or other pages may not call this path`);
 
 /** request is fetch for a path or URL of the server, with the token. It forgets a token that has ended. */
 export async function request(path: string, options: RequestInit = {}, anonymous = false): Promise<Response> {

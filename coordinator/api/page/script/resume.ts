@@ -136,7 +136,7 @@ class Sender {
     if (!this.url) {
       await this.begin();
     } else if (upload?.state === "complete") {
-      await this.beginAgain("the bytes at the server have another SHA-256");
+      await this.beginAgain("the data on the server has a different SHA-256");
     } else if (upload && upload.offset < file.size) {
       await this.sendPiece(upload);
       return true;
@@ -191,9 +191,9 @@ class Sender {
     this.upload = undefined;
     const isAway = problem.code === "upload-away";
     if (isAway) this.awaySince ||= performance.now();
-    if (problem.status === 404) return this.beginAgain("the server does not have its first part any more");
+    if (problem.status === 404) return this.beginAgain("the server no longer has the part that was already uploaded");
     if (isAway && performance.now() - this.awaySince > awayTime) {
-      return this.beginAgain("the coordinator with its first part stays away");
+      return this.beginAgain("the coordinator that has the uploaded part is not responding");
     }
     const mayPass = [0, 408, 409, 423, 429, 502, 503, 504].includes(problem.status);
     if (!mayPass) throw problem;
@@ -201,7 +201,7 @@ class Sender {
   }
 
   private async beginAgain(why: string): Promise<void> {
-    if (this.beginnings >= maxBeginnings) throw new Error(`the upload was begun ${this.beginnings} times; ${why}`);
+    if (this.beginnings >= maxBeginnings) throw new Error(`the upload was started ${this.beginnings} times; ${why}`);
     await this.request("DELETE", this.url).catch(() => null); // then the next beginning finds it again
     this.watcher.note(`The upload of ${this.file.name} begins again: ${why}.`);
     [this.url, this.upload, this.awaySince] = ["", undefined, 0];

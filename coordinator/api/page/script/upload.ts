@@ -121,7 +121,7 @@ async function refusal(form: HTMLFormElement, body: FormData): Promise<string> {
     });
     if (answer.ok) return "";
     const { code, detail } = (await answer.json()) as { code: string; detail: string };
-    return code === "over-limit" || code === "too-large" ? `Nothing was sent: ${detail}.` : "";
+    return code === "over-limit" || code === "too-large" ? `Nothing was uploaded: ${detail}.` : "";
   } catch {
     return ""; // the server checks the files again when they arrive
   }

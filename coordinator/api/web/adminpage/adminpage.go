@@ -147,6 +147,6 @@ func (h *Handlers) postAlerts(c *fiber.Ctx) error {
 // alertChoices are the ways to hear of what needs attention.
 var alertChoices = []choice{
 	{Value: userapi.NotifyNone, Title: "Send me nothing"},
-	{Value: state.NotifyMail, Title: "By mail"},
+	{Value: state.NotifyMail, Title: "By email"},
 	{Value: state.NotifyWebhook, Title: "To my webhook"},
 }

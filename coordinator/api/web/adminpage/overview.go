@@ -109,7 +109,7 @@ func newFederation(all *attention.Federation) *federation {
 		Running: jobs(uws.Executing), Waiting: jobs(uws.Queued), Held: jobs(uws.Held),
 		Cores: int64(all.Sites.Cores), FreeCores: int64(all.Sites.FreeCores),
 		Sites: []count{{"ok", "online", int64(all.Sites.Online)}},
-		Files: "They are not counted yet.",
+		Files: "Not counted yet.",
 	}
 	for _, c := range []count{
 		{"bad", "offline", int64(all.Sites.Offline)}, {"warn", "blocked", int64(all.Sites.Blocked)},
@@ -150,9 +150,9 @@ func (f *federation) addNodes(nodes []userapi.Node) {
 	if answering < len(nodes) {
 		f.State = "bad"
 	}
-	f.Reserve = "None can fail without harm."
+	f.Reserve = "No node is spare: a failure would stop the cluster."
 	if spare := votes - (voters/2 + 1); spare > 0 {
-		f.Reserve = fmt.Sprintf("%d can fail without harm.", spare)
+		f.Reserve = fmt.Sprintf("The cluster keeps working if %d of them fail.", spare)
 	}
 }
 

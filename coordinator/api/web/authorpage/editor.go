@@ -62,7 +62,7 @@ func (w *work) paths() []string {
 // add reads one part of the form. A later part replaces the file of an earlier one.
 func (w *work) add(p request.Part) (err error) {
 	if w.parts++; w.parts > 1 && (p.Name == "opus" || w.do == imported) {
-		return httperror.BadRequest("send a job description of OPUS alone")
+		return httperror.BadRequest("upload an OPUS job description on its own, without other files")
 	}
 	switch kind, path, _ := strings.Cut(p.Name, ":"); {
 	case kind == "base":

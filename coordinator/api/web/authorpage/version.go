@@ -143,7 +143,8 @@ func (h *Handlers) compare(c *fiber.Ctx, oldRef string, files map[string]definit
 	d := &difference{Old: newVersion(c, old.Record)}
 	for line := range strings.Lines(diff) {
 		if len(d.Lines) == maxDiffLines {
-			d.Lines = append(d.Lines, diffLine{Text: "There is more. See it with: consort definition diff"})
+			d.Lines = append(d.Lines, diffLine{Text: "More changes are not shown. See them with: consort " +
+				"definition diff"})
 			break
 		}
 		d.Lines = append(d.Lines, diffLine{line, line[0] == '+', line[0] == '-'})

@@ -194,9 +194,9 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 // sendForeign shows the form again if somebody else opened it. Otherwise the job of a user whose login has ended would be
 // anonymous, and everybody could read it.
 func (f *codeForm) sendForeign(c *fiber.Ctx, a *answers, key, user string) error {
-	why := "you opened this form without a login; run it again if the job is for your account"
+	why := "you opened this form before you logged in; submit it again to run the job under your account"
 	if user != "" {
-		why = "your login as " + user + " has ended; log in again in another tab, then run this form again"
+		why = "your login as " + user + " has ended; log in again in another tab, then submit this form again"
 	}
 	content := f.page(a, []definition.Problem{{Why: why}}, f.findResults(a, false))
 	content.Key, content.User = key, user

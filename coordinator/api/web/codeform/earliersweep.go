@@ -36,7 +36,7 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	}
 	submit, isAllowed := f.Sweeps.Repeat(f.user, sheet)
 	if !isAllowed {
-		return []definition.Problem{{Why: "only the owner of a sweep can run it again, and no portal"}}, nil
+		return []definition.Problem{{Why: "only the owner of a sweep can run it again, and not through a portal"}}, nil
 	}
 	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: submit}
 	if len(e.Files) > maxFiles {
@@ -128,7 +128,7 @@ func (e *earlierSweep) addEach(each userapi.Each) {
 			e.form.Add(each.Name+".list", value)
 		}
 	default:
-		e.addProblem(each.Name, "varied in that sweep, in a way that this form cannot fill in; use a table of rows")
+		e.addProblem(each.Name, "varied in the earlier sweep in a way that this form cannot show; use a table of rows")
 	}
 }
 

@@ -142,10 +142,10 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 		}})
 	})
 	b := newBrowser(t, w.Node).Login(coordtest.Alice)
-	coordtest.CheckHas(t, b.Open(200, "/codes/half"), "It then asks you for: Events, z.")
+	coordtest.CheckHas(t, b.Open(200, "/codes/half"), "For the example, you must still provide: Events, z.")
 	coordtest.CheckHas(t, b.Open(200, "/embed/codes/half"), `"BesidesExample":"Events, z"`)
 	coordtest.CheckHas(t, b.sendForm("/codes/half", nil, "form.do", "example").Text(), "2 things need", "Keep a.yaml")
-	if strings.Contains(b.Open(200, "/codes/fit"), "asks you for") {
+	if strings.Contains(b.Open(200, "/codes/fit"), "you must still provide") {
 		t.Error("the form of a complete example asks for more")
 	}
 }

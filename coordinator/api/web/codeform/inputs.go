@@ -78,7 +78,7 @@ func (f *codeForm) readInput(a *answers, in *definition.Input, form *request.For
 		kept, ok := f.readKept(in, value)
 		if !ok {
 			a.problems = append(a.problems, definition.Problem{
-				Name: in.Name, Why: "the uploaded file was not kept so long; choose it again",
+				Name: in.Name, Why: "the uploaded file has expired; choose it again",
 			})
 			continue
 		}
@@ -355,7 +355,7 @@ func (answer *inputAnswer) sources(in *definition.Input, hasSweeps bool) []choic
 		all = append(all, choice{Value: fromKept, Title: title})
 	}
 	if in.Default != "" {
-		all = append(all, choice{Value: fromNone, Title: "The usual file, " + in.Default})
+		all = append(all, choice{Value: fromNone, Title: "The default file, " + in.Default})
 	} else if !in.Required {
 		all = append(all, choice{Value: fromNone, Title: "No file"})
 	}
@@ -395,7 +395,7 @@ func aboutInput(in *definition.Input) string {
 		rules = append(rules, "at most "+in.MaxSize.Text())
 	}
 	if in.Multiplicity.Many() {
-		rules = append(rules, "several files are possible")
+		rules = append(rules, "you can give several files")
 	}
 	return joinRules(in.Description, rules)
 }

@@ -204,7 +204,7 @@ func (s *submit) nameFiles(in *definition.Input, column int, files []string) {
 	}
 	maps.DeleteFunc(byName, func(name, _ string) bool { return used[name] })
 	if unused := slices.Sorted(maps.Keys(byName)); len(unused) > 0 {
-		s.notes = append(s.notes, fmt.Sprintf("no row names %s of %s, such as %s",
+		s.notes = append(s.notes, fmt.Sprintf("no row of the table uses %s of %s, such as %s",
 			page.Count(len(unused), "file"), in.Name, unused[0]))
 	}
 	for _, file := range byName {
@@ -237,7 +237,7 @@ type tally struct {
 func (f *codeForm) count(a *answers, s *submit) *tally {
 	t := &tally{Headline: "The rows are not counted yet", problems: slices.Concat(a.problems, s.problems)}
 	if a.table.unsent {
-		t.Details = "Count sends the table, and starts nothing."
+		t.Details = "Counting uploads the table, but starts no jobs."
 		return t
 	}
 	var change *userapi.SweepChange
@@ -307,7 +307,8 @@ func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 		t.Notes = append(t.Notes, page.Sentence(note))
 	}
 	if change.New < change.Jobs()+change.Kept {
-		t.Details = fmt.Sprintf("A sweep has this name already. New rows: %d. Rows that run again: %d. Rows that stay: %d.",
+		t.Details = fmt.Sprintf("A sweep with this name already exists. New rows: %d. Rows that run again: %d. "+
+			"Unchanged rows: %d.",
 			change.New, change.Again+change.Replaced, change.Kept)
 	}
 
@@ -361,7 +362,8 @@ func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
 		if startsOne, err := f.startsOneJob(s); err != nil {
 			return err
 		} else if !startsOne {
-			a.tally.Notes = append(a.tally.Notes, "Nothing has started: a sweep has this name already. Choose another one.")
+			a.tally.Notes = append(a.tally.Notes, "Nothing has started: a sweep with this name already exists. "+
+				"Choose another name.")
 			return f.send(c, a, nil, key)
 		}
 	case a.button != "":

@@ -54,7 +54,7 @@ func TestVary(t *testing.T) {
 	b.started(b.sendForm(form, nil, fields...), "scan", 20) // the browser sends it twice
 
 	again := b.Open(200, form+"?from="+s.ID)
-	coordtest.CheckHas(t, again, "Keep 2 files", `value="0.2 0.4 0.8 1.6 3.2"`, "Rows that stay: 20.")
+	coordtest.CheckHas(t, again, "Keep 2 files", `value="0.2 0.4 0.8 1.6 3.2"`, "Unchanged rows: 20.")
 	finer := b.sendForm(form, nil, append(fields, "ratio.count", "9", "form.do", "count")...)
 	coordtest.CheckHas(t, finer.Text(), "Run 16 jobs")
 	fields[3] = "4"
@@ -77,7 +77,7 @@ func TestTryTheFirstRow(t *testing.T) {
 	try := func(more ...string) string {
 		return b.sendForm(form, nil, slices.Concat(fields, more, []string{"form.do", "try"})...).Text()
 	}
-	coordtest.CheckHas(t, try(), started, `href="/sweeps/scan"`, "Run 3 jobs", "Rows that stay: 1.", "Keep 2 files")
+	coordtest.CheckHas(t, try(), started, `href="/sweeps/scan"`, "Run 3 jobs", "Unchanged rows: 1.", "Keep 2 files")
 	fields[3] = "4"
 	coordtest.CheckHas(t, try("form.replace", "on"), started, "Run 3 jobs")
 	b.started(b.sendForm(form, nil, append(fields, "form.count", "3")...), "scan", 4)
@@ -114,10 +114,10 @@ func TestTableOfRows(t *testing.T) {
 		"row;image;count\nquiet;night-1.fits;1\npeak;night-2.fits;2\nlate;night-2.fits;2\n"}
 	fields := []string{"form.name", "states", "form.rows", "table", "tables.url", "https://example.org/t.vot"}
 	page := b.sendForm(form, append(nights, table, upload{"image", "spare.fits", "3"}), fields...).Text()
-	coordtest.CheckHas(t, page, "Run 3 jobs", "Use rows.csv", "From the table</p>", "No row names 1 file of image")
+	coordtest.CheckHas(t, page, "Run 3 jobs", "Use rows.csv", "From the table</p>", "No row of the table uses 1 file of image")
 
 	s := b.started(b.sendForm(form, nil, append(append(fields, keptFiles(page)...), "form.count", "3")...), "states", 3)
-	coordtest.CheckHas(t, b.Open(200, form+"?from="+s.ID), "row,image,count\nquiet,night-1.fits,1\n", "Rows that stay: 3.")
+	coordtest.CheckHas(t, b.Open(200, form+"?from="+s.ID), "row,image,count\nquiet,night-1.fits,1\n", "Unchanged rows: 3.")
 }
 
 func TestSearchOfResults(t *testing.T) {
@@ -149,5 +149,5 @@ func TestSweepOfAProgramAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	coordtest.CheckHas(t, b.Login(coordtest.Operator).Open(200, form+"?from="+change.Sweep.ID), "Rows that stay: 6.")
+	coordtest.CheckHas(t, b.Login(coordtest.Operator).Open(200, form+"?from="+change.Sweep.ID), "Unchanged rows: 6.")
 }

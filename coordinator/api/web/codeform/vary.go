@@ -90,7 +90,7 @@ func (v *varying) problem() string {
 	case slices.Contains(fields, ""):
 		return "a range needs its first value, its last value and the number of values"
 	case strings.ContainsAny(strings.Join(fields, ""), ",:"):
-		return "each field of a range takes one number, with a point before its decimals"
+		return "each field of a range takes one number; use a point as the decimal separator"
 	}
 	return ""
 }

@@ -101,7 +101,7 @@ func (h *Handlers) keep(c *fiber.Ctx, id string) (*userapi.KeptStudy, error) {
 	text, _, err := form.Take("days")
 	days, numberErr := strconv.ParseUint(text, 10, 16)
 	if errors.Join(err, numberErr) != nil || days == 0 {
-		return nil, httperror.BadRequest("days must be a whole number from 1")
+		return nil, httperror.BadRequest("days must be a whole number of at least 1")
 	}
 	until := h.Studies.WallClock().AddDate(0, 0, int(days))
 	return h.Studies.Keep(request.Context(c), request.Principal(c), userapi.KeepStudy{ID: id, Until: until})

@@ -135,7 +135,7 @@ func priorityText(j *state.Job) string {
 	case j.First:
 		return "before all other jobs"
 	case j.Priority != 0:
-		return fmt.Sprintf("%+d among the jobs of its owner", j.Priority)
+		return fmt.Sprintf("%+d among its owner's jobs", j.Priority)
 	}
 	return ""
 }
@@ -171,7 +171,8 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		}
 		ofRole[in.Role]++
 		if in.Hidden {
-			f.Inputs = append(f.Inputs, inputFact{id: in.ID, Role: in.Role, Name: "the file of a job that is not shared with you"})
+			f.Inputs = append(f.Inputs, inputFact{id: in.ID, Role: in.Role, Name: "a file from a job that is not " +
+				"shared with you"})
 			continue
 		}
 		fact := inputFact{

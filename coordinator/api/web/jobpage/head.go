@@ -156,7 +156,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		}
 	case uws.Suspended:
 		n.Title = fmt.Sprintf("The site %s has suspended the job", d.Site)
-		n.Text = joinSentences(d.Reason, "It continues by itself when its batch system allows it.")
+		n.Text = joinSentences(d.Reason, "The job continues automatically when the site's batch system resumes it.")
 	case uws.Executing:
 		n.Title, n.Text = siteReason(d)
 		v.addSiteOffline(n, d)
@@ -174,17 +174,17 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 	case uws.Aborted:
 		n.Class, n.Title = "", cmp.Or(d.Reason, "the job was aborted")
 		if d.Attempt.GetClass() == string(definition.ClassRunLimit) {
-			n.Class, n.Text = "waiting", "Run it again with a longer run limit, or with less to compute."
+			n.Class, n.Text = "waiting", "Run it again with a longer time limit, or with less to compute."
 		}
 		if d.AttemptOpen {
-			n.Text = joinSentences(n.Text, "The site "+d.Site+" is still ending it.")
+			n.Text = joinSentences(n.Text, "The site "+d.Site+" is still stopping the job.")
 		}
 	case uws.Archived:
-		n.Class, n.Title = "", "The files of this job were deleted at the end of their retention"
+		n.Class, n.Title = "", "The files of this job were deleted when their retention period ended"
 		n.Text = "Parameters and provenance are kept."
 	case uws.Completed:
 		if d.ReusedFrom != "" {
-			n.Class, n.Title = "", "The results are those of an earlier job with the same inputs and parameters"
+			n.Class, n.Title = "", "These results were reused from an earlier job with the same inputs and parameters"
 			n.LinkText, n.URL = "Open the earlier job", v.path("jobs", d.ReusedFrom)
 		}
 	}
@@ -214,12 +214,13 @@ func (v *jobView) whyItWaits(d *jobData) (title, text string) {
 		return "In the batch queue of " + d.Site, joinSentences(v.Scheduler.Explain(d.Job.Job))
 	}
 	if waits := v.Scheduler.Explain(d.Job.Job); waits != d.Reason {
-		return waits, "The job continues by itself when the file is back."
+		return waits, "The job continues automatically when the file is available again."
 	}
 	if d.Reason != "" {
 		return siteReason(d)
 	}
-	return "The site " + d.Site + " prepares the job", "It fetches the inputs and gives the job to its batch system."
+	return "The site " + d.Site + " is preparing the job", "The site downloads the inputs and then submits the job to " +
+		"its batch system."
 }
 
 // siteReason returns what the site does or waits for, and the error that causes it. Agents write this as
@@ -235,12 +236,14 @@ func siteReason(d *jobData) (title, text string) {
 
 func adviceHeld(d *jobData) string {
 	if definition.Class(d.Failure.GetClass()) == definition.ClassStopped {
-		return "Check the log, and tell the authors of the code. Run tries three more parts. Abort ends the job."
+		return "Check the log, and tell the authors of the code. Press Run to try three more parts, or Abort to " +
+			"end the job."
 	}
 	if d.Attempt.GetMayResume() {
-		return "If its site reports again, the job continues by itself. Run starts it anew, perhaps at another site."
+		return "If its site reports again, the job continues automatically. Press Run to restart the job now, " +
+			"perhaps at another site."
 	}
-	return "Run continues it when the cause is gone. Abort ends it."
+	return "When the cause is fixed, press Run to continue the job. Press Abort to end it."
 }
 
 // addSiteOffline explains that a running job has no news, because its site does not report.
@@ -256,29 +259,32 @@ func (v *jobView) addSiteOffline(n *notice, d *jobData) {
 // failureAdvice are what the user can do about each class of failure.
 var failureAdvice = map[definition.Class]string{
 	definition.ClassUser: "An input or a parameter is wrong, so another attempt would fail in the same way. " +
-		"Correct it and run again with changes.",
-	definition.ClassDefinition: "The code has an error, or an input that it does not expect. Check the log; " +
-		"if the inputs are right, send it to the authors of the code.",
-	definition.ClassSiteTransient: "The site had a problem that may be gone. Run it again.",
-	definition.ClassSiteConfig:    "The site cannot run this code as it is configured. Its operator can correct that.",
-	definition.ClassTransfer:      "An input or a result could not be transferred. Check the inputs, then run it again.",
-	definition.ClassPreempted:     "The batch system gave the node to another job. Run it again.",
-	definition.ClassLost:          "The site was out of contact for too long. Run it again, perhaps at another site.",
-	definition.ClassQuota:         "A limit was reached. Ask for less, or ask the operator for more.",
+		"Correct it and run the job again.",
+	definition.ClassDefinition: "The code has a bug, or it received an input that it does not expect. Check the " +
+		"log; if the inputs are right, send the log to the authors of the code.",
+	definition.ClassSiteTransient: "The site had a problem that may be temporary. Run the job again.",
+	definition.ClassSiteConfig: "The site cannot run this code with its current configuration. The site's " +
+		"administrator can correct that.",
+	definition.ClassTransfer:  "An input or a result could not be transferred. Check the inputs, then run it again.",
+	definition.ClassPreempted: "The batch system gave the node to another job. Run it again.",
+	definition.ClassLost:      "The site was out of contact for too long. Run it again, perhaps at another site.",
+	definition.ClassQuota: "A limit was reached. Request fewer resources, or ask the operator to raise " +
+		"the limit.",
 }
 
 // advice explains how the code ended and what to do.
 func advice(d *jobData) string {
 	ended := ""
 	if f := d.Attempt.GetFacts(); f.GetSignal() != "" && !strings.Contains(d.Failure.GetMessage(), f.Signal) {
-		ended = fmt.Sprintf("The code was ended by signal %s.", f.Signal)
+		ended = fmt.Sprintf("The code was killed by signal %s.", f.Signal)
 	} else if f != nil && f.GetExitCode() != 0 && !strings.Contains(d.Failure.GetMessage(), siteapi.ExitCodeWords) {
 		ended = fmt.Sprintf("The code ended with exit code %d.", *f.ExitCode)
 	}
 
 	class := definition.Class(d.Failure.GetClass())
 	if d.Definition.IsPrivate() && (class == definition.ClassUser || class == definition.ClassDefinition) {
-		return joinSentences(ended, "Check the log. After a correction, use "+page.SigningCommand(d.Definition)+" again")
+		return joinSentences(ended, "Check the log. Correct the problem, then use "+
+			page.SigningCommand(d.Definition)+" again")
 	}
 	return joinSentences(ended, failureAdvice[class])
 }

@@ -100,7 +100,7 @@ func (h *Handlers) newJobView(c *fiber.Ctx) (*jobView, error) {
 	}
 	if line != "" {
 		if _, err := fmt.Sscan(line, &v.options.Line); err != nil || v.options.Line < 1 {
-			return nil, httperror.BadRequest("line must be the number of a line, from 1")
+			return nil, httperror.BadRequest("line must be a line number, starting at 1")
 		}
 	}
 	if v.options.Attempt, err = request.Attempt(c); err != nil {

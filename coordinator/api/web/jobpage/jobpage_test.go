@@ -94,7 +94,7 @@ func TestJobInEachPhase(t *testing.T) {
 	a.Report("submitted")
 	coordtest.CheckHas(t, w.alice.Open(200, draft), "In the batch queue of paris")
 	a.Report("running")
-	coordtest.CheckHas(t, w.alice.Open(200, draft), `data-phase="EXECUTING"`, "1 · paris", "Run limit", "No output yet", ">now<")
+	coordtest.CheckHas(t, w.alice.Open(200, draft), `data-phase="EXECUTING"`, "1 · paris", "Time limit", "No output yet", ">now<")
 
 	a.Fail(definition.ClassSiteTransient, "the disk is full", siteapi.Facts{})
 	coordtest.CheckHas(t, w.alice.Open(200, draft), "The last attempt ended: the disk is full", "Next attempt", "Site failed")
@@ -116,7 +116,7 @@ func TestFailedJob(t *testing.T) {
 	})
 
 	html := w.alice.Open(200, job)
-	coordtest.CheckHas(t, html, "<h2>no &lt;b&gt;such&lt;/b&gt; star</h2>", "exit code 2", "Correct it and run again with changes",
+	coordtest.CheckHas(t, html, "<h2>no &lt;b&gt;such&lt;/b&gt; star</h2>", "exit code 2", "Correct it and run the job again",
 		"Last lines of stderr", `<li value="501">&lt;script&gt;alert(1)&lt;/script&gt;`+"\uFFFD</li>")
 	checkLacks(t, html, "<script>alert", "\x1b", "\x00", `value="480"`)
 
@@ -124,7 +124,7 @@ func TestFailedJob(t *testing.T) {
 	coordtest.CheckHas(t, html, `id="L501"`, "Lines 302 to 501 of 501.", "line=102")
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stderr&line=100"), `id="L100"`, "Lines 100 to 299 of 501.", "line=300")
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stderr&find=SCRIPT"), "1 line has “SCRIPT”", "line=491#L501", `id="L499"`)
-	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stdout&find=%22%3E%3Cb%3E"), "No line has “&#34;&gt;&lt;b&gt;”")
+	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stdout&find=%22%3E%3Cb%3E"), "No line contains “&#34;&gt;&lt;b&gt;”")
 	for _, wrong := range []string{"?log=provenance", "?line=0", "?line=x", "?log=stdout&log=stderr"} {
 		if a := w.alice.Send(coordtest.Request{Method: "GET", Path: job + wrong}); a.Status != 400 && a.Status != 404 {
 			t.Errorf("%s: status %d", wrong, a.Status)
@@ -208,7 +208,7 @@ func TestCostlyImage(t *testing.T) {
 	job, a := w.start("trial")
 	a.Commit(siteapi.Facts{}, coordtest.MainOutput(`<svg xmlns="http://www.w3.org/2000/svg"><foreignObject/></svg>`))
 	html := w.alice.Open(200, job)
-	coordtest.CheckHas(t, html, "A browser may need very long", `href="?show=answer#result-answer"`)
+	coordtest.CheckHas(t, html, "A browser may take a very long time", `href="?show=answer#result-answer"`)
 	checkLacks(t, html, "<img")
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?show=answer"), "<img")
 }

@@ -78,9 +78,9 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	}
 	switch {
 	case text.Left > 0:
-		l.Status += fmt.Sprintf(" The log was too long: %s in its middle are missing.", page.Bytes(text.Left))
+		l.Status += fmt.Sprintf(" The log was too long, so %s were removed from its middle.", page.Bytes(text.Left))
 	case text.Start > 0:
-		l.Status += fmt.Sprintf(" The first %s are not here yet, so the numbers begin after them.", page.Bytes(text.Start))
+		l.Status += fmt.Sprintf(" The first %s have not arrived yet, so line numbers start after them.", page.Bytes(text.Start))
 	}
 	return l, nil
 }
@@ -186,11 +186,11 @@ func (l *logView) search(ctx context.Context, text io.Reader, first int64) error
 	case more:
 		l.Status = fmt.Sprintf("The first %d lines with “%s”.", matches, l.Find)
 	case matches == 1:
-		l.Status = fmt.Sprintf("1 line has “%s”.", l.Find)
+		l.Status = fmt.Sprintf("1 line contains “%s”.", l.Find)
 	case matches == 0:
-		l.Status = fmt.Sprintf("No line has “%s”.", l.Find)
+		l.Status = fmt.Sprintf("No line contains “%s”.", l.Find)
 	default:
-		l.Status = fmt.Sprintf("%d lines have “%s”.", matches, l.Find)
+		l.Status = fmt.Sprintf("%d lines contain “%s”.", matches, l.Find)
 	}
 	if isStopped {
 		l.Status += " The search took too long and stopped before the end of the log."

@@ -21,7 +21,7 @@ func (v *jobView) notifyFact(d *jobData) *notifyFact {
 	f := &notifyFact{URL: v.path("jobs", d.Id, "notify"), Value: userapi.NotifyNone, Button: "Cancel"}
 	switch isWaiting := d.NoticeUs == 0; {
 	case isWaiting && d.Notify == state.NotifyMail:
-		f.Text = "You get a mail."
+		f.Text = "You get an email."
 	case isWaiting && d.Notify == state.NotifyWebhook:
 		f.Text = "Your webhook is called."
 	case v.Jobs.NotifyProblem(v.user, state.NotifyMail) == "":

@@ -17,7 +17,8 @@ func (v *jobView) stayingView(d *jobData, o *command.Output, r *resultView) *res
 	if o.Stay.IsGone() {
 		r.URL = ""
 	} else if !o.Stay.Wanted {
-		r.Stay += " Jobs can use it there. A download makes the site send it, which can take long."
+		r.Stay += " Jobs can use it there. If you download it, the site must transfer it first, which can take a " +
+			"long time."
 	}
 	return r
 }

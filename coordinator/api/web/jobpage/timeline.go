@@ -150,14 +150,14 @@ func (l *timeline) addLimit(axis timeAxis, now, limit time.Time) {
 		return
 	}
 	running := &l.Attempts[len(l.Attempts)-1]
-	left := fact{Name: "Run limit", Value: "in", Until: limit}
+	left := fact{Name: "Time limit", Value: "in", Until: limit}
 	if !limit.After(now) {
-		left = fact{Name: "Run limit", Value: "reached"}
+		left = fact{Name: "Time limit", Value: "reached"}
 	}
 	running.Details = append(running.Details, left)
 	if limit.After(now) && !limit.After(axis.to) {
 		running.Limit = &stageBar{
-			Class: "run expected", Name: "Run limit", X: axis.x(now), From: clock(limit, time.Second),
+			Class: "run expected", Name: "Time limit", X: axis.x(now), From: clock(limit, time.Second),
 			Width: fmt.Sprintf("%.2f%%", axis.percent(limit.Sub(now))),
 		}
 	}
@@ -258,7 +258,7 @@ func attemptPhase(a *state.Attempt) (phase, word string) {
 var failureWords = map[definition.Class]string{
 	definition.ClassSiteTransient: "Site failed", definition.ClassSiteConfig: "Site failed",
 	definition.ClassTransfer: "Transfer failed", definition.ClassPreempted: "Preempted", definition.ClassLost: "Lost",
-	definition.ClassRunLimit: "Run limit",
+	definition.ClassRunLimit: "Time limit",
 }
 
 // tickSteps are the possible distances between two ticks.

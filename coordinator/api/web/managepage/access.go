@@ -24,9 +24,9 @@ type kind struct {
 
 var (
 	siteKind = kind{command.SetAccess_SITE, "sites", "site", "Drain", "Resume",
-		"A drained site gets no new jobs. Those that it has continue."}
+		"A drained site gets no new jobs. Jobs that are already at the site continue."}
 	codeKind = kind{command.SetAccess_DEFINITION, "codes", "code", "Close", "Open",
-		"A closed code takes no new jobs, and its queued jobs wait."}
+		"A closed code accepts no new jobs, and its queued jobs do not start."}
 )
 
 // rules returns the access rules of one kind by name.

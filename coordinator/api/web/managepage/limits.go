@@ -34,11 +34,11 @@ func (l limits) or(f *form) limits {
 func readLimits(f *form) (jobs, bytes *int64, err error) {
 	maxJobs, err := userapi.ParseMaxJobs(cmp.Or(f.get("jobs"), "0"))
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: the limit of jobs %v", command.ErrInvalid, err)
+		return nil, nil, fmt.Errorf("%w: the job limit %v", command.ErrInvalid, err)
 	}
 	maxBytes, err := userapi.ParseMaxBytes(cmp.Or(f.get("space"), "0"))
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: the limit of space: %v", command.ErrInvalid, err)
+		return nil, nil, fmt.Errorf("%w: the storage limit: %v", command.ErrInvalid, err)
 	}
 	return &maxJobs, &maxBytes, nil
 }

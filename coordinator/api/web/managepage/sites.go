@@ -78,7 +78,8 @@ func (h *Handlers) changeSite(c *fiber.Ctx, f *form) error {
 	case "revoke":
 		effect := "The site gets no more jobs, and cannot deliver results. To accept it again, invite it again."
 		if ids.IsPersonal(name) {
-			effect = "The site gets no more jobs, and cannot deliver results. It counts for its owner's limit until you remove it."
+			effect = "The site gets no more jobs, and cannot deliver results. It counts towards its owner's limit " +
+				"on personal sites until you remove it."
 		}
 		return h.ask(c, f, "sites", question{Verb: "Revoke", Name: name, Effect: effect}, func() error {
 			return h.Sites.Revoke(request.Context(c), request.Principal(c), name)

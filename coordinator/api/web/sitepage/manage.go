@@ -142,7 +142,7 @@ func (h *Handlers) changeSite(c *fiber.Ctx, name string, f *form) error {
 			Kind: command.SetAccess_SITE, Name: name, Closed: do == "drain", Message: f.Fields["message"],
 		})
 	}
-	return httperror.BadRequest("the field do must be plan, cancel, test, drain or resume")
+	return httperror.BadRequest(`the field "do" must be plan, cancel, test, drain or resume`)
 }
 
 // announcementPage is the page on which the announcement is changed.

@@ -147,7 +147,7 @@ func (v *sweepView) addRetry(p *changePage, typed *request.Form) error {
 		}
 		p.Fields = append(p.Fields, f)
 	}
-	d, about := v.Definition, "Rows that start later get it, too."
+	d, about := v.Definition, "The change also applies to rows that start later."
 	if newer := v.Definitions.Newer(v.user, d.Name, d.Version); newer != "" {
 		about = "The newer version " + newer + " exists. " + about
 	}
@@ -176,7 +176,7 @@ func (v *sweepView) addRetry(p *changePage, typed *request.Form) error {
 			add(retryField{Name: kind.Field(), Title: kind.Title, About: kind.Allowed(d.Limits)}, usual)
 		}
 	}
-	add(retryField{Name: setting.RunLimitField, Title: "Run limit", About: "At most " + d.Duration.Max.Text()}, "")
+	add(retryField{Name: setting.RunLimitField, Title: "Time limit", About: "At most " + d.Duration.Max.Text()}, "")
 	return nil
 }
 
@@ -209,10 +209,10 @@ func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 		case name == setting.RunLimitField:
 			limit, typed := setting.Find(name), new(setting.Values)
 			if err := limit.SetTyped(typed, text); err != nil {
-				return httperror.BadRequest("the run limit " + err.Error())
+				return httperror.BadRequest("the time limit " + err.Error())
 			}
 			if most := v.Definition.Duration.Max; *typed.RunLimit > int64(most.Std().Seconds()) {
-				return httperror.BadRequest("the run limit must be at most " + most.Text())
+				return httperror.BadRequest("the time limit must be at most " + most.Text())
 			}
 			r.Settings[name] = limit.Texts(typed)
 		default:

@@ -124,13 +124,14 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 		f.RetryURL = ""
 	case group.ID == userapi.InputFailed:
 		f.Title, f.Reason, f.RetryURL = rows+" got no input", "", ""
-		f.Advice = "The jobs that were to make it failed. Retry those, and these rows follow by themselves."
+		f.Advice = "The jobs that should have produced the input failed. Retry those jobs, and these rows then " +
+			"start automatically."
 	case v.Definition.IsLeftToSlurm(): // only Slurm knows the limits that the rows had
 	case class == definition.ClassRunLimit:
-		f.Title, f.Reason = rows+" reached the run limit", ""
+		f.Title, f.Reason = rows+" reached the time limit", ""
 		if j, err := v.Jobs.Head(ctx, v.user, "", group.Job); err == nil { // else it was deleted meanwhile
 			had := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
-			f.offer(setting.RunLimitField, "Run limit", had.String(), min(2*had, v.Definition.Duration.Max).String())
+			f.offer(setting.RunLimitField, "Time limit", had.String(), min(2*had, v.Definition.Duration.Max).String())
 		}
 	case lacksMemory.MatchString(group.Reason):
 		f.Title, f.Reason = rows+" ran out of memory", ""
@@ -150,7 +151,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 // offer adds a field with a greater limit than the jobs had, if the code allows one.
 func (f *failure) offer(name, title, had, more string) {
 	if f.Advice = "The limit was " + had + "."; more == had {
-		f.Advice += " The code allows no more."
+		f.Advice += " That is the maximum for this code."
 		return
 	}
 	f.Cure = &cure{name, title, more}

@@ -239,7 +239,7 @@ func (v *sweepView) addPoints(p *plot, points []point) {
 		}
 	}
 	if left := min(v.Len(), maxPoints) - len(points); left > 0 {
-		p.Sample += " Not shown, because they have no place on the x axis: " + page.Count(left, "row") + "."
+		p.Sample += " Not shown, because they cannot be placed on the x axis: " + page.Count(left, "row") + "."
 	}
 
 	y := plotHeight

@@ -143,7 +143,7 @@ func (h *Handlers) getSweepLive(c *fiber.Ctx) error {
 	for _, text := range strings.Fields(v.options.Get("rows")) {
 		row, err := strconv.Atoi(text)
 		if err != nil || row < 0 || row >= v.Len() || len(rows) == pageRows {
-			return httperror.BadRequest(fmt.Sprintf("rows must have the numbers of at most %d rows", pageRows))
+			return httperror.BadRequest(fmt.Sprintf(`the parameter "rows" must list at most %d row numbers`, pageRows))
 		}
 		rows = append(rows, row)
 	}

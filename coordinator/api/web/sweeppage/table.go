@@ -110,7 +110,7 @@ func (v *sweepView) addDownloads(s *selection) {
 func (v *sweepView) addPage(s *selection) error {
 	current, err := strconv.Atoi(cmp.Or(v.options.Get("page"), "1"))
 	if err != nil || current < 1 {
-		return httperror.BadRequest("page must be a number from 1")
+		return httperror.BadRequest("page must be a whole number of at least 1")
 	}
 	rowAt, total, err := v.orderedRows()
 	if err != nil {

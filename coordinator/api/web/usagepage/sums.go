@@ -64,14 +64,14 @@ func (v view) address(root string) string {
 // query returns the same question for the JSON API.
 func (v view) query() (q userapi.UsageQuery, err error) {
 	if _, known := usage.Dimensions[v.By]; !known {
-		return q, httperror.BadRequest("by must be group, code, site or user")
+		return q, httperror.BadRequest(`the parameter "by" must be group, code, site or user`)
 	}
 	q.By = []string{v.By}
 	kind, name, _ := strings.Cut(v.Of, ":")
 	if field := map[string]*string{"user": &q.User, "group": &q.Group, "code": &q.Code, "site": &q.Site}[kind]; field != nil {
 		*field = name
 	} else if v.Of != everybody {
-		return q, httperror.BadRequest("of must be all, or such as group:NAME")
+		return q, httperror.BadRequest(`the parameter "of" must be all, or have a form such as group:NAME`)
 	}
 	q.After, q.Before, err = period(v.From, v.To)
 	return q, err
