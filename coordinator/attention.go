@@ -54,7 +54,7 @@ func (s *Server) checkTime(context.Context) ([]userapi.Attention, error) {
 	}
 	return []userapi.Attention{{
 		Kind: "time", Urgency: userapi.Soon, Title: notice, Link: "/help/operators/troubleshooting#wrong-clock",
-		Effect: "If the time is wrong, jobs are then archived too early.",
+		Effect: "If the time is wrong, jobs will then be archived too early.",
 		Action: "Check the clocks of the nodes, unless the cluster was off for that long.",
 	}}, nil
 }

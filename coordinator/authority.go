@@ -13,8 +13,8 @@ func (s *Server) checkAuthority() error {
 	if known == "" || s.cfg.Authority == known || s.cfg.Authority == defaultAuthority(s.identity.Cluster) {
 		return nil
 	}
-	return fmt.Errorf("authority: the provenance identifiers of this cluster begin with %s, which cannot change to %s; "+
-		"remove the key", known, s.cfg.Authority)
+	return fmt.Errorf("authority: this cluster's provenance identifiers begin with %s, which cannot change to %s; "+
+		"remove the key from the configuration", known, s.cfg.Authority)
 }
 
 func defaultAuthority(cluster string) string { return "https://" + cluster + ".consort.invalid" }

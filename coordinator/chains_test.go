@@ -274,7 +274,7 @@ func TestWaitingJobsHaveTheirOwnLimit(t *testing.T) {
 			synctest.Wait()
 			for _, job := range waiting {
 				if j := w.View(job); job != a.Job && j.Phase == "QUEUED" {
-					w.WantWords(j.Reason, "below your limit")
+					w.WantWords(j.Reason, "below your job limit")
 				}
 			}
 			a.Commit(siteapi.Facts{}, coordtest.MainOutput(""))

@@ -133,7 +133,7 @@ func LoadFile(path string) (*File, error) {
 		return nil, err
 	}
 	if f.Data == "" {
-		return nil, fmt.Errorf("%s: data is missing: set it to the data folder", path)
+		return nil, fmt.Errorf(`%s: the key "data" is missing: set it to the data directory`, path)
 	}
 	paths := f.resolvePaths(path)
 	if err := locate(path, config.List(paths.Err())); err != nil {
@@ -189,7 +189,8 @@ func (f *File) checkTokens(path string) error {
 	for i, t := range f.AuthConfig().Tokens {
 		key, problem := t.Check()
 		if isOperator, known := operators[t.Name]; problem == "" && known && isOperator != t.Operator {
-			key, problem = "name", "rights belong to the user: set operator in all tokens of "+t.Name+", or in none"
+			key, problem = "name", "rights belong to the user, not to a token: set operator in all tokens of "+
+				t.Name+", or in none"
 		}
 		operators[t.Name] = t.Operator
 		if problem != "" {

@@ -27,7 +27,8 @@ func (f *File) checkMail(path string) error {
 		return locate(path, config.Errors{{File: path, Key: "mail." + key, Problem: problem}})
 	}
 	if f.PublicURL == "" {
-		return locate(path, config.Errors{{File: path, Key: "mail", Problem: "needs public_url, for the links in mails"}})
+		return locate(path, config.Errors{{File: path, Key: "mail", Problem: "needs public_url, for the links in " +
+			"emails"}})
 	}
 	return nil
 }

@@ -63,13 +63,13 @@ func readLogo(path string) ([]byte, string, error) {
 	case err != nil:
 		return nil, "", err
 	case len(data) > maxLogo:
-		return nil, "", fmt.Errorf("%s is larger than 1 MiB; use a smaller picture", path)
+		return nil, "", fmt.Errorf("%s is larger than 1 MiB; use a smaller image", path)
 	case strings.HasPrefix(contentType, "image/"):
 		return data, contentType, nil
 	case isSVG(data):
 		return data, "image/svg+xml", nil
 	}
-	return nil, "", fmt.Errorf("%s is no picture that browsers show; use PNG, JPEG, WebP, GIF, or SVG in UTF-8", path)
+	return nil, "", fmt.Errorf("%s is not an image that browsers can show; use PNG, JPEG, WebP, GIF, or SVG in UTF-8", path)
 }
 
 // isSVG reports whether the first element of a file is svg.
@@ -104,11 +104,13 @@ func parseOrigin(written string) (string, error) {
 	u, err := url.Parse(strings.ToLower(strings.TrimSpace(written)))
 	switch {
 	case strings.Contains(written, "*"):
-		return "", errors.New("has a wildcard; list each origin by itself")
+		return "", errors.New("has a wildcard; list each origin separately")
 	case err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) || u.Host == "" || u.User != nil:
-		return "", errors.New(`is no origin; write it as in "https://portal.example.org" or "http://localhost:8000"`)
+		return "", errors.New(`is not an origin; write it as in "https://portal.example.org" or ` +
+			`"http://localhost:8000"`)
 	case u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.Fragment != "":
-		return "", fmt.Errorf("has a path, but browsers cannot limit access to it; write %q to allow all pages there",
+		return "", fmt.Errorf("has a path, but browsers cannot limit access to a path; write %q to allow all "+
+			"pages there",
 			u.Scheme+"://"+u.Host)
 	}
 

@@ -214,7 +214,7 @@ func TestPortalGetsNoKeys(t *testing.T) {
 			}))
 	}
 	for i, a := range answers {
-		if !strings.Contains(a.Text(), "and no portal") || strings.Contains(a.Text(), urlKey) {
+		if !strings.Contains(a.Text(), "and a portal only if") || strings.Contains(a.Text(), urlKey) {
 			t.Errorf("request %d: got %d %.500s; want a refusal for portals, and no key", i, a.Status, a.Text())
 		}
 	}
@@ -243,7 +243,7 @@ func TestPortalUsesItsOwnKeys(t *testing.T) {
 		for range 2 { // the repeated job can be repeated, too
 			form := w.Want(http.StatusOK, w.GetAs(portal, "/codes/trial?from="+job)).Text()
 			answer := w.Want(http.StatusCreated, repeat(job)).Text()
-			if strings.Contains(form+answer, urlKey) || strings.Contains(form, "and no portal") {
+			if strings.Contains(form+answer, urlKey) || strings.Contains(form, "and a portal only if") {
 				t.Errorf("want neither the key nor a refusal in the form and in the answer:\n%s\n%s", form, answer)
 			}
 			job = finish()
@@ -251,5 +251,5 @@ func TestPortalUsesItsOwnKeys(t *testing.T) {
 	}
 
 	w.PostAs(coordtest.Alice, draft+"/parameters", http.StatusSeeOther, "data", keyedURL+"2")
-	w.WantWords(w.Want(http.StatusBadRequest, repeat(draft)).Text(), "and no portal")
+	w.WantWords(w.Want(http.StatusBadRequest, repeat(draft)).Text(), "and a portal only if")
 }

@@ -14,9 +14,9 @@ import (
 
 var (
 	// ErrIncomplete is returned by Start if a part of the data folder is missing.
-	ErrIncomplete = errors.New("data folder is incomplete")
+	ErrIncomplete = errors.New("data directory is incomplete")
 	// ErrForeign is returned by Start if a part of the data folder belongs to another cluster.
-	ErrForeign = errors.New("data folder has a part of another cluster")
+	ErrForeign = errors.New("data directory contains a part of another cluster")
 )
 
 const (
@@ -30,9 +30,9 @@ const (
 var dataParts = []struct{ path, without string }{
 	{"pki/ssh_host_ed25519_key", "sites would refuse a new host key"},
 	{"pki/cluster.key", "the values of secret parameters would be lost"},
-	{"pki/ca.crt", "the nodes of the cluster would refuse a new authority"},
-	{"pki/ca.key", "the nodes of the cluster would refuse a new authority"},
-	{"content/sha256", "inputs and results would be lost. If other nodes have them, create it as an empty folder"},
+	{"pki/ca.crt", "the cluster's nodes would refuse a new certificate authority"},
+	{"pki/ca.key", "the cluster's nodes would refuse a new certificate authority"},
+	{"content/sha256", "inputs and results would be lost. If other nodes have them, create it as an empty directory"},
 	{statePart, logUncheckable},
 	{"pki/node.crt", "other nodes would not know this one"},
 	{"pki/node.key", "other nodes would not know this one"},
@@ -95,8 +95,9 @@ func hasContent(dir string) (bool, error) {
 }
 
 func incomplete(dir, part, without string) error {
-	return fmt.Errorf("%w: %s is missing in %s: %s. If this is the only node, restore the whole data folder from one "+
-		"backup, or choose an empty one for a new cluster; a node of several can be replaced",
+	return fmt.Errorf("%w: %s is missing in %s: %s. If this is the only node, restore the whole data directory "+
+		"from one backup, or choose an empty directory for a new cluster; if the cluster has other nodes, you can "+
+		"replace this node",
 		ErrIncomplete, part, dir, without)
 }
 
@@ -108,7 +109,7 @@ func (s *Server) checkState() error {
 		return err
 	}
 	if known != "" && known != s.identity.Cluster {
-		return fmt.Errorf("%w: the state in %s is of cluster %s, the directory of cluster %s; "+
+		return fmt.Errorf("%w: the state in %s belongs to cluster %s, but the directory belongs to cluster %s; "+
 			"restore the directory from one backup", ErrForeign, s.dir("state"), known, s.identity.Cluster)
 	}
 
@@ -147,7 +148,8 @@ func (s *Server) checkMembers() error {
 	case len(members) == 0:
 		return incomplete(s.cfg.Dir, "the content of raft/log", changesLost)
 	case !slices.ContainsFunc(members, isKnown):
-		return fmt.Errorf("%w: the log in %s is of node %s, the directory of node %s; restore the directory from one backup",
+		return fmt.Errorf("%w: the log in %s belongs to node %s, but the directory belongs to node %s; restore "+
+			"the directory from one backup",
 			ErrForeign, s.dir("raft"), members[0].ID, s.identity.Node)
 	}
 	if s.cfg.Cluster.Peer == "" && (len(members) != 1 || members[0].ID != s.identity.Node) {

@@ -228,7 +228,7 @@ func TestForeignParts(t *testing.T) {
 		part string
 		text string
 	}{
-		{"state", "is of cluster"},
+		{"state", "belongs to cluster"},
 		{"raft", "belongs to something else"},
 		{"pki", "belongs to another cluster"},
 	} {

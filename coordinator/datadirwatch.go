@@ -13,7 +13,7 @@ import (
 )
 
 // ErrFolderGone is returned by Wait if the data folder was deleted, moved or replaced while the node ran.
-var ErrFolderGone = errors.New("the data folder is gone")
+var ErrFolderGone = errors.New("the data directory is gone")
 
 // folderCheckPause is the time between two checks of the data folder.
 const folderCheckPause = 2 * time.Second
@@ -53,8 +53,8 @@ func (s *Server) checkFolders() error {
 	for _, f := range s.folders {
 		now, err := os.Stat(f.file.Name())
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !os.SameFile(now, f.info) {
-			return fmt.Errorf("%w: %s was deleted, moved or replaced while this node ran; "+
-				"put the folder back and start again, or replace the node", ErrFolderGone, f.file.Name())
+			return fmt.Errorf("%w: %s was deleted, moved or replaced while this node was running; put the "+
+				"directory back and start again, or replace the node", ErrFolderGone, f.file.Name())
 		}
 	}
 	return nil

@@ -110,7 +110,7 @@ func TestGatherAllRows(t *testing.T) {
 		w.waitReason(asFolder, "waits for sweep nights")
 		for reference, want := range map[string]string{
 			"sweep:days/answer": `no sweep "days"`, "sweep:nights/image": `no result "image"`,
-			"sweep:nights/": "must be sweep:", "sweep:nights/table": "for its table, write sweep:nights",
+			"sweep:nights/": "must be sweep:", "sweep:nights/table": "to use the sweep's own table, write sweep:nights",
 		} {
 			w.WantWords(w.refused(http.StatusBadRequest, "strict", "data", reference), want)
 		}

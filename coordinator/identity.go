@@ -34,7 +34,7 @@ func (s *Server) openIdentity(ctx context.Context) (err error) {
 	}
 	if s.invitation != nil && s.invitation.Cluster != s.identity.Cluster {
 		return fmt.Errorf("--join: the invitation is for cluster %s, but %s belongs to cluster %s; "+
-			"a node can join only with an empty data folder", s.invitation.Cluster, s.cfg.Dir, s.identity.Cluster)
+			"a node can join only with an empty data directory", s.invitation.Cluster, s.cfg.Dir, s.identity.Cluster)
 	}
 
 	if s.claim, err = replica.LockDir(s.cfg.Dir, s.identity); err != nil {
@@ -60,8 +60,8 @@ func (s *Server) newIdentity(ctx context.Context) (replica.Identity, error) {
 			if !cluster.IsCoordinator(ctx, s.cfg.Dial, address) {
 				return nil
 			}
-			return fmt.Errorf("cluster.nodes: a cluster runs at %s, and this node would begin a second one; "+
-				`add --join with a token from "consort cluster invite"`, address)
+			return fmt.Errorf("cluster.nodes: a cluster is already running at %s, and "+
+				`this node would start a second one; add --join with a token from "consort cluster invite"`, address)
 		})
 	}
 	return replica.Identity{Cluster: pki.NewID(), Node: pki.NewID()}, questions.Wait()
@@ -88,8 +88,9 @@ func (s *Server) openKeys(ctx context.Context) (err error) {
 	}
 	s.ca, err = pki.EnsureAuthority(s.dir("pki"), s.identity.Cluster)
 	if err == nil && s.invitation != nil && !bytes.Equal(s.invitation.Fingerprint, s.ca.Fingerprint()) {
-		return fmt.Errorf("--join: a restore or recovery has separated %s from the nodes that made the invitation; "+
-			"to join them, use an empty data folder; if they are off for ever, start without --join", s.cfg.Dir)
+		return fmt.Errorf("--join: a restore or recovery has separated %s from the nodes that created the "+
+			"invitation; to join them, use an empty data directory; if they are permanently shut down, start "+
+			"without --join", s.cfg.Dir)
 	}
 	return err
 }

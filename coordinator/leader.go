@@ -60,7 +60,7 @@ func (s *Server) createCluster(ctx context.Context) error {
 		return nil
 	}
 	if known != "" {
-		return fmt.Errorf("%w: the log in %s is of cluster %s, the directory of cluster %s; "+
+		return fmt.Errorf("%w: the log in %s belongs to cluster %s, but the directory belongs to cluster %s; "+
 			"restore the directory from one backup", ErrForeign, s.dir("raft"), known, s.identity.Cluster)
 	}
 

@@ -140,7 +140,7 @@ func TestBadStart(t *testing.T) {
 			func(c *coordinator.Config) { c.Dir += "/f"; _ = os.WriteFile(c.Dir, nil, 0o600) }, []string{"director"},
 		},
 		"foreign": {func(c *coordinator.Config) { _ = os.WriteFile(c.Dir+"/thesis.tex", nil, 0o600) },
-			[]string{"not empty", "choose an empty folder"}},
+			[]string{"not empty", "choose an empty directory"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := config(t.TempDir())

@@ -166,7 +166,7 @@ func TestMailFromPages(t *testing.T) {
 	path := "/jobs/" + coordtest.JobID(job)
 	w.WantWords(w.GetAs(coordtest.Alice, path).Text(), "Mail me")
 	w.PostAs(coordtest.Alice, path+"/notify", http.StatusSeeOther, "NOTIFY", "mail")
-	w.WantWords(w.GetAs(coordtest.Alice, path).Text(), "You get a mail")
+	w.WantWords(w.GetAs(coordtest.Alice, path).Text(), "You get an email")
 	w.PostAs(coordtest.Operator, path+"/notify", http.StatusBadRequest, "NOTIFY", "none")
 
 	w.TakeLeaseOf(job)

@@ -116,7 +116,7 @@ func TestRetryInPlaceNeedsNextRound(t *testing.T) {
 		w.WantWords(fmt.Sprint(err), advice)
 		_, err = w.alice().SubmitSweep(w.T.Context(), array)
 		w.WantWords(fmt.Sprint(err), advice)
-		w.WantWords(w.GetAs(coordtest.Alice, "/sweeps/array").Text(), "only with your key")
+		w.WantWords(w.GetAs(coordtest.Alice, "/sweeps/array").Text(), "only be restarted with your signing key")
 		w.wantSame("jobs after the refusals", w.rowJobs("array"), rows...)
 
 		_, version := w.storeInPlace(1)

@@ -127,7 +127,7 @@ func TestPackagesCountOnce(t *testing.T) {
 		job := w.Run("fit@1")
 		w.refuses(w.ada.DeletePackages(ctx, "fit@1"), "withdraw it first")
 		w.must(w.ada.SetDefinitionStatus(ctx, "fit@1", userapi.DefinitionStatus{Status: "withdrawn", Reason: "old"}))
-		w.refuses(w.ada.DeletePackages(ctx, "fit@1"), "have not ended")
+		w.refuses(w.ada.DeletePackages(ctx, "fit@1"), "unfinished jobs")
 		w.TakeLeaseOf(job).Commit(siteapi.Facts{}, coordtest.MainOutput("{}"))
 		w.refuses(w.eve.DeletePackages(ctx, "fit@1"), "only the authors")
 		w.must(w.ada.DeletePackages(ctx, "fit@1"))
@@ -170,7 +170,7 @@ func TestOutdatedLockIsRefused(t *testing.T) {
 			b, err := definition.FromFiles(files)
 			w.must(err)
 			_, err = w.ada.Publish(w.T.Context(), b, false)
-			w.refuses(err, "makes the lock")
+			w.refuses(err, "creates the lock file")
 			delete(files, packages.LockFile)
 		}
 	})

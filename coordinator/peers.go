@@ -58,8 +58,8 @@ func (s *Server) checkNoTwin(ctx context.Context) error {
 	records, err := s.state.Nodes()
 	old := records.Find(s.identity.Node).GetPeer()
 	if old != "" && old != s.peerAddress() && cluster.Runs(ctx, s.port, peer.At(s.identity.Node, old)) {
-		return fmt.Errorf("%s is a copy of the data folder of node %s, which runs at %s; "+
-			"a new node needs an empty folder and --join", s.cfg.Dir, s.identity.Node, old)
+		return fmt.Errorf("%s is a copy of the data directory of node %s, which runs at %s; a new node needs an "+
+			"empty directory and --join", s.cfg.Dir, s.identity.Node, old)
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (s *Server) reachable(configured string, l net.Listener) string {
 func (s *Server) disk() (free uint64, problem string) {
 	bytes, _, _ := content.FreeSpace(s.cfg.Dir)
 	if low, _, err := s.files.LowSpace(); err != nil {
-		problem = "its folder content is lost or cannot be read; see docs/operators/files.md"
+		problem = `its directory "content" is lost or cannot be read; see docs/operators/files.md`
 	} else if low {
 		problem = "its disk is nearly full"
 	}

@@ -270,7 +270,7 @@ func TestApplications(t *testing.T) {
 	w.Want(http.StatusCreated, sendWith(w, operator, "POST", "/api/v1/users", `{"name":"carol@archive"}`))
 	w.Want(http.StatusNoContent, sendWith(w, operator, "PATCH", "/api/v1/users/alice@archive", `{"disabled":true}`))
 	for name, want := range map[string]string{
-		"carol": "does not belong to the application", "alice": "disabled", "": "HTTP Basic", "a/b": "cannot be the name",
+		"carol": "does not belong to the application", "alice": "disabled", "": "HTTP Basic", "a/b": "is not a valid user name",
 	} {
 		a := w.Want(http.StatusUnauthorized, sendWith(w, basic(name, token.Token), "GET", "/api/v1/jobs", ""))
 		w.WantWords(a.Text(), want)

@@ -34,7 +34,7 @@ func (s *Server) enterCluster(ctx context.Context) error {
 
 	err := s.enterOnce(ctx)
 	for isTransient(err) && retry.Sleep(ctx, 100*time.Millisecond) == nil {
-		s.cfg.Logger.Warn("this node is not ready: it waits for most voters, or catches up", "reason", err)
+		s.cfg.Logger.Warn("this node is not ready: it is waiting for a majority of the voters, or is catching up", "reason", err)
 		err = s.enterOnce(ctx)
 	}
 	cancel()

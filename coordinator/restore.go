@@ -56,7 +56,7 @@ func Restore(ctx context.Context, backup *backupstore.Backup, r Rebuild) (s back
 	case errors.Is(err, fs.ErrNotExist):
 		f.identity = replica.Identity{Cluster: backup.Header.Cluster, Node: pki.NewID(), Unfinished: restoring}
 	case err != nil || f.identity.Unfinished != restoring:
-		return s, fmt.Errorf("%s has the data of a node, or cannot be read; restore into an empty folder", dir)
+		return s, fmt.Errorf("%s contains a node's data, or cannot be read; restore into an empty directory", dir)
 	}
 
 	err = f.change(ctx,
@@ -76,7 +76,7 @@ func Recover(ctx context.Context, r Rebuild, dial peer.Dialer) (err error) {
 	dir, f := r.Dir, &stoppedFolder{dir: r.Dir, newKeys: r.NewKeys, log: r.Logger}
 	switch f.identity, err = replica.ReadIdentity(dir); {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%s is not the data folder of a coordinator", dir)
+		return fmt.Errorf("%s is not a coordinator's data directory", dir)
 	case err != nil:
 		return err
 	case f.identity.Unfinished == restoring:
@@ -169,7 +169,8 @@ func (f *stoppedFolder) restoreFiles(ctx context.Context, backup *backupstore.Ba
 
 func (f *stoppedFolder) checkComplete() error {
 	if _, err := os.Lstat(f.path(removedFile)); err == nil {
-		return errors.New("this node was removed from the cluster, and lacks all later changes; recover another one")
+		return errors.New("this node was removed from the cluster, and is missing all later changes; recover " +
+			"another node")
 	}
 	if _, err := os.Lstat(f.path("raft/log")); err != nil {
 		return incomplete(f.dir, "raft/log", changesLost)
@@ -184,11 +185,12 @@ func (f *stoppedFolder) checkOthersAreOff(ctx context.Context, dial peer.Dialer)
 		return err
 	}
 	if records.Find(f.identity.Node) == nil && f.identity.Joined && f.identity.Unfinished == "" {
-		return errors.New("this node has not caught up with the cluster, or was removed; recover another one")
+		return errors.New("this node has not caught up with the cluster, or was removed; recover another node")
 	}
 	for _, n := range records.Nodes {
 		if n.Peer != "" && cluster.IsCoordinator(ctx, dial, n.Peer) {
-			return fmt.Errorf("a node still runs at %s; if most nodes are lost for ever, stop all others first", n.Peer)
+			return fmt.Errorf("a node is still running at %s; if most nodes are permanently lost, first stop all "+
+				"remaining nodes", n.Peer)
 		}
 	}
 	return nil

@@ -223,7 +223,7 @@ func TestReuseOfTheFirstRelease(t *testing.T) {
 		if got := w.View(answer.Header.Get("Location")).ReusedFrom; got != first {
 			w.T.Errorf("the results are those of %q, want those of %s", got, first)
 		}
-		w.WantWords(answer.Header.Get(userapi.WarningHeader), "computed with the spelling 2e")
+		w.WantWords(answer.Header.Get(userapi.WarningHeader), "computed with the same values written differently: 2e")
 	}, func(c *coordinator.Config) { c.Version = "" })
 }
 

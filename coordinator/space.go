@@ -34,7 +34,8 @@ func checkSpace(dir string) error {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 		if free < startSpace {
-			return fmt.Errorf("%w: %.1f MiB are free in %s, a start needs %d MiB; make room there; no data were changed",
+			return fmt.Errorf("%w: %.1f MiB are free in %s, but starting needs %d MiB; free some space there; no "+
+				"data were changed",
 				ErrDiskFull, float64(free)/(1<<20), path, startSpace>>20)
 		}
 	}
@@ -47,7 +48,7 @@ func (s *Server) watchSpace(ctx context.Context) error {
 	for retry.Sleep(ctx, time.Second) == nil {
 		free, _, err := content.FreeSpace(s.dir("state"))
 		if err == nil && free < startSpace/2 && len(s.replica.Others()) > 0 {
-			return fmt.Errorf("%w: %.1f MiB are free in %s; make room there, and start this node again",
+			return fmt.Errorf("%w: %.1f MiB are free in %s; free some space there, and start this node again",
 				ErrDiskFull, float64(free)/(1<<20), s.cfg.Dir)
 		}
 	}
@@ -74,7 +75,7 @@ func nearestExisting(path string) (string, error) {
 func explainFullDisk(dir string, err error) error {
 	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		if strings.Contains(err.Error(), full.Error()) { // Badger does not wrap errors of the system
-			return fmt.Errorf("%w: no free blocks or inodes in %s (%w); make room there; no data were changed",
+			return fmt.Errorf("%w: no free blocks or inodes in %s (%w); free some space there; no data were changed",
 				ErrDiskFull, dir, full)
 		}
 	}

@@ -40,10 +40,10 @@ func TestKeepAllBehindAResult(t *testing.T) {
 		}
 		kept, err := w.alice().KeepStudy(ctx, userapi.KeepStudy{ID: "sweep:nights", Until: until.AddDate(5, 0, 0)})
 		w.must(err)
-		w.WantWords(strings.Join(kept.Warnings, ""), "2 jobs allow only a shorter time")
+		w.WantWords(strings.Join(kept.Warnings, ""), "2 jobs do not allow keeping files that long")
 
 		w.WantWords(w.GetAs(coordtest.Alice, "/jobs/"+job).Text(), "sweep nights", "2 of 2", "text &lt;b&gt;", "/cite/"+job)
-		w.WantWords(w.PostAs(coordtest.Alice, "/cite/"+job, http.StatusOK, "days", "200").Text(), "longer now: 1.", "@misc{strict", "quota")
+		w.WantWords(w.PostAs(coordtest.Alice, "/cite/"+job, http.StatusOK, "days", "200").Text(), "kept longer: 1.", "@misc{strict", "quota")
 	})
 }
 

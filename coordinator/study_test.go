@@ -169,10 +169,10 @@ func TestPauseAndLimitsOfASweep(t *testing.T) {
 		w.fail(w.jobOf("scan", 1))
 		w.fail(w.jobOf("scan", 2))
 		w.wantOpenJobs(0)
-		w.WantWords(w.get("/api/v1/sweeps/scan"), "stopped at its limit of 2 failures", `"phase":"ERROR"`)
+		w.WantWords(w.get("/api/v1/sweeps/scan"), "stopped after reaching its limit of 2 failures", `"phase":"ERROR"`)
 
 		figure := w.submit("step", "image", "sweep:scan:partial")
-		w.waitReason(figure, "waits for sweep scan; scan starts no more rows: resume or abort it")
+		w.waitReason(figure, "waits for sweep scan; scan is not starting any more rows: resume or abort it")
 		w.change(figure, "/phase", "PHASE", "ABORT")
 
 		w.post(200, "/scan/retry", `{"parallel": 0}`)
@@ -208,10 +208,10 @@ func TestSplitRunGather(t *testing.T) {
 func TestSplitWithoutFilesFails(t *testing.T) {
 	inStudy(t, func(w study) {
 		source := w.submit("step")
-		w.WantWords(w.sweep(400, "each", "", "image=each:"+source+"/frame"), "makes no result")
+		w.WantWords(w.sweep(400, "each", "", "image=each:"+source+"/frame"), "does not produce a result")
 		w.sweep(201, "each", "", "image=each:"+source+"/frames")
 		w.complete(source)
-		w.WantWords(w.get("/api/v1/sweeps/each"), `"phase":"ERROR"`, "has made no such files")
+		w.WantWords(w.get("/api/v1/sweeps/each"), `"phase":"ERROR"`, "produced no such files")
 	})
 }
 

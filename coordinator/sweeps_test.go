@@ -66,7 +66,7 @@ func TestSweepWithRenewedKeys(t *testing.T) {
 			"each": [{"name": "data", "values": [%s]}]}`, replace, strings.Join(urls, ",")), status).Text()
 	}
 	submit("A", []int{1}, false, http.StatusCreated)
-	w.WantWords(submit("B", []int{1, 2}, false, http.StatusConflict), "differs in 1 row", "has another key")
+	w.WantWords(submit("B", []int{1, 2}, false, http.StatusConflict), "differs in 1 row", "has a different access key")
 	w.WantWords(submit("B", []int{1, 2}, true, http.StatusOK), `"new":1`, `"replaced":1`)
 	if got := sweepCounts(w, "keyed").Rows; got != 2 {
 		t.Errorf("the sweep has %d rows, want 2", got)

@@ -38,7 +38,7 @@ func TestWhy(t *testing.T) {
 	var why userapi.Why
 	w.JSON(coordtest.Alice, path, &why)
 	if p := why.Place; !p.OwnerFirst || p.Groups != nil || why.Phase != "QUEUED" ||
-		p.Text != "1 job of its owner is before it. By fair share, its owner is next." {
+		p.Text != "1 of its owner's jobs is ahead of it. By fair share, its owner is next." {
 		t.Errorf("place: %+v", p)
 	}
 	if len(why.Sites) != 2 || why.Sites[0].Accepts || why.Sites[0].Needs != "2 GiB" || why.Sites[0].Allows != "1 GiB" ||
@@ -50,7 +50,7 @@ func TestWhy(t *testing.T) {
 	}
 
 	page := w.GetAs(coordtest.Alice, "/jobs/"+coordtest.JobID(job)).Text()
-	coordtest.CheckHas(t, page, "1 job of its owner is before it.", "With at most 1 GiB of memory, 1 more site could run it.",
+	coordtest.CheckHas(t, page, "1 of its owner's jobs is ahead of it.", "With at most 1 GiB of memory, 1 more site could run it.",
 		"1 site accepts this job", "<dt>lyon</dt><dd>Memory 2 GiB is over its limit of 1 GiB.")
 
 	var all userapi.Why
@@ -92,8 +92,8 @@ func TestCheck(t *testing.T) {
 		}
 		w.WantWords(check(`{"parameters":{"resource_cores":["2"]}}`, http.StatusOK).Text(), `"needs":"2","allows":"1"`)
 
-		w.WantWords(check(`{"sites":["lyon"]}`, http.StatusOK).Text(), "the job is only for lyon",
-			"If it were not only for some sites, 1 site could run it.")
+		w.WantWords(check(`{"sites":["lyon"]}`, http.StatusOK).Text(), "the job is restricted to lyon",
+			"If the job were not restricted to certain sites, 1 site could run it.")
 		w.WantWords(check(`{"parameters":{"number":["x"],"unknown":["1"]}}`, http.StatusBadRequest).Text(), "number", "unknown")
 		w.WantWords(check(`{"parameters":{"data":["https://b.example/x"]}}`, http.StatusOK).Text(), `"rule":"url"`)
 		check(`{"uploads":[{"input":"nothing","size":1}]}`, http.StatusBadRequest)
@@ -130,7 +130,7 @@ func TestAdvice(t *testing.T) {
 		}{coordtest.Alice: {5, false, true}, coordtest.Bob: {1, false, false}, coordtest.Operator: {6, true, true}} {
 			var got userapi.ResourceAdvice
 			w.JSON(token, "/definitions/trial/advice", &got)
-			hasValue := strings.HasPrefix(got.RunTime.Advice, "Ask for a run limit of 5 m instead of 1 h") &&
+			hasValue := strings.HasPrefix(got.RunTime.Advice, "Ask for a time limit of 5 m instead of 1 h") &&
 				strings.HasPrefix(got.Memory.Advice, "Ask for 16 MiB instead of 64 MiB")
 			if got.Jobs != want.jobs || got.AllUsers != want.all || hasValue != want.hasValue || got.Memory.Median != 10<<20 {
 				t.Errorf("%s: %+v", token, got)

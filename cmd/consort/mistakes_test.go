@@ -37,7 +37,7 @@ func TestMistakesOfOperators(t *testing.T) {
 	for _, c := range []struct{ mistake, want string }{
 		{`printf '[cluster]\npear = ":7000"\n' >>c.toml`, "c.toml:7"},
 		{fmt.Sprintf(`printf '[cluster]\npeer = "%s"\n' >>c.toml`, taken.Addr()), "choose another address for cluster.peer"},
-		{`rm -r data/* && touch data/thesis.tex`, "choose an empty folder"},
+		{`rm -r data/* && touch data/thesis.tex`, "choose an empty directory"},
 		{`sed -i 's/"cluster": "/&x/' data/FORMAT`, "another cluster"},
 		{`sed -i 's/"format": /&9/' data/FORMAT`, "newer version"},
 		{`truncate -s 9 data/FORMAT`, "backup"},

@@ -133,7 +133,7 @@ func (s *Service) SaveUser(ctx context.Context, p auth.Principal, change *comman
 	}
 	if email := change.GetEmail(); email != "" {
 		if parsed, err := mail.ParseAddress(email); err != nil || parsed.Address != email {
-			return fmt.Errorf("%w: %.100q is not an e-mail address; write it as in ada@example.org", command.ErrInvalid, email)
+			return fmt.Errorf("%w: %.100q is not an email address; write it as in ada@example.org", command.ErrInvalid, email)
 		}
 	}
 	return s.propose(ctx, p, change)
@@ -290,7 +290,8 @@ func (s *Service) AddToken(ctx context.Context, p auth.Principal, r NewToken) (s
 	}
 	if end := s.cfg.Accounts.Token(with).GetExpiresUs(); end > 0 && (r.Expires.IsZero() || r.Expires.UnixMicro() > end) {
 		if !r.OrEarlier {
-			return "", nil, fmt.Errorf("%w: a new token must not be valid for longer than the one you use, which ends at %s",
+			return "", nil, fmt.Errorf("%w: a new token cannot be valid for longer than the token that you are "+
+				"using, which expires at %s",
 				command.ErrInvalid, time.UnixMicro(end).UTC().Format(time.RFC3339))
 		}
 		r.Expires = time.UnixMicro(end)
@@ -369,7 +370,7 @@ func (s *Service) AddConfigured(ctx context.Context, tokens []auth.Token) error 
 		configured[sum] = true
 		if known := s.cfg.Accounts.TokenByHash(sum); known != nil {
 			if known.User != t.Name {
-				s.cfg.Logger.Error("a token in the configuration belongs to another user; make a new one", "user", t.Name,
+				s.cfg.Logger.Error("a token in the configuration belongs to another user; create a new one", "user", t.Name,
 					"belongs to", known.User, "token", known.Id)
 			}
 			continue

@@ -103,8 +103,8 @@ func (m *UserImport) Add(ctx context.Context, u userapi.ImportedUser) (userapi.I
 		if !errors.Is(err, errNotOfApplication) {
 			return outcome, err
 		}
-		notes = append(notes, fmt.Sprintf("the application %s cannot act for this user, because the name is not valid or "+
-			"belongs to somebody else; an account without a token keeps the jobs", u.Application))
+		notes = append(notes, fmt.Sprintf("the application %s cannot act for this user, because the name is not "+
+			"valid or belongs to somebody else; the jobs are kept in an account without a token", u.Application))
 		u = userapi.ImportedUser{Name: u.Name + "@" + u.Application, Application: u.Application}
 	}
 
@@ -159,7 +159,7 @@ func (m *UserImport) describeNew(body *command.ImportUser, u userapi.ImportedUse
 	switch parsed, err := mail.ParseAddress(u.Email); {
 	case u.Email == "":
 	case err != nil || parsed.Address != u.Email:
-		notes = append(notes, fmt.Sprintf("%.150q is left out, because it is not an e-mail address", u.Email))
+		notes = append(notes, fmt.Sprintf("%.150q is left out, because it is not an email address", u.Email))
 	case m.emails[lowerASCII(u.Email)]: // a login by OpenID Connect must find one user
 		notes = append(notes, fmt.Sprintf("the address %.150q is left out, because another user has it", u.Email))
 	default:
@@ -189,7 +189,7 @@ func (m *UserImport) addToken(body *command.ImportUser, u userapi.ImportedUser) 
 			body.Token.ExpiresUs = max(1, u.TokenExpires.UnixMicro())
 		}
 	case known.User != body.Name:
-		return "the token is left out, because " + known.User + " has the same one", nil
+		return "the token is left out, because " + known.User + " has the same token", nil
 	case m.s.TokenState(known) != TokenValid:
 		return "the token stays " + m.s.TokenState(known), nil
 	}
@@ -256,8 +256,8 @@ func (s *Service) ImportApplication(
 	}
 	switch known := a.TokenByHash(sum); {
 	case s.isOwnApplication(app.Name):
-		return outcome, fmt.Errorf("%w: there is an application %s already, and the token would open the accounts of its "+
-			"users", command.ErrInvalid, app.Name)
+		return outcome, fmt.Errorf("%w: an application %s already exists, and this token would give access to its "+
+			"users' accounts", command.ErrInvalid, app.Name)
 	case known == nil:
 	case known.User != holder:
 		return outcome, fmt.Errorf("%w: %s has the same token", command.ErrInvalid, known.User)

@@ -19,17 +19,16 @@ import (
 
 var (
 	// ErrNoAccount is returned if somebody logged in at an OpenID Connect provider and has no account here.
-	ErrNoAccount = errors.New("you have no account on this server that is connected with this login. If you have an " +
-		"account, log in in another way and connect this login on the page of your account. Otherwise ask the " +
-		"operator for an invitation")
+	ErrNoAccount = errors.New("no account on this server is connected to this login. If you have an account, log " +
+		"in another way and connect this login on your account page. Otherwise ask the operator for an invitation")
 	// ErrDisabled is returned for the user of a disabled account.
 	ErrDisabled = errors.New("your account on this server is disabled; ask its operator")
 	// ErrIdentityTaken is returned if an identity cannot be connected because another user has it.
-	ErrIdentityTaken = errors.New("this login is connected with another account on this server; " +
-		"disconnect it there first, or ask the operator")
+	ErrIdentityTaken = errors.New("this login is connected to another account on this server; disconnect it there " +
+		"first, or ask the operator")
 	// ErrOtherIdentity is returned if a user has another identity at the same provider.
-	ErrOtherIdentity = errors.New("your account is connected with another login at this provider; " +
-		"disconnect that login first, or ask the operator")
+	ErrOtherIdentity = errors.New("your account is connected to another login at this provider; disconnect that " +
+		"login first, or ask the operator")
 )
 
 // FindOpenID returns the name of the user who logged in at an OpenID Connect provider. It is the user who is connected
@@ -144,7 +143,7 @@ func (s *Service) ConnectionTicket(p auth.Principal) string {
 // ErrOtherIdentity.
 func (s *Service) ConnectOwn(ctx context.Context, p auth.Principal, ticket string, id openid.Identity) error {
 	if own := s.ConnectionTicket(p); own == "" || !hmac.Equal([]byte(own), []byte(ticket)) {
-		return fmt.Errorf("%w: another session began to connect this identity", openid.ErrEnded)
+		return fmt.Errorf("%w: connecting this login was started in another session", openid.ErrEnded)
 	}
 	return s.connect(ctx, p, id, nil)
 }
@@ -154,7 +153,7 @@ func (s *Service) DisconnectOwn(ctx context.Context, p auth.Principal, issuer st
 	user := s.cfg.Accounts.User(p.Name)
 	switch {
 	case s.ConnectionTicket(p) == "":
-		return fmt.Errorf("%w: log in with a password or at a provider first", auth.ErrForbidden)
+		return fmt.Errorf("%w: first log in with a password or through a login provider", auth.ErrForbidden)
 	case user.OpenIDSubjectAt(issuer) == "":
 		return nil
 	case user.PasswordHash == "" && len(user.OpenIDSubjects()) == 1:

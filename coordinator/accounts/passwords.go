@@ -16,7 +16,7 @@ import (
 const invitationLife = 7 * 24 * time.Hour
 
 // ErrInvitation is returned for an invitation that cannot be used.
-var ErrInvitation = errors.New("this link was used or has expired; ask an operator for a new one")
+var ErrInvitation = errors.New("this link was already used or has expired; ask an operator for a new one")
 
 // Invite returns a secret with which a user can set a password once, and when it expires. Only operators can do this.
 func (s *Service) Invite(ctx context.Context, p auth.Principal, user string) (string, time.Time, error) {

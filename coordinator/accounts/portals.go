@@ -42,7 +42,7 @@ func (s *Service) AllowPortalToken(p auth.Principal, codes []string) error {
 	}
 	for _, code := range codes {
 		if ids.IsScript(code) {
-			return fmt.Errorf("%w: portals get no scripts", auth.ErrForbidden)
+			return fmt.Errorf("%w: portals cannot use scripts", auth.ErrForbidden)
 		}
 		if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Definition(code)); err != nil {
 			return fmt.Errorf("run %s: %w", code, err)
@@ -56,7 +56,7 @@ func checkApplication(r NewToken) error {
 	application, isApplication := strings.CutPrefix(r.User, state.ApplicationPrefix)
 	switch {
 	case !isApplication && len(r.Codes) > 0:
-		return fmt.Errorf("%w: only the token of an application has a list of codes; name the application",
+		return fmt.Errorf("%w: only an application's token can be limited to a list of codes; name the application",
 			command.ErrInvalid)
 	case !isApplication:
 		return nil

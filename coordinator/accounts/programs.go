@@ -36,7 +36,7 @@ const (
 )
 
 // ErrLoginEnded is returned for a request that is too old, or was changed.
-var ErrLoginEnded = errors.New(`this login has ended; run "consort login" again`)
+var ErrLoginEnded = errors.New(`this login request is no longer valid; run "consort login" again`)
 
 // SignProgramLogin returns a request as text for an address, and its code.
 func (s *Service) SignProgramLogin(r ProgramLogin) (signed, code string, err error) {
@@ -101,7 +101,7 @@ func (s *Service) ConfirmProgramLogin(ctx context.Context, p auth.Principal, sig
 		return err
 	}
 	if token.GetUser() != p.Name || token.GetRevokedUs() > 0 {
-		return fmt.Errorf("%w: it was confirmed before", ErrLoginEnded)
+		return fmt.Errorf("%w: it was already confirmed", ErrLoginEnded)
 	}
 	s.RecordLogin(ctx, Login{User: p.Name, Method: state.LoginByCommandLine, Client: client})
 	return nil

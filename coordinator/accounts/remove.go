@@ -45,7 +45,8 @@ func (s *Service) Remove(ctx context.Context, p auth.Principal, kind, name strin
 func (s *Service) checkSiteIsIdle(v *state.View, name string) error {
 	site, err := v.Site(name)
 	if jobs := len(s.cfg.State.OpenAttempts(name)); err == nil && site.RevokedUs == 0 && jobs > 0 {
-		return fmt.Errorf("%w: %s has %d jobs; drain it and wait for them, or revoke it first to give them up",
+		return fmt.Errorf("%w: %s still has %d jobs; drain the site and wait for them, or revoke the site first "+
+			"to abandon them",
 			command.ErrInvalid, name, jobs)
 	}
 	return nil // the command finds an unknown name

@@ -95,8 +95,8 @@ func (r *arrivals) count(a Attempt, spare int64, change func(*arrived)) error {
 		}
 	}
 	if isOver() {
-		return fmt.Errorf("%w: with these results, your files would need more than your %s; delete old jobs, or leave "+
-			"the outputs at the site with consort run -d SITE:/path", command.ErrOverLimit, config.Size(limit).Decimal())
+		return fmt.Errorf("%w: with these results, your files would exceed your storage limit of %s; delete old "+
+			"jobs, or leave the outputs at the site with consort run -d SITE:/path", command.ErrOverLimit, config.Size(limit).Decimal())
 	}
 	r.sum = sum()
 	r.attempts[a] = now

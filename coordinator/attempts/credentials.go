@@ -51,7 +51,7 @@ func (s *Service) Credential(ctx context.Context, a Attempt, name string) (*site
 			return c, siteapi.Credential{}
 		}
 		return nil, siteapi.Credential{
-			Problem: fmt.Sprintf("there is no credential %.64q for it any more; run the job again", name),
+			Problem: fmt.Sprintf("the credential %.64q no longer exists for this input; run the job again", name),
 		}
 	})
 }
@@ -131,13 +131,15 @@ func neededCredential(owner *state.User, spec *state.Spec, name string) *command
 func (s *Service) credentialProblem(c *command.Credential, site *state.Site, spec *state.Spec) string {
 	switch origin := c.RefusedPortal(spec.Portals); {
 	case !s.isTrustedWith(site, c):
-		return fmt.Sprintf("site %s may not have the credential %s; run the job again, at a site that may", site.Name, c.Name)
+		return fmt.Sprintf("site %s is not allowed to use the credential %s; run the job again at a site that is "+
+			"allowed to use it", site.Name, c.Name)
 	case c.HasExpired(s.cfg.WallClock()):
 		return fmt.Sprintf("the credential %s expired at %s UTC; give it a new secret on your account page or with: "+
 			"consort credential renew %[1]s", c.Name, time.UnixMicro(c.ExpiresUs).UTC().Format(time.DateTime))
 	case origin != "":
 		return fmt.Sprintf(
-			"the portal %s has asked for this job, and may not use the credential %s; the job's owner can allow that at %s",
+			"this job was submitted by the portal %s, which may not use the credential %s; the job's owner can "+
+				"allow that at %s",
 			origin, c.Name, s.cfg.PagesURL()+userapi.ConsentPath)
 	}
 	return ""
@@ -171,7 +173,7 @@ func (s *Service) linkedCredential(
 		return err
 	})
 	if isWrongSite && !slices.Contains(j.LinkedCredentials, c.Name) {
-		r.Message = fmt.Sprintf("an input needs the credential %s, which site %s may not have", c.Name, a.Site)
+		r.Message = fmt.Sprintf("an input needs the credential %s, which site %s is not allowed to use", c.Name, a.Site)
 	}
 	return c.Name, isWrongSite, err
 }

@@ -32,8 +32,8 @@ func (e *MissingFile) Error() string {
 	if e.Shared {
 		return e.Name + " is missing or damaged on the coordinator; the job starts when the operator has restored it"
 	}
-	return e.Name + " is missing or damaged on the coordinator; " +
-		"give it again in a new job, or run this one again when the operator has restored it"
+	return e.Name + " is missing or damaged on the coordinator; provide it again in a new job, or run this job " +
+		"again when the operator has restored it"
 }
 
 func (e *MissingFile) Unwrap() error { return e.Err }

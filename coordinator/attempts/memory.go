@@ -14,7 +14,7 @@ import (
 )
 
 // errTooLittleMemory means that the sweep of a job raised its memory after the scheduler had chosen the site.
-var errTooLittleMemory = errors.New("it cannot give the memory that the job needs")
+var errTooLittleMemory = errors.New("it cannot provide the memory that the job needs")
 
 // raiseMemory returns the memory for the next attempt, if this one was killed for memory and the job asks for more:
 // twice as much, as far as the definition and some site allow. If there is no more, the message of r gets the reason.
@@ -41,7 +41,7 @@ func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailReq
 	had := spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes()
 	wanted := min(2*had, int64(d.Limits.Memory.Max))
 	if wanted <= had {
-		r.Message += "; the code allows no more"
+		r.Message += "; that is the maximum for this code"
 		return nil, nil
 	}
 	if !s.cfg.Presence.IsOnline(a.Site) { // a new leader does not know yet what sites can give
@@ -49,7 +49,7 @@ func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailReq
 	}
 	raised := &command.RaisedMemory{Bytes: s.cfg.MostMemory(shape.From(j, spec).AddDefinition(d), wanted)}
 	if raised.Bytes <= had {
-		r.Message += "; no site can give it more"
+		r.Message += "; no site can provide more"
 		return nil, nil
 	}
 	return raised, nil

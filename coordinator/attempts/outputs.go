@@ -196,7 +196,7 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	if f.Stays && ids.IsPersonal(a.Site) { // it could claim the hash of another user's file
-		return fmt.Errorf("%w: no result can stay at a personal site", command.ErrInvalid)
+		return fmt.Errorf("%w: results cannot be kept at a personal site", command.ErrInvalid)
 	} else if f.Stays { // it is not read before the site has sent it
 		return nil
 	}

@@ -243,10 +243,11 @@ func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.Attempt
 		s.warn("read a lease", ref, err)
 		return nil
 	case unconfirmed && lease.WorkFolderID != workFolder: // its files would be in the wrong folder
-		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it uses another work folder now", false))
+		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it uses a different work directory now", false))
 		return nil
 	case unconfirmed && !s.mayHaveCredentials(site, lease):
-		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it may not have a credential of the job", false))
+		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it is not allowed to use a credential that the job "+
+			"needs", false))
 		return nil
 	}
 	lease.Adopt = !unconfirmed

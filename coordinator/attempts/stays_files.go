@@ -152,7 +152,7 @@ func (s *Service) refuseUnsent(job string, in *command.Input) (missing *MissingF
 		return missingStay(w.Unsent[0]), nil
 	case len(w.Unsent) > 1:
 		return &MissingFile{Name: "a file of " + inputName(in.Name, in.FileName),
-			Why: "is lost: the site had the only copy, and cannot read it; the job of its row says so"}, nil
+			Why: "is lost: the site had the only copy, and cannot read it; see the job of its row"}, nil
 	}
 	if len(s.sent.known) == 0 || len(s.sent.known) >= maxSentInputs {
 		s.sent.known = map[string]bool{}

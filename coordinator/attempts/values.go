@@ -50,6 +50,6 @@ func dropValues(m *command.Manifest) bool {
 	if len(m.GetValues())+len(m.GetValueNotes()) == 0 {
 		return false
 	}
-	m.Values, m.ValueNotes = nil, []string{"the values are not stored: the record of the job is too large"}
+	m.Values, m.ValueNotes = nil, []string{"the returned values are not stored: the job's record would be too large"}
 	return true
 }

@@ -8,8 +8,8 @@ import (
 	"consort/coordinator/state"
 )
 
-var errNeedsUser = fmt.Errorf("%w: this is the token of an application; send it by HTTP Basic, as the password for "+
-	"the name of the application's user", ErrBadCredentials)
+var errNeedsUser = fmt.Errorf("%w: this token belongs to an application; send it as the HTTP Basic password, with "+
+	"the name of the application's user as the user name", ErrBadCredentials)
 
 func applicationUserName(t *state.Token, name string) string { return name + "@" + t.Application() }
 
@@ -24,8 +24,8 @@ func (g *Guard) applicationUser(t *state.Token, name string, now time.Time) (Pri
 	case name == "":
 		return Principal{}, errNeedsUser
 	case !state.ValidUser(full) || name != strings.TrimSpace(name):
-		return Principal{}, fmt.Errorf("%w: %.150q cannot be the name of a user: it must have at most 128 visible "+
-			"characters, without a slash, and without a space at an end of the first part", ErrBadCredentials, full)
+		return Principal{}, fmt.Errorf("%w: %.150q is not a valid user name: it must have at most 128 visible "+
+			"characters and no slash, and the name that the application sends must not begin or end with a space", ErrBadCredentials, full)
 	case user != nil && user.Application != t.Application():
 		return Principal{}, fmt.Errorf("%w: the account %.150q does not belong to the application; use another name",
 			ErrBadCredentials, full)

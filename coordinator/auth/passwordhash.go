@@ -49,9 +49,9 @@ func checkNewPassword(user, password string) error {
 	case len(password) > MaxPassword:
 		problem = fmt.Sprintf("it must have at most %d bytes", MaxPassword)
 	case strings.EqualFold(password, user), strings.EqualFold(word, user):
-		problem = "it is the name of the user"
+		problem = "it is the same as the user name"
 	case !strings.ContainsFunc(password, isNoDigit):
-		problem = "it must not have only digits"
+		problem = "it must not consist only of digits"
 	case len(characters) < 5, slices.Contains(obvious, word):
 		problem = "it is easy to guess"
 	default:

@@ -12,9 +12,9 @@ func (g *Guard) AllowScripts(p Principal) error {
 	case g.hasScripts(p):
 		return g.Allow(p, CreateJob, Cluster)
 	case p.Anonymous:
-		return fmt.Errorf("%w: scripts need a login", ErrUnauthenticated)
+		return fmt.Errorf("%w: you must log in to run scripts", ErrUnauthenticated)
 	}
-	return fmt.Errorf("%w: portals, applications and tokens for single codes cannot run scripts", ErrForbidden)
+	return fmt.Errorf("%w: portals, applications and tokens limited to certain codes cannot run scripts", ErrForbidden)
 }
 
 func (g *Guard) hasScripts(p Principal) bool {

@@ -25,7 +25,7 @@ import (
 )
 
 // ErrRefused is returned for a change of the cluster that is impossible now, or would do harm. The text has the reason.
-var ErrRefused = peer.NewError("cluster-refused", "the change of the cluster is refused")
+var ErrRefused = peer.NewError("cluster-refused", "the cluster cannot be changed")
 
 func refuse(format string, args ...any) error {
 	return peer.NewError(ErrRefused.Code, fmt.Sprintf(format, args...))

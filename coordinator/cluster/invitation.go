@@ -62,7 +62,7 @@ func (s *Service) Invite(ctx context.Context, p auth.Principal, r userapi.Invite
 	}
 	life := cmp.Or(r.LifeSeconds, defaultInvitationLife)
 	if life < 0 || life > maxInvitationLife {
-		return nil, fmt.Errorf("%w: an invitation is valid for one second to seven days", command.ErrInvalid)
+		return nil, fmt.Errorf("%w: an invitation must be valid for between one second and seven days", command.ErrInvalid)
 	}
 	if s.cfg.Self.Peer == "" {
 		return nil, refuse("other nodes cannot reach this one; set peer in [cluster] of its configuration, and restart it")

@@ -44,7 +44,7 @@ type joinAnswer struct {
 }
 
 // ErrMaybeJoined means that the cluster may have added the node. Another try must have the same id.
-var ErrMaybeJoined = errors.New("start this node again with the same token and data folder")
+var ErrMaybeJoined = errors.New("start this node again with the same token and data directory")
 
 // Join makes a node a member without a vote, and returns the keys of the cluster.
 func (i *Invitation) Join(ctx context.Context, dial peer.Dialer, a Applicant) (pki.Keys, error) {
@@ -165,7 +165,7 @@ func (s *Service) admitAsLeader(ctx context.Context, r joinRequest) (none, error
 }
 
 func refuseInvitation(problem string) error {
-	return refuse(`%s; make a new one with "consort cluster invite"`, problem)
+	return refuse(`%s; create a new one with "consort cluster invite"`, problem)
 }
 
 func (s *Service) checkApplicant(ctx context.Context, r joinRequest) error {
@@ -180,10 +180,10 @@ func (s *Service) checkApplicant(ctx context.Context, r joinRequest) error {
 	case !pki.ValidID(r.Node):
 		return refuse("the id of the node is malformed")
 	case r.Level < level:
-		return refuse("the cluster has feature level %d, and this program knows only level %d; install consort %s",
+		return refuse("the cluster has feature level %d, but this program supports only level %d; install consort %s",
 			level, r.Level, s.cfg.Self.Version)
 	case r.Authority != "" && r.Authority != authority:
-		return refuse("the authority of the cluster is %s; remove the key authority from the configuration", authority)
+		return refuse(`the cluster's provenance authority is %s; remove the key "authority" from the configuration`, authority)
 	}
 
 	for _, m := range s.cfg.Replica.Members() {

@@ -40,13 +40,13 @@ func (s *Service) upgradeAsLeader(ctx context.Context, c change) (userapi.Upgrad
 func commonLevel(nodes []node) (level uint32, err error) {
 	for _, n := range nodes {
 		if !n.reachable {
-			return 0, refuse("node %s does not answer, so its version is unknown; start or remove it first", n.ID)
+			return 0, refuse("node %s does not respond, so its version is unknown; start or remove it first", n.ID)
 		}
 		level = max(level, n.Level)
 	}
 	for _, n := range nodes {
 		if n.Level < level {
-			return 0, refuse("node %s runs version %s, which does not know feature level %d; upgrade it first",
+			return 0, refuse("node %s runs version %s, which does not support feature level %d; upgrade it first",
 				n.ID, n.Version, level)
 		}
 	}

@@ -121,8 +121,8 @@ func (s *Service) releaseFiles(ctx context.Context, id string) error {
 	case err == nil:
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return refuse("node %s is not removed yet: the other nodes have not finished reading their copies of its files; "+
-			"run the command again, and it continues", id)
+		return refuse("node %s is not removed yet: the other nodes are still checking their copies of its files; "+
+			"run the command again to continue", id)
 	default:
 		return refuse(`files depend on node %s: %v; see "consort cluster status", or accept the risk with --force`, id, err)
 	}
@@ -135,8 +135,8 @@ func checkRemoval(nodes []node, id string) error {
 	case voters == 0:
 		return refuse("node %s is the last voter; the cluster cannot exist without it", id)
 	case reachable <= voters/2:
-		return refuse("without node %s only %d of %d voters would answer, and the cluster would stop; "+
-			"first start or remove those that do not answer", id, reachable, voters)
+		return refuse("without node %s, only %d of %d voters would respond, and the cluster would stop; first "+
+			"start or remove the nodes that do not respond", id, reachable, voters)
 	}
 	return nil
 }

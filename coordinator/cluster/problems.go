@@ -28,14 +28,14 @@ func (s *Service) clusterProblems(nodes []node, leader string) (problems []usera
 		problems = append(problems, userapi.Attention{
 			Kind: KindLeader, Urgency: userapi.Now, Link: help + "no-leader",
 			Title:  fmt.Sprintf("there is no leader: %d of %d voters answer, and %d are needed", reachable, voters, voters/2+1),
-			Effect: "Users get no answers, and no job starts. Running jobs continue.",
+			Effect: "Users get no responses, and no job starts. Running jobs continue.",
 			Action: "Start the other nodes, or repair their network.",
 		})
 	}
 	if voters > 0 && voters%2 == 0 {
 		problems = append(problems, userapi.Attention{
 			Kind: KindVoters, Urgency: userapi.Soon, Link: help + "even-number-of-voters",
-			Title:  fmt.Sprintf("%d voters survive no more failures than %d; add or remove a node", voters, voters-1),
+			Title:  fmt.Sprintf("%d voters tolerate no more failures than %d would; add or remove a node", voters, voters-1),
 			Effect: "The cluster stops when half of its nodes fail.",
 			Action: `Run "consort cluster invite" or "consort cluster remove".`,
 		})
@@ -44,8 +44,9 @@ func (s *Service) clusterProblems(nodes []node, leader string) (problems []usera
 		problems = append(problems, userapi.Attention{
 			Kind: KindState, Urgency: userapi.Now, Node: id, Link: help + "another-state",
 			Title: fmt.Sprintf(
-				`node %s had another state than the others at the last comparison; run "consort cluster verify"`, id),
-			Effect: "It can give wrong answers.",
+				`node %s had a different state from the other nodes at the last comparison; run "consort cluster `+
+					`verify"`, id),
+			Effect: "The node may return wrong data.",
 			Action: "Stop the node, and replace it.",
 		})
 	}
@@ -53,7 +54,8 @@ func (s *Service) clusterProblems(nodes []node, leader string) (problems []usera
 		problems = append(problems, userapi.Attention{
 			Kind: KindLevel, Urgency: userapi.Soon, Link: "/help/operators/upgrade",
 			Title: fmt.Sprintf(
-				`all nodes know feature level %d; it begins within a day, or with "consort cluster upgrade"`, level),
+				`all nodes support feature level %d; it takes effect within a day, or when you run "consort `+
+					`cluster upgrade"`, level),
 			Effect: "Until then, the new features are refused. Afterwards you cannot go back to the old version.",
 			Action: "Check that the new version works for you.",
 		})
@@ -70,7 +72,7 @@ func nodeProblems(nodes []node) (problems []userapi.Attention) {
 		line := userapi.Attention{
 			Kind: KindNode, Urgency: userapi.Now, Node: n.ID, Link: help + "problems-of-a-cluster",
 			Title:  fmt.Sprintf("node %s at %s: %s", n.ID, n.Address, problem),
-			Effect: "It cannot lead, so the cluster survives fewer failures.",
+			Effect: "The node cannot become the leader, so the cluster tolerates fewer failures.",
 			Action: "Read the end of its log.",
 		}
 		switch {
@@ -83,7 +85,8 @@ func nodeProblems(nodes []node) (problems []userapi.Attention) {
 			line.Action = "Wait. If this lasts for an hour, read its log."
 		case problem == n.DiskProblem:
 			line.Kind, line.Link = KindDisk, help+"full-disk"
-			line.Effect, line.Action = "It takes no new jobs and files.", "Make room on its disk, or delete jobs."
+			line.Effect, line.Action = "The node accepts no new jobs or files.", "Free some space on its disk, or delete "+
+				"jobs."
 		}
 		problems = append(problems, line)
 	}
@@ -95,14 +98,16 @@ func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []u
 		add := func(title string) {
 			problems = append(problems, userapi.Attention{
 				Kind: KindStore, Urgency: userapi.Now, Node: n.ID, Title: title, Link: help + "files-are-not-safe",
-				Effect: "Uploads and downloads can fail there.", Action: "Check the file store, and [files] of that node.",
+				Effect: "Uploads and downloads can fail there.", Action: "Check the file store, and the [files] " +
+					"section of that node's configuration.",
 			})
 		}
 		if n.reachable && n.StoreProblem != "" {
 			add("node " + n.ID + " " + n.StoreProblem)
 		}
 		if own := s.cfg.Files.String(); n.reachable && n.Store != own {
-			add(fmt.Sprintf("node %s has the file store %q, node %s has %q; make [files] the same",
+			add(fmt.Sprintf("node %s has the file store %q, but node %s has %q; use the same [files] settings on "+
+				"all nodes",
 				n.ID, n.Store, s.cfg.Self.Id, own))
 		}
 	}
@@ -118,7 +123,7 @@ func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []u
 	add(files.Lost, userapi.Attention{
 		Kind: KindFilesLost, Urgency: userapi.Now, Link: help + "files-are-lost",
 		Title:  "files that are lost, without an intact copy",
-		Effect: "Users cannot download them, and jobs that need them are held.", Action: "Take them from a backup.",
+		Effect: "Users cannot download them, and jobs that need them are held.", Action: "Restore them from a backup.",
 	})
 	add(files.Away, userapi.Attention{
 		Kind: KindFilesAway, Urgency: userapi.Now, Link: help + "files-are-not-safe",
@@ -127,8 +132,8 @@ func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []u
 	})
 	add(files.Unsafe, userapi.Attention{
 		Kind: KindFilesUnsafe, Urgency: userapi.Soon, Link: help + "files-are-not-safe",
-		Title:  "files that are not safe, with only one copy within reach",
-		Effect: "One more failure can lose them.", Action: "Stop no further node until the copies are made.",
+		Title:  "files that are at risk, with only one reachable copy",
+		Effect: "One more failure can lose them.", Action: "Do not stop another node until the files have been copied.",
 	})
 	return problems
 }

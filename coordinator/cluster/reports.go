@@ -57,7 +57,7 @@ type node struct {
 func (n *node) problem() string {
 	switch {
 	case n.Damaged:
-		return "it has found damage in its state, and stops"
+		return "it has found damage in its state, and is stopping"
 	case !n.reachable:
 		return "it does not answer"
 	case !n.Voter:

@@ -20,8 +20,8 @@ const (
 )
 
 // ErrRemoved means that this node is no member any more.
-var ErrRemoved = errors.New("this node was removed from the cluster; " +
-	"to use its host again, delete the data folder and join with a new invitation")
+var ErrRemoved = errors.New("this node was removed from the cluster; to use its host again, delete the data " +
+	"directory and join with a new invitation")
 
 // Watch asks the other nodes for reports until ctx ends. It logs new problems, and gives the leadership away if this node
 // has one.

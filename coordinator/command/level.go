@@ -108,6 +108,6 @@ func (l *FeatureLevel) Check() error {
 	if l.GetLevel() <= KnownLevel {
 		return nil
 	}
-	return fmt.Errorf("the cluster has feature level %d, and this program knows only level %d; "+
-		"install consort %.100s or a later version", l.Level, KnownLevel, l.Version)
+	return fmt.Errorf("the cluster has feature level %d, but this program supports only level %d; install consort "+
+		"%.100s or a later version", l.Level, KnownLevel, l.Version)
 }

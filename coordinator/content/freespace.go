@@ -134,5 +134,5 @@ func (s *space) diskLowError() error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%d bytes (%.1f %%) are free; make room and try again: %w", bytes, 100*fraction, ErrDiskLow)
+	return fmt.Errorf("%d bytes (%.1f %%) are free; free some space and try again: %w", bytes, 100*fraction, ErrDiskLow)
 }

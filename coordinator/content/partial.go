@@ -69,7 +69,7 @@ func (s *Store) CheckRoom(size int64) error {
 		fraction *= float64(left) / float64(bytes)
 	}
 	if limits.Soft.isMoreThan(left, fraction) || limits.Hard.isMoreThan(left, fraction) {
-		return fmt.Errorf("%w: uploads need %s and a reserve, and the coordinator has %s; tell its operator",
+		return fmt.Errorf("%w: uploads need %s plus a reserve, but the coordinator has only %s; tell its operator",
 			ErrDiskLow, config.Size(size).Decimal(), config.Size(bytes).Decimal())
 	}
 	return nil

@@ -32,7 +32,8 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 	c := &command.Credential{Name: name, Kind: strings.ToLower(usertext.Trim(r.Kind)), RequesterPays: r.RequesterPays}
 	switch {
 	case !ids.ValidName(name):
-		return nil, invalid("the name of a credential has up to 48 lower-case letters, digits and hyphens, as in eso-2026")
+		return nil, invalid("the name of a credential must consist of up to 48 lower-case letters, digits and " +
+			"hyphens, as in eso-2026")
 	case len(r.Prefixes) == 0 || len(r.Prefixes) > maxPrefixes:
 		return nil, invalid("a credential needs 1 to %d prefixes, such as https://archive.example.org/data/", maxPrefixes)
 	case c.Kind == "" && siteapi.IsS3(usertext.Trim(r.Prefixes[0])):
@@ -49,9 +50,10 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 		case err != nil:
 			return nil, invalid("prefix %d: %v", i+1, err)
 		case (prefix.Scheme == "s3") != (c.Kind == siteapi.CredentialS3):
-			return nil, invalid("prefix %d: the kind s3 is for prefixes such as s3://BUCKET/, and the others for https://", i+1)
+			return nil, invalid("prefix %d: use the kind s3 for prefixes such as s3://BUCKET/, and the other "+
+				"kinds for https:// prefixes", i+1)
 		case failover.IsUnencrypted(prefix):
-			return nil, invalid("prefix %d must begin with https://, because others can read what is sent by http", i+1)
+			return nil, invalid("prefix %d must begin with https://, because http is not encrypted", i+1)
 		case !slices.Contains(c.Prefixes, prefix.String()):
 			c.Prefixes = append(c.Prefixes, prefix.String())
 		}
@@ -74,7 +76,7 @@ func setServer(c *command.Credential, endpoint, region string) error {
 	case c.Kind != siteapi.CredentialS3 && endpoint+region != "":
 		return invalid("only keys for S3 have an endpoint and a region")
 	case c.Kind != siteapi.CredentialS3 && c.RequesterPays:
-		return invalid("only keys for S3 can pay for downloads")
+		return invalid(`"requester pays" applies only to keys for S3`)
 	case !regionName.MatchString(region):
 		return invalid("the region must be a name such as eu-west-1")
 	}
@@ -86,7 +88,7 @@ func setServer(c *command.Credential, endpoint, region string) error {
 	}
 	u, err := siteapi.ParseURL(endpoint)
 	if err != nil || u.Path != "/" || u.RawQuery != "" {
-		return invalid("the endpoint must be the address of a server without a path, such as https://s3.example.org")
+		return invalid("the endpoint must be a server's URL without a path, such as https://s3.example.org")
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host
 	return nil
@@ -97,12 +99,13 @@ func siteNames(given []string) ([]string, error) {
 	var names []string
 	for _, name := range given {
 		if name = usertext.Trim(name); !ids.ValidSite(name) {
-			return nil, invalid("a site has a name of lower-case letters, digits and hyphens; see consort site ls")
+			return nil, invalid("a site's name consists of lower-case letters, digits and hyphens; see consort site ls")
 		}
 		names = append(names, name)
 	}
 	if len(names) == 0 {
-		return nil, invalid("choose at least one site that may have the credential; its administrators could read it")
+		return nil, invalid("choose at least one site that may use the credential; that site's administrators " +
+			"could read it")
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
@@ -138,9 +141,10 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 	case strings.ContainsFunc(all, unicode.IsControl):
 		problem = "the secret must be one line, without control characters"
 	case c.Kind != siteapi.CredentialPassword && strings.ContainsFunc(all, isNoWord):
-		problem = "the secret has a blank or a character that is not ASCII; copy it again"
+		problem = "the secret contains a space or a character that is not ASCII; copy it again"
 		if c.Kind == siteapi.CredentialToken {
-			problem += `. A word in front of a token belongs to its header, as in "Authorization: Token"`
+			problem += ". If a word precedes the token, give that word as part of the header, as in " +
+				`"Authorization: Token"`
 		}
 	case hasUser(c.Kind) && s.User == "":
 		problem = "a password needs a user name, and keys for S3 need the access key as the user"
@@ -153,7 +157,7 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 	case c.Kind != siteapi.CredentialS3 && s.SessionToken != "":
 		problem = "only keys for S3 have a session token"
 	case s.SessionToken != "" && hasUnencryptedEndpoint(c): // the secret key itself is never sent
-		problem = "a session token needs an endpoint with https://, because others can read what is sent by http"
+		problem = "a session token needs an endpoint with https://, because http is not encrypted"
 	default:
 		return s, nil
 	}

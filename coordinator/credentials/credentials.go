@@ -129,9 +129,9 @@ func (s *Service) Change(
 		}
 		err = s.setSecret(ctx, p, c, r.CredentialSecret)
 	case r.CredentialSecret != userapi.CredentialSecret{}:
-		err = invalid("user, session token and expiry change only together with the secret")
+		err = invalid("the user name, session token and expiry can change only together with the secret")
 	case r.Sites == nil:
-		err = invalid("give a new secret, or the sites")
+		err = invalid("nothing to change: give a new secret, or the sites")
 	}
 	if err != nil {
 		return nil, err

@@ -22,12 +22,13 @@ func setHeader(c *command.Credential, header string) error {
 	switch name, scheme := siteapi.TokenHeader(header); {
 	case header == "":
 	case c.Kind != siteapi.CredentialToken:
-		return invalid("only a token has a header of its own")
+		return invalid("a header can be set only for the kind token")
 	case !headerForm.MatchString(header):
-		return invalid(`the header must be a name such as X-Api-Key, or have a scheme as in "Authorization: Token"; ` +
-			"leave the token itself out")
+		return invalid(`the header must be a name such as X-Api-Key, or a name and a scheme as in "Authorization: ` +
+			`Token"; do not include the token itself`)
 	case reservedHeader.MatchString(name):
-		return invalid("a token cannot be sent as %s, which has another meaning; for a cookie, choose the kind cookie", name)
+		return invalid("a token cannot be sent in the header %s, which has another purpose; for a cookie, choose "+
+			"the kind cookie", name)
 	case scheme == "":
 		c.Header = name
 	case name != "Authorization" || scheme != "Bearer":

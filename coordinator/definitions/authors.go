@@ -22,7 +22,7 @@ func (s *Service) AllowUpload(p auth.Principal) error {
 	case p.Unrestricted:
 		return fmt.Errorf("%w: to publish without a login, start the server with: consort dev --publish", err)
 	default:
-		return fmt.Errorf("%w: publishing needs the role author, and a token of the scope all", err)
+		return fmt.Errorf("%w: publishing needs the role author, and a token with the scope all", err)
 	}
 }
 
@@ -40,7 +40,7 @@ func (s *Service) Upload(
 	ctx context.Context, p auth.Principal, b *definition.Bundle, draft bool, waitsFor ...string,
 ) (*Published, error) {
 	if len(waitsFor) > 0 && s.state.Level() < command.LevelThirdRelease {
-		return nil, fmt.Errorf("%w: a version can wait for sites from feature level %d; %w",
+		return nil, fmt.Errorf("%w: waiting for sites to allow a version needs feature level %d; %w",
 			command.ErrInvalid, command.LevelThirdRelease, errLevel)
 	}
 	if err := s.CheckUpload(p, b, draft); err != nil {
@@ -92,14 +92,14 @@ func (s *Service) CheckUpload(p auth.Principal, b *definition.Bundle, draft bool
 	case errors.Is(err, ErrNotFound):
 		err := s.guard.Allow(p, auth.AddDefinition, auth.Cluster)
 		if err != nil && s.AllowChange(p, d.Name) != nil { // the authors keep a name whose drafts are all deleted
-			return fmt.Errorf("%w: %s is a new name, which needs the role author", err, d.Name)
+			return fmt.Errorf("%w: %s is a new name, and publishing a new code needs the role author", err, d.Name)
 		}
 		return s.CheckFiles(p, d.Name, b.Files)
 	case err != nil:
 		return err
 	case known.Record.Name != d.Name:
-		return fmt.Errorf("%w: %s is an alias of another definition; choose another name, or ask an operator "+
-			"for: consort definition free-alias %[2]s", ErrRefused, d.Name)
+		return fmt.Errorf("%w: %s is an alias of another definition; choose another name, or ask an operator to "+
+			"run: consort definition free-alias %[2]s", ErrRefused, d.Name)
 	}
 	if err := s.AllowChange(p, d.Name); err != nil {
 		return fmt.Errorf("%w; for a code of your own, choose another name", err)

@@ -23,7 +23,7 @@ import (
 )
 
 // ErrPackagesMissing is returned with ErrRefused if the author must upload packages first.
-var ErrPackagesMissing = errors.New(`"consort definition publish FOLDER" sends them`)
+var ErrPackagesMissing = errors.New(`"consort definition publish FOLDER" uploads them`)
 
 // checkLock refuses a definition whose jobs would get other packages than it lists.
 func checkLock(b *definition.Bundle) error {
@@ -41,7 +41,7 @@ func checkLock(b *definition.Bundle) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf(`%w: %.2000s; "consort definition publish FOLDER" makes the lock`, ErrRefused, err)
+		return fmt.Errorf(`%w: %.2000s; "consort definition publish FOLDER" creates the lock file`, ErrRefused, err)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ type PackageFiles map[string]string
 func (s *Service) storePackages(
 	ctx context.Context, d *definition.Definition, missing []packages.Package, from PackageFiles,
 ) error {
-	lacking := fmt.Errorf("%w: the server lacks packages of %s %s: %s; %w",
+	lacking := fmt.Errorf("%w: the server is missing packages of %s %s: %s; %w",
 		ErrRefused, d.Name, d.Version, packages.Count(missing), ErrPackagesMissing)
 	for _, pkg := range missing {
 		f, err := os.Open(from[pkg.SHA256])
@@ -210,7 +210,7 @@ func (s *Service) DeletePackages(ctx context.Context, p auth.Principal, ref stri
 	}
 	err = s.state.View(func(v *state.View) error {
 		for _, err := range v.List(unended) {
-			return cmp.Or(err, fmt.Errorf("%w: jobs of %s have not ended, and need its packages", command.ErrInvalid, d.Ref()))
+			return cmp.Or(err, fmt.Errorf("%w: unfinished jobs of %s still need its packages", command.ErrInvalid, d.Ref()))
 		}
 		return nil
 	})

@@ -113,7 +113,7 @@ func (s *Service) Grant(ctx context.Context, p auth.Principal, name, site string
 	}
 	d := found.Record
 	if strings.Contains(name, "@") {
-		return fmt.Errorf("%w: access is for all versions of a code; write only %s", command.ErrInvalid, d.Name)
+		return fmt.Errorf("%w: access applies to all versions of a code; write only %s", command.ErrInvalid, d.Name)
 	}
 	body := &command.GrantSites{Name: d.Name, ByOperator: s.guard.SetsLastingRules(p, s.state.Level())}
 	if granted {

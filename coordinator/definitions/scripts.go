@@ -143,7 +143,8 @@ func (s *Service) holdFolder(ctx context.Context, p auth.Principal, b *definitio
 func ownFiles(v *state.View, owner string, list filelist.List) (all []*command.File, _ error) {
 	for _, f := range list {
 		if isOwn, err := v.OwnsFile(owner, f.Size, f.SHA256); !isOwn {
-			return nil, cmp.Or(err, fmt.Errorf("%w: %.200q was not sent, or has changed or expired; run the script again",
+			return nil, cmp.Or(err, fmt.Errorf("%w: %.200q was not uploaded, or has changed or expired; run the "+
+				"script again",
 				command.ErrInvalid, f.Path))
 		}
 		all = append(all, &command.File{Sha256: f.SHA256, Size: f.Size})
@@ -162,7 +163,7 @@ func (s *Service) SignScript(ctx context.Context, p auth.Principal, ref string, 
 		body := &command.SignScript{Name: d.Name, Version: d.Version}
 		for _, r := range some {
 			if !userkey.OfRequest(federation, p.Owner(), d.Digest, r.SHA256).IsSigned(d.Key, r.Signature) {
-				return fmt.Errorf("%w: a signature is not that of the script's key", command.ErrInvalid)
+				return fmt.Errorf("%w: a signature was not made with the script's key", command.ErrInvalid)
 			}
 			body.Requests = append(body.Requests, &command.SignScript_Request{Sha256: r.SHA256, Signature: r.Signature})
 		}
@@ -185,13 +186,13 @@ func (s *Service) federation() (id string) {
 func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bundle) error {
 	switch d := b.Definition; {
 	case d.IsPrivate() && len(body.Folder) == 0:
-		return fmt.Errorf("%w: [script] and [reproduction] are never published; to publish a script, use: "+
-			"consort definition init NAME --from SCRIPT", ErrRefused)
+		return fmt.Errorf("%w: a definition with [script] or [reproduction] cannot be published; to publish a "+
+			"script, use: consort definition init NAME --from SCRIPT", ErrRefused)
 	case d.IsPrivate():
 		body.Key = d.Key
 	case d.Key == "" || s.state.Level() < command.LevelThirdRelease:
 	case !userkey.OfCode(s.federation(), b.Digest, body.Draft).IsSigned(d.Key, b.Signature):
-		return fmt.Errorf("%w: the signature does not fit the key and the files", ErrRefused)
+		return fmt.Errorf("%w: the signature does not match the key and the files", ErrRefused)
 	default:
 		body.Key, body.Signature = d.Key, b.Signature
 	}

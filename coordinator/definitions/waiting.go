@@ -108,7 +108,8 @@ func (s *Service) WaitingNotice() string {
 	case len(names) == 0:
 		return ""
 	case s.state.Level() < command.KnownLevel:
-		return fmt.Sprintf("job definitions wait for feature level %d, and are published when the level has risen: %s; %v",
+		return fmt.Sprintf("these job definitions need feature level %d, and will be published when the cluster "+
+			"reaches it: %s; %v",
 			command.KnownLevel, strings.Join(names, ", "), errLevel)
 	}
 	return "new versions of examples wait until all sites that run the old versions are known to run them: " +

@@ -126,7 +126,7 @@ func (f *Finder) sources(name string) ([]source, error) {
 func (f *Finder) open(ctx context.Context, name string, s source) (*os.File, Program, error) {
 	file, err := os.Open(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, Program{}, none(name, "install its version %s in the folder of the coordinator's program", f.version)
+		return nil, Program{}, none(name, "install its version %s in the same directory as the coordinator's program", f.version)
 	}
 	if err != nil {
 		return nil, Program{}, none(name, "it cannot be read: %v", errors.Unwrap(err))

@@ -69,7 +69,7 @@ func TestNothingToOffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		"":     "install its version 1 in the folder of the coordinator", // next to the test's executable
+		"":     "install its version 1 in the same directory as the coordinator", // next to the test's executable
 		broken: "does not run on this machine",
 	} {
 		_, err := NewFinder(path, "1").Find(t.Context(), AgentName)

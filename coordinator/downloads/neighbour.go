@@ -17,18 +17,18 @@ const versionTimeout = 10 * time.Second
 func (f *Finder) checkNeighbour(ctx context.Context, name string, file *os.File) (string, error) {
 	platform, err := platformOf(file)
 	if err != nil {
-		return "", none(name, "the file in the coordinator's folder is not a program for Linux")
+		return "", none(name, "the file in the coordinator's directory is not a program for Linux")
 	}
 
 	version, err := versionOf(ctx, name, file.Name())
 	switch {
 	case err != nil:
-		return "", none(name, "the file in the coordinator's folder does not run on this machine")
+		return "", none(name, "the file in the coordinator's directory does not run on this machine")
 	case version != f.version && name == ClientName:
 		return "", f.needsRestart(name, version)
 	case version != f.version:
-		return "", none(name, "the file in the coordinator's folder has version %.40q instead of %q; "+
-			"install both from the same release", version, f.version)
+		return "", none(name, "the file in the coordinator's directory has version %.40q instead of %q; install "+
+			"both from the same release", version, f.version)
 	}
 	return platform, nil
 }
@@ -46,7 +46,7 @@ func platformOf(file *os.File) (string, error) {
 	}
 	platform, ok := platforms[program.Machine]
 	if !ok {
-		return "", fmt.Errorf("unknown processor %v", program.Machine)
+		return "", fmt.Errorf("unknown CPU architecture %v", program.Machine)
 	}
 	return platform, nil
 }

@@ -44,7 +44,7 @@ func (f *Finder) packaged(name string) ([]source, error) {
 }
 
 func (f *Finder) needsRestart(name, installed string) error {
-	return none(name, "version %.40q is installed, but %q still runs; restart the coordinator", installed, f.version)
+	return none(name, "version %.40q is installed, but %q is still running; restart the coordinator", installed, f.version)
 }
 
 // Licences returns the licences of all that the programs of the package contain. Without a package, the error is

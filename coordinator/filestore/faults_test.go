@@ -189,7 +189,7 @@ func TestFolderIsLostWhileRunning(t *testing.T) {
 		w.must(os.RemoveAll(folder))
 		w.must(os.MkdirAll(filepath.Join(folder, "sha256"), 0o700))
 		w.eventually("the status names the folder", func() bool {
-			return strings.Contains(strings.Join(w.nodes[0].Cluster().Problems, "\n"), "folder content is lost")
+			return strings.Contains(strings.Join(w.nodes[0].Cluster().Problems, "\n"), `directory "content" is lost`)
 		})
 		w.wantBusy(w.tryUpload(2, random(10)))
 		w.stop(2)

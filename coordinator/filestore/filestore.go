@@ -99,7 +99,7 @@ func (s *Service) Prepare(ctx context.Context, c *command.Command) error {
 	}
 	err := s.MakeSafe(ctx, files)
 	if content.IsUnreadable(err) {
-		return fmt.Errorf("%w: a file is not stored any more; send it again (%v)", command.ErrIncomplete, err)
+		return fmt.Errorf("%w: a file is not stored any more; upload it again (%v)", command.ErrIncomplete, err)
 	}
 	return err
 }

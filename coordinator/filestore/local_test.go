@@ -273,14 +273,14 @@ func TestRemovalCopiesFirst(t *testing.T) {
 func TestStatusOfFiles(t *testing.T) {
 	withLocal(t, 2, func(w *world) {
 		w.addNode(twoCopies)
-		if got := fmt.Sprint(w.nodes[0].Cluster().Problems); !strings.Contains(got, "make [files] the same") {
+		if got := fmt.Sprint(w.nodes[0].Cluster().Problems); !strings.Contains(got, "use the same [files] settings") {
 			w.t.Error(got)
 		}
 		time.Sleep(5 * time.Second)
 		w.upload(0, random(10))
 		w.stop(1)
 		w.stop(2)
-		if got := fmt.Sprint(w.nodes[0].Cluster().Problems); !strings.Contains(got, "only one copy within reach: 2") {
+		if got := fmt.Sprint(w.nodes[0].Cluster().Problems); !strings.Contains(got, "only one reachable copy: 2") {
 			w.t.Error(got)
 		}
 	})

@@ -46,7 +46,7 @@ func (r *remote) ReadAt(p []byte, offset int64) (int, error) {
 		}
 		r.Close()
 	}
-	return 0, fmt.Errorf("%w: its download breaks off", content.ErrAway)
+	return 0, fmt.Errorf("%w: its download was interrupted", content.ErrAway)
 }
 
 func (r *remote) seek(offset int64) error {

@@ -78,7 +78,7 @@ func (s *Service) begin(ctx context.Context, p auth.Principal, source string, en
 
 func checkCount(entries int) error {
 	if entries > userapi.MaxImportBatch {
-		return fmt.Errorf("%w: it has %d entries; send at most %d at once", command.ErrTooLarge, entries,
+		return fmt.Errorf("%w: the request has %d entries; send at most %d at once", command.ErrTooLarge, entries,
 			userapi.MaxImportBatch)
 	}
 	return nil

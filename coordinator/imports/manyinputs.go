@@ -46,7 +46,7 @@ func (s *Service) bundleInputs(ctx context.Context, p auth.Principal, j *prepare
 		surplus--
 	}
 	if surplus > 0 {
-		return problemf("it has more than %d inputs whose files were not sent", state.MaxInputs-1)
+		return problemf("it has more than %d inputs whose files were not uploaded", state.MaxInputs-1)
 	}
 	list, err := filelist.New(entries)
 	if err != nil {

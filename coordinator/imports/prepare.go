@@ -150,8 +150,8 @@ func (j *preparedJob) stored(what string, f *userapi.ImportedFile) (int64, error
 	}
 	file, err := j.files.Stat(f.SHA256)
 	if content.IsUnreadable(err) {
-		return 0, problemf("%s %.64q: the server has no file with the SHA-256 %.64q; it was not sent, or has changed since "+
-			"it was hashed", what, f.Name, f.SHA256)
+		return 0, problemf("%s %.64q: the server has no file with the SHA-256 %.64q; it was not uploaded, or has "+
+			"changed since it was hashed", what, f.Name, f.SHA256)
 	}
 	return file.Size, err
 }
@@ -203,7 +203,7 @@ func (j *preparedJob) addLogs() error {
 	for _, f := range j.given.Logs {
 		isSame := func(l *command.LogFile) bool { return l.Name == f.Name }
 		if userapi.ImportedLogs[f.Name] == "" || slices.ContainsFunc(j.body.Logs, isSame) {
-			return problemf("log %.64q is unknown, or is there twice", f.Name)
+			return problemf("log %.64q is unknown, or is given twice", f.Name)
 		}
 		size, err := j.stored("log", &f)
 		if err != nil {

@@ -75,7 +75,7 @@ func (s *Service) checkAfter(ctx context.Context, p auth.Principal, r Request) (
 	})
 }
 
-const cycleOfDependencies = "the dependencies make a cycle: the job would wait for itself"
+const cycleOfDependencies = "the dependencies form a cycle: the job would wait for itself"
 
 func closesCycle(downstream map[string]bool, after *command.After) bool {
 	return slices.ContainsFunc(after.Targets(), func(d *command.Dependency) bool { return downstream[d.Source] })
@@ -90,7 +90,7 @@ func (s *Service) findTargets(ctx context.Context, p auth.Principal, texts []str
 		return nil, invalidAfter("--after needs feature level %d; see consort cluster upgrade", command.LevelFourthRelease)
 	}
 	if len(texts)+strings.Count(strings.Join(texts, ""), setting.AfterOr) > state.MaxDependencies {
-		return nil, invalidAfter("a job can wait for at most %d jobs or sweeps; make the jobs one sweep", state.MaxDependencies)
+		return nil, invalidAfter("a job can wait for at most %d jobs or sweeps; combine the jobs into one sweep", state.MaxDependencies)
 	}
 	if !isExact {
 		if err := s.cfg.Log.WaitRead(ctx); err != nil {
@@ -179,7 +179,8 @@ func (s *Service) findRow(d *command.Dependency, r Request) error {
 	if d.Kind == setting.AfterSameRow {
 		isSingleJob := r.Row == "" && !r.isTrial
 		if isSingleJob || d.Row != "" || !ids.ValidSweep(d.Source) {
-			return invalidAfter("aftercorr lets the rows of one sweep wait for the rows of another sweep; use afterok")
+			return invalidAfter("aftercorr works only between two sweeps, whose rows wait for each other one by " +
+				"one; use afterok")
 		}
 		name = r.Row
 	}

@@ -82,7 +82,7 @@ func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definit
 	if len(names) == 0 {
 		names = append(names, "none")
 	}
-	return invalidInput(declared.Name, "%s makes no result %q; the results of %s are: %s",
+	return invalidInput(declared.Name, "%s does not produce a result %q; the results of %s are: %s",
 		source, name, script.ShownNameOf(d), strings.Join(names, ", "))
 }
 
@@ -158,7 +158,8 @@ func (s *Service) checkGathered(
 		return err
 	}
 	if ref.Result == "table" && source.Output(ref.Result) == nil {
-		return invalidInput(declared.Name, "sweep %s makes no result \"table\"; for its table, write sweep:%[1]s", sweep.Name)
+		return invalidInput(declared.Name, `sweep %s does not produce a result "table"; to use the sweep's own `+
+			"table, write sweep:%[1]s", sweep.Name)
 	}
 	return cmp.Or(s.checkAwaited(declared, source, "sweep "+sweep.Name, ref.Result),
 		checkRowCount(d, declared, sweep, ref.Partial))
@@ -210,7 +211,7 @@ func (s *Service) checkCycle(ctx context.Context, id string, inputs []*command.I
 func cycleError(downstream map[string]bool, inputs []*command.Input) error {
 	for _, in := range inputs {
 		if downstream[in.Awaits()] {
-			return invalidInput(in.Name, "%s would make a cycle: this job would wait for its own results",
+			return invalidInput(in.Name, "%s would create a cycle: this job would wait for its own results",
 				ReferenceOf(in))
 		}
 	}

@@ -169,7 +169,8 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	}
 	for _, set := range checked.parameters { // UpdateJob cannot remove a file, and the code would get it
 		if slices.ContainsFunc(j.Spec.Inputs, func(in *command.Input) bool { return in.Name == set.Name }) {
-			return nil, invalidInput(set.Name, "has a file, which text cannot replace; create a new job")
+			return nil, invalidInput(set.Name, "is an uploaded file, and cannot be changed to a text value; "+
+				"create a new job")
 		}
 	}
 	if err := s.holdFolders(ctx, p, checked.folders); err != nil {
@@ -202,7 +203,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 		}
 	}
 	if r.Notify != nil && p.Owner() != j.Owner {
-		return nil, fmt.Errorf("%w: only the owner of a job can ask for a notice", command.ErrInvalid)
+		return nil, fmt.Errorf("%w: only the owner of a job can ask for a notification", command.ErrInvalid)
 	}
 	_, err = command.Do(ctx, s.cfg.Log, p.Command(body))
 	if err != nil {

@@ -132,7 +132,7 @@ func lastReplacement(v *state.View, id string) (*state.Job, error) {
 // stoppedAdvice returns condition.advice for a sweep that cannot end by itself, or "".
 func stoppedAdvice(sweep *state.Sweep) string {
 	if (sweep.Paused || sweep.HasStopped()) && sweep.WithoutJob() > 0 {
-		return "; " + sweep.Name + " starts no more rows: resume or abort it"
+		return "; " + sweep.Name + " is not starting any more rows: resume or abort it"
 	}
 	return ""
 }

@@ -111,7 +111,7 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	}
 	if r.Reuse && !r.Run {
 		return nil, fmt.Errorf(
-			"%w: REUSE needs PHASE=RUN: earlier results are reused by a job that runs at once", command.ErrInvalid,
+			"%w: REUSE needs PHASE=RUN: only a job that starts immediately can reuse earlier results", command.ErrInvalid,
 		)
 	}
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
@@ -175,7 +175,8 @@ func (s *Service) prepare(
 	}
 	d := entry.Definition
 	if d.IsPrivate() && !strings.Contains(r.Definition, "@") {
-		return nil, nil, fmt.Errorf("%w: each version of a script is another command, so name one, as in %s",
+		return nil, nil, fmt.Errorf("%w: each version of a script is a different command, so give the version, as "+
+			"in %s",
 			command.ErrInvalid, entry.Record.Ref())
 	}
 	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Definition(d.Name)); err != nil {
@@ -319,16 +320,19 @@ func (s *Service) check(
 	out.doubts = append(out.doubts, d.LostDigits(r.Parameters)...)
 	if greatest := d.Duration.Max; orZero(r.RunLimit) > seconds(greatest) { // UWS lets a service lower it
 		out.doubts = append(out.doubts, definition.Problem{
-			Name: setting.RunLimitField, Why: "the job gets a run limit of " + greatest.Text() + ", the most that the code allows",
+			Name: setting.RunLimitField, Why: "the job gets a time limit of " + greatest.Text() +
+				", the maximum that the code allows",
 		})
 	}
 	if orZero(r.MoreMemory) && !d.RaisesMemory(r.MoreMemory) {
 		out.doubts = append(out.doubts, definition.Problem{
-			Name: setting.MoreMemoryField, Why: "has no effect on a job that runs in place, or with its own options for Slurm",
+			Name: setting.MoreMemoryField, Why: "has no effect on a job that runs in place or has its own Slurm " +
+				"options",
 		})
 	} else if orZero(r.MoreMemory) && needs.MemoryBytes >= int64(d.Limits.Memory.Max) {
 		out.doubts = append(out.doubts, definition.Problem{
-			Name: setting.MoreMemoryField, Why: "has no effect: the job starts with the most memory that the code allows",
+			Name: setting.MoreMemoryField, Why: "has no effect: the job already starts with the maximum memory " +
+				"that the code allows",
 		})
 	}
 	for v := range values.All() {

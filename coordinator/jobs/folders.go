@@ -22,7 +22,8 @@ type folderLists map[string]filelist.List
 // maxListed limits the files and folders in all lists of one request, which are in memory together.
 const maxListed = 3 * filelist.MaxFiles
 
-var errTooManyListed = fmt.Errorf("%w: all folders and collections of one request have more than %d files and folders",
+var errTooManyListed = fmt.Errorf("%w: the folders and collections in this request contain more than %d files and "+
+	"folders in total",
 	command.ErrTooLarge, maxListed)
 
 func (lists folderLists) check() error {

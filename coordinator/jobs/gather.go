@@ -183,7 +183,7 @@ func (s *Service) readRow(
 		return nil, "expired", nil
 	case out == nil && j.Definition.OwnSite().Results != "" && name == j.Definition.Main().Name:
 		return nil, "", invalidInput(declared.Name,
-			"the rows have left their files at %s, because of -d; name them as SITE:/path", j.Site)
+			"the rows ran with -d, so their files are still at %s; refer to them as SITE:/path", j.Site)
 	case member == "" && j.isAbsent(name, declared):
 		return nil, "", nil
 	case out == nil:

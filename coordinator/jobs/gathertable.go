@@ -32,8 +32,8 @@ func (s *Service) checkTableInput(declared *definition.Input, sweep *state.Sweep
 			kind == "application/octet-stream"
 	}
 	if len(declared.ContentType) > 0 && !slices.ContainsFunc(declared.ContentType, mayBeECSV) {
-		return invalidInput(declared.Name, "sweep:%s is the table of the sweep as ECSV, and this input takes %s; for the "+
-			"files of the rows, write sweep:%[1]s/RESULT", sweep.Name, strings.Join(declared.ContentType, ", "))
+		return invalidInput(declared.Name, "sweep:%s is the sweep's table in ECSV format, but this input takes "+
+			"%s; to use the rows' files, write sweep:%[1]s/RESULT", sweep.Name, strings.Join(declared.ContentType, ", "))
 	}
 	return nil
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // ErrFilesGone means that a request names files that its user has not sent, or that have been released since.
-var ErrFilesGone = errors.New("the server does not have all that the request names: it was not sent, or has changed or expired")
+var ErrFilesGone = errors.New("the server is missing a file that the request refers to: it was not uploaded, or " +
+	"has changed or expired")
 
 // HasFile reports whether the sweep with an id holds a file, and whether the file is an input or a result of an owner.
 func HasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwned bool, err error) {

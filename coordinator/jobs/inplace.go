@@ -48,6 +48,6 @@ func checkCollected(declared *definition.Input, d *definition.Definition, source
 	if own.InPlace == nil {
 		return nil
 	}
-	return invalidInput(declared.Name, "%s runs in place, so its files stay at %s; name them as SITE:/path, "+
+	return invalidInput(declared.Name, "%s runs in place, so its files stay at %s; refer to them as SITE:/path, "+
 		"and wait for them with --after", source, own.Name)
 }

@@ -61,7 +61,7 @@ func checkFiles(d *definition.Definition, declared *definition.Input, files []*c
 	mayGrow := count < declared.Multiplicity.Min && slices.ContainsFunc(files, (*command.Input).IsAwaited)
 	if !declared.Multiplicity.Allows(count) && !mayGrow {
 		return invalidInput(declared.Name,
-			"given %d files; allowed: %s; name one as consort:<job>/<result or input>/<file>", count, declared.Multiplicity)
+			"given %d files; allowed: %s; select one file with consort:<job>/<result or input>/<file>", count, declared.Multiplicity)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (s *Service) input(
 	case definition.FromUpload:
 		i, err := strconv.Atoi(ref.Ref)
 		if err != nil || i < 0 || i >= len(uploads) {
-			return nil, invalidInput(name, "upload %q did not come with the request", ref.Ref)
+			return nil, invalidInput(name, "the request does not include the upload %q", ref.Ref)
 		}
 		u := uploads[i]
 		in := &command.Input{
@@ -220,7 +220,7 @@ func (s *Service) copyInput(
 	p auth.Principal, declared *definition.Input, j *Job, old *command.Input,
 ) (*command.Input, error) {
 	if isHidden(old) {
-		return nil, invalidInput(declared.Name, "a job that you may not read made the file of job %s", j.Id)
+		return nil, invalidInput(declared.Name, "the file of job %s was produced by a job that you may not read", j.Id)
 	}
 	if old.Stayed && j.noTransfers {
 		return nil, invalidInput(declared.Name, "%v", errNoTransfers)
@@ -246,7 +246,7 @@ func (s *Service) copyInput(
 		return in, nil
 	}
 	if uws.Phase(j.Phase) == uws.Archived {
-		return nil, invalidInput(declared.Name, "the files of job %s were destroyed", j.Id)
+		return nil, invalidInput(declared.Name, "the files of job %s were deleted", j.Id)
 	}
 	in.InputOf = j.Id
 	if old.IsAwaited() {
@@ -288,17 +288,17 @@ func (s *Service) filesOfResult(
 	out := j.Output(result)
 	switch {
 	case j.ReplacedBy != "" && (j.Results == nil || j.Incomplete):
-		return nil, invalidInput(name, "job %s did not complete, and job %s has taken its place; name that job", job,
+		return nil, invalidInput(name, "job %s did not complete and was replaced by job %s; use that job instead", job,
 			j.ReplacedBy)
 	case j.Results == nil:
 		return nil, invalidInput(name, "job %s has no results (it is %s)", job, j.Phase)
 	case j.Incomplete:
 		return nil, invalidInput(name,
-			"job %s did not complete (it is %s); to use what it left, download the file and upload it", job, j.Phase)
+			"job %s did not complete (it is %s); to use its partial results, download the file and upload it again", job, j.Phase)
 	case out == nil:
 		return nil, invalidInput(name, "job %s has no result or input %q", job, result)
 	case j.Phase == "ARCHIVED":
-		return nil, invalidInput(name, "the files of job %s were destroyed", job)
+		return nil, invalidInput(name, "the files of job %s were deleted", job)
 	case !out.Collection:
 		file := resultFile(name, job, out.Id, out.FileName, out.Sha256, out.Size, out.ContentType)
 		return []*command.Input{file}, s.checkPathOfFile(ctx, j, declared, out, member)
@@ -320,15 +320,15 @@ func (s *Service) filesOfResult(
 	var inputs []*command.Input
 	err := s.eachMember(ctx, j, out.Id, func(f *command.File) error {
 		if member == "" && f.IsFolder() {
-			return invalidInput(name, "result %s of job %s has a folder, and this code takes only files, because its "+
-				"definition has format 1; name one as consort:%s/%s/<path>", out.Id, job, job, out.Id)
+			return invalidInput(name, "result %s of job %s contains a folder, but this code takes only files, "+
+				"because its definition has format 1; select one file with consort:%s/%s/<path>", out.Id, job, job, out.Id)
 		}
 		if member == "" || f.Path == member {
 			inputs = append(inputs, memberFile(name, job, f))
 		}
 		if len(inputs) > MaxUploads {
 			return fmt.Errorf(
-				"%w: input %s: the collection %s has more than %d files; name one as consort:%s/%s/<path>",
+				"%w: input %s: the collection %s has more than %d files; select one file with consort:%s/%s/<path>",
 				command.ErrTooLarge, name, out.Id, MaxUploads, job, out.Id,
 			)
 		}
@@ -359,7 +359,7 @@ func (s *Service) checkPathOfFile(
 }
 
 func isOnly(file, member string) string {
-	return fmt.Sprintf("is only %q, so the path %.100q selects nothing; leave the path out", file, member)
+	return fmt.Sprintf("is the single file %q, so the path %.100q selects nothing; leave the path out", file, member)
 }
 
 func memberFile(name, job string, f *command.File) *command.Input {

@@ -47,8 +47,9 @@ func (s *Service) InputURL(p auth.Principal, j *Job, in *command.Input, declared
 		case s.cfg.Guard.Allow(p, auth.UseKeys, auth.Job(j.Job)) == nil, hasKeyOfDefinition(declared, keyed):
 			return keyed, nil
 		default:
-			return in.Url, invalidInput(declared.Name, "its URL in job %s has a key that only the job's owner may use, "+
-				"and no portal unless the job records that this portal gave it; give the URL with your own key: %s", j.Id, in.Url)
+			return in.Url, invalidInput(declared.Name, "its URL in job %s contains an access key. Only that job's "+
+				"owner may reuse the key, and a portal only if the job records that this portal supplied it; give "+
+				"the URL with your own key: %s", j.Id, in.Url)
 		}
 	}
 	return in.Url, nil

@@ -60,7 +60,7 @@ func (s *Service) resolveLinks(
 				errors.Is(err, auth.ErrUnauthenticated) {
 				problems = append(problems, definition.Problem{
 					Name: in.Name, Value: usertext.Clip(text, 200),
-					Why: "is a link to this server, which has no such file, or you have no right to read it",
+					Why: "is a link to a file on this server that does not exist or that you may not read",
 				})
 			} else if err != nil {
 				failure = err

@@ -66,7 +66,7 @@ func (j *Job) absentNotes() (notes siteapi.Notes) {
 		}
 		result := cmp.Or(asked.Gathering.GetResult(), asked.FromResult)
 		if asked.Awaits() != "" && !strings.Contains(result, "/") && !slices.ContainsFunc(j.Spec.Inputs, isGot) {
-			text := fmt.Sprintf("input %s: the optional result %s was not made, so the job runs without it", asked.Name, result)
+			text := fmt.Sprintf("input %s: the optional result %s was not produced, so the job runs without it", asked.Name, result)
 			notes = append(notes, siteapi.Note{Code: siteapi.NoteInput, Text: text})
 		}
 	}
@@ -102,7 +102,8 @@ func (s *Service) whyOutdated(v *state.View, p auth.Principal, in *command.Input
 		if err != nil || !s.mayReadSweep(p, sweep) || sweep.RowChanges == g.RowChanges {
 			return "", err
 		}
-		return fmt.Sprintf("rows of sweep %s have changed or were added since; submit the job again with %s=%s",
+		return fmt.Sprintf("rows of sweep %s were changed or added after this job was created; submit the job "+
+			"again with %s=%s",
 			g.Name, in.Name, ReferenceOf(in)), nil
 	case in.FromJob != "":
 		source, err := v.Job(in.FromJob)

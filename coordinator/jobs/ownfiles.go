@@ -34,7 +34,7 @@ func (s *Service) Home(p auth.Principal, j *Job) *command.HomeArchive {
 func (s *Service) OpenHome(p auth.Principal, j *Job) (*File, error) {
 	home := s.Home(p, j)
 	if home == nil {
-		return nil, fmt.Errorf("%w: the job has no files of a temporary home directory that you can read", command.ErrNotFound)
+		return nil, fmt.Errorf("%w: the job has no saved temporary home directory that you may read", command.ErrNotFound)
 	}
 	return s.openFile(j, "home-"+j.Id+".tar", home.Sha256, home.Size, userapi.TarType)
 }
@@ -86,8 +86,8 @@ func (s *Service) OwnFileNotes(p auth.Principal, j *Job, all []*state.Attempt) (
 
 	for _, a := range all {
 		if dir := s.KeptIn(p, j, a); dir != "" {
-			notes = append(notes, fmt.Sprintf("the files of attempt %d that were not delivered stay at %s %s; "+
-				"log in there, and copy them from %s", a.Epoch, a.Site, until, dir))
+			notes = append(notes, fmt.Sprintf("the undelivered files of attempt %d are kept at %s %s; log in "+
+				"there and copy them from %s", a.Epoch, a.Site, until, dir))
 		}
 	}
 

@@ -29,7 +29,7 @@ var (
 )
 
 // noRoomReason is the reason of a job that has errNoRoom.
-const noRoomReason = "its inputs are there; it waits until you are below your limit of jobs"
+const noRoomReason = "its inputs are ready, but it waits until you are below your job limit"
 
 // follower is a job that waits, or has waited, for other jobs.
 type follower struct {

@@ -65,14 +65,14 @@ func (s *Service) OpenInput(ctx context.Context, j *Job, name string, n int) (*F
 		}
 		if n == 0 && in.Source == command.Input_URL {
 			return nil, fmt.Errorf(
-				"%w: the site fetches the input from %s; it is not kept here", command.ErrNotFound, in.Url,
+				"%w: the site downloads this input from %s; the server does not keep a copy", command.ErrNotFound, in.Url,
 			)
 		}
 		if n == 0 && isHidden(in) {
 			return nil, errHiddenInput
 		}
 		if n == 0 && in.Awaits() != "" {
-			return nil, fmt.Errorf("%w: the job has not got this input; it is %s", command.ErrNotFound, ReferenceOf(in))
+			return nil, fmt.Errorf("%w: the job has not received this input; it is %s", command.ErrNotFound, ReferenceOf(in))
 		}
 		if n == 0 && uws.Phase(j.Phase) != uws.Archived {
 			if err := firstUnsent(s.UnsentIn(j, in)); err != nil {
@@ -90,7 +90,7 @@ func (s *Service) OpenInput(ctx context.Context, j *Job, name string, n int) (*F
 	return nil, fmt.Errorf("%w: no such input file", command.ErrNotFound)
 }
 
-var errDestroyed = errors.New("the files of this job were destroyed at the end of their retention")
+var errDestroyed = errors.New("the files of this job were deleted when their retention period ended")
 
 func (s *Service) openFile(j *Job, name, sha256 string, size int64, contentType string) (*File, error) {
 	if uws.Phase(j.Phase) == uws.Archived {

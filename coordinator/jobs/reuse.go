@@ -259,7 +259,8 @@ func spellings(d *definition.Definition, body *command.CreateJob) []*command.Cre
 func respellings(asked, spelt *command.CreateJob) (doubts []definition.Problem) {
 	for i, p := range spelt.Parameters {
 		if !slices.Equal(p.Values, asked.Parameters[i].Values) {
-			why := "the reused results were computed with the spelling " + usertext.Clip(strings.Join(p.Values, ", "), 100)
+			why := "the reused results were computed with the same values written differently: " +
+				usertext.Clip(strings.Join(p.Values, ", "), 100)
 			doubts = append(doubts, definition.Problem{Name: p.Name, Why: why})
 		}
 	}

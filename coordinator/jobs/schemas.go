@@ -34,10 +34,10 @@ func (s *Service) checkSchema(
 		case f.IsAwaited(): // it is checked when it exists
 			continue
 		case f.Folder != nil && !declared.Multiplicity.Many():
-			add(&problems, "is a folder, and must be a file of YAML or JSON")
+			add(&problems, "is a folder, but must be a YAML or JSON file")
 			continue
 		case f.Folder != nil || f.Sha256 == "" || f.Stayed:
-			add(&doubts, "is not checked against its schema: only single files on this server are")
+			add(&doubts, "is not checked against its schema: only single files on this server can be checked")
 			continue
 		case isUpload && uploadsByHash && !s.ownsInput(p, f):
 			continue

@@ -15,8 +15,8 @@ import (
 	"consort/shared/script"
 )
 
-var errUnsigned = fmt.Errorf("%w: a script runs only with the values and files that its owner has signed; "+
-	"for other ones, use consort run", command.ErrInvalid)
+var errUnsigned = fmt.Errorf("%w: a script runs only with the values and files that its owner has signed; to "+
+	"change them, use consort run", command.ErrInvalid)
 
 // checkSigned refuses a job of a script that no site would run. A version that is not stored yet has no signatures.
 func (s *Service) checkSigned(ctx context.Context, published *definitions.Published, r Request, c *checked) error {

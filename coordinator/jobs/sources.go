@@ -20,7 +20,7 @@ type Sources struct {
 }
 
 // errHiddenInput is the reason why a reader cannot open an input.
-var errHiddenInput = fmt.Errorf("%w: another job made this file, and that job is not shared with you", command.ErrNotFound)
+var errHiddenInput = fmt.Errorf("%w: this file was produced by another job, which is not shared with you", command.ErrNotFound)
 
 // isHidden reports whether an input of a Job was hidden from its reader.
 func isHidden(in *command.Input) bool {

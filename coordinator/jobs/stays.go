@@ -24,8 +24,8 @@ var (
 	ErrLost     = errors.New("the result is lost")
 )
 
-var errNoTransfers = fmt.Errorf("%w, and this link cannot have it sent; ask the owner of the job to download it once, "+
-	"or for a link that allows transfers", ErrAtSite)
+var errNoTransfers = fmt.Errorf("%w, and this link does not allow transfers from the site; ask the job's owner to "+
+	"download the result once, or to give you a link that allows transfers", ErrAtSite)
 
 type onlyLooking struct{}
 

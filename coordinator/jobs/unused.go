@@ -17,8 +17,8 @@ func unusedParts(d *definition.Definition, r Request) (doubts []definition.Probl
 		case in == nil: // a field of UWS or DALI, which clients may send to any service
 			doubts = append(doubts, definition.Problem{Name: name, Why: "has no effect here"})
 		case losesOrder(in, texts, r.Uploads):
-			doubts = append(doubts, definition.Problem{Name: in.Name, Why: "the code gets the files in this order: " +
-				"results and URLs, then files of the request, then those of upload:ID"})
+			doubts = append(doubts, definition.Problem{Name: in.Name, Why: "the code receives the files in this " +
+				"order: results and URLs, then files sent with the request, then files given as upload:ID"})
 		}
 	}
 	return doubts

@@ -103,7 +103,7 @@ func (u *Uploads) needs(bytes int64) error {
 }
 
 func (u *Uploads) overLimit() error {
-	return fmt.Errorf("%w: the files of your jobs would need more than %s; delete old jobs",
+	return fmt.Errorf("%w: the files of your jobs would exceed your storage limit of %s; delete old jobs",
 		command.ErrOverLimit, config.Size(u.max).Text())
 }
 

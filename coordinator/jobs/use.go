@@ -146,10 +146,10 @@ func compareUse(used []usedJob, overLimit int, limits *definition.Limits) *Use {
 	limit := roundTime(time.Duration(longest * 2 * float64(time.Second)))
 	switch {
 	case overLimit*10 > len(used)+overLimit:
-		use.Time.Advice = fmt.Sprintf("Ask for a longer run limit: %d of %d jobs reached theirs.",
+		use.Time.Advice = fmt.Sprintf("Ask for a longer time limit: %d of %d jobs reached their limit.",
 			overLimit, len(used)+overLimit)
 	case overLimit == 0 && use.Time.isClear(longest, limit.Seconds()):
-		use.Time.Advice = fmt.Sprintf("Ask for a run limit of %s instead of %s: no job ran longer than %s.",
+		use.Time.Advice = fmt.Sprintf("Ask for a time limit of %s instead of %s: no job ran longer than %s.",
 			config.Duration(limit).Text(), secondsText(use.Time.Asked), secondsText(longest))
 	}
 	return use

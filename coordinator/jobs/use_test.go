@@ -17,7 +17,7 @@ func TestCompareUse(t *testing.T) {
 	}
 	cores := "Ask for 1 instead of 8 cores: no job used more."
 	memory := "Ask for 1.5 GiB instead of 32 GiB of memory: no job used more than 1 GiB."
-	limit := "Ask for a run limit of 20 m instead of 1 d: no job ran longer than 8 m 20 s."
+	limit := "Ask for a time limit of 20 m instead of 1 d: no job ran longer than 8 m 20 s."
 	for name, c := range map[string]struct {
 		jobs      int
 		change    func(last *usedJob)
@@ -31,7 +31,7 @@ func TestCompareUse(t *testing.T) {
 		"one used all":  {jobs: 10, change: func(j *usedJob) { j.cores, j.memory, j.seconds = 7.5, 30*gib, 80000 }},
 		"several tasks": {jobs: 10, change: func(j *usedJob) { j.asked.Tasks = 2 }, want: [3]string{"", "", limit}},
 		"over the limit": {jobs: 6, overLimit: 2, want: [3]string{cores, memory,
-			"Ask for a longer run limit: 2 of 8 jobs reached theirs."}},
+			"Ask for a longer time limit: 2 of 8 jobs reached their limit."}},
 		"once over it": {jobs: 10, overLimit: 1, want: [3]string{cores, memory, ""}},
 		"not lower at all": {jobs: 10, limits: definition.Limits{
 			Cores: definition.Range[int]{Min: 8}, Memory: definition.Range[config.Size]{Min: 32 * gib},

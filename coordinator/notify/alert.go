@@ -43,7 +43,7 @@ func (a *Alert) text(pages string) (subject, body string) {
 	if len(a.New) > 0 {
 		subject = "Consort: " + a.New[0].Title + andMore(len(a.New)-1)
 	} else {
-		subject = "Consort: no longer true: " + a.Over[0].Title + andMore(len(a.Over)-1)
+		subject = "Consort: resolved: " + a.Over[0].Title + andMore(len(a.Over)-1)
 	}
 
 	var text strings.Builder
@@ -68,9 +68,9 @@ func (a *Alert) text(pages string) (subject, body string) {
 		isNew[line] = true
 	}
 	list("This needs your attention:", a.New, true)
-	list("This is over:", a.Over, false)
-	list("As before:", slices.DeleteFunc(slices.Clone(a.Open), func(l userapi.Attention) bool { return isNew[l] }), false)
-	fmt.Fprintf(&text, "The current state: %s/admin\nTo end these mails: consort user set-alerts none\n", pages)
+	list("Resolved:", a.Over, false)
+	list("Still open:", slices.DeleteFunc(slices.Clone(a.Open), func(l userapi.Attention) bool { return isNew[l] }), false)
+	fmt.Fprintf(&text, "The current state: %s/admin\nTo stop these emails: consort user set-alerts none\n", pages)
 	return subject, text.String()
 }
 

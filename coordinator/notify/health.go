@@ -60,8 +60,8 @@ func (s *Service) Attention() []userapi.Attention {
 	}
 	return []userapi.Attention{{
 		Kind: KindMail, Urgency: userapi.Soon, Link: "/help/operators/notifications#send-mails",
-		Title:  "mails cannot be sent",
-		Effect: "Notices wait, and are given up after a day. The last error: " + *failure,
+		Title:  "emails cannot be sent",
+		Effect: "Notifications are queued, and are dropped after a day. The last error: " + *failure,
 		Action: "Check the mail server, and [mail] in coordinator.toml.",
 	}}
 }

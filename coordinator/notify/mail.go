@@ -45,7 +45,7 @@ func (m *Mail) Check() (key, problem string) {
 		return "server", "must be an address of the form host:port, such as mail.example.org:587"
 	}
 	if _, err := netmail.ParseAddress(m.From); err != nil {
-		return "from", `must be a mail address, such as "Consort <consort@example.org>"`
+		return "from", `must be an email address, such as "Consort <consort@example.org>"`
 	}
 	if (m.User == "") != (m.PasswordFile == "") {
 		return "user", "needs password_file, and password_file needs user"
@@ -85,7 +85,7 @@ type mails struct{ *Service }
 func (m *mails) waiting() ([]state.WaitingNotices, error) { return m.Service.waiting(state.NotifyMail) }
 
 func (m *mails) giveUp(ctx context.Context, owner string, before time.Time) error {
-	m.showProblem(ctx, owner, "the mail server has not taken it for a day")
+	m.showProblem(ctx, owner, "the mail server did not accept it within a day")
 	return m.removeOld(ctx, state.NotifyMail, owner, before)
 }
 
@@ -93,7 +93,7 @@ func (m *mails) giveUp(ctx context.Context, owner string, before time.Time) erro
 func (m *mails) showProblem(ctx context.Context, owner, why string) {
 	user := m.cfg.Accounts.User(owner)
 	if why != "" {
-		why = "the last mail to " + user.GetEmail() + " was not sent: " + why
+		why = "the last email to " + user.GetEmail() + " was not sent: " + why
 	}
 	if why == user.GetMailProblem() || m.cfg.State.Level() < command.LevelThirdRelease {
 		return

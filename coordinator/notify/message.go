@@ -30,7 +30,7 @@ var outcomes = []struct {
 	phase      uws.Phase
 	one, count string
 }{
-	{uws.Held, "is held and needs you", "held"},
+	{uws.Held, "is held and needs your attention", "held"},
 	{uws.Error, "failed", "failed"},
 	{uws.Aborted, "was aborted", "aborted"},
 	{uws.Completed, "completed", "completed"},
@@ -151,8 +151,8 @@ func (d *digest) jobsText(pages string) (subject, body string) {
 	if more := d.total - len(jobs); more > 0 {
 		fmt.Fprintf(&b, "\nand %d more: %s/jobs\n", more, pages)
 	}
-	b.WriteString("\n-- \nYou asked for this mail when you created these jobs. For the next ones, leave out --notify, or clear\n" +
-		"\"Mail me when it is done\" in the form.\n")
+	b.WriteString("\n-- \nYou asked for this email when you created these jobs. To get no email for future jobs, " +
+		"leave out --notify, or clear\n\"Mail me when it is done\" in the form.\n")
 	return subject, b.String()
 }
 
@@ -165,11 +165,11 @@ func jobText(j *state.Job, pages string) (subject, body string) {
 	}
 	fmt.Fprintf(&b, "\n%s\n", jobURL(pages, j))
 	if uws.Phase(j.Phase) == uws.Held {
-		fmt.Fprintf(&b, "\nThis was the only mail about this job. If you run it again and want another one, use\n"+
-			"consort job notify %s mail\n", j.Id)
+		fmt.Fprintf(&b, "\nYou will get no more emails about this job. If you run it again and want another email, "+
+			"use\nconsort job notify %s mail\n", j.Id)
 	}
-	b.WriteString("\n-- \nYou asked for this mail when you created the job. For the next one, leave out --notify, or clear\n" +
-		"\"Mail me when it is done\" in the form.\n")
+	b.WriteString("\n-- \nYou asked for this email when you created the job. To get no email for future jobs, leave " +
+		"out --notify, or clear\n\"Mail me when it is done\" in the form.\n")
 	return fmt.Sprintf("Consort: %s %s", title(j), outcome(j)), b.String()
 }
 

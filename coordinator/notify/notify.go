@@ -108,11 +108,11 @@ func (s *Service) Problem(owner, notify string) string {
 	case owner == "" || user == nil:
 		return "needs an account; log in first"
 	case notify == state.NotifyWebhook && user.WebhookUrl == "":
-		return "needs the address of your webhook; set it with: consort user set-webhook URL"
+		return "needs the URL of your webhook; set it with: consort user set-webhook URL"
 	case notify == state.NotifyMail && s.cfg.Mail == nil:
 		return "cannot be mail, because this server has no mail server"
 	case notify == state.NotifyMail && user.Email == "":
-		return "needs an e-mail address in your account; an operator can add it"
+		return "needs an email address in your account; an operator can add it"
 	}
 	return ""
 }

@@ -14,8 +14,8 @@ var (
 	// errUnknownAddress means that a mail can never be sent.
 	errUnknownAddress = errors.New("the mail server does not know the address")
 	// errPolicy means that an operator can correct the cause, so the mail waits.
-	errPolicy = errors.New("the mail server refuses the mail by its policy; check [mail], and that the server " +
-		"lets this coordinator send mails")
+	errPolicy = errors.New("the mail server's policy rejects the email; check [mail], and that the server lets " +
+		"this coordinator send emails")
 )
 
 // enhancedStatus matches the status of RFC 3463 after the number of an answer. The library returns this status only if

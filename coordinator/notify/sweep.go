@@ -62,8 +62,8 @@ func sweepsText(sweeps []*state.Sweep, pages string) (subject, body string) {
 func (d *digest) textWithSweeps(pages string) (subject, body string) {
 	subject, body = sweepsText(d.sweeps, pages)
 	if d.total == 0 {
-		return subject, body + "-- \nYou asked for this mail when you submitted the sweep. For the next one, leave out " +
-			"--notify, or clear\n\"Mail me when it is done\" in the form.\n"
+		return subject, body + "-- \nYou asked for this email when you submitted the sweep. To get no email for " +
+			"future sweeps, leave out --notify, or\nclear \"Mail me when it is done\" in the form.\n"
 	}
 	jobsSubject, jobsBody := d.jobsText(pages)
 	return subject + ";" + strings.TrimPrefix(jobsSubject, "Consort:"), body + jobsBody

@@ -75,7 +75,7 @@ func (s *Service) SetWebhook(ctx context.Context, p auth.Principal, address stri
 	body := &command.SetWebhook{User: p.Owner(), Url: address}
 	if address != "" {
 		if err := s.cfg.Webhooks.checkURL(address); err != nil {
-			return "", fmt.Errorf("%w: the address of a webhook %w", command.ErrInvalid, err)
+			return "", fmt.Errorf("%w: the URL of a webhook %w", command.ErrInvalid, err)
 		}
 		body.Salt = make([]byte, 16)
 		rand.Read(body.Salt) // never fails

@@ -36,7 +36,7 @@ func (c *Config) Check() (key, problem string) {
 	case c.ClientID == "":
 		return "client_id", "is missing: register this server at the provider, which gives you the id"
 	case (c.RequireClaim == "") != (len(c.RequireValues) == 0):
-		return "require_claim", "set require_claim and require_values, or none of them"
+		return "require_claim", "set both require_claim and require_values, or neither"
 	}
 	return "", ""
 }

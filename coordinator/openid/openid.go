@@ -31,9 +31,9 @@ import (
 // The texts of these errors are for users. The errors that they wrap are for the log.
 var (
 	// ErrUnavailable is returned if the provider does not answer, or not as a provider should.
-	ErrUnavailable = errors.New("the login server does not answer; try again later, or log in in another way")
+	ErrUnavailable = errors.New("the login server does not respond; try again later, or log in another way")
 	// ErrSetup is returned if the configuration does not fit the provider. Provider.Attention says how.
-	ErrSetup = errors.New("this login is not set up rightly; inform the operator of this server, or log in in another way")
+	ErrSetup = errors.New("this login is not set up correctly; tell the operator of this server, or log in another way")
 	// ErrEnded is returned for a login that took too long, was used before, or began in another browser.
 	ErrEnded = errors.New("this login has ended; log in again")
 	// ErrCancelled is returned if the user or the provider refused the login.

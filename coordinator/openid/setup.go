@@ -21,7 +21,7 @@ func (p *Provider) Attention() []userapi.Attention {
 	}
 	return []userapi.Attention{{
 		Kind: "openid", Urgency: userapi.Soon, Link: "/help/operators/openid#add-a-provider",
-		Title:  "the login at " + p.cfg.Issuer + " is not set up rightly",
+		Title:  "the login at " + p.cfg.Issuer + " is not set up correctly",
 		Effect: "Nobody can log in there.", Action: *advice,
 	}}
 }
@@ -35,10 +35,10 @@ func (p *Provider) setupError(advice string, err error) error {
 // discoveryError classifies why the addresses of the provider cannot be read.
 func (p *Provider) discoveryError(err error) error {
 	if other, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok {
-		return p.setupError(fmt.Sprintf("Set issuer to %.300q, as the provider writes it.", other.Discovered), err)
+		return p.setupError(fmt.Sprintf("Set issuer to %.300q, exactly as the provider writes it.", other.Discovered), err)
 	}
 	if strings.HasPrefix(err.Error(), "404 ") { // the library has no type for it
-		return p.setupError("Correct issuer: there is no /.well-known/openid-configuration below it.", err)
+		return p.setupError("Correct the key issuer: there is no /.well-known/openid-configuration under that URL.", err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnavailable, err)
 }

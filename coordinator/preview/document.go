@@ -76,7 +76,8 @@ func previewDocument(in *input, kind Document) *Preview {
 	case size > maxDocument && size != unknownSize:
 		return &Preview{Note: sentence(errDocumentSize.Error())}
 	case size > costlyDocument:
-		return &Preview{Document: kind, Costly: true, Note: "A browser may need long to show this large document."}
+		return &Preview{Document: kind, Costly: true, Note: "A browser may take a long time to show this large " +
+			"document."}
 	}
 	return &Preview{Document: kind}
 }

@@ -46,7 +46,7 @@ func previewFITS(in *input, rows int) *Preview {
 	hdus, err := readHDUs(in, maxHDUs+1)
 	p := &Preview{FITS: &FITS{HDUs: hdus[:min(len(hdus), maxHDUs)]}}
 	if len(hdus) > maxHDUs {
-		p.addNote(fmt.Sprintf("The file has more than %d HDUs; the preview has only these.", maxHDUs))
+		p.addNote(fmt.Sprintf("The file has more than %d HDUs; the rest are not shown.", maxHDUs))
 	}
 
 	free := room(maxTables)
@@ -101,7 +101,7 @@ func readHDUs(in *input, n int) ([]HDU, error) {
 		}
 		hdu := newHDU(h, data)
 		if hdu.HasImage && in.file.Size == unknownSize && data+size > maxPlane {
-			hdu.HasImage, hdu.Note = false, "No picture: the file is compressed with gzip, and too large."
+			hdu.HasImage, hdu.Note = false, "No image: the file is compressed with gzip, and is too large to preview."
 		}
 		hdus = append(hdus, hdu)
 		if data > in.file.Size-size {
@@ -133,7 +133,7 @@ func newHDU(h *fits.Header, data int64) HDU {
 		hdu.Kind = "table"
 		return hdu
 	case kind != "" && kind != "IMAGE" || h.Text("GROUPS") == "T":
-		hdu.Note = "The data of this HDU have no preview: they are neither an image nor a table."
+		hdu.Note = "This HDU has no preview: its data are neither an image nor a table."
 		return hdu
 	}
 
@@ -168,13 +168,13 @@ func (hdu *HDU) whyNoPicture() string {
 	_, length := hdu.line()
 	switch short, long := min(hdu.Width, hdu.Height), max(hdu.Width, hdu.Height); {
 	case short > 1 && long/short > MaxSide, length == 1, long == 1 && hdu.Compressed:
-		return "No picture: it would be only a line."
+		return "No image: it would be only a line."
 	case short == 1 && length > maxPoints:
 		return sentence("no plot: " + errPoints.Error())
 	}
 	if hdu.Compressed {
 		if _, err := newTileReader(hdu); err != nil {
-			return sentence("no picture: " + err.Error())
+			return sentence("no image: " + err.Error())
 		}
 	}
 	return ""

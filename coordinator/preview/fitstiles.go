@@ -69,7 +69,7 @@ func newTileReader(hdu *HDU) (*tileReader, error) {
 		return nil, errors.New("the tiles are not parts of one cube")
 	case pixels < 0 || pixels > maxTiledPixels/r.depth || r.width*r.height > maxTilePixels/r.depth ||
 		ceilDiv(hdu.Width, r.width)*ceilDiv(hdu.Height, r.height) > maxTiles:
-		return nil, errors.New("the image is compressed, and too large")
+		return nil, errors.New("the compressed image is too large")
 	}
 	return r, nil
 }

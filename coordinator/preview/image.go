@@ -53,7 +53,7 @@ func previewImage(in *input, head []byte) *Preview {
 
 func previewSVG(in *input) *Preview {
 	if isCostlySVG(in) {
-		return &Preview{Image: svgType, Costly: true, Note: "A browser may need very long to draw this image."}
+		return &Preview{Image: svgType, Costly: true, Note: "A browser may take a very long time to draw this image."}
 	}
 	return &Preview{Image: svgType}
 }

@@ -121,7 +121,7 @@ func (l *LinkSearch) add(found usesByMaker, use Use) error {
 
 	l.bytes += useMemory
 	if l.bytes > searchMemory {
-		return meter.Limitf("scripts have read these results too often for one search; begin at a later step")
+		return meter.Limitf("too many scripts have read these results for one search; start from a later step")
 	}
 	return l.reserve(l.bytes)
 }

@@ -34,7 +34,7 @@ func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, al
 			return err
 		}
 		if footprint, err = t.footprint(); err == nil && t.hasMore && !alone {
-			footprint.Notes = append(footprint.Notes, "The lineage is too large. Its oldest jobs are left out.")
+			footprint.Notes = append(footprint.Notes, "There are too many upstream jobs. The oldest ones are left out.")
 		}
 		return err
 	})
@@ -74,8 +74,8 @@ func (t *traversal) footprint() (*userapi.Footprint, error) {
 		}
 	}
 	note(hidden, "Jobs that are deleted, or that you may not read, are left out: %d.")
-	note(imported, "Imported jobs are left out, because their use is not known: %d.")
-	note(running, "Jobs that have not ended count only with their earlier attempts: %d.")
+	note(imported, "Imported jobs are left out, because their usage is not known: %d.")
+	note(running, "For unfinished jobs, only earlier attempts are counted. Unfinished jobs: %d.")
 	view.Notes = notes
 	return view, err
 }

@@ -25,7 +25,7 @@ func (s *Service) Retract(
 ) (message string, err error) {
 	if len(reason) > MaxReason || !utf8.ValidString(reason) || reason == "" && !withdraw {
 		return "", &InvalidError{
-			Parameter: "reason", Value: reason, Problem: fmt.Sprintf("must be a text of 1 to %d bytes", MaxReason),
+			Parameter: "reason", Value: reason, Problem: fmt.Sprintf("must be a string of 1 to %d bytes", MaxReason),
 		}
 	}
 
@@ -85,7 +85,8 @@ func (s *Service) checkMayRetract(v *state.View, p auth.Principal, f *readableFi
 	} else if uploaded, err := s.hasUploaded(v, p, f.local); uploaded || err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: only operators can retract a file that none of your jobs made or uploaded", auth.ErrForbidden)
+	return fmt.Errorf("%w: you can retract only files that your own jobs produced or uploaded; ask an operator to "+
+		"retract other files", auth.ErrForbidden)
 }
 
 // hasUploaded reports whether a file was uploaded for a job that p may change. Jobs that took it from another job do not

@@ -20,15 +20,15 @@ const FormatVersion = 7
 
 var (
 	// ErrLocked means that another process uses the data folder.
-	ErrLocked = errors.New("data folder is in use by another process")
+	ErrLocked = errors.New("data directory is in use by another process")
 	// ErrForeign means that the data folder belongs to another cluster or node, or contains other files.
-	ErrForeign = errors.New("data folder belongs to something else")
+	ErrForeign = errors.New("data directory belongs to something else")
 	// ErrNewer means that the data folder was written by a newer version of the program.
-	ErrNewer = errors.New("data folder was written by a newer version of consort")
+	ErrNewer = errors.New("data directory was written by a newer version of consort")
 	// ErrOlder means that the data folder was written by a version before the first release.
-	ErrOlder = errors.New("data folder was written by an older version of consort")
+	ErrOlder = errors.New("data directory was written by an older version of consort")
 	// ErrCorrupt means that the data folder's FORMAT file, or an entry of its log, cannot be read.
-	ErrCorrupt = errors.New("data folder is corrupt")
+	ErrCorrupt = errors.New("data directory is corrupt")
 )
 
 // Identity names the node to which a data folder belongs.
@@ -67,8 +67,8 @@ func LockDir(dir string, id Identity) (*DirLock, error) {
 		return nil, fmt.Errorf("read data folder: %w", err)
 	}
 	if !isUnused(entries) && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == "FORMAT" }) {
-		return nil, fmt.Errorf("%w: %s is not empty and has no FORMAT file; "+
-			"choose an empty folder, or restore the file from a backup", ErrForeign, dir)
+		return nil, fmt.Errorf("%w: %s is not empty and has no FORMAT file; choose an empty directory, or restore "+
+			"the file from a backup", ErrForeign, dir)
 	}
 	lock, err := openLock(dir)
 	if err != nil {
@@ -173,8 +173,8 @@ func parseFormat(data []byte) (format, error) {
 			ErrNewer, version.Format, FormatVersion)
 	}
 	if version.Format < FormatVersion {
-		return format{}, fmt.Errorf("%w: format %d, but this program reads only %d; use the earlier program for it, "+
-			"or choose an empty folder", ErrOlder, version.Format, FormatVersion)
+		return format{}, fmt.Errorf("%w: format %d, but this program reads only %d; use the earlier version of "+
+			"consort, or choose an empty directory", ErrOlder, version.Format, FormatVersion)
 	}
 	var f format
 	d := json.NewDecoder(bytes.NewReader(data))

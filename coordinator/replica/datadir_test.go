@@ -43,14 +43,14 @@ func TestLockDirRefuses(t *testing.T) {
 	}{
 		{"another cluster", "FORMAT", `{"format":7,"cluster":"c2","node":"n1"}`, ErrForeign, `cluster "c2"`},
 		{"another node", "FORMAT", `{"format":7,"cluster":"c1","node":"n2"}`, ErrForeign, `node "n2"`},
-		{"older", "FORMAT", `{"format":3,"cluster":"c1","node":"n1"}`, ErrOlder, "choose an empty folder"},
+		{"older", "FORMAT", `{"format":3,"cluster":"c1","node":"n1"}`, ErrOlder, "choose an empty directory"},
 		{"newer", "FORMAT", `{"format":8,"cluster":"c1","node":"n1","shard":3}`, ErrNewer, "upgrade"},
 		{"empty", "FORMAT", ``, ErrCorrupt, "backup"},
 		{"cut", "FORMAT", `{"format":7,"clus`, ErrCorrupt, "backup"},
 		{"other JSON", "FORMAT", `{"name":"x"}`, ErrCorrupt, "backup"},
 		{"unknown key", "FORMAT", `{"format":7,"cluster":"c1","node":"n1","x":1}`, ErrCorrupt, "backup"},
 		{"no ids", "FORMAT", `{"format":7}`, ErrCorrupt, "backup"},
-		{"somebody's files", "thesis.tex", `\section{}`, ErrForeign, "empty folder"},
+		{"somebody's files", "thesis.tex", `\section{}`, ErrForeign, "empty directory"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNotMember is the answer to a call of a node that is not in Raft's configuration.
-var ErrNotMember = peer.NewError("not-member", "the calling node is no member of the cluster")
+var ErrNotMember = peer.NewError("not-member", "the calling node is not a member of the cluster")
 
 // Member is a node in Raft's configuration.
 type Member struct {

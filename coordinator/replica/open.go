@@ -27,7 +27,8 @@ const (
 	// defaultSegmentBytes is the size of the files of the log.
 	defaultSegmentBytes = 16 << 20
 	// restoreAdvice is what the operator should do when data was lost.
-	restoreAdvice = "restore the whole data folder from one backup, or replace the node if the cluster has others"
+	restoreAdvice = "restore the whole data directory from one backup, or replace the node if the cluster has " +
+		"other nodes"
 )
 
 // Open starts the node's part in the cluster. It first checks that log and snapshots in Dir match the state. If not, it
@@ -111,7 +112,7 @@ func (r *Replica) openWAL(dir string) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if recover() != nil {
-			err = fmt.Errorf("%w: wal-meta.db or another file is cut off or damaged", ErrCorrupt)
+			err = fmt.Errorf("%w: wal-meta.db or another file is truncated or damaged", ErrCorrupt)
 		}
 	}()
 	r.wal, err = wal.Open(dir, wal.WithSegmentSize(r.cfg.SegmentBytes), wal.WithLogger(newHCLog(r.cfg.Logger)))

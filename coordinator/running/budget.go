@@ -58,8 +58,8 @@ func (b *budget) enter(ctx context.Context) (leave func(), _ error) {
 		case <-time.After(turnWithin):
 		}
 	}
-	return nil, refuse(ErrTooOften, "you can send %d requests about running jobs per second, and %d at once; "+
-		"try again in a moment", requestsPerSecond, requestsAtOnce)
+	return nil, refuse(ErrTooOften, "you can send at most %d requests per second about running jobs, and %d at "+
+		"once; try again in a moment", requestsPerSecond, requestsAtOnce)
 }
 
 // spend counts bytes that a site may send.
@@ -71,6 +71,7 @@ func (b *budget) spend(bytes int64) error {
 		return nil
 	}
 	reserved.CancelAt(now)
-	return refuse(ErrUsedUp, "your snapshots have reached the limit of %s per hour; try this file again in %s",
+	return refuse(ErrUsedUp, "you have reached the limit of %s per hour for copies of running jobs' files; try "+
+		"this file again in %s",
 		config.Size(bytesPerHour).Text(), config.Duration(wait.Truncate(time.Second)+time.Second).Text())
 }

@@ -147,7 +147,7 @@ func (s *Service) checkJob(p auth.Principal, j *jobs.Job, about string) error {
 	case own.InPlace != nil:
 		return refuse(ErrUnavailable, "the job runs in place, so its files are %s", where)
 	case own.Results != "":
-		return refuse(ErrUnavailable, "the job's outputs do not leave its site; while it runs, they are %s", where)
+		return refuse(ErrUnavailable, "the job's outputs stay at its site; while the job runs, they are %s", where)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (s *Service) Use(ctx context.Context, p auth.Principal, j *jobs.Job) (*user
 	}
 	measured := answer.Use
 	if measured == nil {
-		return nil, refuse(ErrUnavailable, "the site has no measurement of the job's memory and CPU use yet")
+		return nil, refuse(ErrUnavailable, "the site has not measured the job's memory and CPU usage yet")
 	}
 
 	use := &userapi.RunningUse{
@@ -213,8 +213,8 @@ func (s *Service) askSite(ctx context.Context, r request, within time.Duration) 
 		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s is offline; try again later", r.Site)
 	}
 	if s.cfg.Presence.Poll(r.Site).Level() < definition.LevelFourthRelease {
-		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s needs a newer agent to show a running job. "+
-			"The files are at that site, in %s-%d/work below the agent's work directory", r.Site, q.Attempt.Job, q.Attempt.Epoch)
+		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s needs a newer agent to show a running "+
+			"job. The files are at that site, in %s-%d/work under the agent's work directory", r.Site, q.Attempt.Job, q.Attempt.Epoch)
 	}
 
 	q.ID = rand.Text()
@@ -223,7 +223,7 @@ func (s *Service) askSite(ctx context.Context, r request, within time.Duration) 
 	case errors.Is(err, sites.ErrCrowded):
 		return answer, refuse(ErrTooOften, "too many requests are waiting for the site %s; try again later", r.Site)
 	case errors.Is(err, sites.ErrSilent), errors.Is(err, sites.ErrSlow):
-		return answer, refuse(ErrUnavailable, "the site %s has not answered in time; try again later", r.Site)
+		return answer, refuse(ErrUnavailable, "the site %s did not respond in time; try again later", r.Site)
 	case err == nil && answer.Problem != "":
 		return answer, refuse(ErrUnavailable, "site %s: %.300s", r.Site, answer.Problem)
 	}

@@ -175,7 +175,8 @@ func (s *Service) joinOrBegin(ctx context.Context, w wish) (*transfer, error) {
 		return nil, refuse(ErrTooOften, "you can request %d snapshots per minute; try again in a minute", keptSnapshots)
 	}
 	if underWay >= transfersAtOnce {
-		return nil, refuse(ErrTooOften, "you have %d snapshots on their way; try again when one has arrived", underWay)
+		return nil, refuse(ErrTooOften, "%d of your snapshots are still being transferred; try again when one has "+
+			"arrived", underWay)
 	}
 
 	ctx, cancel := s.cfg.Hub.UntilClosed(context.WithoutCancel(ctx))
@@ -224,7 +225,7 @@ func (s *Service) fetch(ctx context.Context, t *transfer, upload uint64, file si
 
 		if sent := answer.Snapshot; sent != nil {
 			if !ids.ValidSHA256(sent.SHA256) || file.Size < 0 || file.Size > t.maxBytes {
-				return Snapshot{}, refuse(ErrUnavailable, "the site %s has sent a malformed answer", r.Site)
+				return Snapshot{}, refuse(ErrUnavailable, "the site %s sent a malformed response", r.Site)
 			}
 			return Snapshot{WrittenFile: file, SentSnapshot: *sent, Job: r.Question.Attempt.Job, Upload: upload}, nil
 		}
@@ -236,7 +237,8 @@ func (s *Service) fetch(ctx context.Context, t *transfer, upload uint64, file si
 func (s *Service) allow(t *transfer, file siteapi.WrittenFile) error {
 	const leastGrowth = 64 << 10
 	if file.Size > siteapi.MaxSnapshot {
-		return refuse(ErrTooLarge, "%q has %d bytes, and the limit for a snapshot is %s; the file arrives with the results",
+		return refuse(ErrTooLarge, "%q has %d bytes, but the limit for a snapshot is %s; you can download the "+
+			"file with the job's results",
 			file.Path, file.Size, config.Size(siteapi.MaxSnapshot).Text())
 	}
 	size := max(file.Size, t.maxBytes)

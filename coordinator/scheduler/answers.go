@@ -174,15 +174,16 @@ func (a *Answer) Text() string {
 		return text
 	}
 	if !a.doubtedUntil.IsZero() {
-		text += "; a job that was moved there did not start, so the next try is at " + minuteText(a.doubtedUntil)
+		text += "; a job that was moved there did not start, so no job moves there before " +
+			minuteText(a.doubtedUntil)
 	}
 	if !a.KeptUntil.IsZero() {
-		text += "; it keeps room for a large job until " + minuteText(a.KeptUntil)
+		text += "; it is reserving capacity for a large job until " + minuteText(a.KeptUntil)
 	}
 	if a.FailsTest {
 		text += "; the test of this code fails there, so it gets the job only if no other site accepts it"
 	} else if a.Failed {
-		text += "; the job failed there, so another site tries first"
+		text += "; the job failed there, so other sites are tried first"
 	} else if a.HasData {
 		text += "; it has the job's data, so it is preferred"
 	}
@@ -203,21 +204,21 @@ func (a *Answer) startText() string {
 	case a.HasJob:
 		return "the job waits there: " + a.Queue.Text
 	case a.isAtLimit && a.Queue == nil:
-		return accepts + ", and is busy: " + a.roomText()
+		return accepts + ", but is busy: " + a.roomText()
 	case a.isAtLimit:
-		return accepts + ", and is busy: " + a.roomText() + " for Consort; " + a.Queue.Text
+		return accepts + ", but is busy: " + a.roomText() + " for Consort; " + a.Queue.Text
 	case a.Queue == nil:
 		return accepts + "; it is not known whether the job would start at once"
 	case a.Start == userapi.StartNow:
-		return accepts + ", and has room: " + a.Queue.Text
+		return accepts + ", and has free capacity: " + a.Queue.Text
 	case a.Start == userapi.StartSoon:
-		return accepts + ", and has room soon: " + a.Queue.Text
+		return accepts + ", and will have free capacity soon: " + a.Queue.Text
 	case a.Start == userapi.StartUnknown:
 		return accepts + "; it is not known whether the job would start at once: " + a.Queue.Text
 	case a.Queue.State == queuestatus.Free:
-		return accepts + ", and has no room for a job of this size now: " + a.Queue.Text
+		return accepts + ", but has no free capacity for a job of this size now: " + a.Queue.Text
 	}
-	return accepts + ", and is busy: " + a.Queue.Text
+	return accepts + ", but is busy: " + a.Queue.Text
 }
 
 func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

@@ -66,7 +66,7 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 		return "the next attempt starts in " + config.Duration(wait.Truncate(time.Second)).Text()
 	}
 	if low, _, err := s.cfg.Files.LowSpace(); err == nil && low {
-		return "the coordinator's disk is nearly full; no job starts before its operator makes room"
+		return "the coordinator's disk is nearly full; no job starts until its operator frees some space"
 	}
 	if s.cfg.State.Active(j.Id) == nil {
 		return ""
@@ -136,7 +136,7 @@ func explainDataWait(online *survey, needs *shape.Needs, jobs *shape.Shape) stri
 	if most <= least {
 		return WaitsForSlot
 	}
-	return fmt.Sprintf("waiting up to %.0f s for the site %s, which has its data", queue.PreferData.Seconds(), best)
+	return fmt.Sprintf("waiting up to %.0f s for the site %s, which has the job's data", queue.PreferData.Seconds(), best)
 }
 
 // needsAndProblem returns what a job needs, and why no job of its code can start.

@@ -62,7 +62,7 @@ func describePin(j *state.Job, needs *shape.Needs) *pin {
 	case j.Checkpoint.GetSite() != "":
 		return &pin{
 			cause:  "the script can continue only at " + j.Checkpoint.Site,
-			remedy: "abort it, fetch its files with consort run --attach, and run the script again",
+			remedy: "abort it, download its files with consort run --attach, and run the script again",
 		}
 	case needs.OwnSite() != "":
 		return &pin{
@@ -71,13 +71,13 @@ func describePin(j *state.Job, needs *shape.Needs) *pin {
 		}
 	case needs.Home != "":
 		return &pin{
-			cause:  "the job's input has stayed at " + needs.Home,
-			remedy: "download the input that has stayed at " + needs.Home + ", so that the coordinators have a copy",
+			cause:  "the job's input is kept at " + needs.Home,
+			remedy: "download the input that is kept at " + needs.Home + ", so that the coordinators have a copy",
 		}
 	case len(needs.Wanted) > 0 && len(needs.Avoided) > 0:
-		return &pin{cause: "the job is only for other sites", remedy: "submit it without --site and --avoid-site"}
+		return &pin{cause: "the job is restricted to other sites", remedy: "submit it without --site and --avoid-site"}
 	case len(needs.Wanted) > 0:
-		return &pin{cause: "the job is only for " + strings.Join(needs.Wanted, ", "), remedy: "submit it without --site"}
+		return &pin{cause: "the job is restricted to " + strings.Join(needs.Wanted, ", "), remedy: "submit it without --site"}
 	case len(needs.Avoided) > 0:
 		return &pin{cause: "the job avoids " + strings.Join(needs.Avoided, ", "), remedy: "submit it without --avoid-site"}
 	}

@@ -32,21 +32,22 @@ func (s *Scheduler) Place(p auth.Principal, j *state.Job) *Place {
 // Text returns the place in sentences for the job's user.
 func (p *Place) Text() string {
 	if p.First {
-		return "An operator put it before all other jobs."
+		return "An operator moved this job ahead of all other jobs."
 	}
-	own := fmt.Sprintf("%d jobs of its owner are before it.", p.Before)
+	own := fmt.Sprintf("%d of its owner's jobs are ahead of it.", p.Before)
 	switch {
 	case p.Before == 0:
-		own = "It is the next job of its owner."
+		own = "It is next among its owner's jobs."
 	case p.Before == 1:
-		own = "1 job of its owner is before it."
+		own = "1 of its owner's jobs is ahead of it."
 	case p.Before >= queue.MaxCounted:
-		own = fmt.Sprintf("At least %d jobs of its owner are before it.", queue.MaxCounted)
+		own = fmt.Sprintf("At least %d of its owner's jobs are ahead of it.", queue.MaxCounted)
 	}
 
 	texts := []string{own, p.shareText()}
 	if p.Site != "" {
-		texts = append(texts, fmt.Sprintf("The site %s keeps room for it; it can start there at %s at the latest.",
+		texts = append(texts, fmt.Sprintf("The site %s is reserving capacity for it; it can start there by %s at "+
+			"the latest.",
 			p.Site, minuteText(p.From)))
 	}
 	return strings.Join(texts, " ")
@@ -62,9 +63,9 @@ func (p *Place) shareText() string {
 	}
 	switch {
 	case p.Groups > 0:
-		return fmt.Sprintf("By fair share, %s are before its group %s.", others(p.Groups, "groups"), p.Group)
+		return fmt.Sprintf("By fair share, %s are ahead of its group %s.", others(p.Groups, "groups"), p.Group)
 	case p.Owners > 0:
-		return fmt.Sprintf("By fair share, its group %s is next, and in it %s are before its owner.",
+		return fmt.Sprintf("By fair share, its group %s is next; within the group, %s are ahead of its owner.",
 			p.Group, others(p.Owners, "users"))
 	}
 	return "By fair share, its owner is next."

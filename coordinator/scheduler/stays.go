@@ -132,17 +132,17 @@ func (s *Scheduler) explainStays(online *survey, id string, needs *shape.Needs) 
 	var refusal *shape.Reason
 	if home != nil {
 		if refusal = needs.Refusal(home); refusal == nil {
-			return "waiting for a free slot at the site " + where.Home + ", which has its input"
+			return "waiting for a free slot at the site " + where.Home + ", which has the job's input"
 		}
 	}
 	switch first := where.Unsent[0]; {
 	case online.find(first.Site) == nil:
-		return "waiting for the site " + first.Site + ", which has its input and is offline"
+		return "waiting for the site " + first.Site + ", which has the job's input but is offline"
 	case !first.Wanted && s.cfg.Files.CheckRoom(first.Size) != nil:
-		return "its input is at the site " + first.Site + ", and the coordinator's disk has no room for it; " +
-			"the job waits until the operator makes room"
+		return "its input is at the site " + first.Site + ", and the coordinator's disk is too full to receive " +
+			"it; the job waits until the operator frees some space"
 	case home == nil || first.Wanted:
 		return "waiting for its input, which is on its way from the site " + first.Site + s.cfg.Leases.StayProgress(first)
 	}
-	return "its input is at the site " + where.Home + ", which cannot run it: " + refusal.Text()
+	return "its input is at the site " + where.Home + ", which cannot run the job: " + refusal.Text()
 }

@@ -13,7 +13,7 @@ import (
 // whyStopped returns why no job of an owner can start, or "".
 func (s *Scheduler) whyStopped(owner string) string {
 	if s.cfg.State.Accounts().User(owner).GetDisabled() {
-		return "the account of its owner is disabled; the job waits until an operator enables the account again"
+		return "its owner's account is disabled; the job waits until an operator enables the account again"
 	}
 	if over := s.overBudget(owner, "", s.month()); over != "" && !s.cfg.State.Accounts().HasSites(owner) {
 		return over + "; the job waits until that period ends, or an operator raises the budget"

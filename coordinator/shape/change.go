@@ -150,11 +150,11 @@ func (c Change) Text(asked siteapi.Resources) string {
 	case Scratch:
 		return "With at most " + config.Size(c.Value).Text() + " of disk space"
 	case RunLimit:
-		return "With a run limit of at most " + seconds(c.Value)
+		return "With a time limit of at most " + seconds(c.Value)
 	case Wanted:
-		return "If it were not only for some sites"
+		return "If the job were not restricted to certain sites"
 	}
-	return "If it avoided no site"
+	return "If the job did not avoid any site"
 }
 
 func plural(n int64, unit string) string {

@@ -19,7 +19,7 @@ func TestChange(t *testing.T) {
 		"With at most 1 GPU":                  {Gpus: 2},
 		"With at most 2 nodes":                {Nodes: 3},
 		"With at most 100 GiB of disk space":  {ScratchBytes: 101 * gib},
-		"With a run limit of at most 1 h":     {},
+		"With a time limit of at most 1 h":    {},
 		"no change, as the code needs 18 GiB": {MemoryBytes: 20 * gib, Cores: 1, Network: true},
 	} {
 		j, spec := &state.Job{RunLimitSeconds: 60}, &state.Spec{Resources: asked}

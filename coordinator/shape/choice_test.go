@@ -20,9 +20,9 @@ func TestReasons(t *testing.T) {
 		"accepted tag":  {func(n *Needs, _ *siteapi.PollRequest) { n.Wanted = []string{"france"} }, "", "", "", ""},
 		"avoids others": {func(n *Needs, _ *siteapi.PollRequest) { n.Avoided = []string{"lyon"} }, "", "", "", ""},
 		"wants others": {func(n *Needs, _ *siteapi.PollRequest) { n.Wanted = []string{"spain", "lyon"} },
-			RuleNotWanted, "lyon, spain", "", "the job is only for lyon, spain"},
+			RuleNotWanted, "lyon, spain", "", "the job is restricted to lyon, spain"},
 		"avoids tag": {func(n *Needs, _ *siteapi.PollRequest) { n.Avoided = []string{"france"} },
-			RuleAvoided, "", "", "the job avoids it"},
+			RuleAvoided, "", "", "the job is set to avoid this site"},
 		"old software": {func(_ *Needs, p *siteapi.PollRequest) { p.Software["astropy"] = "5.3" },
 			RuleSoftware, "astropy >=6", "5.3", "the job needs astropy >=6, and it has 5.3"},
 		"undeclared software": {func(_ *Needs, p *siteapi.PollRequest) { p.Software = nil }, "", "", "", ""},
@@ -30,7 +30,7 @@ func TestReasons(t *testing.T) {
 			*n, p.Total.GPUs = *needsOf(siteapi.Resources{GPUs: 1, Nodes: 2}, 60), 1
 		}, RuleGPUs, "2", "1", "2 GPUs are over its limit of 1"},
 		"drained": {func(_ *Needs, p *siteapi.PollRequest) { p.Drain = true },
-			RuleDrain, "", "", "it takes no new jobs at the moment"},
+			RuleDrain, "", "", "it is not accepting new jobs at the moment"},
 		"exact run limit": {func(n *Needs, _ *siteapi.PollRequest) { n.RunLimit = 3601 },
 			RuleWallTime, "1 h 1 s", "1 h", "wall time 1 h 1 s is over its limit of 1 h"},
 		"URL in a domain": {func(n *Needs, p *siteapi.PollRequest) {
@@ -38,7 +38,7 @@ func TestReasons(t *testing.T) {
 		}, "", "", "", ""},
 		"forbidden URL": {func(n *Needs, _ *siteapi.PollRequest) {
 			n.urls = append(n.urls, "https://b.org/x?token=secret")
-		}, RuleURL, "https://b.org/x?token=", "", "it may not fetch https://b.org/x?token="},
+		}, RuleURL, "https://b.org/x?token=", "", "it is not allowed to download https://b.org/x?token="},
 	} {
 		needs := From(&state.Job{Definition: "trial", DefinitionVersion: "1.0.0", RunLimitSeconds: 60}, &state.Spec{
 			Resources: &command.Resources{Features: []string{softwarePrefix + "astropy >=6"}},

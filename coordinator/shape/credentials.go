@@ -78,8 +78,8 @@ func (s *Shape) checkCredentials(site *Site) *Reason {
 // credentialText describes RuleCredential. Users are not told what is wrong with a site's protection.
 func (r *Reason) credentialText() string {
 	if r.what == "" {
-		return "it is not set up to get credentials; its administrator can change that, see docs/sites/security.md"
+		return "it is not set up to receive credentials; its administrator can change that, see docs/sites/security.md"
 	}
-	return "it may not have the credential " + r.what + "; the job's owner chooses its sites on the account page, " +
-		"or with: consort credential set " + r.what + " --site SITE"
+	return "it is not allowed to use the credential " + r.what + "; the job's owner can allow the site on the " +
+		"account page, or with: consort credential set " + r.what + " --site SITE"
 }

@@ -102,21 +102,21 @@ func (r *Reason) Text() string {
 	case RuleProblem, RuleBudget, RulePackages, RuleTrust:
 		return usertext.Clip(r.what, maxProblem)
 	case RuleDrain:
-		return "it takes no new jobs at the moment"
+		return "it is not accepting new jobs at the moment"
 	case RuleDowntime:
 		return r.what
 	case RuleUser:
-		return "the job's owner may not use it"
+		return "the job's owner may not use this site"
 	case RuleGrant:
 		return fmt.Sprintf("it has no access to %s; an author of the code or an operator can grant that with: %s",
 			need, GrantCommand(r.code.Value().Definition, r.what))
 	case RuleNotWanted:
-		return "the job is only for " + need
+		return "the job is restricted to " + need
 	case RuleAvoided:
-		return "the job avoids it"
+		return "the job is set to avoid this site"
 	case RulePolicy:
 		if code := r.code.Value(); ids.IsScript(code.Definition) {
-			return "its policy allows no scripts of this user with the key " + code.Key
+			return "its policy does not allow this user's scripts signed with the key " + code.Key
 		}
 		if ids.IsDraft(r.code.Value().Version) {
 			return "its policy does not allow the draft " + need
@@ -128,9 +128,9 @@ func (r *Reason) Text() string {
 		}
 		return "it cannot run " + cmp.Or(featureNames[r.what], r.what)
 	case RuleSoftware:
-		return fmt.Sprintf("the job needs %s, and it has %s", need, limit)
+		return fmt.Sprintf("the job needs %s, but the site has %s", need, limit)
 	case RuleURL:
-		return "it may not fetch " + cmp.Or(need, "an input of the job")
+		return "it is not allowed to download " + cmp.Or(need, "an input of the job")
 	case RuleCredential:
 		return r.credentialText()
 	case RuleSlots:

@@ -124,7 +124,7 @@ func TestNotNow(t *testing.T) {
 		t.Error("a site must not lose its jobs because of a problem")
 	}
 	poll.Problem = ""
-	if got := textOf(needs.Refusal(&Site{Poll: poll})); got != "it takes no new jobs at the moment" {
+	if got := textOf(needs.Refusal(&Site{Poll: poll})); got != "it is not accepting new jobs at the moment" {
 		t.Errorf("%q", got)
 	}
 }

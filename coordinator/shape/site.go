@@ -20,7 +20,7 @@ type Downtime struct {
 func (d *Downtime) reason(runLimit int64) Reason {
 	r := Reason{Rule: RuleDowntime, need: runLimit, limit: d.Left, what: "it is in a " + d.Text}
 	if !d.HasBegun {
-		r.what = "the job's run limit does not end before its " + d.Text
+		r.what = "the job's time limit does not end before the site's " + d.Text
 	}
 	return r
 }

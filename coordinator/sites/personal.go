@@ -16,11 +16,11 @@ import (
 // AddPersonal is Add for the site of p with the name that ids.PersonalSite has made.
 func (s *Service) AddPersonal(ctx context.Context, p auth.Principal, name, title string) (string, time.Time, error) {
 	if p.Anonymous {
-		return "", time.Time{}, fmt.Errorf("%w: a personal site needs a login", auth.ErrUnauthenticated)
+		return "", time.Time{}, fmt.Errorf("%w: you must log in to use a personal site", auth.ErrUnauthenticated)
 	}
 	if !ids.ValidSite(name) {
-		return "", time.Time{}, fmt.Errorf("%w: its name must have at most %d small letters, digits and single hyphens, "+
-			"and begin with a letter", ErrInvalid, ids.MaxPersonalName)
+		return "", time.Time{}, fmt.Errorf("%w: its name must have at most %d lower-case letters, digits and "+
+			"single hyphens, and begin with a letter", ErrInvalid, ids.MaxPersonalName)
 	}
 	if err := cmp.Or(s.cfg.Guard.AllowScripts(p), s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(name))); err != nil {
 		return "", time.Time{}, err
@@ -61,7 +61,7 @@ func (s *Service) LimitPersonal(ctx context.Context, p auth.Principal, limit int
 func TrimPersonal(site string, r *siteapi.PollRequest) error {
 	const maxRules, maxPatterns = 200, 50 // the queue of all users distinguishes jobs by them
 	if len(r.Accepts) > maxRules || len(r.URLs)+len(r.Data) > maxPatterns {
-		return fmt.Errorf("%w: the policy of a personal site has at most %d rules and %d patterns of URLs",
+		return fmt.Errorf("%w: the policy of a personal site can have at most %d rules and %d URL patterns",
 			ErrInvalid, maxRules, maxPatterns)
 	}
 	r.Tags = append([]string{ids.ShortSite(site)}, r.Tags...)

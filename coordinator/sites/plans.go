@@ -44,7 +44,7 @@ func (s *Service) CancelDowntime(ctx context.Context, p auth.Principal, site str
 	}
 	planned := all[i].DowntimesFrom(s.cfg.WallClock().UnixMicro())
 	if start.IsZero() && len(planned) > 1 {
-		return fmt.Errorf("%w: %s has %d planned downtimes; give the start of one", command.ErrInvalid, site, len(planned))
+		return fmt.Errorf("%w: %s has %d planned downtimes; give the start time of the one that you mean", command.ErrInvalid, site, len(planned))
 	}
 	for _, d := range planned {
 		if start.IsZero() || d.StartUs/1e6 == start.Unix() {

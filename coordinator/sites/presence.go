@@ -68,9 +68,11 @@ func (st *sitePresence) answers() *siteapi.PollRequest {
 		return &st.poll
 	}
 	poll := st.poll
-	poll.Drain, poll.Problem = true, "it did not confirm its last lease, and gets no jobs for some minutes"
+	poll.Drain, poll.Problem = true, "it did not confirm the last job that it was given, so it gets no jobs for a "+
+		"few minutes"
 	if st.ignored <= 1 {
-		poll.Problem = "it did not confirm its last lease, and gets no jobs until it polls again"
+		poll.Problem = "it did not confirm the last job that it was given, so it gets no jobs until its agent " +
+			"connects again"
 	}
 	return &poll
 }

@@ -166,8 +166,8 @@ func CheckProtocol(version int) error {
 		return fmt.Errorf("%w: the agent speaks protocol %d, this coordinator at most %d: upgrade the coordinator",
 			ErrProtocol, version, siteapi.Protocol)
 	case version < siteapi.OldestProtocol:
-		return fmt.Errorf("%w: the agent speaks protocol %d, this coordinator needs at least %d: replace the program "+
-			"consort-agent by that of the coordinator's version and start it again; running jobs continue",
+		return fmt.Errorf("%w: the agent speaks protocol %d, but this coordinator needs at least %d: install the "+
+			"consort-agent that matches the coordinator's version and restart it; running jobs continue",
 			ErrProtocol, version, siteapi.OldestProtocol)
 	}
 	return nil

@@ -26,8 +26,8 @@ func (s *Service) NodeNotice(a *state.Attempt) string {
 	}
 	for _, suspect := range s.cfg.Presence.Status(a.Site).Suspects {
 		if suspect.Node == a.Facts.GetNode() && a.Facts.GetEndedUs() >= suspect.Since.Add(-margin).UnixMicro() {
-			return fmt.Sprintf("the node %s of site %s may be broken: jobs fail there while equal ones succeed elsewhere. "+
-				"This job may succeed if you run it again", suspect.Node, a.Site)
+			return fmt.Sprintf("the node %s of site %s may be broken: jobs fail there while similar jobs succeed "+
+				"elsewhere. This job may succeed if you run it again", suspect.Node, a.Site)
 		}
 	}
 	return ""

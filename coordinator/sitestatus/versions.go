@@ -153,7 +153,7 @@ func (s *Service) Attention(context.Context) (lines []userapi.Attention, _ error
 		}
 		effect := "Jobs of this version go to other sites, or wait if there is none."
 		if r.IsWaiting() {
-			effect = "It is published when a site has allowed it. Until then, users get the earlier version."
+			effect = "The version is published as soon as a site allows it. Until then, users get the earlier version."
 		}
 		for _, site := range c.losing {
 			if _, _, err := s.cfg.Definitions.ForSite(site, r.Ref()); err != nil {
@@ -163,8 +163,8 @@ func (s *Service) Attention(context.Context) (lines []userapi.Attention, _ error
 				Kind: kindSiteVersion, Urgency: userapi.Soon, Site: site, Code: r.Name, Link: "/help/sites/allow#a-new-version",
 				Title:  fmt.Sprintf("%s %s waits for site %s, which runs an earlier version", r.Name, r.Version, site),
 				Effect: effect,
-				Action: fmt.Sprintf(`At the site, "consort-agent allow %s" shows what has changed, and asks. `+
-					"If the agent cannot read that version, upgrade it.", r.Ref()),
+				Action: fmt.Sprintf(`At the site, run "consort-agent allow %s", which shows the changes and asks `+
+					"for confirmation. If the agent cannot read that version, upgrade the agent.", r.Ref()),
 			})
 		}
 	}

@@ -28,7 +28,7 @@ func (s *Service) Keep(ctx context.Context, p auth.Principal, k userapi.KeepStud
 		return nil, err
 	}
 	if k.Until = k.Until.Truncate(time.Second); k.Until.Before(s.WallClock()) {
-		return nil, fmt.Errorf("%w: until must lie in the future", command.ErrInvalid)
+		return nil, fmt.Errorf(`%w: "until" must be in the future`, command.ErrInvalid)
 	}
 	own, foreign, err := w.expiringBefore(k.Until)
 	kept := &userapi.KeptStudy{Changed: len(own), Bytes: w.Bytes, LimitBytes: s.Quota(p)}
@@ -39,10 +39,10 @@ func (s *Service) Keep(ctx context.Context, p auth.Principal, k userapi.KeepStud
 		return nil, err
 	}
 	if foreign > 0 {
-		w.warn("jobs that expire earlier, and that you or your token may not change: %d", foreign)
+		w.warn("jobs that expire earlier, because you or your token may not change them: %d", foreign)
 	}
 	if w.staying > 0 {
-		w.warn("results that are only at their sites, which delete them unless you download them: %d", w.staying)
+		w.warn("results that exist only at their sites, and will be deleted there unless you download them: %d", w.staying)
 	}
 	kept.Expires, kept.Warnings = w.Expires, w.Warnings
 	return kept, nil
@@ -67,7 +67,7 @@ func (s *Service) extend(ctx context.Context, p auth.Principal, k userapi.KeepSt
 		return nil, err
 	}
 	if own, _, err = w.expiringBefore(k.Until.Add(-24 * time.Hour)); len(own) > 0 {
-		w.warn("the codes of %s allow only a shorter time; a crate keeps all for ever", study.Count(len(own), "job"))
+		w.warn("the codes of %s do not allow keeping files that long; export a crate to keep all files permanently", study.Count(len(own), "job"))
 	}
 	return w, err
 }

@@ -88,7 +88,7 @@ func (w *Study) addRoot(ctx context.Context, id string) error {
 		return err
 	}
 	if found.Job == "" || !strings.HasPrefix(found.Node.Local, found.Job) {
-		return fmt.Errorf("%w: no job that you may read has made that; name a job, a result or sweep:NAME",
+		return fmt.Errorf("%w: no job that you may read produced this; name a job, a result or sweep:NAME",
 			command.ErrInvalid)
 	}
 	w.enqueue(found.Job)

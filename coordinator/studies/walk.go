@@ -108,7 +108,7 @@ func (w *Study) stepOf(id string) *step {
 
 func (w *Study) checkSize(steps int) error {
 	if len(w.queue) > study.MaxJobs || steps > study.MaxSteps {
-		return meter.Limitf("more than %d jobs or %d steps are behind it; name an earlier step", study.MaxJobs, study.MaxSteps)
+		return meter.Limitf("it depends on more than %d jobs or %d steps; name an earlier step", study.MaxJobs, study.MaxSteps)
 	}
 	return nil
 }

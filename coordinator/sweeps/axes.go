@@ -102,9 +102,9 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 	texts, err := each.Values, error(nil)
 	switch {
 	case each.Where != "":
-		err = errors.New(`"where" is only for the rows of a sweep`)
+		err = errors.New(`"where" applies only to values that come from the rows of a sweep`)
 	case each.Text != "" && len(texts) > 0:
-		err = errors.New("give either a text or a list of values")
+		err = errors.New("give either a string or a list of values")
 	case isInput && strings.HasPrefix(usertext.Trim(each.Text), definition.EachScheme):
 		if texts, err = e.readSplit(ctx, name, usertext.Trim(each.Text)); err != nil || texts == nil {
 			return err
@@ -184,7 +184,8 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 	}
 	a := e.axes[i]
 	if !slices.Equal(slices.Sorted(slices.Values(a.sourceRows)), slices.Sorted(slices.Values(rows))) {
-		e.add(input, "sweep:"+ref, "results of one sweep stay together, so it must have the same rows as "+a.columns[0])
+		e.add(input, "sweep:"+ref, "results from one sweep are paired row by row, so this input must select the "+
+			"same rows as "+a.columns[0])
 		return nil
 	}
 	a.columns = append(a.columns, input)
@@ -206,7 +207,7 @@ func (e *expansion) sourceProblem(input string, source *outline, result string) 
 	output, _, _ := strings.Cut(result, "/")
 	switch {
 	case source.Record.Owner != e.caller.Owner():
-		return "only your own sweeps can give inputs row by row"
+		return "only your own sweeps can provide inputs row by row"
 	case !slices.Contains(outputs, output):
 		return fmt.Sprintf("write sweep:NAME/RESULT; the results of %s are %s",
 			source.Record.Name, strings.Join(outputs, ", "))

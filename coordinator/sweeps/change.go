@@ -29,7 +29,7 @@ func (s *Service) Retry(
 	}
 	for _, field := range []string{setting.NotifyField, setting.DestroyField} {
 		if r.Settings[field] != nil {
-			return nil, fmt.Errorf("%w: %s is for a whole sweep, so a retry cannot change it", command.ErrInvalid, field)
+			return nil, fmt.Errorf("%w: %s applies to the whole sweep, so a retry cannot change it", command.ErrInvalid, field)
 		}
 	}
 	var err error
@@ -129,12 +129,14 @@ func (s *Service) retryRowsAtSites(
 		return rows, err
 	}
 
-	note := fmt.Sprintf("sites have %s without a reported start; ", count(len(atSites), "row"))
+	note := fmt.Sprintf("sites have received %s but not yet reported a start; ", count(len(atSites), "row"))
 	if isNewVersion {
-		change.Notes = append(change.Notes, note+"such rows start again with the new version, even if their code has begun")
+		change.Notes = append(change.Notes, note+"these rows restart with the new version, even if their code "+
+			"has already begun")
 		return rows, nil
 	}
-	change.Notes = append(change.Notes, note+"the retry leaves such rows unchanged, because their code may have begun")
+	change.Notes = append(change.Notes, note+"the retry leaves these rows unchanged, because their code may "+
+		"already be running")
 	return slices.DeleteFunc(rows, func(i int) bool { return slices.Contains(atSites, i) }), nil
 }
 
@@ -169,8 +171,8 @@ func (n *saving) changeVersion() (notes []string) {
 	if staying == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the sweep keeps %s of another version, as its table shows; to run all with %s, "+
-		"submit %s with --replace", count(staying, "row"), r.Version, r.Ref())}
+	return []string{fmt.Sprintf("the sweep still has %s from another version, as its table shows; to run all rows "+
+		"with %s, submit %s with --replace", count(staying, "row"), r.Version, r.Ref())}
 }
 
 // withoutFailedInputs leaves out rows whose new job would fail at once, because the row of its input is still failed.
@@ -191,7 +193,8 @@ func (s *Service) withoutFailedInputs(
 	for _, source := range sources {
 		names = append(names, source.Name)
 	}
-	advice := fmt.Sprintf("%s failed only for lack of inputs; retry %s, and such rows get new jobs by themselves",
+	advice := fmt.Sprintf("%s failed only because inputs were missing; retry %s, and these rows then get new jobs "+
+		"automatically",
 		count(all-len(rows), "row"), strings.Join(names, " or "))
 	if len(rows) == 0 {
 		return nil, fmt.Errorf("%w: %s", command.ErrInvalid, advice)
@@ -215,7 +218,8 @@ func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, e
 	if invalid, isInvalid := errors.AsType[*jobs.InvalidError](err); isInvalid {
 		for i, problem := range invalid.Problems {
 			if n.old.isDropped(n.published.Definition, problem.Name) {
-				invalid.Problems[i].Why = fmt.Sprintf("version %s does not have it; leave it out with -p %s=",
+				invalid.Problems[i].Why = fmt.Sprintf("version %s does not have this parameter; leave it out with "+
+					"-p %s=",
 					n.published.Record.Version, problem.Name)
 			}
 		}

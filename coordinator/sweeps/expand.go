@@ -55,7 +55,7 @@ func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, 
 		}
 	}
 	if len(r.Each) == 0 && r.Rows == nil {
-		e.add("", "", "nothing varies; give values for each row, or a table of rows")
+		e.add("", "", "nothing varies in this sweep; give values for each row, or a table of rows")
 	}
 	if r.Pair && e.err() == nil {
 		e.pair()
@@ -85,7 +85,7 @@ func (e *expansion) readFixed(p *plan, given map[string][]string) {
 		switch parameter := e.definition.Parameter(name); {
 		case name == "":
 		case p.Fixed[name] != nil:
-			e.add(name, "", "is given in two spellings")
+			e.add(name, "", "is given twice, with different spellings")
 		case parameter != nil && parameter.Secret:
 			e.secrets[name] = append(e.secrets[name], given[typed]...)
 		default:
@@ -118,7 +118,7 @@ func (e *expansion) markGathered(ctx context.Context, p *plan) error {
 }
 
 func errTooManyRows(n int) error {
-	return fmt.Errorf("%w: these are %d rows or more; a sweep has at most %d", command.ErrTooLarge, n, sweep.MaxRows)
+	return fmt.Errorf("%w: this sweep would have %d rows or more; the limit is %d", command.ErrTooLarge, n, sweep.MaxRows)
 }
 
 // combine makes a row of every combination. The last axis changes fastest.
@@ -180,18 +180,18 @@ func (e *expansion) combine(p *plan) error {
 const maxCells = 2_000_000
 
 func errTooManyCells(rows, columns int) error {
-	return fmt.Errorf("%w: these are %d rows with %d values each; a sweep has at most %d such values",
+	return fmt.Errorf("%w: this sweep would have %d rows with %d values each; the limit is %d values in total",
 		command.ErrTooLarge, rows, columns, maxCells)
 }
 
 func (e *expansion) sameNameProblem(p *plan, first, second int, name string) string {
 	if e.places[first] != e.places[second] {
-		return fmt.Sprintf("the row %q is in %s, too; remove one, or give them different names in a column %q "+
-			"(--column row=COLUMN)",
+		return fmt.Sprintf("the row %q also appears in %s; remove one of them, or give them different names in a "+
+			"column %q (--column row=COLUMN)",
 			name, e.places[first], rowColumn)
 	}
 	if p.Rows[first].Cells == p.Rows[second].Cells {
-		return fmt.Sprintf("the row %q comes twice, because a value does", name)
+		return fmt.Sprintf("the row %q appears twice, because a value is repeated", name)
 	}
 	return fmt.Sprintf("two rows would have the name %q; use a table of rows with a column %q", name, rowColumn)
 }

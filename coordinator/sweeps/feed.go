@@ -101,7 +101,7 @@ func (f *feeder) tend(ctx context.Context, r *state.Sweep) (t trouble, hasTroubl
 
 // problemOf returns what users read about an error that has lasted for some time.
 func problemOf(err error, lasted time.Duration) string {
-	const prefix = "further rows get no jobs at present: "
+	const prefix = "no further rows can start at the moment: "
 	switch {
 	case errors.Is(err, command.ErrOverLimit), errors.Is(err, command.ErrClosed):
 		return usertext.Clip(fmt.Sprint(prefix, err), 1000)
@@ -109,7 +109,7 @@ func problemOf(err error, lasted time.Duration) string {
 		errors.Is(err, definitions.ErrNotFound): // an access rule hides the code
 		return prefix + "its owner may not run this code any more"
 	case lasted >= quietTime:
-		return prefix + "the server has a problem, and its log says which"
+		return prefix + "the server has a problem; its log has the details"
 	}
 	return ""
 }

@@ -114,7 +114,7 @@ func (s *Service) Release(ctx context.Context, p auth.Principal, name string) er
 	case err != nil:
 		return err
 	case r.Generation > 0:
-		return fmt.Errorf("%w: the sweep %s was submitted, and needs its files", command.ErrInvalid, name)
+		return fmt.Errorf("%w: the sweep %s was already submitted, and still needs its files", command.ErrInvalid, name)
 	}
 	// An expiry, unlike a deletion, takes no jobs of a sweep that was submitted just now.
 	_, err = command.Do(ctx, s.cfg.Log, p.Command(&command.ChangeSweep{Id: r.Id, ExpireUs: r.ExpiresUs}))

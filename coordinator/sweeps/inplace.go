@@ -29,8 +29,8 @@ func (n *saving) checkInPlace() error {
 
 // InPlaceAdvice says how to retry the rows of a sweep that runs in place.
 func InPlaceAdvice(name string) string {
-	return "Rows that run in place start again only with your key. On the machine that submitted them, run: " +
-		"consort sweep retry " + name
+	return "Rows that run in place can only be restarted with your signing key. On the machine that submitted " +
+		"them, run: consort sweep retry " + name
 }
 
 // isNextRound reports whether the new version is only there to let failed rows start again in place.

@@ -80,20 +80,20 @@ func (m *merger) merge(mayReplace bool) error {
 	}
 
 	if len(next.Rows) > 0 && m.change.Replaced > 0 && !mayReplace {
-		return fmt.Errorf("%w: the sweep %s exists, and differs in %s: %s. Nothing was changed. "+
-			"Use --replace to run such rows again, and what depends on them; or choose another name",
+		return fmt.Errorf("%w: the sweep %s already exists, and differs in %s: %s. Nothing was changed. Use "+
+			"--replace to rerun these rows and the jobs that depend on them, or choose another name",
 			ErrDiffers, m.old.Record.Name, count(m.change.Replaced, "row"), strings.Join(m.differences, "; "))
 	}
 	if m.old != nil && m.change.Kept > 0 && !maps.EqualFunc(m.old.plan.Settings, next.Settings, slices.Equal) {
-		m.note("the settings have changed; that counts only for rows that get a new job")
+		m.note("the settings have changed; the change applies only to rows that get a new job")
 	}
 	if m.expired > 0 {
-		m.note("the files of %s have expired; to compute one again, delete its job and submit again",
+		m.note("the files of %s have expired; to recompute a row, delete its job and submit the sweep again",
 			count(m.expired, "completed row"))
 	}
 	if m.fetched > 0 {
-		m.note("the files behind the URLs of %s were not compared, and may have changed; to fetch them again, delete "+
-			"the row's job and submit again, or choose another name", count(m.fetched, "kept row"))
+		m.note("the files at the URLs of %s were not compared, and may have changed; to download them again, "+
+			"delete the row's job and submit again, or choose another name", count(m.fetched, "kept row"))
 	}
 	return nil
 }
@@ -154,9 +154,10 @@ func (m *merger) alignColumns() error {
 func otherColumns(old, asked []string) string {
 	switch {
 	case len(old) == 0:
-		return "varies nothing, as for a single job with a name, and this submit varies " + strings.Join(asked, ", ")
+		return "is a single named job in which nothing varies, but this submission varies " +
+			strings.Join(asked, ", ")
 	case len(asked) == 0:
-		return "varies " + strings.Join(old, ", ") + ", so a single job cannot have its name"
+		return "varies " + strings.Join(old, ", ") + ", so a single job cannot use the same name"
 	}
 	return "varies " + strings.Join(old, ", ") + ", and not " + strings.Join(asked, ", ")
 }
@@ -214,8 +215,9 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 		}
 		switch {
 		case !isSame && origin < 0 && m.definition.IsPrivate() && state.isUnstarted():
-			return fmt.Errorf("%w: rows such as %s have not started, and this command does not sign them for the changed "+
-				"script; give all rows, or abort the sweep first. Nothing was changed", ErrDiffers, r.Name)
+			return fmt.Errorf("%w: some rows, such as %s, have not started, and this command leaves them out, so "+
+				"they would not be signed for the changed script; include all rows, or abort the sweep first. "+
+				"Nothing was changed", ErrDiffers, r.Name)
 		case !isSame && m.leaves(state, origin >= 0):
 			m.note(userapi.EarlierRowsNote)
 			r.Cells, r.Changes, m.next.HasVersions = m.cellsOf(old, before), before.Changes, true
@@ -237,10 +239,10 @@ func (m *merger) mergeOldRows(asked map[string]int, mayReplace bool) error {
 		m.next.Rows[i].Changes = shared.of(r.Changes)
 	}
 	if unnamed > 0 {
-		m.note("the sweep has %s that this submit does not have; such rows stay in it", count(unnamed, "row"))
+		m.note("the sweep has %s that this submission does not include; such rows stay in the sweep", count(unnamed, "row"))
 	}
 	if unnamedReplaced > 0 {
-		m.note("the change also runs %s again that this submit does not have, and what depends on them",
+		m.note("the change also reruns %s that this submission does not include, and the jobs that depend on them",
 			count(unnamedReplaced, "row"))
 	}
 	return m.values.err
@@ -324,7 +326,7 @@ func (m *merger) compare(before, r *planRow, d *definition.Definition, keepsJob 
 		case m.values.same(m.next, name, had, now):
 			delete(r.Changes, name)
 		case isResource(name):
-			m.note("%s has changed; that counts only for rows that get a new job", name)
+			m.note("%s has changed; the change applies only to rows that get a new job", name)
 			if delete(r.Changes, name); keepsJob {
 				r.Changes = withChange(r.Changes, map[string][]string{name: itemTexts(had)})
 			}
@@ -360,11 +362,11 @@ func (m *merger) differIn(name string, r *planRow, had, now []item) {
 	before, after := describe(had), describe(now)
 	hasOtherKey := func(a, b item) bool { return a.Text == b.Text && a.URL != b.URL }
 	if slices.EqualFunc(had, now, hasOtherKey) {
-		m.differ("the URL for %s has another key, which could give another file", place)
+		m.differ("the URL for %s has a different access key, so it could return a different file", place)
 		return
 	}
 	if before == after {
-		m.differ("%s has another source, or its sweep has more rows", place)
+		m.differ("%s comes from a different source, or its source sweep has more rows", place)
 		return
 	}
 	m.differ("%s was %s and is %s now", place, before, after)

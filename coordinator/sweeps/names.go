@@ -32,7 +32,7 @@ func rowNameProblem(name string) string {
 	case len(name) > maxRowName:
 		return fmt.Sprintf("the name of a row has at most %d bytes", maxRowName)
 	case strings.ContainsAny(name, `/\`) || filelist.CheckPath(name) != nil:
-		return "the name of a row must be possible as the name of a folder: without slashes and control characters"
+		return "the name of a row must be a valid directory name, without slashes or control characters"
 	}
 	return ""
 }

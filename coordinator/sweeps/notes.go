@@ -14,8 +14,8 @@ func (s *Sheet) Notes() (notes []string) {
 		notes = append(notes, note)
 	}
 	if s.hasMoreValues {
-		notes = append(notes, fmt.Sprintf("the rows have returned more than %d different names; the values with the "+
-			"other names are only in their jobs", maxReturned))
+		notes = append(notes, fmt.Sprintf("the rows returned values with more than %d different names; the "+
+			"remaining values are shown only in their jobs", maxReturned))
 	}
 	return notes
 }
@@ -38,7 +38,8 @@ func (s *Sheet) describeValueNotes() string {
 func (o *outline) describeGrowth(sources []*state.Sweep) (notes []string) {
 	for _, source := range sources {
 		if more := int(source.Rows) - o.sourceRows[source.Id]; more > 0 {
-			notes = append(notes, fmt.Sprintf("this sweep has no row for %s of %s; submit it again to add what is missing",
+			notes = append(notes, fmt.Sprintf("this sweep has no row for %s of %s; submit it again to add the "+
+				"missing rows",
 				count(more, "row"), source.Name))
 		}
 	}

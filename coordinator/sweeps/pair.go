@@ -76,7 +76,8 @@ func match(a, b *axis, namesOfA, namesOfB []string) (partners []int, lone []defi
 	}
 	add := func(of, other *axis, i int) {
 		lone = append(lone, definition.Problem{
-			Name: of.columns[0], Value: of.choices[i].tag, Why: "has no partner with its name in " + other.columns[0],
+			Name: of.columns[0], Value: of.choices[i].tag, Why: "has no partner with a matching name in " +
+				other.columns[0],
 		})
 	}
 	for i, name := range namesOfA {

@@ -46,7 +46,7 @@ func (s *Service) checkLimits(l userapi.SweepLimits) error {
 	}
 	for _, n := range []*int{l.Parallel, l.MaxFailures} {
 		if n != nil && (*n < 0 || *n > state.MaxRows) {
-			return fmt.Errorf("%w: a limit of rows or of failures must be 1 to %d, or 0 for none", command.ErrInvalid,
+			return fmt.Errorf("%w: a limit on parallel rows or on failures must be 1 to %d, or 0 for no limit", command.ErrInvalid,
 				state.MaxRows)
 		}
 	}
@@ -71,7 +71,7 @@ func limitsOf(l userapi.SweepLimits) *command.SweepLimits {
 func whyHeldBack(r *state.Sweep) string {
 	switch {
 	case r.HasStopped() && r.WithoutJob() > 0:
-		return fmt.Sprintf("it has stopped at its limit of %s; retry or resume it", count(int(r.MaxFailures), "failure"))
+		return fmt.Sprintf("it has stopped after reaching its limit of %s; retry or resume it", count(int(r.MaxFailures), "failure"))
 	case r.Paused && r.HasWork():
 		return "it is paused; no further row starts until it is resumed"
 	}

@@ -112,8 +112,8 @@ func (r *planRow) size() int {
 	return bytes
 }
 
-var errValuesTooLarge = fmt.Errorf("%w: the values of all rows have more than %d MiB; give what is the same in all "+
-	"rows as a fixed value", command.ErrTooLarge, maxValueBytes>>20)
+var errValuesTooLarge = fmt.Errorf("%w: the values of all rows total more than %d MiB; if a value is the same in "+
+	"all rows, give it as a fixed value", command.ErrTooLarge, maxValueBytes>>20)
 
 // checkSize refuses a plan before it is encoded, because rows that share a value in memory do not in JSON. It counts
 // the memory for the JSON of the largest row.

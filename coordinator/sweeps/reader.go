@@ -237,7 +237,7 @@ func (r *reader) input(place, text string) item {
 	var err error
 	switch {
 	case !isKnown:
-		err = fmt.Errorf("this file did not come with the request")
+		err = fmt.Errorf("the request does not include this file")
 	case f.SHA256 == "":
 		it, err = r.folder(it.Text, f)
 	default:
@@ -262,7 +262,7 @@ func checkFile(f userapi.SweepFile) error {
 
 func (r *reader) folder(name string, folder userapi.SweepFile) (item, error) {
 	if folder.Collection && r.definition.Reproduction == nil {
-		return item{}, errors.New("only a reproduction takes a collection by its list")
+		return item{}, errors.New("a collection can be given as a file list only in a reproduction")
 	}
 	for below, f := range folder.Members {
 		if !r.take(itemMemory + 4*(len(name)+len(below))) { // the JSON of the plan has the path, too

@@ -99,7 +99,7 @@ func (n *saving) command(id, owner string) (*command.SaveSweep, error) {
 		Varies: usertext.Clip(strings.Join(n.plan.Columns, ", "), 200),
 	}
 	if len(body.Sources) > state.MaxSources {
-		return nil, fmt.Errorf("%w: a sweep takes inputs from at most %d others", command.ErrTooLarge, state.MaxSources)
+		return nil, fmt.Errorf("%w: a sweep can take inputs from at most %d other sweeps", command.ErrTooLarge, state.MaxSources)
 	}
 	for _, secret := range n.plan.Secrets {
 		body.Secrets = append(body.Secrets, secret.parameter())

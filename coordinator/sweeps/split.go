@@ -102,7 +102,7 @@ func (o *outline) listed() (rows, failure string) {
 	case !o.plan.Split.isPending():
 		return strconv.Itoa(o.Len()), ""
 	case uws.Phase(o.current(0).GetPhase()).Final():
-		return "", "sweep " + o.Record.Name + " has not got its rows"
+		return "", "the rows of sweep " + o.Record.Name + " have not been created"
 	}
 	return "", ""
 }
@@ -135,7 +135,7 @@ func (e *expansion) listSplit(ctx context.Context, id, result, folder string) (p
 		return nil, "", err
 	}
 	if j.Definition.Output(result) == nil && result != "result" {
-		return nil, fmt.Sprintf("%s makes no result %q", script.ShownNameOf(j.Definition), result), nil
+		return nil, fmt.Sprintf("%s does not produce a result %q", script.ShownNameOf(j.Definition), result), nil
 	}
 	completed, failure, err := service.Awaited(e.caller, id)
 	if err != nil || failure != "" {
@@ -149,7 +149,7 @@ func (e *expansion) listSplit(ctx context.Context, id, result, folder string) (p
 		return nil, "", err
 	}
 	if out := j.Output(result); out != nil && !out.Collection {
-		return nil, fmt.Sprintf("it is one file; give it to all rows as consort:%s/%s", id, result), nil
+		return nil, fmt.Sprintf("the result is a single file; give it to all rows as consort:%s/%s", id, result), nil
 	} else if out != nil {
 		listing, err := service.Listing(ctx, j, out)
 		if err != nil || !e.take(jobs.MemberMemory*len(listing.Files)) {
@@ -158,7 +158,7 @@ func (e *expansion) listSplit(ctx context.Context, id, result, folder string) (p
 		paths = itemsOf(listing, folder)
 	}
 	if paths == nil {
-		problem = fmt.Sprintf("job %s has made no such files", completed)
+		problem = fmt.Sprintf("job %s produced no such files", completed)
 	}
 	return paths, problem, nil
 }
@@ -223,8 +223,8 @@ func (m *merger) mergePending(mayReplace bool) error {
 	now, _ := json.Marshal(pending.Request)
 	isSame := string(before) == string(now) && m.old.Definition.Version == m.definition.Version
 	if !isSame && !mayReplace {
-		return fmt.Errorf("%w: the sweep %s exists, and its rows cannot be compared with files that do not exist yet. "+
-			"Use --replace to run all rows again, and what depends on them; or choose another name",
+		return fmt.Errorf("%w: the sweep %s already exists, and its rows cannot be compared with files that do "+
+			"not exist yet. Use --replace to rerun all rows and the jobs that depend on them, or choose another name",
 			ErrDiffers, m.old.Record.Name)
 	}
 
@@ -256,7 +256,7 @@ func (s *Service) checkSplit(old *Sheet, asked *plan) error {
 		downstream, err := v.Downstream(old.Record.Id)
 		for source := range asked.Split.Listed {
 			if downstream[source] {
-				return fmt.Errorf("%w: the rows would come from %s, which waits for them", command.ErrInvalid, source)
+				return fmt.Errorf("%w: the rows would come from %s, which itself waits for these rows", command.ErrInvalid, source)
 			}
 		}
 		return err
@@ -277,7 +277,7 @@ func (st *starter) updateSplit(ctx context.Context) error {
 		}
 		if failure != "" {
 			if split.IsPending && !split.IsEmpty { // other rows fail by their inputs, and then follow a retry
-				st.failure = "the rows cannot be made: " + failure
+				st.failure = "the rows cannot be created: " + failure
 			}
 			return nil
 		}
@@ -294,7 +294,7 @@ func (st *starter) updateSplit(ctx context.Context) error {
 	r.Values, r.Key = withChange(r.Values, st.secrets), st.sweep.plan.Key
 	_, err := st.submit(ctx, st.owner, &r, st.sweep)
 	if isFinal(err) || errors.Is(err, ErrDiffers) {
-		st.failure = "the rows cannot be made: " + err.Error()
+		st.failure = "the rows cannot be created: " + err.Error()
 		return nil
 	}
 	return cmp.Or(err, command.ErrChanged)
@@ -307,7 +307,7 @@ func (st *starter) listedNow(id string) (listed, failure string, err error) {
 	source := st.sources[id]
 	if source == nil {
 		if source, err = st.outline(id); errors.Is(err, command.ErrNotFound) {
-			return "", "a sweep was deleted from which they come", nil
+			return "", "the sweep that they come from was deleted", nil
 		} else if err != nil {
 			return "", "", err
 		}
@@ -320,10 +320,10 @@ func (st *starter) listedNow(id string) (listed, failure string, err error) {
 func (s *split) waitsFor() string {
 	for _, source := range slices.Sorted(maps.Keys(s.Listed)) {
 		if s.Listed[source] == "" && ids.ValidJob(source) {
-			return "its rows are made when job " + source + " has completed"
+			return "its rows will be created when job " + source + " has completed"
 		}
 	}
-	return "its rows are made when the sweep before it has its rows"
+	return "its rows will be created when the upstream sweep has its rows"
 }
 
 // surplusReason is why a row fails whose file a new split lacks. A sweep cannot lose rows, because others name them by
@@ -360,5 +360,6 @@ func (m *merger) addSurplus(r planRow) {
 		m.change.Replaced++
 	}
 	m.next.Rows = append(m.next.Rows, r)
-	m.note("rows whose files the new collection lacks count as failed, so that no gather has their old results")
+	m.note("rows whose files are missing from the new collection count as failed, so that their old results are " +
+		"not gathered")
 }

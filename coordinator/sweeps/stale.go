@@ -10,8 +10,8 @@ import (
 
 // A row that has gathered another sweep does not follow rows that are added there, or retried after a partial gather.
 
-const staleNote = "rows are out of date, because a sweep that they have gathered has changed; to run them again, " +
-	"submit with --replace"
+const staleNote = "some rows are out of date, because a sweep whose results they gathered has changed; to run " +
+	"them again, submit with --replace"
 
 func (p *plan) gathers() bool {
 	for _, items := range p.Fixed {

@@ -176,7 +176,7 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 		from := &command.RowOfSweep_Source{Sweep: it.Sweep, Index: it.Row}
 		row.From = append(row.From, from)
 		if source == nil {
-			failure, failedBy = fmt.Sprintf("input %s was to come from a sweep that was deleted", input), ""
+			failure, failedBy = fmt.Sprintf("input %s should have come from a sweep that was deleted", input), ""
 			continue
 		}
 
@@ -185,7 +185,7 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 		request.Parameters[input] = []string{definition.ResultScheme + from.Job + "/" + it.Result}
 		request.RowByRow = append(request.RowByRow, input)
 		if uws.Phase(ended.Phase) != uws.Completed && failure == "" {
-			failure = fmt.Sprintf("input %s was to come from row %s of %s, which did not complete",
+			failure = fmt.Sprintf("input %s should have come from row %s of %s, which did not complete",
 				input, it.Text, source.Record.Name)
 			if failedBy = it.Sweep; ended.Job != "" && !ended.Gone {
 				failure += " (job " + ended.Job + ")"

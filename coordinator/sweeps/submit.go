@@ -76,7 +76,7 @@ func (s *Service) checkNameIsUsable(p auth.Principal, name string) error {
 		case errors.Is(err, state.ErrNotFound):
 			return nil
 		case err == nil && r.IsVisible() && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(r)) != nil:
-			return fmt.Errorf("%w: the sweep %s runs a code that this token is not for; choose another name", ErrDiffers, name)
+			return fmt.Errorf("%w: the sweep %s runs a code that this token may not use; choose another name", ErrDiffers, name)
 		}
 		return err
 	})
@@ -177,7 +177,8 @@ func (s *Service) newExpansion(ctx context.Context, p auth.Principal, old *Sheet
 // mergeRequest makes the next plan of the sweep.
 func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, byLeader bool) (*merger, error) {
 	if r.OnlyFailed && !e.definition.IsPrivate() {
-		return nil, fmt.Errorf("%w: onlyFailed is for scripts; retry the sweep with another version", command.ErrInvalid)
+		return nil, fmt.Errorf("%w: onlyFailed applies only to scripts; for a published code, retry the sweep "+
+			"with another version", command.ErrInvalid)
 	}
 	asked, err := e.expand(ctx, r)
 	if err != nil {

@@ -41,7 +41,7 @@ const maxColumnProblems = 5
 
 func (e *expansion) readTable(t *userapi.RowsTable) {
 	if len(t.Rows) == 0 || len(t.Rows) > sweep.MaxRows {
-		e.add("", "", fmt.Sprintf("the table has %d rows below the names of its columns; give 1 to %d",
+		e.add("", "", fmt.Sprintf("the table has %d rows below its header; it must have 1 to %d",
 			len(t.Rows), sweep.MaxRows))
 		return
 	}
@@ -57,7 +57,8 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 			continue
 		}
 		if typed == "" {
-			e.add(fmt.Sprint(userapi.ColumnPlace, i+1), "", "has no name; if it is the index of pandas or R, save the table without it")
+			e.add(fmt.Sprint(userapi.ColumnPlace, i+1), "", "has no name; if it is a pandas or R index column, "+
+				"save the table without it")
 			continue
 		}
 		if slices.Contains(t.Keep, typed) {
@@ -74,7 +75,7 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 		e.stop(errTooManyCells(len(t.Rows), width))
 	}
 	if slices.Contains(a.columns, "") {
-		e.add("", "", "to take only some columns of a table, choose them: --column NAME=COLUMN")
+		e.add("", "", "to use only some columns of a table, select them with --column NAME=COLUMN")
 	}
 	if len(e.problems) > 0 || !e.addAxis(a, len(t.Rows)) {
 		return
@@ -87,7 +88,7 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 	for n, line := range t.Rows {
 		c := &a.choices[n]
 		if c.place = line.Place(n); len(line.Cells) != len(t.Columns) {
-			e.add(c.place, "", fmt.Sprintf("has %d cells, and the table has %d columns", len(line.Cells), len(t.Columns)))
+			e.add(c.place, "", fmt.Sprintf("has %d cells, but the table has %d columns", len(line.Cells), len(t.Columns)))
 			return
 		}
 		for k, name := range a.columns {

@@ -188,7 +188,7 @@ func (s *Service) whyRowsWait(r *state.Sweep, sources []*state.Sweep) string {
 		return "its limit is " + count(int(r.Parallel), "row") + " at once"
 	}
 	if limit, room := s.roomOf(r.Owner); limit > 0 && room <= 0 {
-		return fmt.Sprintf("further rows follow when jobs end; your limit is %d jobs at once", limit)
+		return fmt.Sprintf("more rows will start when jobs end; your limit is %d jobs at once", limit)
 	}
 	for _, source := range sources {
 		if !source.HasEnded() {

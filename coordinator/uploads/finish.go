@@ -75,7 +75,8 @@ func (r *receiver) makeSafe(ctx context.Context, record *state.Upload, f *finish
 
 	var failure error
 	if described, _ := ParseMetadata(record.Metadata); described.SHA256 != "" && described.SHA256 != file.SHA256 {
-		failure = fmt.Errorf("%w: the file arrived with the SHA-256 %s, not %s, and was removed; did it change meanwhile?",
+		failure = fmt.Errorf("%w: the file arrived with the SHA-256 %s, not %s, and was removed; did it change "+
+			"during the upload?",
 			ErrChecksum, file.SHA256, described.SHA256)
 	}
 	for pause := (retry.Backoff{First: time.Second, Max: time.Minute}); ; {

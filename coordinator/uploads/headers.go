@@ -62,7 +62,7 @@ func parseChecksum(header string) (h hash.Hash, want []byte, err error) {
 	want, err = base64.StdEncoding.DecodeString(encoded)
 	newHash := map[string]func() hash.Hash{"sha256": sha256.New, "sha1": sha1.New}[algorithm]
 	if err != nil || newHash == nil {
-		return nil, nil, fmt.Errorf("%w: Upload-Checksum must be one of %s, a blank, and the hash in Base64",
+		return nil, nil, fmt.Errorf("%w: Upload-Checksum must be one of %s, followed by a space and the hash in Base64",
 			command.ErrInvalid, Algorithms)
 	}
 	return newHash(), want, nil

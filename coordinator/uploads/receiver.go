@@ -172,7 +172,7 @@ func (r *receiver) add(ctx context.Context, t *transfer, o order, piece *Piece) 
 	}
 	return r.partial(record).Append(ctx, io.TeeReader(body, h), func() error {
 		if !bytes.Equal(h.Sum(nil), want) {
-			return fmt.Errorf("%w: the bytes of the request do not have its Upload-Checksum; send them again", ErrChecksum)
+			return fmt.Errorf("%w: the request's body does not match its Upload-Checksum; send it again", ErrChecksum)
 		}
 		return nil
 	})

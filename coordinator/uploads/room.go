@@ -101,6 +101,6 @@ func (s *Service) checkRoomForCopy(ctx context.Context, bytes int64) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: no second coordinator has room for a copy of %s; tell the operator",
+	return fmt.Errorf("%w: no second coordinator has enough free space for a copy of %s; tell the operator",
 		content.ErrDiskLow, config.Size(bytes).Decimal())
 }

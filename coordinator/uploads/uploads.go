@@ -35,7 +35,7 @@ var (
 	// ErrOffset is returned for bytes that do not follow those that have arrived.
 	ErrOffset = errors.New("wrong offset")
 	// ErrLocked is returned while another request sends bytes of the upload.
-	ErrLocked = errors.New("another request sends this upload at the moment")
+	ErrLocked = errors.New("another request is sending this upload at the moment")
 	// ErrChecksum is returned for bytes that do not have the checksum that the client gave. They are dropped.
 	ErrChecksum = errors.New("wrong checksum")
 	// ErrAway is returned if the node with the bytes of an upload does not answer.

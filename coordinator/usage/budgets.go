@@ -83,14 +83,15 @@ func (s *Service) Attention(context.Context) (lines []userapi.Attention, err err
 				continue
 			}
 			seen[b.Site] = true
-			effect := "Its new jobs wait until that period ends. Running jobs continue."
+			effect := "The group's new jobs wait until that period ends. Running jobs continue."
 			if b.Site != "" {
-				effect = "Its new jobs run only at other sites until that period ends. Running jobs continue."
+				effect = "The group's new jobs run only at other sites until that period ends. Running jobs continue."
 			}
 			lines = append(lines, userapi.Attention{
 				Kind: "budget", Urgency: userapi.Soon, Group: g.Name, Site: b.Site, Title: usedUpText(g.Name, b), Effect: effect,
-				Action: "Decide whether the group gets more. Operators raise a budget with consort budget set.",
-				Link:   "/usage#budgets",
+				Action: "Decide whether the group should get more core hours. Operators raise a budget with " +
+					"consort budget set.",
+				Link: "/usage#budgets",
 			})
 		}
 	}

@@ -55,7 +55,7 @@ func ParseQuery(asked userapi.UsageQuery) (q Query, err error) {
 		q.Before, err = ParseMonth("before", asked.Before)
 	}
 	if err == nil && q.Before <= q.After {
-		err = fmt.Errorf("%w: the period is empty: before must be later than after", command.ErrInvalid)
+		err = fmt.Errorf(`%w: the period is empty: "before" must be later than "after"`, command.ErrInvalid)
 	}
 	return q, err
 }
@@ -114,7 +114,7 @@ func (s *Service) Report(ctx context.Context, p auth.Principal, q Query) (*Repor
 			}
 		}
 		if len(sums.rows) > maxRows {
-			return fmt.Errorf("%w: the sums have more than %d rows; choose a shorter period, or sum by less",
+			return fmt.Errorf("%w: the report has more than %d rows; choose a shorter period, or group by fewer fields",
 				command.ErrTooLarge, maxRows)
 		}
 		r.Of = strings.Join(texts, " and ")

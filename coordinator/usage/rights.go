@@ -71,7 +71,7 @@ func (s *Service) parts(p auth.Principal, q *Query) (parts []part, err error) {
 	}
 	group, user, code := q.Only[state.OfGroup], q.Only[state.OfUser], q.Only[state.OfCode]
 	if len(parts) == 0 && (user != "" && user != r.User || user == "" && group != "" && !slices.Contains(r.Groups, group)) {
-		return nil, fmt.Errorf("%w: you can see the use of yourself, your groups and your sites", auth.ErrForbidden)
+		return nil, fmt.Errorf("%w: you can see only your own usage and that of your groups and sites", auth.ErrForbidden)
 	}
 	add(state.OfUser, r.User, "your jobs")
 	if q.names(state.OfGroup) && !q.names(state.OfUser) && (code == "" || s.mayRead(p, code)) {

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrLevel is returned in a cluster that keeps no sums yet.
-var ErrLevel = fmt.Errorf("%w: sums of use and budgets need feature level %d; see consort cluster upgrade",
+var ErrLevel = fmt.Errorf("%w: usage reports and budgets need feature level %d; see consort cluster upgrade",
 	command.ErrInvalid, command.LevelSecondRelease)
 
 // State is the replicated state.
@@ -52,8 +52,8 @@ func ParseMonth(name, text string) (state.Month, error) {
 	}
 	month := state.MonthOf(t)
 	if !month.Start().Equal(t) {
-		return 0, fmt.Errorf("%w: %s: use is summed by whole months in UTC, and %.64q is not the beginning of one; "+
-			"take %v-01 or %v-01", command.ErrInvalid, name, text, month, month+1)
+		return 0, fmt.Errorf("%w: %s: usage is summed by whole months in UTC, and %.64q is not the start of a "+
+			"month; use %v-01 or %v-01", command.ErrInvalid, name, text, month, month+1)
 	}
 	return month, nil
 }

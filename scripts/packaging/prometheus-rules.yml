@@ -20,7 +20,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The coordinators have no leader'
-          description: 'Users get no answers, and no job starts. Start the other nodes, or repair their network.'
+          description: 'Users get no responses, and no job starts. Start the other nodes, or repair their network.'
 
       - alert: ConsortNodeUnfit
         expr: max by (job, node) (consort_attention{kind="node"}) > 0
@@ -107,8 +107,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: 'Mails cannot be sent'
-          description: 'Notices are given up after a day. Check the mail server, and [mail] in coordinator.toml.'
+          summary: 'Emails cannot be sent'
+          description: 'Notifications are dropped after a day. Check the mail server, and [mail] in coordinator.toml.'
 
       - alert: ConsortNeedsAttention
         expr: |

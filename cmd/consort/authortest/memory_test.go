@@ -47,10 +47,10 @@ func TestLimitsOfMoreMemory(t *testing.T) {
 		end           string
 	}{
 		"not asked for":    {plain, "", 0, []int64{1024}, "it had"},
-		"the user asks":    {plain, "--more-memory", 0, []int64{1024, 2048, 4096, 6144}, "allows no more"},
+		"the user asks":    {plain, "--more-memory", 0, []int64{1024, 2048, 4096, 6144}, "the maximum for this code"},
 		"the user objects": {asking, "--more-memory=no", 0, []int64{1024}, "it had"},
-		"the code asks":    {asking, "", 1500, []int64{1024, 1500}, "no site can give it more"},
-		"no maximum":       {open, "--more-memory", 3000, []int64{1024, 2048, 3000}, "no site can give it more"},
+		"the code asks":    {asking, "", 1500, []int64{1024, 1500}, "no site can provide more"},
+		"no maximum":       {open, "--more-memory", 3000, []int64{1024, 2048, 3000}, "no site can provide more"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

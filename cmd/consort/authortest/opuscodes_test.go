@@ -245,7 +245,7 @@ func TestTextOfInputAtServer(t *testing.T) {
 	w.PostAs(coordtest.Alice, "/rest/my-code/"+other+"/parameters", http.StatusSeeOther, "ids", "https://archive.example/a")
 	wantIDs(other, "", 1)
 	w.WantWords(w.PostAs(coordtest.Alice, "/rest/my-code/"+other+"/parameters", http.StatusBadRequest, "ids", "2").Text(),
-		"text cannot replace")
+		"cannot be changed to a text value")
 
 	w.alice.ok("job run", draft)
 	attempt := w.TakeLeaseOf(draft)

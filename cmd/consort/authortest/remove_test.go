@@ -58,7 +58,7 @@ func TestRemoveSite(t *testing.T) {
 	attempt := w.TakeLeaseOf(job)
 	w.operator.ok("user set bob --role site-admin:paris")
 	w.bob.want(6, "", "site remove paris --yes")
-	w.operator.want(1, "drain it and wait", "site remove paris --yes")
+	w.operator.want(1, "drain the site and wait", "site remove paris --yes")
 	attempt.Commit(siteapi.Facts{}, coordtest.MainOutput("42"))
 	w.WaitPhase(job, "COMPLETED")
 	w.operator.ok("site remove paris --yes")

@@ -62,7 +62,7 @@ func TestJobsOfDisabledUserWait(t *testing.T) {
 	w.operator.want(0, "running jobs of alice: 1.", "user set alice --disabled")
 	w.operator.want(0, "consort job abort --owner alice", "user set alice --disabled")
 	w.TakeLeaseOf(w.bob.ok("job submit trial")).Commit(siteapi.Facts{}, coordtest.MainOutput("bob's"))
-	w.WantWords(w.job(waiting).Reason, "its owner is disabled")
+	w.WantWords(w.job(waiting).Reason, "its owner's account is disabled")
 
 	w.operator.want(0, "can start", "user set alice --disabled=false")
 	w.TakeLeaseOf(waiting)

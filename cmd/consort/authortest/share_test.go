@@ -30,7 +30,7 @@ func TestTokenEndsWithLogin(t *testing.T) {
 	if !got.Expires.Equal(login.Expires) {
 		t.Errorf("without --days the token ends at %s, want the end of the login, %s", got.Expires, login.Expires)
 	}
-	w.alice.want(1, "must not be valid for longer", "token add --days 31")
+	w.alice.want(1, "cannot be valid for longer", "token add --days 31")
 }
 
 func TestKeepAndShareByFilter(t *testing.T) {

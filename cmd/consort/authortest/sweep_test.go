@@ -202,12 +202,12 @@ func TestTableOfRows(t *testing.T) {
 	submit(1, "line 2, column resource_cores", "row,resource_cores\na,65\n")
 	submit(1, "a secret cannot be varied", "password\nx\n")
 	submit(1, "number: is given twice", "number\n1\n", "-p", "number=2")
-	submit(1, "the index of pandas", ",number\n0,1\n")
+	submit(1, "a pandas or R index column", ",number\n0,1\n")
 	w.alice.want(1, "more than 64 MiB", "sweep submit fold --name x --each period=1..1200 --each",
 		"series=https://example.org/"+strings.Repeat("x", 60_000))
 	submit(1, "has 0 rows", "number\n")
 	w.alice.want(1, "ranges work only for numbers", "sweep submit trial --name targets --each text=1..3")
-	w.alice.want(1, "at most 100000", "sweep submit fold --name targets --each period=1..1000 --each epoch=1..101")
+	w.alice.want(1, "the limit is 100000", "sweep submit fold --name targets --each period=1..1000 --each epoch=1..101")
 	w.alice.want(1, "series: must be given", "sweep submit fold --name targets --each period=1,2")
 	w.alice.want(0, "You have no sweeps", "sweep ls")
 
@@ -240,10 +240,10 @@ func TestRowByRow(t *testing.T) {
 	if want := []string{"one 1", "two 1", "three 1", "one 2"}; !slices.Equal(order, want) {
 		t.Errorf("the jobs ran in the order %q, want %q: each row as soon as its input is there", order, want)
 	}
-	w.alice.want(3, "was to come from row 2 of two, which did not complete", "sweep wait three")
+	w.alice.want(3, "should have come from row 2 of two, which did not complete", "sweep wait three")
 	failed := w.alice.wantRows("three", "1:COMPLETED 2:ERROR")
 
-	w.alice.want(1, "retry one, and such rows get new jobs", "sweep retry two")
+	w.alice.want(1, "retry one, and these rows then get new jobs", "sweep retry two")
 	w.alice.ok("sweep retry one")
 	w.alice.wantRows("three", "1:COMPLETED 2:QUEUED")
 	w.runRows(3)
@@ -373,7 +373,7 @@ func TestGatheredSweepGrows(t *testing.T) {
 	w.alice.ok(gather)
 	w.alice.want(0, "nothing is missing", gather)
 	w.alice.ok("sweep submit trial --name nights --each number=1,2")
-	w.alice.want(1, "its sweep has more rows", gather)
+	w.alice.want(1, "its source sweep has more rows", gather)
 	w.alice.want(0, "1 that differed", gather+" --replace")
 }
 

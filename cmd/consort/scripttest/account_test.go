@@ -60,7 +60,7 @@ func TestFilesInPlace(t *testing.T) {
 	runs("4")
 	u.want(125, "rm -r ~/out/d; consort run"+sweep, "~/out/d/", "1 row again")
 	u.ok("rm ~/raw/d.txt; consort run --only-failed" + sweep)
-	u.want(125, "consort run ls sweep:all/files", "left their files at local.dev")
+	u.want(125, "consort run ls sweep:all/files", "their files are still at local.dev")
 	u.want(125, "consort run --name other -d local:~/out --each n=a echo {n}", "no results of this sweep")
 
 	u.want(3, "consort run -d local:~/one sh -c 'mkdir -p a/empty; echo x >a/b; exit 3'")
@@ -116,7 +116,7 @@ func TestPastedSite(t *testing.T) {
 	u.want(3, "cd ~/.consort/*/*; ./consort-agent run")
 
 	u.ok("consort --token " + coordtest.Operator + " user set alice --max-size 1MB")
-	said := u.want(125, "consort run sh -c 'echo begun; head -c 2000000 /dev/urandom >large'", "begun", "more than your 1")
+	said := u.want(125, "consort run sh -c 'echo begun; head -c 2000000 /dev/urandom >large'", "begun", "exceed your storage limit of 1")
 	kept, job := u.keptFolder(said)
 	u.until("ls ~/.consort/*/*/*/jobs/" + job + "-1/own/kept")
 	u.ok(stopAgents+"; bash ~/lines", "has started")

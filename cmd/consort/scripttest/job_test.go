@@ -90,7 +90,7 @@ func TestExitStatus(t *testing.T) {
 	u.want(125, `consort run no-such-program`, "could not be started")
 	u.want(125, `consort run --no-such-flag do.sh`)
 	u.want(125, `consort run --memory much do.sh`, "must be a size")
-	u.want(125, `HOME=$PWD/.other consort run do.sh`, "allows no scripts", "Nothing was uploaded")
+	u.want(125, `HOME=$PWD/.other consort run do.sh`, "does not allow this user's scripts", "Nothing was uploaded")
 }
 
 func TestLiveLogAndCtrlC(t *testing.T) {

@@ -70,5 +70,5 @@ func TestEditWarnsOfRowsAtSites(t *testing.T) {
 
 	f.alice.ok("consort run --detach --name s --each n=1 echo {n}")
 	f.alice.until("consort job ls -o json | grep -q '\"site\": \"oslo\"'")
-	f.alice.ok("consort run --detach --only-failed --name s --each n=1 echo new {n}", "even if their code has begun")
+	f.alice.ok("consort run --detach --only-failed --name s --each n=1 echo new {n}", "even if their code has already begun")
 }

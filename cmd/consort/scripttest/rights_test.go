@@ -23,8 +23,8 @@ func TestScriptsArePrivate(t *testing.T) {
 	f.alice.want(1, "consort job submit --dry-run -p resource_memory=3GiB "+code, "2 GiB")
 	f.alice.ok("consort definition ls", "!"+job.Definition)
 
-	f.anonymous.want(125, "consort run true", "scripts need a login")
-	f.bob.want(125, "consort run --dry-run true", "allows no scripts")
+	f.anonymous.want(125, "consort run true", "you must log in to run scripts")
+	f.bob.want(125, "consort run --dry-run true", "does not allow this user's scripts")
 	f.bob.want(1, "consort definition show "+code, "no such definition")
 	f.bob.want(1, "consort definition show probe.sh", "no such definition")
 	f.bob.ok("consort job ls --definition probe.sh; consort job ls --shared --definition probe.sh", "!"+job.ID)
@@ -76,10 +76,10 @@ func TestOnlySignedRowsAndOwnFiles(t *testing.T) {
 		t.Fatal(err, clientErr)
 	}
 	defer bob.Close()
-	if _, err := bob.UploadScript(t.Context(), copied); err == nil || !strings.Contains(err.Error(), `"data" was not sent`) {
+	if _, err := bob.UploadScript(t.Context(), copied); err == nil || !strings.Contains(err.Error(), `"data" was not uploaded`) {
 		t.Errorf("a script with the hash of another user's file gives %v, want a refusal", err)
 	}
-	f.operator.want(1, "consort definition publish "+f.alice.home+"/copy", "never published")
+	f.operator.want(1, "consort definition publish "+f.alice.home+"/copy", "cannot be published")
 }
 
 func TestTrustedAuthor(t *testing.T) {
@@ -94,5 +94,5 @@ func TestTrustedAuthor(t *testing.T) {
 	f.alice.ok("v=2; "+publish+"--when-allowed", "can run it: rome")
 	f.bob.ok("consort job submit mine@2 --wait")
 	f.operator.ok("v=3; "+publish, "wait until a site allows it")
-	f.alice.want(125, "consort run --dry-run true", "allows no scripts")
+	f.alice.want(125, "consort run --dry-run true", "does not allow this user's scripts")
 }

@@ -26,7 +26,7 @@ func TestDataFolderIsReplaced(t *testing.T) {
 	}
 	p.wait()
 	log := regexp.MustCompile(`(?m)^\{.*\n`).ReplaceAllString(p.log.String(), "") // other work can fail before the stop
-	if fmt.Sprint(p.err) != "exit status 8" || strings.Count(log, "\n") != 1 || !strings.Contains(log, "data folder is gone") {
+	if fmt.Sprint(p.err) != "exit status 8" || strings.Count(log, "\n") != 1 || !strings.Contains(log, "data directory is gone") {
 		t.Errorf("the program ended with %v and %q, want status 8 and one line about the folder", p.err, log)
 	}
 	if written, _ := filepath.Glob(filepath.Join(data, "*", "*")); len(written) > 0 {

@@ -190,8 +190,9 @@ func sendExpandingRequests(u *user, s *standalone) {
 	}
 	u.expect("one name 100 times", 400, "is given twice")(
 		u.postJSON("/sweeps", sweep, `"each":[`, repeated(`{"name":"n","text":"1..100000"}`, 100), `]}`))
-	u.expect("many long axes", 413, "at most 100000")(u.postJSON("/sweeps", sweep, `"each":[`, strings.Join(axes, ","), `]}`))
-	u.expect("3 million rows", 400, "give 1 to 100000")(
+	u.expect("many long axes", 413, "the limit is 100000")(
+		u.postJSON("/sweeps", sweep, `"each":[`, strings.Join(axes, ","), `]}`))
+	u.expect("3 million rows", 400, "it must have 1 to 100000")(
 		u.postJSON("/sweeps", sweep, `"rows":{"rows":[`, repeated(`{}`, 3_000_000), `]}}`))
 	u.expect("20 million rows", 413, "256 MiB")(
 		u.postJSON("/sweeps", sweep, `"rows":{"rows":[`, repeated(`{}`, 20_000_000), `]}}`))

@@ -68,7 +68,7 @@ func TestInputsByURL(t *testing.T) {
 	waiting := u.run("probe", "input", address)
 	eventually(u, "the job says which URL no site may fetch", func() error {
 		if text := u.mustGet(jobPath(waiting, "")); !strings.Contains(text,
-			"it may not fetch "+a.url+"/pub/image.txt?token=") {
+			"it is not allowed to download "+a.url+"/pub/image.txt?token=") {
 			return errors.New(text)
 		}
 		return nil

@@ -65,14 +65,14 @@ func TestOnlyTheRightSiteGetsIt(t *testing.T) {
 	w.add("archive", private, "nice")
 	w.add("wider", "https://archive.example/", "paris")
 	job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
-	w.wantRefusal(w.Site, job, "paris: it may not have the credential archive")
+	w.wantRefusal(w.Site, job, "paris: it is not allowed to use the credential archive")
 
 	nice.ChangePoll = func(r *siteapi.PollRequest) {
 		r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirstRelease)
 	}
 	w.wantRefusal(nice, job, "it needs a newer consort-agent")
 	nice.ChangePoll = func(r *siteapi.PollRequest) { r.Unprotected = "read the site's key" }
-	w.wantRefusal(nice, job, "it is not set up to get credentials")
+	w.wantRefusal(nice, job, "it is not set up to receive credentials")
 
 	w.send(coordtest.Alice, 200, "PATCH", "archive", `{"sites":["paris"]}`)
 	a := w.TakeLeaseOf(job)
@@ -91,7 +91,7 @@ func TestOnlyTheRightSiteGetsIt(t *testing.T) {
 		t.Errorf("another site got %d %+v, want 409", status, c)
 	}
 	w.send(coordtest.Alice, 200, "PATCH", "archive", `{"sites":["nice"]}`)
-	if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "may not have") {
+	if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "is not allowed to use") {
 		t.Errorf("a site that was taken off the list got %+v", c)
 	}
 	a.Report("running")
@@ -114,7 +114,7 @@ func TestExposedKeyStaysExposed(t *testing.T) {
 	w.TakeLeaseOf(w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN")).Fail(definition.ClassUser, "ended", siteapi.Facts{})
 	w.Site.ChangePoll = nil
 	job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
-	w.wantRefusal(w.Site, job, "it is not set up to get credentials")
+	w.wantRefusal(w.Site, job, "it is not set up to receive credentials")
 
 	w.Site = w.AddSite("paris") // with a new key
 	if c, _ := w.ask(w.TakeLeaseOf(job), "archive"); c.Secret != secret {
@@ -134,7 +134,7 @@ func TestSiteLosesProtectionAfterTheLease(t *testing.T) {
 		}
 
 		announce("read the site's key")
-		if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "may not have") {
+		if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "is not allowed to use") {
 			t.Errorf("a site that is unprotected got %+v, want a refusal", c)
 		}
 		announce("")
@@ -145,7 +145,7 @@ func TestSiteLosesProtectionAfterTheLease(t *testing.T) {
 		announce("read the site's key")
 		w.TakeLeaseOf(w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN"))
 		announce("")
-		if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "may not have") {
+		if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "is not allowed to use") {
 			t.Errorf("a site whose key is exposed got %+v, want a refusal", c)
 		}
 	})
@@ -209,7 +209,7 @@ func TestS3Inputs(t *testing.T) {
 	t.Parallel()
 	w := credentialWorld{coordtest.NewWorld(t)}
 	job := w.CreateAs(coordtest.Alice, "trial", "data", "s3://survey/a b.fits", "PHASE", "RUN")
-	w.wantRefusal(w.Site, job, "it may not fetch https://survey.s3.amazonaws.com/a%20b.fits")
+	w.wantRefusal(w.Site, job, "it is not allowed to download https://survey.s3.amazonaws.com/a%20b.fits")
 	w.send(coordtest.Alice, 200, "PUT", "store",
 		`{"prefixes":["s3://survey"],"sites":["paris"],"endpoint":"archive.example","user":"KEY","secret":"old"}`)
 	w.send(coordtest.Alice, 200, "PATCH", "store", `{"secret":"new"}`)
@@ -240,10 +240,10 @@ func TestRefusals(t *testing.T) {
 		`"kind":"cookie"`:                           "NAME=VALUE",
 		`"kind":"password"`:                         "user name",
 		`"kind":"s3","user":"KEY"`:                  "s3://BUCKET/",
-		`"header":"Range"`:                          "another meaning",
-		`"header":"Authorization: Token hidden"`:    "leave the token itself out",
+		`"header":"Range"`:                          "another purpose",
+		`"header":"Authorization: Token hidden"`:    "do not include the token itself",
 		`"header":"X\r\nHost: hidden"`:              "must be a name",
-		`"requesterPays":true`:                      "only keys for S3",
+		`"requesterPays":true`:                      "applies only to keys for S3",
 		`"user":"ada"`:                              "kind password",
 		`"region":"x"`:                              "only keys for S3",
 		`"secret":" "`:                              "missing",
@@ -331,7 +331,7 @@ func TestCredentialOfLink(t *testing.T) {
 			t.Errorf("a site that was not chosen got %+v, want the name and a refusal", c)
 		}
 		fail(a)
-		w.wantRefusal(w.Site, job, "paris: it may not have the credential archive")
+		w.wantRefusal(w.Site, job, "paris: it is not allowed to use the credential archive")
 		nice.ChangePoll = func(r *siteapi.PollRequest) {
 			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelSecondRelease)
 		}

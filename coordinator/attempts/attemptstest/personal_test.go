@@ -194,7 +194,7 @@ func TestPersonalSiteKeepsToQuota(t *testing.T) {
 	}
 	large := coordtest.MainOutput(strings.Repeat("x", 600_000))
 	all[0].PushOutputs(large)
-	if n, err := w.push(all[1], 600_000); n > 400_000 || !strings.Contains(fmt.Sprint(err), "more than your 1") {
+	if n, err := w.push(all[1], 600_000); n > 400_000 || !strings.Contains(fmt.Sprint(err), "exceed your storage limit of 1") {
 		t.Errorf("a second attempt has sent %d bytes (%v), want a refusal at the limit of both", n, err)
 	}
 	w.Want(403, w.Do(coordtest.Request{

@@ -95,7 +95,7 @@ func TestEnrolment(t *testing.T) {
 		"short key":   {token, "", key[:31], siteapi.Protocol, 400, "32 bytes"},
 		"no key":      {token, "", nil, siteapi.Protocol, 400, "32 bytes"},
 		"newer agent": {token, "", key, siteapi.Protocol + 1, 400, "upgrade the coordinator"},
-		"older agent": {token, "", key, siteapi.OldestProtocol - 1, 400, "replace the program consort-agent"},
+		"older agent": {token, "", key, siteapi.OldestProtocol - 1, 400, "install the consort-agent that matches"},
 	} {
 		if status, e := enrol(c.token, c.site, c.key, c.protocol); status != c.status ||
 			!strings.Contains(e.Message, c.words) {
@@ -147,7 +147,7 @@ func TestTokensOfSites(t *testing.T) {
 	}
 	r := s.PollRequest(0, 0)
 	for protocol, words := range map[int]string{
-		siteapi.OldestProtocol - 1: "replace the program consort-agent", siteapi.Protocol + 1: "upgrade the coordinator",
+		siteapi.OldestProtocol - 1: "install the consort-agent that matches", siteapi.Protocol + 1: "upgrade the coordinator",
 	} {
 		r.Protocol = protocol
 		if status, e := post(t, n, siteapi.PollPath, s.Token(), r); status != 400 || e.Code != siteapi.CodeProtocol ||
@@ -238,7 +238,7 @@ func TestProtocols(t *testing.T) {
 		t.Errorf("the oldest protocol is %d, want 3: released agents are promised to work", siteapi.OldestProtocol)
 	}
 	for version, says := range map[int]string{
-		1: "replace the program consort-agent", siteapi.Protocol + 1: "upgrade the coordinator",
+		1: "install the consort-agent that matches", siteapi.Protocol + 1: "upgrade the coordinator",
 	} {
 		if err := sites.CheckProtocol(version); !errors.Is(err, sites.ErrProtocol) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%d: %v", version, err)

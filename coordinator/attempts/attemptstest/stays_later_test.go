@@ -133,7 +133,7 @@ func TestResultStaysWhileItWouldFillTheDisk(t *testing.T) {
 		w.AddSite("nice").Poll(1, 0)
 		user := w.Run("piler", "data", "consort:"+job+"/answer", "RUNSITE", "nice")
 		wantSent("a job for another site", 0)
-		w.WantReason(user, "the coordinator's disk has no room for it")
+		w.WantReason(user, "the coordinator's disk is too full to receive it")
 
 		time.Sleep(61 * time.Minute)
 		wantSent("its date", 0)

@@ -329,7 +329,7 @@ func TestAlertsByMail(t *testing.T) {
 	}
 	for _, want := range [][2]string{
 		{"Consort: the disk of site valley is full", "Do this now: At the site, free some space"},
-		{"Consort: no longer true: the disk of site valley is full", "This is over"},
+		{"Consort: resolved: the disk of site valley is full", "Resolved:"},
 	} {
 		if m := <-server.Mails; m.Headers["Subject"] != want[0] || !strings.Contains(m.Body, want[1]) ||
 			m.To[0] != "bob@example.org" || strings.Contains(m.Body, "island") {

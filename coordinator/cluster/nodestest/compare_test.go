@@ -30,11 +30,11 @@ func TestDifferingState(t *testing.T) {
 		}
 		stop(t, changed)
 		noError(good.API().CompareStates(t.Context()))
-		if !hasProblem(good, "node "+id+" had another state") {
+		if !hasProblem(good, "node "+id+" had a different state") {
 			t.Errorf("while the node is off: %+v", good.Cluster())
 		}
 
-		if err := good.API().RemoveNode(t.Context(), id, false); err != nil || hasProblem(good, "another state") {
+		if err := good.API().RemoveNode(t.Context(), id, false); err != nil || hasProblem(good, "a different state") {
 			t.Errorf("after its removal: %+v, %v", good.Cluster(), err)
 		}
 	})

@@ -27,7 +27,7 @@ func TestLevelRisesAfterADay(t *testing.T) {
 		time.Sleep(23*time.Hour + 35*time.Minute)
 		n := startWith(t, cfg)
 		time.Sleep(24 * time.Minute)
-		if got := n.Cluster(); got.Level != command.LevelFirst || !hasProblem(n, "it begins within a day") {
+		if got := n.Cluster(); got.Level != command.LevelFirst || !hasProblem(n, "it takes effect within a day") {
 			t.Errorf("before the day is over: %+v", got)
 		}
 		time.Sleep(12 * time.Minute)

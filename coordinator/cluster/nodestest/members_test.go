@@ -30,18 +30,18 @@ func TestMistakesWhenJoining(t *testing.T) {
 		good := coordtest.NewConfig(t, simulated, coordtest.WithPeers)
 		good.Join = nodes[1].Invite()
 		for want, mistake := range map[string]func(*coordinator.Config){
-			"token is incomplete":       func(c *coordinator.Config) { c.Join = c.Join[:len(c.Join)-9] },
-			"has expired":               func(c *coordinator.Config) { c.Join = expired.Token },
-			"used already":              func(c *coordinator.Config) { c.Join = nodes[1].Config.Join },
-			"belongs to cluster":        func(c *coordinator.Config) { c.Dir = stranger.Config.Dir },
-			"in use by another process": func(c *coordinator.Config) { c.Dir = nodes[1].Config.Dir },
-			"cluster.peer is missing":   func(c *coordinator.Config) { c.Cluster.Peer = "" },
-			"cannot connect to :7000":   func(c *coordinator.Config) { c.Cluster.Peer = ":7000" },
-			"cannot reach the new node": func(c *coordinator.Config) { c.Cluster.Advertise = stranger.Addresses().Peer },
-			"set advertise in":          func(c *coordinator.Config) { c.Cluster.Advertise = nodes[0].Addresses().Peer },
-			"remove the key authority":  func(c *coordinator.Config) { c.Authority = "https://other.example" },
-			"it shows 1970-01-01":       func(c *coordinator.Config) { c.WallClock = func() time.Time { return time.Unix(9, 0) } },
-			"would begin a second one": func(c *coordinator.Config) {
+			"token is incomplete":        func(c *coordinator.Config) { c.Join = c.Join[:len(c.Join)-9] },
+			"has expired":                func(c *coordinator.Config) { c.Join = expired.Token },
+			"used already":               func(c *coordinator.Config) { c.Join = nodes[1].Config.Join },
+			"belongs to cluster":         func(c *coordinator.Config) { c.Dir = stranger.Config.Dir },
+			"in use by another process":  func(c *coordinator.Config) { c.Dir = nodes[1].Config.Dir },
+			"cluster.peer is missing":    func(c *coordinator.Config) { c.Cluster.Peer = "" },
+			"cannot connect to :7000":    func(c *coordinator.Config) { c.Cluster.Peer = ":7000" },
+			"cannot reach the new node":  func(c *coordinator.Config) { c.Cluster.Advertise = stranger.Addresses().Peer },
+			"set advertise in":           func(c *coordinator.Config) { c.Cluster.Advertise = nodes[0].Addresses().Peer },
+			`remove the key "authority"`: func(c *coordinator.Config) { c.Authority = "https://other.example" },
+			"it shows 1970-01-01":        func(c *coordinator.Config) { c.WallClock = func() time.Time { return time.Unix(9, 0) } },
+			"would start a second one": func(c *coordinator.Config) {
 				c.Join, c.Cluster.Nodes = "", []string{nodes[0].Addresses().Peer}
 			},
 		} {
@@ -130,7 +130,7 @@ func TestMostNodesMove(t *testing.T) {
 		if err := os.CopyFS(twin.Dir, os.DirFS(nodes[2].Config.Dir)); err != nil {
 			t.Fatal(err)
 		}
-		wantLine(t, tryStart(t, twin), "is a copy of the data folder")
+		wantLine(t, tryStart(t, twin), "is a copy of the data directory")
 	})
 }
 

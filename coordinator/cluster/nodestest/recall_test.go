@@ -197,7 +197,7 @@ func TestStopAfterFailuresKeepsStartedRows(t *testing.T) {
 		w.giveBack(2)
 		w.wantRows("ERROR QUEUED - -")
 
-		w.WantWords(w.post(http.StatusOK, "/s/retry", "{}"), "1 row without a reported start")
+		w.WantWords(w.post(http.StatusOK, "/s/retry", "{}"), "1 row but not yet reported a start")
 		w.complete(1)
 		w.wantRows("QUEUED COMPLETED QUEUED QUEUED")
 	})

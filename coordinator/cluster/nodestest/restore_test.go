@@ -76,7 +76,7 @@ func TestRestoreBackup(t *testing.T) {
 		}
 		joining := cfg
 		joining.Join = invitation
-		wantLine(t, tryStart(t, joining), "use an empty data folder")
+		wantLine(t, tryStart(t, joining), "use an empty data directory")
 		n := startWith(t, cfg)
 		wantMainResult(t, n, ended, "before")
 		n.AddNode(simulated).Lead()
@@ -133,10 +133,10 @@ func TestMistakesWhenRestoring(t *testing.T) {
 		id := old.Cluster().ID
 		backup, _ := takeBackup(t, old)
 		stop(t, old)
-		wantLine(t, restoreInto(ctx, old.Config, backup), "restore into an empty folder")
+		wantLine(t, restoreInto(ctx, old.Config, backup), "restore into an empty directory")
 
 		cfg := coordtest.NewConfig(t, simulated)
-		wantLine(t, recoverIn(ctx, cfg), "not the data folder")
+		wantLine(t, recoverIn(ctx, cfg), "not a coordinator's data directory")
 		wantLine(t, restoreInto(ctx, cfg, []byte("some text")), "not a file of")
 		wantLine(t, restoreInto(ctx, cfg, backup[:len(backup)-2000]), "its end is missing")
 		wantLine(t, recoverIn(ctx, cfg), `restore" has not finished`)
@@ -160,7 +160,7 @@ func TestRecover(t *testing.T) {
 		time.Sleep(30 * time.Second) // for the copies of files
 		wantLine(t, recoverIn(ctx, c.Config), "in use by another process")
 		stop(t, c)
-		wantLine(t, recoverIn(ctx, c.Config), "a node still runs at")
+		wantLine(t, recoverIn(ctx, c.Config), "a node is still running at")
 
 		// The last job will be in the log of c, but not in its state.
 		state, earlier := filepath.Join(c.Config.Dir, "state"), filepath.Join(t.TempDir(), "state")

@@ -129,11 +129,11 @@ func (s *Store) notSafe(ctx context.Context, reasons error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	s.cfg.Logger.Warn("too few nodes take copies of files", "error", reasons)
+	s.cfg.Logger.Warn("too few nodes accept copies of files", "error", reasons)
 	if errors.Is(reasons, errFull) {
 		return fmt.Errorf("%w: another coordinator has %w", content.ErrNotSafe, content.ErrDiskLow)
 	}
-	return fmt.Errorf("%w: no second coordinator takes a copy", content.ErrNotSafe)
+	return fmt.Errorf("%w: no second coordinator accepts a copy", content.ErrNotSafe)
 }
 
 func expectedTime(files []content.File) time.Duration {

@@ -37,7 +37,7 @@ func (b *Bucket) Check() (key, problem string) {
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" ||
 		strings.TrimSuffix(b.URL, "/") != u.Scheme+"://"+u.Host:
-		return "url", "must be the address of the server without a path, such as https://s3.example.org"
+		return "url", "must be the server's URL without a path, such as https://s3.example.org"
 	case s3utils.CheckValidBucketName(b.Name) != nil:
 		return "bucket", "must be the name of a bucket"
 	case b.AccessKey == "":

@@ -91,7 +91,7 @@ func (s *Store) checkOwner(ctx context.Context) error {
 	if isMissing(err) {
 		err = s.put(ctx, key, strings.NewReader(s.cfg.Owner), int64(len(s.cfg.Owner)))
 	} else if err == nil && string(owner) != s.cfg.Owner {
-		err = fmt.Errorf("%w; if those nodes are off for ever, delete the object %s", errForeign, key)
+		err = fmt.Errorf("%w; if those nodes are permanently shut down, delete the object %s", errForeign, key)
 	}
 	s.owned.Store(err == nil)
 	return err

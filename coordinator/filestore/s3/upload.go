@@ -63,7 +63,7 @@ func (s *Store) upload(ctx context.Context, sum string) error {
 		}
 		if err != nil {
 			s.cfg.Logger.Warn("write to the object store", "object", s.key(sum), "error", err)
-			return nil, fmt.Errorf("%w: the object store does not take it", content.ErrNotSafe)
+			return nil, fmt.Errorf("%w: the object store does not accept it", content.ErrNotSafe)
 		}
 		s.uploaded.Add(sum, s.diskTime())
 		s.damaged.Delete(sum)

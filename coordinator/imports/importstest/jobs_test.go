@@ -210,7 +210,7 @@ func TestBadJobsDoNotStopOthers(t *testing.T) {
 		"result answer":  func(j *imported) { j.Results = []userapi.ImportedFile{good, good} },
 		"is unknown":     func(j *imported) { j.Logs = []userapi.ImportedFile{good} },
 		"needs a SHA":    func(j *imported) { j.Inputs = []userapi.ImportedFile{{Name: "data"}} },
-		"were not sent": func(j *imported) {
+		"were not uploaded": func(j *imported) {
 			j.Inputs = slices.Repeat([]userapi.ImportedFile{{Name: "data", FormerID: "e"}}, 101)
 		},
 		"too large": func(j *imported) {

@@ -47,13 +47,13 @@ func TestDowntime(t *testing.T) {
 		planDowntime(w, 30*time.Minute, 40*time.Minute, http.StatusNoContent)
 		long, short := w.Run("trial"), w.Run("trial", "EXECUTIONDURATION", "1200")
 		w.Site.Complete(short)
-		w.WantReason(long, "paris: the job's run limit does not end before its planned downtime from", "(new disks)")
+		w.WantReason(long, "paris: the job's time limit does not end before the site's planned downtime from", "(new disks)")
 		var why userapi.Why
 		w.JSON("", "/jobs/"+coordtest.JobID(long)+"/why", &why)
 		if len(why.Advice) != 1 {
 			t.Fatalf("advice %q, want one about the run limit", why.Advice)
 		}
-		w.WantWords(why.Advice[0], "With a run limit of at most 28")
+		w.WantWords(why.Advice[0], "With a time limit of at most 28")
 
 		for range 12 {
 			w.Site.Poll(1, 50)

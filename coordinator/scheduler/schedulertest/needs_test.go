@@ -119,5 +119,5 @@ func TestReasonNamesSiteWithData(t *testing.T) {
 	free := other.PollRequest(1, 0)
 	free.URLs = []string{"https://archive.example/"}
 	w.SendPoll(other, free)
-	w.WantReason(job, "waiting up to 60 s for the site paris, which has its data")
+	w.WantReason(job, "waiting up to 60 s for the site paris, which has the job's data")
 }

@@ -135,7 +135,7 @@ func TestURLsOfSites(t *testing.T) {
 			t.Errorf("%q: leased", urls)
 		}
 	}
-	w.WantReason(job, "paris: it may not fetch https://a.example/x?token=")
+	w.WantReason(job, "paris: it is not allowed to download https://a.example/x?token=")
 	if reason := fmt.Sprint(w.View(job)); strings.Contains(reason, "key") {
 		t.Errorf("a key is shown: %s", reason)
 	}

@@ -351,7 +351,9 @@ func TestLongestWaitIsOfUsers(t *testing.T) {
 		if testedAtParis(w, coordtest.Operator).Running.IsZero() {
 			t.Fatal("the test has not begun")
 		}
-		saysNone := func() bool { return strings.Contains(w.GetAs(coordtest.Operator, "/admin").Text(), "No job waits") }
+		saysNone := func() bool {
+			return strings.Contains(w.GetAs(coordtest.Operator, "/admin").Text(), "No job is waiting")
+		}
 		if !saysNone() {
 			t.Error("/admin shows the wait of a test job")
 		}

@@ -96,8 +96,8 @@ func TestUnconfirmedLease(t *testing.T) {
 			time.Sleep(2 * time.Minute) // the lease is taken back
 		}
 		w.Site.Poll(0, 0)
-		w.WantReason(job, "paris: it did not confirm its last lease")
-		coordtest.CheckHas(t, w.GetAs(coordtest.Operator, "/api/v1/sites").Text(), "it did not confirm its last lease")
+		w.WantReason(job, "paris: it did not confirm the last job")
+		coordtest.CheckHas(t, w.GetAs(coordtest.Operator, "/api/v1/sites").Text(), "it did not confirm the last job")
 		silent := w.HoldPoll(w.Site, w.Site.PollRequest(50, 20))
 		if r := other.Poll(2, 20); len(r.Leases) != 1 {
 			t.Errorf("the other site did not get the job: %+v", r)

@@ -145,11 +145,11 @@ func (t *Table) In(format *Format) (*File, error) {
 	f := &File{table: t, format: format, columns: slices.Clone(t.columns), Notes: slices.Clone(t.notes)}
 	f.placeUnits()
 	if size := int64(len(strings.Join(f.units, ""))); size > int64(100*len(f.units)) && size*t.length > freeSize {
-		return nil, meter.Limitf("the units of the columns are in each row, and have more than %s; select fewer rows",
+		return nil, meter.Limitf("the column units are repeated in each row and total more than %s; select fewer rows",
 			config.Size(freeSize))
 	}
 	f.chooseNames()
-	f.note("the whole numbers in %s are text, because they need more than 64 bits", (*column).isTooWide)
+	f.note("the integers in %s are written as text, because they need more than 64 bits", (*column).isTooWide)
 	if err := format.prepare(f); err != nil {
 		return nil, err
 	}

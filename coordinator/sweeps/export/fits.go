@@ -46,7 +46,7 @@ func prepareFITS(f *File) error {
 		func(c *column) bool { return c.isText() && c.unicode })
 	f.note("numbers in %s are rounded to 64 bits; the other formats have all digits",
 		func(c *column) bool { return c.kind() == returned.Number && c.inexact })
-	f.note("true and false in %s are 1 and 0, because some cells are empty", f.isFlagWithGaps)
+	f.note("true and false in %s are written as 1 and 0, because some cells are empty", f.isFlagWithGaps)
 	return nil
 }
 
@@ -62,8 +62,8 @@ func (f *File) checkPadding() error {
 		}
 	}
 	if width > maxFITSRow || width*f.table.length > max(freeFITS, maxPadding*content) {
-		return meter.Limitf("FITS makes each cell of column %.70s as long as the longest, which has %d bytes; the limit "+
-			"is %s for a row, and for the file %s or %d times its content; choose another format",
+		return meter.Limitf("FITS pads each cell of column %.70s to the longest cell, which has %d bytes; the "+
+			"limit is %s for a row, and for the file %s or %d times its content; choose another format",
 			widest.name, most, config.Size(maxFITSRow), config.Size(freeFITS), maxPadding)
 	}
 	f.rowMemory = 2 * int(width)

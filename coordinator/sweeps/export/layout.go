@@ -38,10 +38,10 @@ func (f *File) placeUnits() {
 	}
 
 	if len(unknown) > 0 && f.format.Name != "csv" { // which has no units at all
-		f.Notes = append(f.Notes, "the standard of this format does not have the "+listed("unit", unknown))
+		f.Notes = append(f.Notes, "this format's standard does not define the "+listed("unit", unknown))
 	}
 	if len(respelled) > 0 {
-		f.Notes = append(f.Notes, siteapi.UnitsNotePrefix+" of this format has it: "+listed("unit", respelled))
+		f.Notes = append(f.Notes, siteapi.UnitsNotePrefix+" of this format requires: "+listed("unit", respelled))
 	}
 }
 
@@ -70,7 +70,8 @@ func (f *File) chooseNames() {
 		renamed = append(renamed, c.name+" to "+name)
 	}
 	if len(renamed) > 0 {
-		f.Notes = append(f.Notes, "renamed, because the name is taken or unfit for this format: "+listed("column", renamed))
+		f.Notes = append(f.Notes, "renamed, because the name is already used or not valid in this format: "+
+			listed("column", renamed))
 	}
 }
 

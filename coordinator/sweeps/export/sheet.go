@@ -102,7 +102,7 @@ func (t *sheetTable) addValues() {
 		}
 	}
 	if len(renamed) > 0 {
-		t.notes = append(t.notes, "renamed, because another column has the name: "+listed("value", renamed))
+		t.notes = append(t.notes, "renamed, because another column has the same name: "+listed("value", renamed))
 	}
 }
 
@@ -144,7 +144,8 @@ func (t *sheetTable) addMixedUnits() {
 		}
 	}
 	if len(names) > 0 {
-		t.notes = append(t.notes, fmt.Sprintf("the rows have different units in %s; they are in column NAME%s",
+		t.notes = append(t.notes, fmt.Sprintf("the rows have different units in %s; each row's unit is in the "+
+			"column NAME%s",
 			listed("column", names), unitSuffix))
 	}
 }

@@ -39,7 +39,8 @@ const (
 
 var (
 	errColumns   = fmt.Errorf("the tables have more than %d different columns", maxColumns)
-	errDescribed = fmt.Errorf("the names, units and descriptions of the columns have more than %s, or %s for one",
+	errDescribed = fmt.Errorf("the names, units and descriptions of the columns exceed %s in total, or %s for one "+
+		"column",
 		config.Size(maxDescribed), config.Size(maxDescribed/4))
 )
 
@@ -259,8 +260,8 @@ func (s *stack) count(row string, cells []string, need func(int) error) error {
 	}
 	s.length, s.text = s.length+1, s.text+int64(bytes)
 	if s.text+cellSize*s.length*int64(len(s.columns)) > s.maxSize {
-		return meter.Limitf("with row %s, the stack is larger than %s and %d times its files, which is the limit; "+
-			"select fewer rows, or download the files", row, config.Size(freeSize), maxGrowth)
+		return meter.Limitf("with row %s, the stacked table exceeds the limit of %s and %d times the size of its "+
+			"files; select fewer rows, or download the files", row, config.Size(freeSize), maxGrowth)
 	}
 	return need(3 * (bytes + escapes))
 }
@@ -360,7 +361,7 @@ func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
 		text = strings.Clone(usertext.Clip(text, maxNote))
 		isKnown := slices.ContainsFunc(s.fileNotes, func(n fileNote) bool { return n.text == text })
 		if !isKnown && len(s.fileNotes) >= maxFileNotes {
-			text = "other lines or parts of the file are skipped or in doubt, as its preview shows"
+			text = "some lines or parts of the file were skipped or may be misread; see the file's preview"
 		}
 		add(text)
 	}
@@ -392,8 +393,8 @@ func (s *stack) addNotes() {
 		}
 	}
 	add("only some tables have %s; the other cells are empty", partial)
-	add("the arrays in %s are text, with blanks between their numbers", arrays)
-	add("some cells of %s are no numbers, so all are text", mixed)
+	add("the arrays in %s are written as text, with spaces between the numbers", arrays)
+	add("some cells of %s are not numbers, so all cells are written as text", mixed)
 }
 
 // eachRow is the second pass.

@@ -10,8 +10,8 @@ import (
 )
 
 func prepareCSV(f *File) error {
-	f.note("text in %s that begins with = + - or @ has an apostrophe before it, so that spreadsheets do not compute it; "+
-		"the other formats have it unchanged", func(c *column) bool { return c.isText() && c.formula || usertext.IsFormula(c.name) })
+	f.note("text in %s that begins with = + - or @ is prefixed with an apostrophe, so that spreadsheets do not "+
+		"treat it as a formula; the other formats leave it unchanged", func(c *column) bool { return c.isText() && c.formula || usertext.IsFormula(c.name) })
 	return nil
 }
 

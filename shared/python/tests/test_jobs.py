@@ -55,7 +55,7 @@ def test_settings_and_resources(c):
     info = c["probe"](resource_memory="32 MiB", settings=settings).info
     got = info["runId"], info["runLimitSeconds"], info["priority"], info["resources"]["memoryBytes"]
     assert got == ("mine", 300, -3, 32 << 20)
-    with pytest.warns(consort.ConsortWarning, match="run limit of") as caught:
+    with pytest.warns(consort.ConsortWarning, match="time limit of") as caught:
         c["probe"](settings={"EXECUTIONDURATION": 100_000})
     assert caught[0].filename == __file__
 

@@ -106,7 +106,7 @@ def test_workers_take_and_return_objects(method, monkeypatch):
 def test_pickles(c, name):
     code = c["probe"]
     code.sweep(name=name, each={"text": ["a", "b"]}).wait()
-    with pytest.warns(consort.ConsortWarning, match="1 row that this submit does not have"):
+    with pytest.warns(consort.ConsortWarning, match="1 row that this submission does not include"):
         sweep = pickle.loads(pickle.dumps(code.sweep))(name=name, each={"text": ["b"]})
     job = sweep.job("b")
     data = pickle.dumps((c, c.credentials, code, sweep, sweep["answer"], job, job["answer"]))

@@ -101,7 +101,7 @@ def test_refused(c, name, given, error, message):
         c["probe"].sweep(name=name, **given)
 
 
-@pytest.mark.filterwarnings("ignore:.*such rows stay in it", "ignore:.*has no row for")
+@pytest.mark.filterwarnings("ignore:.*such rows stay in the sweep", "ignore:.*has no row for")
 def test_call_has_only_its_rows(c, name):
     def cell(*rows):
         known = {"a": {}, "b": {}, "bad": {"fail": True}, "endless": {"seconds": 3600}}
@@ -119,7 +119,7 @@ def test_call_has_only_its_rows(c, name):
     assert list(after.table()["row"]) == ["b", "a"] and after.job("b")["answer"].text() == "done\ndone\nb\n"
     with pytest.raises(ValueError, match="also has rows of other calls"):
         c["kinds"](any=sweep["answer"])
-    with pytest.raises(consort.Refused, match="so a single job cannot have its name"):
+    with pytest.raises(consort.Refused, match="so a single job cannot use the same name"):
         c["probe"](name=name)
     c.sweep(name).abort()
 
