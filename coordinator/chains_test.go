@@ -151,7 +151,7 @@ func TestJobWaitsForItsInputs(t *testing.T) {
 		w.WantWords(w.GetAs(coordtest.Alice, w.path(c)).Text(), "waits for "+a, answerOf(a))
 		w.WantWords(w.GetAs(coordtest.Alice, "/api/v1/jobs/"+c+"/provenance").Text(), a+".r.answer")
 		w.Want(http.StatusOK, w.GetAs(coordtest.Alice, "/jobs/"+c))
-		w.WantWords(w.refused(http.StatusBadRequest, "strict", "data", "consort:"+a+"/image"), `no result "image"`,
+		w.WantWords(w.refused(http.StatusBadRequest, "strict", "data", "consort:"+a+"/image"), `does not produce a result "image"`,
 			"answer")
 
 		w.complete(a)

@@ -96,7 +96,7 @@ func TestCredentialsNeedConsent(t *testing.T) {
 	w.WantPhase(held[0], "HELD")
 
 	allow := coordtest.Form(userapi.ConsentPath, "origin", portalOrigin, "credential", "eso")
-	coordtest.CheckHas(t, w.Want(http.StatusOK, b.Send(allow)).Text(), "run again: 8.", `value="eso" checked`)
+	coordtest.CheckHas(t, w.Want(http.StatusOK, b.Send(allow)).Text(), "were restarted: 8.", `value="eso" checked`)
 	for range held {
 		if job, got := w.askForCredential(); !got {
 			t.Errorf("job %s got no credential after the consent", job)
@@ -214,7 +214,11 @@ func TestPortalGetsNoKeys(t *testing.T) {
 			}))
 	}
 	for i, a := range answers {
-		if !strings.Contains(a.Text(), "and a portal only if") || strings.Contains(a.Text(), urlKey) {
+		refusal := "and a portal only if"
+		if i == 0 { // the form of the sweep
+			refusal = "and not through a portal"
+		}
+		if !strings.Contains(a.Text(), refusal) || strings.Contains(a.Text(), urlKey) {
 			t.Errorf("request %d: got %d %.500s; want a refusal for portals, and no key", i, a.Status, a.Text())
 		}
 	}

@@ -109,7 +109,7 @@ func TestGatherAllRows(t *testing.T) {
 		asFiles := w.submit("strict", "data", "sweep:nights/answer")
 		w.waitReason(asFolder, "waits for sweep nights")
 		for reference, want := range map[string]string{
-			"sweep:days/answer": `no sweep "days"`, "sweep:nights/image": `no result "image"`,
+			"sweep:days/answer": `no sweep "days"`, "sweep:nights/image": `does not produce a result "image"`,
 			"sweep:nights/": "must be sweep:", "sweep:nights/table": "to use the sweep's own table, write sweep:nights",
 		} {
 			w.WantWords(w.refused(http.StatusBadRequest, "strict", "data", reference), want)

@@ -101,7 +101,7 @@ func TestWhoSeesWhichUse(t *testing.T) {
 		w.wantSums(alice, "by=group&code=trial", "radio 3")
 
 		for query, message := range map[string]string{
-			"by=colour": "is not month, user", "before=2000-12-31": "take 2000-12-01 or 2001-01-01", "after=soon": "is not a month",
+			"by=colour": "is not month, user", "before=2000-12-31": "use 2000-12-01 or 2001-01-01", "after=soon": "is not a month",
 			"after=2000-02&before=2000-02": "the period is empty",
 		} {
 			w.WantWords(w.change(http.StatusBadRequest, "GET /usage/sums?"+query, ""), message)
@@ -112,7 +112,7 @@ func TestWhoSeesWhichUse(t *testing.T) {
 			t.Errorf("got\n%swant\n%s", got, csv)
 		}
 		coordtest.CheckHas(t, w.GetAs(operator, "/usage?by=site").Text(), "<dt>Core hours</dt><dd>63</dd>", "at least 160 g",
-			"paris, Jan 2000: 53 core hours", "10 W per core, PUE 1.5, 200 g per kWh", "not stated", "Of all jobs.")
+			"paris, Jan 2000: 53 core hours", "10 W per core, PUE 1.5, 200 g per kWh", "not stated", "These figures cover all jobs.")
 		coordtest.CheckHas(t, w.GetAs(alice, "/usage").Text(), "<dt>Core hours</dt><dd>3</dd>", "group radio")
 	})
 }

@@ -50,7 +50,7 @@ func TestWhy(t *testing.T) {
 	}
 
 	page := w.GetAs(coordtest.Alice, "/jobs/"+coordtest.JobID(job)).Text()
-	coordtest.CheckHas(t, page, "1 of its owner's jobs is ahead of it.", "With at most 1 GiB of memory, 1 more site could run it.",
+	coordtest.CheckHas(t, page, "1 of its owner&#39;s jobs is ahead of it.", "With at most 1 GiB of memory, 1 more site could run it.",
 		"1 site accepts this job", "<dt>lyon</dt><dd>Memory 2 GiB is over its limit of 1 GiB.")
 
 	var all userapi.Why

@@ -44,7 +44,7 @@ func TestFullSiteIsNotCalledFree(t *testing.T) {
 		const full = "0 of 64 cores idle in &lt;long&gt;, a job has been waiting for 40 s"
 		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, "/sites").Text(), full, "2 of 8 cores idle", "wait not known")
 		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, "/codes/trial").Text(),
-			"is busy: "+full, "has room: 2 of 8 cores idle", "not known whether the job would start")
+			"is busy: "+full, "has free capacity: 2 of 8 cores idle", "not known whether the job would start")
 
 		const reason = "the site lyon is free, but the job is restricted to paris"
 		const advice = "The site lyon is free. To let the job start there, submit it without --site."

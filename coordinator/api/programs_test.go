@@ -82,7 +82,7 @@ func TestUpgradeWithoutRestart(t *testing.T) {
 	n, prefix := startWithPrograms(t)
 	write(t, filepath.Join(prefix, downloads.VersionFile), "v1.1.0\n")
 	want(t, n, "/agent/linux-amd64", http.StatusNotFound, "restart the coordinator")
-	want(t, n, "/programs", http.StatusOK, `version "v1.1.0" is installed, but "v1.0.0" still runs`)
+	want(t, n, "/programs", http.StatusOK, `version "v1.1.0" is installed, but "v1.0.0" is still running`)
 }
 
 // TestInstallScript runs the scripts on this machine, with a uname that reports another one.

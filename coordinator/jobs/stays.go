@@ -24,7 +24,7 @@ var (
 	ErrLost     = errors.New("the result is lost")
 )
 
-var errNoTransfers = fmt.Errorf("%w, and this link does not allow transfers from the site; ask the job's owner to "+
+var errNoTransfers = fmt.Errorf("%w, and this link does not allow transfers from the site; ask the owner of the job to "+
 	"download the result once, or to give you a link that allows transfers", ErrAtSite)
 
 type onlyLooking struct{}

@@ -148,7 +148,7 @@ func TestAccess(t *testing.T) {
 	runs := w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN")
 	w.TakeLeaseOf(runs)
 	poll := w.HoldPoll(w.Site, w.Site.PollRequest(1, 0))
-	w.WantReason(waits, "paris: the job's owner may not use it")
+	w.WantReason(waits, "paris: the job's owner may not use this site")
 	<-poll // the end of the test would cancel it
 }
 

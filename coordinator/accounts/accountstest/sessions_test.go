@@ -111,7 +111,7 @@ func TestEndedSession(t *testing.T) {
 		}
 	}
 	ended.Open(200, "/")
-	coordtest.CheckHas(t, ended.Open(200, "/login"), "Your login has ended")
+	coordtest.CheckHas(t, ended.Open(200, "/login"), "Your login has expired or was revoked")
 	ended.Submit("/logout")
 	if next := ended.Submit("/codes/trial"); !strings.Contains(next, "/jobs/") {
 		t.Errorf("after the logout: %s", next)

@@ -272,8 +272,8 @@ func TestSomeRowsOfSweep(t *testing.T) {
 	if change.New != 3 || change.First[1].Name != "3" {
 		t.Errorf("two results of the same rows in another order give %d rows: %v; want 1, 3, 2", change.New, change.First)
 	}
-	c.WantWords(c.call(400, "POST /sweeps", fmt.Sprintf(pairs, "at:1-2")).Text(), "must have the same rows as data")
+	c.WantWords(c.call(400, "POST /sweeps", fmt.Sprintf(pairs, "at:1-2")).Text(), "must select the same rows as data")
 
 	c.WantWords(c.call(200, "POST /sweeps", `{"name":"a","definition":"trial","replace":true,"values":{"text":"other"},
-		"each":[{"name":"number","text":"1"}]}`).Text(), "also runs 2 rows again")
+		"each":[{"name":"number","text":"1"}]}`).Text(), "also reruns 2 rows")
 }

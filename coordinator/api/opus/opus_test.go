@@ -163,7 +163,7 @@ func TestLinksAsInputs(t *testing.T) {
 	})
 	w.WantWords(created.Text(), outputs[2].SHA256())
 	w.WantWords(w.PostAs(coordtest.Alice, w.list, http.StatusBadRequest, "table", w.base+"/store?ID=a1b2c3").Text(),
-		"table", "no such file")
+		"table", "that does not exist")
 
 	// Other files at the old host are for the site to fetch.
 	other := w.base + "2/store?ID=" + entity

@@ -103,6 +103,6 @@ func TestOpenIDOutage(t *testing.T) {
 	})
 	b := coordtest.NewBrowser(t, n)
 	coordtest.CheckHas(t, b.Open(http.StatusOK, "/login?next=/jobs"), "Log in with IAM", `/login/openid?next=%2Fjobs`)
-	coordtest.CheckHas(t, b.Open(http.StatusServiceUnavailable, "/login/openid"), "The login server does not answer")
+	coordtest.CheckHas(t, b.Open(http.StatusServiceUnavailable, "/login/openid"), "The login server does not respond")
 	b.Login(coordtest.Alice)
 }

@@ -176,7 +176,7 @@ func TestWhoStartsATransfer(t *testing.T) {
 		for _, path := range append(paths, allowing.Results[0].URL) {
 			w.Want(http.StatusConflict, w.Do(coordtest.Request{Method: http.MethodHead, Path: path, Token: coordtest.Alice}))
 		}
-		const advice = "ask the job's owner"
+		const advice = "ask the owner of the job"
 		w.WantWords(w.Want(http.StatusConflict, w.Get(plain.Results[0].URL)).Text(), advice)
 		visitor := coordtest.NewBrowser(t, w.Node).Login(coordtest.Bob)
 		visitor.Open(http.StatusSeeOther, plain.URL)

@@ -54,7 +54,7 @@ func TestImportNeverGivesAwayAnAccount(t *testing.T) {
 	outcomes := w.importUsers("added added added added added added refused refused", users...)
 	w.wantNote(outcomes[3], "belongs to another account", "operator-2")
 	w.wantNote(outcomes[4], "not valid")
-	w.wantNote(outcomes[5], "bob has the same one")
+	w.wantNote(outcomes[5], "bob has the same token")
 	w.wantLogin("ann", "t1", "ann")
 	w.wantLogin("ann", "t2", "ann-3")
 	w.wantLogin("ann-3", "t2", "ann-3")

@@ -75,5 +75,5 @@ func TestMisspeltTableInAFolderOnlyWarns(t *testing.T) {
 
 func TestLoweredRunLimitIsReported(t *testing.T) {
 	w := coordtest.NewWorld(t, withValuesCode)
-	w.WantWords(w.Post("/rest/values", "EXECUTIONDURATION", "3 d").Header.Get(userapi.WarningHeader), "run limit of 1 d")
+	w.WantWords(w.Post("/rest/values", "EXECUTIONDURATION", "3 d").Header.Get(userapi.WarningHeader), "time limit of 1 d")
 }

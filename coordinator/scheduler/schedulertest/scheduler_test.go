@@ -110,7 +110,7 @@ func TestPolicyOfSites(t *testing.T) {
 	if r := w.SendPoll(w.Site, drain); len(r.Leases) != 0 {
 		t.Errorf("%+v", r)
 	}
-	w.WantReason(job, "paris: it takes no new jobs")
+	w.WantReason(job, "paris: it is not accepting new jobs")
 	if r := w.Site.Poll(0, 1); len(r.Leases) != 0 {
 		t.Errorf("%+v", r)
 	}

@@ -54,7 +54,7 @@ func TestEditedInput(t *testing.T) {
 	}
 
 	coordtest.CheckHas(t, b.Open(200, "/codes/fit"), `value="edit" checked`, "name: blazar\nindex: 2.6\n</textarea>",
-		"Valid.", "Filled from the code’s example.", "Try the example", "<strong>flux</strong> at &lt;z&gt;:",
+		"Valid.", "Copied from the code’s example.", "Try the example", "<strong>flux</strong> at &lt;z&gt;:",
 		`<a href="https://gammapy.org">`, "For the <em>background</em>", `<option value="reflected">`)
 	coordtest.CheckHas(t, b.Open(200, "/"), "Returns the flux at &lt;z&gt;: with Gammapy")
 
@@ -82,7 +82,7 @@ func TestEditedInput(t *testing.T) {
 		t.Errorf("the job has %q, want %q", model, want)
 	}
 	coordtest.CheckHas(t, b.Open(200, "/codes/fit?from="+id), `value="edit" checked`, "index: 3\n</textarea>",
-		"Filled from the earlier job.", "Restore the example")
+		"Copied from the earlier job.", "Restore the example")
 
 	sweep := []string{"model.from", "edit", "model.text", "index: 4", "method.vary", "on", "method.list", "ring",
 		"method.list", "reflected", "form.name", "both", "form.count", "2"}

@@ -90,7 +90,7 @@ func TestJobInEachPhase(t *testing.T) {
 	checkLacks(t, html, "/run")
 
 	a := w.Site.TakeLease()
-	coordtest.CheckHas(t, w.alice.Open(200, draft), "The site paris prepares the job")
+	coordtest.CheckHas(t, w.alice.Open(200, draft), "The site paris is preparing the job")
 	a.Report("submitted")
 	coordtest.CheckHas(t, w.alice.Open(200, draft), "In the batch queue of paris")
 	a.Report("running")
@@ -123,7 +123,7 @@ func TestFailedJob(t *testing.T) {
 	html = w.alice.Open(200, job+"?log=stderr")
 	coordtest.CheckHas(t, html, `id="L501"`, "Lines 302 to 501 of 501.", "line=102")
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stderr&line=100"), `id="L100"`, "Lines 100 to 299 of 501.", "line=300")
-	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stderr&find=SCRIPT"), "1 line has “SCRIPT”", "line=491#L501", `id="L499"`)
+	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stderr&find=SCRIPT"), "1 line contains “SCRIPT”", "line=491#L501", `id="L499"`)
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?log=stdout&find=%22%3E%3Cb%3E"), "No line contains “&#34;&gt;&lt;b&gt;”")
 	for _, wrong := range []string{"?log=provenance", "?line=0", "?line=x", "?log=stdout&log=stderr"} {
 		if a := w.alice.Send(coordtest.Request{Method: "GET", Path: job + wrong}); a.Status != 400 && a.Status != 404 {
