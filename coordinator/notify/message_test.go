@@ -26,7 +26,7 @@ func TestSubject(t *testing.T) {
 	}{
 		{&state.Job{Definition: "fold", Phase: "COMPLETED"}, "Consort: fold completed"},
 		{&state.Job{Definition: "fold", Phase: "ERROR", Label: "a\r\nBcc: b"}, `Consort: fold "a  Bcc: b" failed`},
-		{&state.Job{Definition: "fold", Phase: "HELD", Label: "x"}, `Consort: fold "x" is held and needs you`},
+		{&state.Job{Definition: "fold", Phase: "HELD", Label: "x"}, `Consort: fold "x" is held and needs your attention`},
 	} {
 		if got, _ := newDigest(test.job).text("https://c"); got != test.want {
 			t.Errorf("%q, want %q", got, test.want)

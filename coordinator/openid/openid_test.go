@@ -172,7 +172,7 @@ func TestWrongSetup(t *testing.T) {
 			p.Method, p.Key = jwt.SigningMethodHS256, []byte("consort")
 		},
 		"client_secret_file":  func(p *openidtest.Provider) { p.Refusal = "invalid_client" },
-		`/", as the provider`: func(p *openidtest.Provider) { p.Metadata = map[string]any{"issuer": p.URL + "/"} },
+		`/", exactly as the provider`: func(p *openidtest.Provider) { p.Metadata = map[string]any{"issuer": p.URL + "/"} },
 	} {
 		p, now := openidtest.New(t), time.Now()
 		right := *p

@@ -68,7 +68,7 @@ func TestHDUs(t *testing.T) {
 		{Kind: "image", Name: "cube", Width: 2, Height: 2, Planes: 2, HasImage: true},
 		{Kind: "image", Width: 2, Height: 1, Planes: 1, HasPlot: true},
 		{Kind: "image", Width: 100, Height: 50, Planes: 1, Compressed: true,
-			Note: `No picture: the compression "BZIP2_1" is not supported; supported: RICE_1, GZIP_1, GZIP_2, HCOMPRESS_1, PLIO_1.`},
+			Note: `No image: the compression "BZIP2_1" is not supported; supported: RICE_1, GZIP_1, GZIP_2, HCOMPRESS_1, PLIO_1.`},
 	}
 	ignore := cmp.Options{cmpopts.IgnoreUnexported(HDU{}), cmpopts.IgnoreFields(HDU{}, "Cards")}
 	if diff := cmp.Diff(want, p.FITS.HDUs, ignore); diff != "" || p.Note != "" {

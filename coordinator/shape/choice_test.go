@@ -24,7 +24,7 @@ func TestReasons(t *testing.T) {
 		"avoids tag": {func(n *Needs, _ *siteapi.PollRequest) { n.Avoided = []string{"france"} },
 			RuleAvoided, "", "", "the job is set to avoid this site"},
 		"old software": {func(_ *Needs, p *siteapi.PollRequest) { p.Software["astropy"] = "5.3" },
-			RuleSoftware, "astropy >=6", "5.3", "the job needs astropy >=6, and it has 5.3"},
+			RuleSoftware, "astropy >=6", "5.3", "the job needs astropy >=6, but the site has 5.3"},
 		"undeclared software": {func(_ *Needs, p *siteapi.PollRequest) { p.Software = nil }, "", "", "", ""},
 		"too few GPUs in total": {func(n *Needs, p *siteapi.PollRequest) {
 			*n, p.Total.GPUs = *needsOf(siteapi.Resources{GPUs: 1, Nodes: 2}, 60), 1

@@ -241,7 +241,7 @@ func TestInputsFromJobs(t *testing.T) {
 	w := newWorld(t)
 	source := w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN")
 	from := func(result string) string { return "consort:" + coordtest.JobID(source) + "/" + result }
-	w.WantWords(w.PostAs(coordtest.Alice, "/rest/trial", 400, "data", from("image")).Text(), `no result "image"`)
+	w.WantWords(w.PostAs(coordtest.Alice, "/rest/trial", 400, "data", from("image")).Text(), `does not produce a result "image"`)
 	outputs := []coordtest.Output{coordtest.MainOutput("main")}
 	for i := range 120 {
 		outputs = append(
@@ -416,7 +416,7 @@ func TestInputsOfEarlierJobs(t *testing.T) {
 		{coordtest.Bob, "data", "data", 400, "that you may read"},
 		{coordtest.Alice, "data", "data/three.fits", 400, "three.fits"},
 		{coordtest.Alice, "data", "data/3", 400, "no file"},
-		{coordtest.Alice, "data", "text", 400, "no result"},
+		{coordtest.Alice, "data", "text", 400, "does not produce a result"},
 		{coordtest.Alice, "extra", "data", 400, "given 2 files"},
 		{coordtest.Alice, "data", "data", 303, "first"},
 		{coordtest.Alice, "extra", "data/2", 303, "second"},
