@@ -171,7 +171,7 @@ func TestWrongSetup(t *testing.T) {
 		"signature to RS256, not HS256": func(p *openidtest.Provider) {
 			p.Method, p.Key = jwt.SigningMethodHS256, []byte("consort")
 		},
-		"client_secret_file":  func(p *openidtest.Provider) { p.Refusal = "invalid_client" },
+		"client_secret_file":          func(p *openidtest.Provider) { p.Refusal = "invalid_client" },
 		`/", exactly as the provider`: func(p *openidtest.Provider) { p.Metadata = map[string]any{"issuer": p.URL + "/"} },
 	} {
 		p, now := openidtest.New(t), time.Now()
