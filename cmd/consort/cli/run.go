@@ -68,7 +68,8 @@ script is passed to it. The site's policy must list your key ("consort key"). "c
 The job gets a copy of the project: the working directory without hidden and ignored files, the other files that git
 tracks, the outputs of your earlier jobs, and every file named on the command line. Files that the server already has
 are not uploaded again. Dependencies come from the script's PEP 723 metadata, or from a file such as pyproject.toml,
-requirements.txt or environment.yml. An argument consort:JOB/RESULT or sweep:NAME/RESULT becomes the path of that result.
+requirements.txt or environment.yml. An argument consort:JOB/RESULT is replaced by the path of that result, and
+sweep:NAME/RESULT by one path for each row.
 
 The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
 edited meanwhile is kept, and other files that would be lost are moved to .consort-replaced. Hidden files, code and files

@@ -53,6 +53,12 @@ func TestPageAboutScripts(t *testing.T) {
 	atDev(t).followPage("docs/users/scripts.md")
 }
 
+func TestTutorial(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Need(t, "git", "/usr/bin/python3", "bwrap")
+	atDev(t).followPage("docs/tutorial.md")
+}
+
 func TestPageAboutPipelines(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Need(t, "make", "/usr/bin/python3")
