@@ -21,11 +21,11 @@ func TestVariablesAreDocumented(t *testing.T) {
 	}
 	_, table, _ := strings.Cut(string(page), "| variable | default |\n| --- | --- |\n")
 	table, _, _ = strings.Cut(table, "| `SLURM_*`")
-	upgrade, err := os.ReadFile("../../docs/operators/upgrade.md")
+	older, err := os.ReadFile("../../docs/reference/older-versions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, differences, _ := strings.Cut(string(upgrade), "\n## Definitions of format 1\n")
+	_, differences, _ := strings.Cut(string(older), "\n## Definitions of format 1\n")
 
 	a := newAttempt(t)
 	first := a.defaultVariables(&definition.Definition{Format: 1}, "/cache", true)
@@ -39,7 +39,7 @@ func TestVariablesAreDocumented(t *testing.T) {
 				t.Errorf("%s is %q, and the manual says %q", name, newest[name], value[1])
 			}
 			if isNew := first[name] != newest[name]; isNew != strings.Contains(differences, "`"+name+"`") {
-				t.Errorf("%s is %q in format 1, and now %q; the page on upgrades must name exactly the variables that differ",
+				t.Errorf("%s is %q in format 1, and now %q; older-versions.md must name exactly the variables that differ",
 					name, first[name], newest[name])
 			}
 		}

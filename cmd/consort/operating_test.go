@@ -17,8 +17,8 @@ var operatingPages = []string{
 	"docs/operators/upgrade.md", "docs/operators/backup.md", "docs/operators/recover.md", "docs/operators/monitoring.md",
 }
 
-// TestOperatingPageWorks runs every block of operatingPages on simulated hosts. Only systemd and DNS are replaced: by
-// testdata/systemctl, and by /etc/hosts.
+// TestOperatingPageWorks runs every block of operatingPages on simulated hosts, except text blocks, which show output.
+// Only systemd and DNS are replaced: by testdata/systemctl, and by /etc/hosts.
 //
 // The test is not parallel, because a busy machine causes elections, and not every step can be repeated.
 func TestOperatingPageWorks(t *testing.T) {
@@ -74,7 +74,8 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.wantResult(first)
 	o.runJob()
 
-	if blocks := strings.Count(o.page, "```") / 2; len(o.used) != blocks {
+	outputs := strings.Count(o.page, "```text\n")
+	if blocks := strings.Count(o.page, "```")/2 - outputs; len(o.used) != blocks {
 		t.Errorf("the pages have %d blocks, and only these were run: %v", blocks, o.used)
 	}
 }

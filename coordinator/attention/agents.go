@@ -9,7 +9,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// silentFaults are what agents get wrong without a message. docs/operators/upgrade.md has them in full.
+// silentFaults are what agents get wrong without a message. docs/reference/older-versions.md has them all.
 var silentFaults = []struct {
 	from, correctedAt int // the first levels of agents with the fault, and without it
 	text              string
@@ -44,7 +44,7 @@ func oldAgentLines(site string, status *sites.Status) []userapi.Attention {
 
 	return []userapi.Attention{{
 		Kind: kindSiteAgent, Urgency: userapi.Soon, Site: site,
-		Link:   "/help/operators/upgrade#what-old-agents-get-wrong",
+		Link:   "/help/reference/older-versions#what-old-agents-get-wrong",
 		Title:  fmt.Sprintf("site %s has an old agent, version %s", site, oneLine(status.Version)),
 		Effect: "Jobs run there, but some can complete with a wrong result: " + strings.Join(faults, "; ") + ".",
 		Action: "Upgrade the agent at the site. Its jobs continue meanwhile.",
