@@ -25,7 +25,7 @@ func (c *Config) PinnedSFTP() ([]siteapi.SFTP, error) {
 // WithPinnedKeys returns the servers that the coordinators name, each with the host key that the agent would demand
 // of it: its own key if that key is pinned or has replaced a pinned key, and otherwise the first pinned key.
 func WithPinnedKeys(named, pinned []siteapi.SFTP) []siteapi.SFTP {
-	if len(named) == 0 {
+	if len(named) == 0 || len(pinned) == 0 {
 		return nil
 	}
 	pinned, _ = followHostKeys(pinned, named[0].HostKeyChanges)

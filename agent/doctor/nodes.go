@@ -40,6 +40,16 @@ func checkCluster(ctx context.Context, site agent.Config) (all []Result) {
 	return append(all, checkUploads(ctx, site, nodes.sftp, key)...)
 }
 
+// IsKeyAccepted reports whether the coordinators accept the site's key.
+func IsKeyAccepted(ctx context.Context, site agent.Config) bool {
+	key, err := site.LoadKey()
+	if err != nil {
+		return false
+	}
+	_, result := askCoordinators(ctx, site, key)
+	return result.OK
+}
+
 // checkServers checks the URLs of agent.toml. responding is a URL that works, or empty.
 func checkServers(ctx context.Context, site agent.Config, responding string) (all []Result) {
 	for _, server := range site.Servers {

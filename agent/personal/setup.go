@@ -98,7 +98,7 @@ func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
 	if err == nil && (s.Work != "" && large != s.setting(largeFile) || cmp.Or(s.Batch, cfg.Batch.System) != cfg.Batch.System) {
 		return cfg, errors.New("the site was connected with a different --work or --batch; to change these, " +
 			"disconnect the site first")
-	} else if s.Token == "" || err == nil && isTrusted(ctx, cfg) { // lines that are pasted again have a used token
+	} else if s.Token == "" || err == nil && doctor.IsKeyAccepted(ctx, cfg) { // lines that are pasted again have a used token
 		return cfg, err
 	} else if err == nil {
 		large, s.Batch = cmp.Or(s.setting(largeFile), large), cfg.Batch.System
@@ -125,11 +125,6 @@ func (s *setup) enrol(ctx context.Context) (agent.Config, error) {
 	}
 	fmt.Fprintf(s.Out, "Enrolled %s, with the batch system %s. Jobs and packages are in %s.\n", s.Site, s.Batch, large)
 	return agent.LoadConfig(s.config())
-}
-
-func isTrusted(ctx context.Context, cfg agent.Config) bool {
-	cfg.SFTP = nil
-	return slices.ContainsFunc(doctor.Network(ctx, cfg), func(r doctor.Result) bool { return r.OK && r.Check == "site key" })
 }
 
 // replaceIdentity enrols with a new key. An earlier key and its agent stay unless that succeeds.
