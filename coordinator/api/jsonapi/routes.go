@@ -27,7 +27,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Provenance", Routes: append(h.provenanceRoutes(), h.studyRoutes()...)},
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Credentials for archives", Routes: h.credentialRoutes()},
-		{Title: "Usage and budgets", Routes: h.sumRoutes()},
+		{Title: "Use and budgets", Routes: h.sumRoutes()},
 		{Title: "Sites", Routes: slices.Concat(h.siteRoutes(), h.siteStatusRoutes())},
 		{Title: "Cluster", Routes: slices.Concat(h.clusterRoutes(), h.attentionRoutes())},
 		{Title: "Backups", Routes: h.backupRoutes()},
