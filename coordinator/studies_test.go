@@ -43,7 +43,7 @@ func TestKeepAllBehindAResult(t *testing.T) {
 		w.WantWords(strings.Join(kept.Warnings, ""), "2 jobs do not allow keeping files that long")
 
 		w.WantWords(w.GetAs(coordtest.Alice, "/jobs/"+job).Text(), "sweep nights", "2 of 2", "text &lt;b&gt;", "/cite/"+job)
-		w.WantWords(w.PostAs(coordtest.Alice, "/cite/"+job, http.StatusOK, "days", "200").Text(), "kept longer: 1.", "@misc{strict", "quota")
+		w.WantWords(w.PostAs(coordtest.Alice, "/cite/"+job, http.StatusOK, "days", "200").Text(), "kept longer: 1.", "@misc{strict", "Your storage is not limited")
 	})
 }
 

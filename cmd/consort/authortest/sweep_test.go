@@ -195,7 +195,7 @@ func TestTableOfRows(t *testing.T) {
 		w.alice.want(status, want, "sweep submit trial --name targets --rows", append([]string{write(t, dir+"/t.csv", table)}, more...)...)
 	}
 	submit(1, `line 3, column number: "x"`, "row,number\na,1\nb,x\n")
-	submit(1, `line 3: the row "a" is in line 2, too`, "row,number\na,1\na,2\n")
+	submit(1, `line 3: the row "a" also appears in line 2`, "row,number\na,1\na,2\n")
 	submit(1, `column 2: "numbr": trial has no such`, "row,numbr\na,1\n")
 	submit(1, "line 2, column data: ", "row,data\na,m32.fits\n")
 	submit(1, "line 2, column row", "row,number\n../a,1\n")

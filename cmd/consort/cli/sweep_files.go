@@ -329,7 +329,7 @@ func (s *sweepFiles) upload(ctx context.Context, c *userapi.Client, name string)
 	if len(files) == 0 {
 		return nil
 	}
-	s.app.notify("Uploading %d of %d files, %s.", len(files), len(byHash), bytesText(bytes))
+	s.app.notify("Uploading %d of %s, %s.", len(files), countFiles(int64(len(byHash))), bytesText(bytes))
 	transfer, endBar, err := s.app.uploadOptions()
 	if err != nil {
 		return err

@@ -140,7 +140,7 @@ func secretsNeedConsent(u *user) {
 
 	u.want(1, in+crateOf+"fig --yes --quiet", "login.yaml: a password", "run.log: a password", "was not written", "!Betelgeuse42")
 	u.ok("! ls -A ~ | grep -e crate.zip -e .consort-")
-	u.ok(in+export+"fig", "login.yaml: a password", "No job is known to have read: notes.md")
+	u.ok(in+export+"fig", "login.yaml: a password", "No job is known to have read these files: notes.md")
 	u.ok(in + "echo y | " + crateOf + "fig; " + crateOf + "fig --allow-secrets")
 
 	u.want(1, in+crateOf+"fig --without login.yaml", "under another name: login.yaml as results/")

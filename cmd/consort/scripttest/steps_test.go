@@ -33,7 +33,7 @@ func unseededFit(u *user) {
 	u.ok(in+"consort prov keep fig.txt; "+export+"fig.txt", "Changed 2 jobs", "2 steps with 2 jobs")
 
 	u.want(1, in+runCrate, "first step that differs is 1, the job of fit", "job of plot: different", "!author's copy")
-	u.want(1, in+runCrate, "2-plot continues with 1 row", "!another name")
+	u.want(1, in+runCrate, "2-plot reuses 1 row", "!another name")
 	u.ok(in+"consort prov export new/fig.txt --format rocrate --depth all --dry-run", "source/plot.sh")
 	u.ok(in+"consort prov cite new/fig.txt --bibtex", "{re-fit-", "{re-plot-", "Script plot.sh", "!copies")
 

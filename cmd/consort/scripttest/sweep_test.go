@@ -27,7 +27,7 @@ func TestSweepOfScript(t *testing.T) {
 	u.ok("consort run cat sweep:scan/values scan/9/values.json", `{"chi2": 7.5, "bad": 1}`, "!Downloaded")
 	u.ok("consort run --name next --each v=sweep:scan/values cp {v} copy; cat next/9/copy", `"chi2": 9`)
 	u.ok("consort run --detach --site nowhere --name waits --each a=1,2 fit.sh {a}")
-	u.want(125, "echo >>fit.sh; consort run --only-failed --name waits --each a=1 fit.sh {a}", "such as 2 have not started")
+	u.want(125, "echo >>fit.sh; consort run --only-failed --name waits --each a=1 fit.sh {a}", "such as 2, have not started")
 	u.want(125, scan+"fit.sh --a={b}", "{a} appears in no argument of the script")
 }
 

@@ -35,5 +35,5 @@ func TestVerdictIsAboutTheFigure(t *testing.T) {
 		"row 2, y: identical", "row 3, y: not run; its row is not in the sample")
 
 	u.want(3, enter("lacking")+`echo 1 >own.cfg; echo 'cat -n *.cfg >fig' >draw.sh; consort run draw.sh
-		`+crate+"fig --without own.cfg; "+runCrate, "fig: not run", "may have read (own.cfg)", "consort sweep logs", "!different")
+		`+crate+"fig --without own.cfg; "+runCrate, "fig: not run", "may have read are missing from the crate (own.cfg)", "consort sweep logs", "!different")
 }

@@ -336,7 +336,7 @@ while :; do sleep 0.2; done
 	if got := w.readResults(job); got["found"] != got["left"] || !strings.Contains(got["left"], "-rwxr-x---") {
 		t.Errorf("the second part found\n%swant what the first has left:\n%s", got["found"], got["left"])
 	}
-	w.wantIn(w.job(job).Attempts[0].Stopped, `nothing matches "stat.bin"`)
+	w.wantIn(w.job(job).Attempts[0].Stopped, `no file matches "stat.bin"`)
 	w.wantIn(strings.Join(w.job(job).Notes, "\n"), `so the code continued without them: "stat.bin"`)
 }
 

@@ -167,8 +167,8 @@ func TestDataAtTheSite(t *testing.T) {
 
 	u.wantAnswer("packed/a.txt:one\n", u.run("inputs", "packed", web.URL+"/pub/set.zip"))
 	runThere := func(address string) userapi.Ref { return u.run("inputs", "file", address, "RUNSITE", "archive") }
-	u.wantFailure("site archive has no file for "+web.URL+"/pub/none", runThere(web.URL+"/pub/none"))
-	u.wantFailure("site archive has no file for", runThere(web.URL+"/pub/key"))
+	u.wantFailure("site archive has no local copy of "+web.URL+"/pub/none", runThere(web.URL+"/pub/none"))
+	u.wantFailure("site archive has no local copy of", runThere(web.URL+"/pub/key"))
 	u.wantFailure("cannot use its data directory", run("https://all.example/archive/agent.key"))
 	u.wantFailure("the limit is 1048576", runThere(web.URL+"/pub/large"))
 	u.wantCount(&requests, "\n", 0)

@@ -299,7 +299,7 @@ def test_running_job(proxy, c, gate):
     snapshot = job.snapshot(Path("out.txt"))
     assert [snapshot.save().name for _ in range(2)] == ["out.txt", "out-2.txt"]
     report = run(PROGRAM, "run", "--dry-run", "fit.sh").stderr
-    assert re.search(f"Not sent.*snapshots-{job.id}", report), "a later job would get the snapshots"
+    assert re.search(f"Not uploaded.*snapshots-{job.id}", report), "a later job would get the snapshots"
     assert snapshot.bytes() == snapshot.save("new/name").read_bytes() == b"a\n"
     with pytest.raises(FileExistsError):
         snapshot.save("fit.sh")
