@@ -193,7 +193,7 @@ func writeOwn(t *testing.T, path, text string) {
 	}
 }
 
-// TestSentFieldsAreDocumented compares the fields of all messages of an agent with docs/sites/security.md.
+// TestSentFieldsAreDocumented compares the fields of all messages of an agent with docs/reference/site-messages.md.
 func TestSentFieldsAreDocumented(t *testing.T) {
 	structs := structsOf(t, filepath.Join(repository, "shared/siteapi"))
 	sent := map[string]bool{}
@@ -204,13 +204,13 @@ func TestSentFieldsAreDocumented(t *testing.T) {
 		}
 	}
 
-	_, section, _ := strings.Cut(readPage(t, "docs/sites/security.md"), "the fields of all messages:\n")
+	_, section, _ := strings.Cut(readPage(t, "docs/reference/site-messages.md"), "the fields of all messages:\n")
 	section, _, _ = strings.Cut(section, "\n\nPartitions")
 	var documented []string
 	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(section, -1) {
 		documented = append(documented, m[1])
 	}
-	compareNames(t, "docs/sites/security.md", documented, slices.Sorted(maps.Keys(sent)))
+	compareNames(t, "docs/reference/site-messages.md", documented, slices.Sorted(maps.Keys(sent)))
 }
 
 // addFields adds the JSON names of the fields of a struct, and of the structs in it.
