@@ -26,7 +26,8 @@ const (
 	phraseWeight  = 0.25 // of a compound, or of two words in the reader's order
 	passageWeight = 0.4  // of the best passage; it finds one row of a long table
 	pageWeight    = 0.7  // of the whole page
-	topicWeight   = 2    // of the page's title and its line in topics.txt
+	topicWeight   = 2    // of the page's title, its headings and its line in topics.txt
+	outlineWeight = 0.5  // of a heading among these; the title has 1
 	topWeight     = 0.5  // added to topicWeight for the top of a page, where a reader of its topic begins
 	literalFactor = 2    // for a section that contains the query as it was typed
 	cueFactor     = 1.2  // for the pages of the readers who ask in such words
@@ -87,6 +88,7 @@ func newSearchIndex(manual fs.FS) (*searchIndex, error) {
 		for _, s := range p.sections {
 			x.sections = append(x.sections, s)
 			heading := analyse(cmp.Or(s.heading, p.title))
+			x.ofTopics.add(p, analyse(s.heading), outlineWeight)
 			x.ofPages.add(p, heading, headingWeight)
 			x.ofSections.add(s, heading, headingWeight)
 			x.ofSections.add(s, title, 1)
