@@ -23,6 +23,7 @@ type WebConfig struct {
 	Name        string `toml:"name"`         // on all pages; default: Consort
 	Logo        string `toml:"logo"`         // file with a picture next to the name; default: none
 	Text        string `toml:"text"`         // of the first page; default: one sentence about codes
+	Contact     string `toml:"contact"`      // whom to ask for an account or for help; shown without a login
 	PublicCodes *bool  `toml:"public_codes"` // the codes and their descriptions are shown without a login
 
 	logo     []byte // LoadFile reads it

@@ -328,6 +328,7 @@ func TestPublicFirstPage(t *testing.T) {
 name = "Stars & <dust>"
 logo = "logo.svg"
 public_codes = true
+contact = "Ask <us> at https://example.org/help."
 text = "Our <b>models</b>.\r\n\r\nSee https://example.org/a?b=1&c=2."
 `} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -346,6 +347,9 @@ text = "Our <b>models</b>.\r\n\r\nSee https://example.org/a?b=1&c=2."
 	first := b.Open(http.StatusOK, "/")
 	coordtest.CheckHas(t, first, `<img src="/logo" alt="">Stars &amp; &lt;dust&gt;</a>`, "/codes/periodogram",
 		"<p>Our &lt;b&gt;models&lt;/b&gt;.</p>", `<a href="https://example.org/a?b=1&amp;c=2">`, "</a>.</p>")
+	const contact = `<p>Ask &lt;us&gt; at <a href="https://example.org/help">`
+	coordtest.CheckHas(t, first, contact)
+	coordtest.CheckHas(t, b.Open(http.StatusOK, "/login"), contact)
 	for _, hidden := range []string{"/codes/fold", "paris", "Usually", "My running jobs"} {
 		if strings.Contains(first, hidden) {
 			t.Errorf("the first page shows %q to a visitor", hidden)

@@ -125,7 +125,8 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.providers, Logger: s.cfg.Logger.With("part", "pages"),
 		Uploads: s.resumable,
-		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.showsCodes(), Credentials: s.credentials(guard),
+		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, Contact: s.cfg.Web.Contact, PublicCodes: s.cfg.Web.showsCodes(),
+		Credentials: s.credentials(guard),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("web pages: %w", err)

@@ -20,7 +20,8 @@ type loginPage struct {
 	Problem string // why the last login failed
 	ByToken bool   // the last login was by an access token
 	OpenID  []openIDButton
-	Logout  string // address that removes a session which has ended; empty if there is none
+	Contact []textPart // whom to ask for an account; nil if the operator has named nobody
+	Logout  string     // address that removes a session which has ended; empty if there is none
 }
 
 func (h *Handlers) getLogin(c *fiber.Ctx) error {
@@ -29,6 +30,7 @@ func (h *Handlers) getLogin(c *fiber.Ctx) error {
 
 func (h *Handlers) sendLogin(c *fiber.Ctx, p loginPage) error {
 	p.Action, p.OpenID = page.Path(c, "login"), h.openIDButtons(c, "next", p.Next)
+	p.Contact = withLinks(strings.TrimSpace(h.Contact))
 	if request.Principal(c).SessionEnded {
 		p.Logout = page.Path(c, "logout")
 	}

@@ -61,6 +61,7 @@ type Config struct {
 	Logger      *slog.Logger
 	Origins     []string // of the portals whose pages can get tokens
 	Text        string   // of the operator, for the first page
+	Contact     string   // of the operator, for the first page and the login page
 	PublicCodes bool     // the first page shows the codes also to those who must log in to run them
 }
 

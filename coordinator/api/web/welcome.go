@@ -35,18 +35,26 @@ var (
 
 // welcome returns the operator's text, or nil if there is none. Empty lines separate paragraphs, and URLs are links.
 func (h *Handlers) welcome(c *fiber.Ctx) *welcome {
-	text := strings.TrimSpace(h.Text)
+	text := strings.TrimSpace(h.Text + "\n\n" + h.Contact)
 	if text == "" {
 		return nil
 	}
 	w := &welcome{Name: page.BrandOf(c).Name}
 	for _, paragraph := range emptyLine.Split(text, -1) {
-		var parts []textPart
-		end := 0
-		for _, link := range textLink.FindAllStringIndex(paragraph, -1) {
-			parts, end = append(parts, textPart{paragraph[end:link[0]], paragraph[link[0]:link[1]]}), link[1]
-		}
-		w.Paragraphs = append(w.Paragraphs, append(parts, textPart{Text: paragraph[end:]}))
+		w.Paragraphs = append(w.Paragraphs, withLinks(paragraph))
 	}
 	return w
+}
+
+// withLinks splits a paragraph at its URLs. It returns nil for an empty paragraph.
+func withLinks(paragraph string) (parts []textPart) {
+	if paragraph == "" {
+		return nil
+	}
+	end := 0
+	for _, link := range textLink.FindAllStringIndex(paragraph, -1) {
+		parts = append(parts, textPart{paragraph[end:link[0]], paragraph[link[0]:link[1]]})
+		end = link[1]
+	}
+	return append(parts, textPart{Text: paragraph[end:]})
 }
