@@ -82,7 +82,16 @@ func (f Folder) Setup(ctx context.Context, o Options) error {
 	return err
 }
 
+// unreachable returns the first problem of the network. The agent fails over, so problems with single nodes do not count
+// if one coordinator accepts the site's key and one SFTP server works.
 func unreachable(results []doctor.Result) error {
+	hasPassed := func(check string) bool {
+		return slices.ContainsFunc(results, func(r doctor.Result) bool { return r.OK && r.Check == check })
+	}
+	if hasPassed("site key") && hasPassed("SFTP") {
+		return nil
+	}
+
 	for _, r := range results {
 		if !r.OK && r.Check != "clock" {
 			return fmt.Errorf("%s cannot reach the server: %s: %s\nTo fix this: %s", host(), r.Check, r.Problem, r.Fix)
