@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"consort/shared/atomicfile"
 	"consort/shared/shellword"
+	"consort/shared/userapi"
 	"consort/shared/usertext"
 )
 
@@ -45,7 +47,8 @@ func readCertificates(path string) ([]byte, error) {
 	}
 
 	var der []byte
-	block, rest := pem.Decode([]byte(usertext.Secret(data)))
+	separated := strings.ReplaceAll(usertext.Secret(data), "----------", "-----\n-----") // after "cat" of two files
+	block, rest := pem.Decode([]byte(separated))
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			der = append(der, block.Bytes...)
@@ -101,8 +104,8 @@ func withSystemRoots(certificates []byte) *x509.CertPool {
 	return roots
 }
 
-// saveAuthority stores the file of --ca. Without that flag, an earlier authority stays.
-func (a *App) saveAuthority(server string) error {
+// updateAuthority applies the flag --ca of a login. Without that flag, an earlier authority stays.
+func (a *App) updateAuthority(ctx context.Context, server string) error {
 	switch a.caFile {
 	case "":
 		return nil
@@ -110,17 +113,39 @@ func (a *App) saveAuthority(server string) error {
 		return a.forgetAuthority(server)
 	}
 
+	c, err := a.newClient(userapi.Config{Server: server})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Version(ctx)
+	if failure, ok := errors.AsType[*userapi.Unreachable](err); ok && failure.IsUntrusted() {
+		message := fmt.Sprintf("%v\nThe server's certificate is not valid under the authority in %s. "+
+			"Check the server's name, and ask the operator for the right file.", err, a.caFile)
+		return &statusError{status: exitUnreachable, message: message}
+	}
+	if err != nil {
+		return err
+	}
+	return a.saveAuthority(server)
+}
+
+func (a *App) saveAuthority(server string) error {
 	text, err := readCertificates(a.caFile)
 	if err != nil {
 		return err
 	}
 	path := a.authorityFile(server)
+	if path == "" {
+		return fmt.Errorf("cannot save the certificate authority: %s is not set", a.system.homeVariable())
+	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("save the certificate authority: %w", err)
 	}
 	if err := atomicfile.Write(path, text, 0o600); err != nil {
 		return fmt.Errorf("save the certificate authority: %w", err)
 	}
+	a.notify("Saved the certificate authority for %s.", server)
 	return nil
 }
 
@@ -129,6 +154,7 @@ func (a *App) forgetAuthority(server string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove the saved certificate authority: %w", err)
 	}
+	a.notify("No certificate authority is saved for %s any more.", server)
 	return nil
 }
 

@@ -48,7 +48,8 @@ func TestLoginRemembersAuthority(t *testing.T) {
 	run(login+" --ca "+file, exitFailure, "contains no certificate")
 
 	for _, content := range []string{
-		certificate, string(der), key + certificate, "\ufeff" + strings.ReplaceAll(certificate, "\n", "\r\n"),
+		certificate, string(der), key + certificate, strings.TrimSpace(key) + certificate,
+		"\ufeff" + strings.ReplaceAll(certificate, "\n", "\r\n"),
 	} {
 		write(content)
 		run(login+" --ca "+file, exitOK, "You are logged in")
@@ -60,5 +61,11 @@ func TestLoginRemembersAuthority(t *testing.T) {
 	run("site ls --server "+other.URL, exitUnreachable, "--ca FILE")
 	run(login, exitOK, "You are logged in")
 	run("logout", exitOK, "You are logged out")
-	run(login, exitUnreachable, "--ca FILE")
+	run(addSite+" --server "+secure.URL, exitOK, "enroll --ca ca.pem") // a script with a token still trusts the server
+
+	run(login+" --ca none", exitUnreachable, "No certificate authority is saved")
+	write(certificate)
+	run("login "+secure.URL+" --ca "+file+" --token "+coordtest.Operator, exitOK, "no login was started")
+	run(login, exitOK, "You are logged in")
+	run("login https://localhost"+secure.URL[len("https://127.0.0.1"):]+" --ca "+file, exitUnreachable, "not valid under")
 }

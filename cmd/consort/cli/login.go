@@ -38,7 +38,8 @@ login, unless flags or environment variables override them.
 Without a browser, --password asks for your user name and password in the terminal.
 
 If your institute's own certificate authority has signed the server's certificate, name its file once with --ca. All
-commands and the Python package then trust that authority for this server.`,
+commands and the Python package then trust that authority for this server. If you use an access token, --ca only
+saves the authority.`,
 		`  consort login https://consort.example.org
   consort login https://consort.example.org --ca institute-ca.pem
   consort login --password
@@ -68,6 +69,15 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 	if err != nil {
 		return err
 	}
+	if err := a.updateAuthority(ctx, server); err != nil {
+		return err
+	}
+	hasToken := a.token+a.tokenFile+a.Getenv(envToken)+a.Getenv(envTokenFile) != ""
+	if a.caFile != "" && hasToken && !f.password {
+		a.notify("You already use an access token, so no login was started.")
+		return nil
+	}
+
 	log := a.loginInBrowser
 	if f.password {
 		log = a.loginByPassword
@@ -82,9 +92,6 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 		l.Servers[l.Current] = *result
 	})
 	if err != nil {
-		return err
-	}
-	if err := a.saveAuthority(server); err != nil {
 		return err
 	}
 	if result.Token == "" {
@@ -121,7 +128,7 @@ func (a *App) loginInBrowser(ctx context.Context, server string, f loginFlags) (
 		return new(login), err
 	}
 
-	fmt.Fprintf(a.Err, "Open this address in a browser, on any machine:\n\n  %s\n\nCompare the code: %s\n",
+	fmt.Fprintf(a.Err, "Open this URL in a browser, on any machine:\n\n  %s\n\nCompare the code: %s\n",
 		safeLine(page.URL), safeLine(page.Code))
 	a.openBrowser(page.URL)
 	limited, cancel := context.WithTimeout(ctx, time.Duration(page.Seconds)*time.Second)
@@ -244,14 +251,10 @@ func (a *App) logout(ctx context.Context) error {
 			l.Current = ""
 		}
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		a.notify("You are logged out from %s.", server)
 	}
-	if err := a.forgetAuthority(server); err != nil {
-		return err
-	}
-	a.notify("You are logged out from %s.", server)
-	return nil
+	return err
 }
 
 // revoke ends a token. It is no error if it has ended already.

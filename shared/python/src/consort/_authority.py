@@ -51,6 +51,8 @@ class _Adapter(HTTPAdapter):
     def __init__(self, certificates: str) -> None:
         super().__init__()
         self._context = create_urllib3_context()
+        # As in Go, a trusted certificate need not be a root. Python 3.9 has no name for this flag of OpenSSL.
+        self._context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)
         self._context.load_verify_locations(requests.utils.DEFAULT_CA_BUNDLE_PATH, cadata=certificates)
 
     def cert_verify(self, conn: Any, url: str, verify: Any, cert: Any) -> None:

@@ -207,6 +207,8 @@ class Connection:
             cause = _root_cause(error)
             if "CERTIFICATE_VERIFY_FAILED" in cause and not self._nodes.leave(node):
                 advice = "if the server uses a private certificate authority, pass its PEM file: connect(URL, ca=FILE)"
+                if self._ca:
+                    advice = f"check the server's name, and that {self._ca} is the right certificate authority"
                 raise Unreachable(f"cannot trust {node}: {cause}; {advice}") from None
             raise Temporary(f"cannot reach {node}: {cause}") from None
 

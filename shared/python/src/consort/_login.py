@@ -67,7 +67,7 @@ def _log_in_by_browser(connection: Connection) -> None:
 
 
 def _show(page: Json) -> None:
-    text = f"Open this address in a browser, on any machine:\n\n  {page['url']}\n\nCompare the code: {page['code']}"
+    text = f"Open this URL in a browser, on any machine:\n\n  {page['url']}\n\nCompare the code: {page['code']}"
     print(printable(text), file=sys.stderr, flush=True)
     has_screen = sys.platform in ("darwin", "win32") or os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")
     if has_screen and not os.environ.get("SSH_CONNECTION") and page["url"].startswith(("http://", "https://")):
