@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/testenv"
 )
 
 // TestIndexListsEveryPage checks that readers can find each page from docs/README.md.
@@ -25,6 +28,33 @@ func TestIndexListsEveryPage(t *testing.T) {
 	for _, page := range documentPages(t) {
 		if strings.HasPrefix(page, "docs/") && !listed[page] {
 			t.Errorf("%s has no link to %s", index, page)
+		}
+	}
+}
+
+// TestReleasedAddressesWork checks that links to the pages and sections of the last release still lead somewhere.
+func TestReleasedAddressesWork(t *testing.T) {
+	testenv.Need(t, "git")
+	releases := strings.Fields(readPage(t, "scripts/releases"))
+	release := releases[len(releases)-1]
+	git := func(args ...string) string {
+		out, err := exec.Command("git", append([]string{"-C", repository}, args...)...).Output()
+		if err != nil {
+			testenv.Skip(t, "needs a clone with the commit "+release)
+		}
+		return string(out)
+	}
+
+	notSections := regexp.MustCompile("(?ms)^```.*?^```$|^# [^\n]*") // code, and the title
+	for page := range strings.FieldsSeq(git("ls-tree", "-r", "--name-only", release, "docs")) {
+		current := anchors(readPage(t, page)) // also fails for a missing image or notebook
+		if path.Ext(page) != ".md" {
+			continue
+		}
+		for _, anchor := range anchors(notSections.ReplaceAllString(git("show", release+":"+page), "")) {
+			if !slices.Contains(current, anchor) {
+				t.Errorf(`%s has lost the section #%s; add <a id="%[2]s"></a> where its content is now`, page, anchor)
+			}
 		}
 	}
 }

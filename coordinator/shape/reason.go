@@ -194,5 +194,6 @@ func countText(n int64, unit string) string {
 var featureNames = map[string]string{
 	siteapi.FeatureMPI:       "MPI jobs",
 	siteapi.FeatureContainer: "containers",
+	siteapi.FeatureIsolation: "untrusted code in a sandbox without a network",
 	siteapi.FeatureUnpack:    "jobs with inputs to unpack",
 }

@@ -101,9 +101,8 @@ func (o Outcome) String() string {
 			"job's versions were saved as",
 		BackedUp:  "the job's outputs replaced existing files; the previous versions were saved as",
 		MovedAway: "outputs of an earlier run that this job did not write again were moved to",
-		Leftover: "these older files are in the job's output directory, but are neither its inputs nor its " +
-			"outputs",
-		Removed: "outputs of earlier jobs that the script removed or renamed were moved to",
+		Leftover:  "the job neither received nor wrote these older files, which lie next to its outputs",
+		Removed:   "outputs of earlier jobs that the script removed or renamed were moved to",
 	}[o]
 }
 

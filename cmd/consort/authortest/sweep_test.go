@@ -63,7 +63,7 @@ func TestSweepDoesOnlyWhatIsMissing(t *testing.T) {
 	const submit = "sweep submit trial --name scan -p password=secret-of-a-sweep -p text=a "
 	w.alice.want(0, "3 rows", submit+"--each number=1..3")
 	w.runRows(3, "2")
-	w.alice.want(3, "1 row, such as 2: no events", "sweep wait scan")
+	w.alice.want(3, "row 2: no events", "sweep wait scan")
 	first := w.alice.wantRows("scan", "1:COMPLETED 2:ERROR 3:COMPLETED")
 
 	w.alice.want(0, "1 new, 1 that did not complete); no change for 2", submit+"--each number=1.0,2,3,4")

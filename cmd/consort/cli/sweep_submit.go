@@ -270,7 +270,8 @@ func changeText(c *userapi.SweepChange) string {
 			parts = append(parts, fmt.Sprint(n, []string{" new", " that did not complete", " that differed"}[i]))
 		}
 	}
-	return fmt.Sprintf("new jobs for %s (%s); no change for %d", countRows(c.Jobs()), strings.Join(parts, ", "), c.Kept)
+	return fmt.Sprintf("new jobs for %s (%s); no change for %s", countRows(c.Jobs()), strings.Join(parts, ", "),
+		countRows(c.Kept))
 }
 
 func (a *App) warnAll(notes []string) {

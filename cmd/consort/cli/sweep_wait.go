@@ -93,7 +93,11 @@ func failureLines(s *userapi.Sweep, name string) []string {
 	const shown = 3
 	var lines []string
 	for _, f := range s.Failures[:min(len(s.Failures), shown)] {
-		lines = append(lines, fmt.Sprintf("  %s, such as %s: %s", countRows(f.Rows), sweep.ShortName(f.Row), safeLine(f.Reason)))
+		rows := fmt.Sprintf("%s, such as row %s", countRows(f.Rows), sweep.ShortName(f.Row))
+		if f.Rows == 1 {
+			rows = "row " + sweep.ShortName(f.Row)
+		}
+		lines = append(lines, fmt.Sprintf("  %s: %s", rows, safeLine(f.Reason)))
 	}
 	if len(s.Failures) > 0 {
 		lines = append(lines, "See more with: consort sweep get "+name)

@@ -137,7 +137,7 @@ func TestMistakesWhenRestoring(t *testing.T) {
 
 		cfg := coordtest.NewConfig(t, simulated)
 		wantLine(t, recoverIn(ctx, cfg), "not a coordinator's data directory")
-		wantLine(t, restoreInto(ctx, cfg, []byte("some text")), "not a file of")
+		wantLine(t, restoreInto(ctx, cfg, []byte("some text")), "was not written by")
 		wantLine(t, restoreInto(ctx, cfg, backup[:len(backup)-2000]), "its end is missing")
 		wantLine(t, recoverIn(ctx, cfg), `restore" has not finished`)
 		err := context.Canceled

@@ -149,7 +149,7 @@ func IsLoadedUnasked(p string) bool { return isModule(strings.ToLower(p)) || isS
 // Why a file does not come back.
 const (
 	whyHidden  = "it is hidden"
-	whyCode    = "it would replace or shadow code"
+	whyCode    = "it is code, or could be imported as code"
 	whyOutside = "it is outside the project"
 )
 
