@@ -169,8 +169,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	}
 	for _, set := range checked.parameters { // UpdateJob cannot remove a file, and the code would get it
 		if slices.ContainsFunc(j.Spec.Inputs, func(in *command.Input) bool { return in.Name == set.Name }) {
-			return nil, invalidInput(set.Name, "is an uploaded file, and cannot be changed to a text value; "+
-				"create a new job")
+			return nil, invalidInput(set.Name, "is a file, and cannot be changed to a text value; create a new job")
 		}
 	}
 	if err := s.holdFolders(ctx, p, checked.folders); err != nil {

@@ -85,7 +85,7 @@ func (s *Service) checkMayRetract(v *state.View, p auth.Principal, f *readableFi
 	} else if uploaded, err := s.hasUploaded(v, p, f.local); uploaded || err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: you can retract only files that your own jobs produced or uploaded; ask an operator to "+
+	return fmt.Errorf("%w: you can retract only files that your own jobs produced or uploaded; only operators can "+
 		"retract other files", auth.ErrForbidden)
 }
 

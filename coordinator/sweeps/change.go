@@ -218,8 +218,8 @@ func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, e
 	if invalid, isInvalid := errors.AsType[*jobs.InvalidError](err); isInvalid {
 		for i, problem := range invalid.Problems {
 			if n.old.isDropped(n.published.Definition, problem.Name) {
-				invalid.Problems[i].Why = fmt.Sprintf("version %s does not have this parameter; leave it out with "+
-					"-p %s=",
+				invalid.Problems[i].Why = fmt.Sprintf("version %s does not have this parameter or input; leave it "+
+					"out with -p %s=",
 					n.published.Record.Version, problem.Name)
 			}
 		}

@@ -96,7 +96,7 @@ func (o Outcome) String() string {
 	return [...]string{
 		Written:      "downloaded",
 		Identical:    "written with the same content",
-		BesideEdited: "files that changed here while the job ran were kept; the job's versions were saved as",
+		BesideEdited: "files that changed here after the job was submitted were kept; the job's versions were saved as",
 		BesideProtected: "symbolic links, read-only files and files of another type were not overwritten; the " +
 			"job's versions were saved as",
 		BackedUp:  "the job's outputs replaced existing files; the previous versions were saved as",

@@ -62,7 +62,7 @@ var contents = map[string]string{
 	"1.3": "b61f9abb15aed851",
 	"1.4": "98524d45eef365d8",
 	"1.5": "34141d73df57bf85",
-	"1.6": "4b590bb9b9a6c95f",
+	"1.6": "8fb6f5041f2c07b4",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }

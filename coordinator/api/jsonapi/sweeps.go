@@ -34,7 +34,7 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 	notes := []route.Parameter{route.Text(userapi.NoteHeader, "notes on what was left out of the file or changed "+
 		"in it, with %XX escapes")}
 	return []*route.Route{
-		route.New("POST /sweeps", "submitSweep", h.submitSweep, "Create a sweep, or add its missing rows").
+		route.New("POST /sweeps", "submitSweep", h.submitSweep, "Create a sweep, or run its missing and failed rows").
 			Header(keyHeader).Takes(userapi.SubmitSweep{}).Gives(userapi.SweepChange{}).Creates(userapi.SweepChange{}),
 		route.New("POST /sweeps/:name/missing", "findMissingFiles", onSweep(h.findMissingFiles),
 			"Ask which files a sweep still needs").Takes(userapi.SweepFiles{}).Gives(userapi.SweepFiles{}),

@@ -152,7 +152,7 @@ func (f *federation) addNodes(nodes []userapi.Node) {
 	}
 	f.Reserve = "No node is spare: a failure would stop the cluster."
 	if spare := votes - (voters/2 + 1); spare > 0 {
-		f.Reserve = fmt.Sprintf("The cluster keeps working if %d of them fail.", spare)
+		f.Reserve = fmt.Sprintf("The cluster can lose %d of them and keep working.", spare)
 	}
 }
 

@@ -38,7 +38,7 @@ def send(connection: Connection, name: str, kind: str, content: Content, advance
         # An older server lacks the route. And a file that the user has already needs no space.
         if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
             raise
-        why = "your quota is too small for a second copy" if error.code == "over-limit" else "the server is too old"
+        why = "your quota has no space for it as a new file" if error.code == "over-limit" else "the server is too old"
         warn([f"{name} is uploaded in one request, which cannot be resumed: {why}"])
         return None
     return sender.run()
