@@ -40,7 +40,7 @@ func TestNetwork(t *testing.T) {
 			note: "network access was not blocked",
 		},
 		"reason of the node": { // TestNodeThatCannotCutTheNetwork has a real one
-			format: 2, first: "echo invented >../meta/" + software.NetworkFile + "\n", want: open, note: "do it (invented)",
+			format: 2, first: "echo invented >../meta/" + software.NetworkFile + "\n", want: open, note: "block it (invented)",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -103,7 +103,7 @@ func TestWarnsOfKeyInHomeFolder(t *testing.T) {
 	var log bytes.Buffer
 	w.cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	w.start()()
-	if want := "can read " + w.cfg.KeyFile; !strings.Contains(log.String(), want) {
+	if want := w.cfg.KeyFile + " is replaced, running jobs can read"; !strings.Contains(log.String(), want) {
 		t.Errorf("the log lacks %q: %s", want, log.String())
 	}
 }
