@@ -190,7 +190,8 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 		return nil, 0, err
 	case r.Pinned == "" && !r.Draft && now.Allow[number-1].ByVersion():
 		if err := p.pin(r); err != nil {
-			p.logger.Error("cannot accept a job, because the digest of its definition cannot be pinned", "error", err)
+			p.logger.Error("cannot accept a job, because the digest of its definition cannot be pinned (saved in "+
+				"the site's file of first-seen digests)", "error", err)
 			return nil, 0, attempt.ErrUndecided
 		}
 	}

@@ -294,7 +294,7 @@ func (a *Agent) confirmLeases(ctx context.Context, leased []*attempt.Attempt) {
 			return // the agent confirms them after its next start
 		}
 		if err != nil { // the answers to the next polls decide about the attempts
-			a.logger.Error("cannot confirm new leases", "error", err)
+			a.logger.Error("cannot confirm to the coordinators that new jobs were received", "error", err)
 			return
 		}
 		for _, at := range leased {
@@ -302,7 +302,7 @@ func (a *Agent) confirmLeases(ctx context.Context, leased []*attempt.Attempt) {
 				at.Confirm()
 				continue
 			}
-			a.logger.Info("the coordinators have taken back a lease", "job", at.Ref().Job, "epoch", at.Ref().Epoch)
+			a.logger.Info("the coordinators have taken back a job that they had given to this site", "job", at.Ref().Job, "epoch", at.Ref().Epoch)
 			at.Forget()
 		}
 	})
@@ -336,13 +336,13 @@ func (a *Agent) acceptLease(ctx context.Context, lease siteapi.Lease) *attempt.A
 		return nil
 	}
 	if !ids.ValidJob(lease.Job) || lease.Epoch == 0 {
-		a.logger.Error("refused a lease: its job id or epoch is not valid", "job", lease.Job, "epoch", lease.Epoch)
+		a.logger.Error("refused a job from the coordinators: its job id or attempt number (epoch) is not valid", "job", lease.Job, "epoch", lease.Epoch)
 		return nil
 	}
 
 	at, err := attempt.Accept(a.rt, lease)
 	if err != nil {
-		a.logger.Error("cannot accept a lease", "job", lease.Job, "epoch", lease.Epoch, "error", err)
+		a.logger.Error("cannot accept a job that the coordinators sent", "job", lease.Job, "epoch", lease.Epoch, "error", err)
 		return nil
 	}
 	a.logger.Info("leased", "adopt", lease.Adopt, "job", lease.Job, "epoch", lease.Epoch,

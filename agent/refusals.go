@@ -148,10 +148,12 @@ func (r *refusals) watch(
 		}
 		for rule, trials := range r.due(hasRun) {
 			if err := offerUntilAccepted(ctx, trials, offer); err != nil {
-				logger.Warn(`no jobs are accepted for a rule, because its trial job failed; run "consort-agent doctor"`, "error", err)
+				logger.Warn("the site accepts no jobs under one rule of its policy, because the trial job for "+
+					`that rule failed; run "consort-agent doctor"`, "error", err)
 				continue
 			}
-			logger.Info("the batch system accepted a trial job, so jobs are accepted for its rule again")
+			logger.Info("the batch system accepted a trial job, so the site again accepts jobs under that rule of " +
+				"its policy")
 			r.mu.Lock()
 			rule.count, rule.nextTrial = 0, time.Time{}
 			r.mu.Unlock()

@@ -189,7 +189,7 @@ func (job *TryJob) input(cache *staging.Cache, name string, ref definition.Refer
 		}
 		in.SHA256, in.Size, err = addToCache(cache, job.Files[i].Content)
 	default:
-		err = fmt.Errorf("%.100q needs a server; give a file or a URL", ref.Ref)
+		err = fmt.Errorf("%.100q needs a server to look it up; give a file or a URL instead", ref.Ref)
 	}
 	return in, err
 }

@@ -58,7 +58,7 @@ func FetchAllowed(
 		bundle, err := Fetch(ctx, site, name+"@"+v.Version, spool)
 		if err == nil && bundle.Digest != v.Digest {
 			return nil, nil, fmt.Errorf("the files that the coordinators sent for %s %s differ from the files "+
-				"that the policy allows", name, v.Version)
+				"that the policy allows for that version", name, v.Version)
 		}
 		return bundle, rule, err
 	}

@@ -53,7 +53,7 @@ import (
 )
 
 // ErrLease means that a journal entry has no lease that this program can read.
-var ErrLease = errors.New("this agent cannot read the lease")
+var ErrLease = errors.New("this agent cannot read the lease (the description of the job that the coordinators sent)")
 
 // ErrUndecided means that the site's policy neither allows nor refuses a job, because it cannot be read.
 var ErrUndecided = errors.New("the site's policy cannot be read now")

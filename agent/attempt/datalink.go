@@ -47,7 +47,7 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 		if len(links.Files) > 0 {
 			f.noteAs(siteapi.NoteInput,
 				"input %s is a DataLink response, not the file itself; only definitions with format = 2 follow "+
-					"such links. If you wanted the file, use %.300s",
+					"such links, and this code's definition has an older format. If you wanted the file, use %.300s",
 				in.Name, f.shown(links.Files[0]))
 		}
 		return nil, nil

@@ -96,5 +96,6 @@ func (a *Attempt) noteChangedEdits(ctx context.Context, d *definition.Definition
 			changed = append(changed, strconv.Quote(path))
 		}
 	}
-	a.noteList("these files given with --with were changed at the site, so the job may have read other versions", changed, "")
+	a.noteList("these files given with --with were changed at the site, so the job may not have read the versions "+
+		"that you uploaded", changed, "")
 }

@@ -34,7 +34,7 @@ func fetchContent(
 
 	var refused *client.Error
 	if errors.As(err, &refused) && isRefusal(err) {
-		return failf(definition.ClassTransfer, "the coordinators refused to send the content %s: %s",
+		return failf(definition.ClassTransfer, "the coordinators refused to send the file with the SHA-256 %s: %s",
 			sha256, cmp.Or(refused.Message, refused.Error()))
 	}
 	return err

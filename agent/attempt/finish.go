@@ -16,7 +16,7 @@ import (
 )
 
 // errForgotten ends Run after everything of the attempt was removed.
-var errForgotten = errors.New("the attempt is forgotten")
+var errForgotten = errors.New("the attempt is forgotten: it has ended, and was removed from the agent's journal")
 
 // saveFinalMessage writes the last message to the journal before it is sent, so that it is the same after a restart.
 func (a *Attempt) saveFinalMessage(stage journal.Stage, message any) error {

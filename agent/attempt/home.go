@@ -108,7 +108,7 @@ func isCache(home *os.Root, dir string) bool {
 // packHome writes the archive, and returns its size. expected are all outputs with an estimate for the archive.
 func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, expected []sentFile) (int64, error) {
 	if !a.lease.TakesFiles {
-		return 0, errors.New("that needs coordinators with feature level 13")
+		return 0, errors.New("storing them needs coordinators with feature level 13")
 	}
 	if err := a.checkOutputLimits(expected); err != nil {
 		return 0, err

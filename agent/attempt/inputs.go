@@ -70,7 +70,8 @@ func (a *Attempt) placeInputs(
 		def := bundle.Definition.Input(in.Name)
 		if def == nil {
 			return nil,
-				failf(definition.ClassSiteTransient, "the lease has an input %q, which the definition does not have", in.Name)
+				failf(definition.ClassSiteTransient, "the coordinators sent the job with an input %q, but the "+
+					"code's definition does not declare that input", in.Name)
 		}
 		at := arrivalPath(i)
 		if bundle.Definition.Format < 2 {

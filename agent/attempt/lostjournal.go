@@ -153,7 +153,7 @@ func (a *Attempt) returnLease(ctx context.Context) error {
 	}
 	if ids.IsPersonal(a.rt.Site) && a.rt.Numbers.HasClaim(a.Ref()) {
 		return failf(definition.ClassLost, "site %s has lost track of the job, which may have run; check the "+
-			"job's directory", a.rt.Site)
+			"job's directory for results before you run it again", a.rt.Site)
 	}
 	answer, err := a.rt.Client.Return(ctx, a.Ref(),
 		siteapi.ReturnRequest{Reason: "the code never started at site " + a.rt.Site})
@@ -262,8 +262,8 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 			continue
 		}
 		if len(all) == maxUnclaimed {
-			rt.Logger.Warn("the work directory has too many directories of unknown attempts; the rest are left "+
-				"until the agent's next start",
+			rt.Logger.Warn("the work directory has too many directories of unknown attempts; the agent will "+
+				"examine the remaining directories at its next start",
 				"folder", rt.Dir, "limit", maxUnclaimed)
 			break
 		}

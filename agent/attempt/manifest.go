@@ -109,7 +109,7 @@ func (a *Attempt) readManifest() (files []sentFile, err error) {
 func (a *Attempt) sendManifestThenCommit(ctx context.Context) error {
 	files, err := a.readManifest()
 	if err != nil {
-		a.logger.Warn("cannot read the manifest; sending the outputs again", "error", err)
+		a.logger.Warn("cannot read the manifest (the list of the job's output files); sending the outputs again", "error", err)
 		return a.save(journal.Uploading, a.rt.Journal.PutUnsynced, nil)
 	}
 	sent, err := a.sendManifest(ctx, files)

@@ -121,7 +121,7 @@ func (a *Attempt) observeReads(ctx context.Context) {
 		}
 		a.setReads(report)
 	case a.rt.IgnoreReads:
-		a.dropReads("the site has turned observation off")
+		a.dropReads("the site has turned off the recording of which files a job reads")
 	}
 }
 

@@ -141,7 +141,8 @@ func (a *Attempt) blockStart() bool {
 
 	isBlocked, err := batch.BlockStart(a.dir.meta())
 	if err != nil {
-		a.logger.Warn("cannot block the start of a recalled job; the job stays at this site", "error", err)
+		a.logger.Warn("the coordinators asked for a waiting job back, but the agent cannot prevent its start, so "+
+			"the job stays at this site", "error", err)
 	}
 	return isBlocked
 }

@@ -24,7 +24,7 @@ func (a *Attempt) previousPart(d *definition.Definition) (*partrecord.Record, er
 		return nil, nil
 	}
 	if len(a.lease.Checkpoint) > 0 {
-		return nil, a.policyFailure(fmt.Errorf("the server offers files for the script, but %w", partrecord.ErrUnknown))
+		return nil, a.policyFailure(fmt.Errorf("the server sent a checkpoint for the script to continue from, but %w", partrecord.ErrUnknown))
 	}
 	if a.lease.Continues == 0 {
 		return nil, nil

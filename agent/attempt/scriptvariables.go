@@ -51,7 +51,8 @@ func checkSecrets(d *definition.Definition, scope script.Scope, sent []siteapi.P
 		}
 	}
 	if len(sent) != len(d.Script.Secrets) {
-		return failf(definition.ClassDefinition, "the job has secrets that the script's owner has not signed")
+		return failf(definition.ClassDefinition, "the job has secrets that the script's owner has not signed; "+
+			"submit it again with consort run")
 	}
 	return nil
 }

@@ -36,6 +36,6 @@ func (a *Attempt) allowRerun() {
 		return
 	}
 	if err := batch.AllowRerun(a.dir.meta()); err != nil {
-		a.notef("scontrol requeue will not start this job again: %v", err)
+		a.notef("you will not be able to restart this job with scontrol requeue: %v", err)
 	}
 }

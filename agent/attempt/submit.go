@@ -94,7 +94,8 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.rt.Submitted(&asked, a.data.Placement, err)
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
-		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
+		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the batch settings of `+
+			"each rule in the policy", "error", err)
 		return refusedf(a.classOfSite(), "site %s: %v", a.rt.Site, err)
 	}
 	if errors.Is(err, batch.ErrDeleted) {

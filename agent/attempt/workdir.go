@@ -155,7 +155,7 @@ func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
 		}
 	}
 	a.noteList("the names of these outputs contain the name of the job's working directory, which differs from "+
-		"the name of your directory", named, "")
+		"the name of your directory on your machine", named, "")
 }
 
 // unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there

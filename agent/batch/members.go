@@ -164,7 +164,7 @@ func (t *Tracker) exists(m member) bool {
 
 func (t *Tracker) forgetArray(name string) {
 	if err := removeArray(t.cfg.Work, name); err != nil {
-		t.cfg.Logger.Warn("cannot remove the folder of an array", "name", name, "error", err)
+		t.cfg.Logger.Warn("cannot remove the directory of a job array", "name", name, "error", err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -243,6 +243,6 @@ func (t *Tracker) sweepPack(p *pack) {
 	_ = t.removeInPacks(familyOf(p.name)) // other packs may have tickets there
 	err := t.inPacks(func(root *os.Root) error { return root.RemoveAll(p.name) })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.cfg.Logger.Warn("cannot remove the folder of a pack", "name", p.name, "error", err)
+		t.cfg.Logger.Warn("cannot remove the directory of a group of pilot jobs", "name", p.name, "error", err)
 	}
 }

@@ -301,7 +301,7 @@ func (t *Tracker) dropRunners(p *pack, alive []Status, begun time.Time) {
 		}
 	}
 	if p.failures >= maxFailedStarts {
-		t.refuse(p, "they have ended without starting a job")
+		t.refuse(p, "the pilot jobs have ended without starting a job")
 	}
 }
 

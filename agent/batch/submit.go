@@ -250,7 +250,8 @@ func (t *Tracker) shortenStuck(ctx context.Context) {
 
 	for limit, refs := range byLimit {
 		if err := system.Shorten(ctx, refs, limit); err != nil {
-			t.cfg.Logger.Debug("cannot lower the wall time of jobs that would otherwise never start", "jobs", len(refs), "error", err)
+			t.cfg.Logger.Debug("cannot lower the wall time of waiting jobs; with their present wall time, they "+
+				"may never start", "jobs", len(refs), "error", err)
 			continue
 		}
 		t.mu.Lock()

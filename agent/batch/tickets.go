@@ -49,7 +49,8 @@ func (j *Job) submitPacked(ctx context.Context, waiting func(reason string)) (is
 	}
 
 	if err := t.writeTicket(k); err != nil {
-		t.cfg.Logger.Warn("cannot write a ticket; the job gets a batch job of its own", "name", j.spec.Name, "error", err)
+		t.cfg.Logger.Warn("cannot write the file that hands the job to a pilot job; the job gets a batch job of "+
+			"its own", "name", j.spec.Name, "error", err)
 		j.withdrawTicket()
 		return false, nil
 	}
@@ -176,7 +177,7 @@ func (j *Job) unpack() error {
 	defer j.tracker.mu.Unlock()
 	j.acceptedAt = time.Time{}
 	if isTaken {
-		return fmt.Errorf("%w: a runner took the job when the others were refused", ErrAmbiguous)
+		return fmt.Errorf("%w: a pilot job took the job just when the other pilot jobs were refused", ErrAmbiguous)
 	}
 	return nil
 }
@@ -272,14 +273,14 @@ func (t *Tracker) replaceTicket(j *Job, k *ticket) {
 	if k.deleted = isDeleted; isDeleted {
 		wake(k.news)
 	} else if k.losses++; k.losses >= maxFailedStarts {
-		t.refuse(k.pack, "they have taken "+j.spec.Name+" several times without starting it")
+		t.refuse(k.pack, "the pilot jobs have taken "+j.spec.Name+" several times without starting it")
 	}
 	t.mu.Unlock()
 	if isDeleted {
 		return
 	}
 	if err := t.writeTicket(k); err != nil {
-		t.cfg.Logger.Debug("cannot write a ticket again", "name", j.spec.Name, "error", err)
+		t.cfg.Logger.Debug("cannot rewrite the file that hands the job to a pilot job", "name", j.spec.Name, "error", err)
 	}
 }
 

@@ -165,7 +165,8 @@ func checkSFTP(ctx context.Context, site string, server siteapi.SFTP, key ed2551
 	switch {
 	case errors.Is(err, staging.ErrHostKey):
 		return problem(check, server.Address+": "+err.Error(),
-			"results are not sent to a wrong server. Ask the operator for the host key, and correct sftp.host_key in agent.toml")
+			"the agent sends no results to a server whose host key it does not know. Ask the operator for the "+
+				"host key, and correct sftp.host_key in agent.toml")
 	case err != nil:
 		return problem(check, server.Address+": "+err.Error(), "the firewall must allow connections to "+server.Address+
 			", directly or by CONNECT of the proxy")

@@ -25,5 +25,5 @@ var (
 	// ErrMoved means that the upload has reached another coordinator than before. That one needs all files.
 	ErrMoved = errors.New("another coordinator receives the outputs now")
 	// ErrHostKey means that the server does not have the host key that was pinned at enrolment. Nothing was sent.
-	ErrHostKey = errors.New("the SFTP server's host key is not the pinned one")
+	ErrHostKey = errors.New("the SFTP server's host key is not the pinned one (the key in agent.toml)")
 )

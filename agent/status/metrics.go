@@ -44,17 +44,19 @@ func WriteMetrics(path string, s *Status, freeBytes map[string]int64) error {
 		stages[j.Stage]++
 	}
 	gauge("info", "Always 1.", 1, "version", s.Version, "batch_system", s.BatchSystem)
-	gauge("running", "0 after the agent was stopped.", oneIf(s.Running))
+	gauge("running", "0 after the agent was stopped, otherwise 1. An agent that was killed leaves the value 1.", oneIf(s.Running))
 	gauge("updated_timestamp_seconds", "When the agent wrote this file.", seconds(s.Updated))
-	gauge("contact_timestamp_seconds", "When a coordinator last answered; 0: not since the start.", seconds(s.LastContact))
+	gauge("contact_timestamp_seconds", "Time of the last response from a coordinator; 0 if none has responded "+
+		"since the agent started.", seconds(s.LastContact))
 	gauge("accepts_jobs", "1 if the site takes new jobs.", oneIf(s.Running && s.Problem == ""))
 	gauge("drained", "1 if the administrator has drained the site.", oneIf(s.Drained))
-	gauge("blocked_rules", "Rules of the policy that get no jobs.", int64(len(s.BlockedRules)))
-	gauge("suspected_nodes", "Nodes that may be broken.", int64(len(s.SuspectedNodes)))
-	gauge("slots", "Jobs that can be at the site at the same time.", int64(s.Slots))
-	gauge("free_slots", "Slots without a job.", int64(s.FreeSlots))
+	gauge("blocked_rules", "Number of policy rules under which the site accepts no jobs at present, because of a "+
+		"problem.", int64(len(s.BlockedRules)))
+	gauge("suspected_nodes", "Number of compute nodes that may be broken, because jobs keep failing there.", int64(len(s.SuspectedNodes)))
+	gauge("slots", "Maximum number of jobs that the site takes at the same time.", int64(s.Slots))
+	gauge("free_slots", "Number of further jobs that the site can take now.", int64(s.FreeSlots))
 	gauges("jobs", "Jobs at the site.", "stage", stages)
-	gauges("disk_free_bytes", "Free space in a folder of the agent.", "folder", freeBytes)
+	gauges("disk_free_bytes", "Free disk space in each of the agent's directories.", "folder", freeBytes)
 
 	// The exporter reads only *.prom, so it never sees half a file.
 	if err := os.WriteFile(path+".new", []byte(text.String()), 0o600); err != nil {

@@ -15,7 +15,8 @@ import (
 )
 
 // ErrOtherUnit means that a unit with the same name exists, and was not written for this site.
-var ErrOtherUnit = errors.New("the file exists, and this command has not written it for this site")
+var ErrOtherUnit = errors.New("the file exists, and this command has not written it for this site, so it is not " +
+	"overwritten")
 
 func output(ctx context.Context, name string, args ...string) (string, error) {
 	runner := program.Runner{Env: append(os.Environ(), "LC_ALL=C")}

@@ -50,7 +50,7 @@ func (p probes) check(t *tree) (problem string, isDisturbed bool) {
 		}
 		after, err := t.stat(probe.Path)
 		if err != nil {
-			return "the site's probe files are gone", true
+			return "the files with which the site tests access times were deleted", true
 		}
 		isAccessed[probe] = after.Accessed != probe.Before.Accessed
 	}

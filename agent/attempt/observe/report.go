@@ -22,7 +22,7 @@ type Report struct {
 // Add adds the report of an earlier attempt whose files the job has received.
 func (r *Report) Add(earlier Report) {
 	if len(earlier.Reads) != len(r.Reads) {
-		r.Doubt("the job has continued an attempt whose reads are unknown")
+		r.Doubt("the job continued from an earlier attempt, and it is not known which files that attempt read")
 		return
 	}
 	r.Reads.Add(earlier.Reads)

@@ -33,7 +33,8 @@ func (s *System) queuesOf(ctx context.Context, spec batch.Spec, cell settings) (
 		}
 	}
 	if len(others) == 0 {
-		return "", program.Reject(errors.New("the only nodes that can run the job are being avoided"))
+		return "", program.Reject(errors.New("the only nodes that can run the job are being avoided, because jobs " +
+			"have failed there"))
 	}
 	return strings.Join(others, ","), nil
 }

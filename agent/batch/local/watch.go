@@ -166,7 +166,7 @@ func accountingOf(r *jobState, boot string) batch.Record {
 	case sandboxError(r.Spec) != "":
 		a.Reason = "the sandbox did not start: " + sandboxError(r.Spec)
 	default:
-		a.Reason = "the wrapper ended without writing an exit file"
+		a.Reason = "the job's start script ended without recording an exit status"
 	}
 
 	switch { // a run limit or a cancel counts more than the exit code that it caused

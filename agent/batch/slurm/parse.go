@@ -103,7 +103,7 @@ var explanations = map[string]string{
 	"Priority":               "other jobs in the queue come first",
 	"PartitionDown":          "the partition is closed",
 	"PartitionInactive":      "the partition is closed",
-	"BeginTime":              "waits for its earliest start",
+	"BeginTime":              "waits for its earliest start time",
 	"JobHeldUser":            "a user has put the job on hold",
 	"JobHeldAdmin":           "an administrator has put the job on hold",
 	"QOSMaxJobsPerUserLimit": "the site's account has too many running jobs",
