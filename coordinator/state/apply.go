@@ -99,7 +99,8 @@ func (b *batch) apply(c *command.Command, e Entry) (*command.Result, error) {
 	}
 	t.auditJobs(c)
 	if len(t.writeOrder) > maxKeys || t.size > maxBytes {
-		r = refuse(command.Result_TOO_LARGE, "the command would write %d keys with %d bytes; the limits are %d and %d",
+		r = refuse(command.Result_TOO_LARGE, "the change is too large to store: it would write %d keys with %d "+
+			"bytes; the limits are %d and %d",
 			len(t.writeOrder), t.size, maxKeys, maxBytes)
 	}
 
@@ -135,7 +136,8 @@ func (t *tx) runOnce(c *command.Command) *command.Result {
 		return t.run(c)
 	}
 	if len(c.RequestKey) > maxText || len(c.Principal) > maxText {
-		return refuse(command.Result_INVALID, "the idempotency key or the principal has more than %d bytes", maxText)
+		return refuse(command.Result_INVALID, "the idempotency key or the name of the user who sent the request "+
+			"has more than %d bytes", maxText)
 	}
 	k, earlier := keyRequest(c.Principal, c.RequestKey), new(Request)
 	if t.get(k, earlier) {

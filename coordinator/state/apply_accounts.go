@@ -102,7 +102,7 @@ func (t *tx) checkUser(c *command.SaveUser) *command.Result {
 		return refuse(command.Result_INVALID, "the full name or the e-mail address is too long")
 	}
 	if len(c.GetRoles().GetNames()) > maxNames || len(c.GetGroups().GetNames()) > maxNames {
-		return refuse(command.Result_TOO_LARGE, "a user has at most %d roles and groups", maxNames)
+		return refuse(command.Result_TOO_LARGE, "a user can have at most %d roles and groups", maxNames)
 	}
 	for _, role := range c.GetRoles().GetNames() {
 		if !validRole(role) {
@@ -133,7 +133,8 @@ type limited interface {
 
 func checkLimits(c limited) *command.Result {
 	if c.GetMaxJobs() < NoLimit || c.GetMaxBytes() < NoLimit {
-		return refuse(command.Result_INVALID, "a limit must be %d (no limit), 0 (that of the groups), or greater", NoLimit)
+		return refuse(command.Result_INVALID, "a limit must be %d (no limit), 0 (use the limit of the user's "+
+			"groups), or a positive number", NoLimit)
 	}
 	return nil
 }
@@ -192,7 +193,7 @@ func (t *tx) deleteGroup(c *command.DeleteGroup) *command.Result {
 			"to end the application, revoke its tokens", c.Name)
 	}
 	if rules := t.rulesWith(c.Name); len(rules) > 0 {
-		return refuse(command.Result_REFUSED, "access rules name the group %s: %s; change them first", c.Name,
+		return refuse(command.Result_REFUSED, "access rules name the group %s: %s; change these rules first", c.Name,
 			usertext.Clip(strings.Join(rules, ", "), maxText))
 	}
 	if !t.removeMembers(c.Name) || !t.unshareSweeps(c.Name) || !t.unshareWith(Reader{Name: c.Name, IsGroup: true}) {
@@ -237,7 +238,7 @@ func (t *tx) addToken(c *command.AddToken) *command.Result {
 	if !validTokenID(c.Id) || !validHolder(c.User) || len(c.Sha256) != sha256.Size || len(c.Name) > maxText ||
 		c.CreatedWith != "" && !validTokenID(c.CreatedWith) ||
 		!slices.Contains([]string{ScopeAll, ScopeJobs, ScopeRead, ScopeBackup}, c.Scope) || c.ExpiresUs < 0 {
-		return refuse(command.Result_INVALID, "the token's id, user, name, hash, scope or end is malformed")
+		return refuse(command.Result_INVALID, "the token's id, user, name, hash, scope or expiry time is malformed")
 	}
 	if t.has(keyTokenHash(c.Sha256)) {
 		return t.reimportCodes(c)
@@ -275,9 +276,10 @@ func (t *tx) prepareUser(c *command.AddToken, _ *Token) *command.Result {
 	case u.Application != "":
 		return refuseApplicationUser(u)
 	case len(c.Codes) > 0:
-		return refuse(command.Result_INVALID, "only the token of an application has a list of codes")
+		return refuse(command.Result_INVALID, "only the token of an application can be limited to a list of codes")
 	case c.Scope == ScopeBackup && !isOperator(u):
-		return refuse(command.Result_REFUSED, "only an operator can have a token for backups, and %s is none", u.Name)
+		return refuse(command.Result_REFUSED, "only an operator can have a token for backups, and %s is not an "+
+			"operator", u.Name)
 	}
 	newOperator := c.Configured && c.Operator && !slices.Contains(u.Roles, RoleOperator)
 	if newOperator {
@@ -362,7 +364,7 @@ func (t *tx) revoke(token *Token) {
 // setAccess sets who may use a definition or a site.
 func (t *tx) setAccess(c *command.SetAccess) *command.Result {
 	if len(c.Users)+len(c.Groups) > maxNames {
-		return refuse(command.Result_TOO_LARGE, "a rule has at most %d users and groups", maxNames)
+		return refuse(command.Result_TOO_LARGE, "an access rule can have at most %d users and groups", maxNames)
 	}
 	if c.Kind == command.SetAccess_SITE && ids.IsPersonal(c.Name) {
 		return refuse(command.Result_NOT_FOUND, "a personal site has no access rule: only its owner uses it")

@@ -14,7 +14,7 @@ func (t *tx) setAlerts(c *command.SetAlerts) *command.Result {
 		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", c.User)
 	}
 	if c.Alerts != "" && c.Alerts != NotifyMail && c.Alerts != NotifyWebhook {
-		return refuse(command.Result_INVALID, "alerts come by %s or %s", NotifyMail, NotifyWebhook)
+		return refuse(command.Result_INVALID, "alerts can be sent only by %s or %s", NotifyMail, NotifyWebhook)
 	}
 	u.Alerts = c.Alerts
 	return t.saveAccount(keyUser(u.Name), u)

@@ -18,7 +18,7 @@ func (t *tx) announce(c *command.Announcement) *command.Result {
 		t.delete(keyAnnouncement())
 		t.audit(&AuditEntry{Action: "end announcement", Kind: "cluster"})
 	case len(c.Text) > MaxClosedMessage:
-		return refuse(command.Result_TOO_LARGE, "the text has more than %d bytes", MaxClosedMessage)
+		return refuse(command.Result_TOO_LARGE, "the text of the announcement has more than %d bytes", MaxClosedMessage)
 	case c.UntilUs != 0 && c.UntilUs <= t.now:
 		return refuse(command.Result_INVALID, "the end of the announcement, %s, has passed", minuteText(c.UntilUs))
 	case c.UntilUs > maxTimeUs:

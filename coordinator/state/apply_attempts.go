@@ -62,7 +62,7 @@ func (t *tx) findAttempt(job string, epoch uint64, site string) (*Job, *Attempt,
 		return nil, nil, refuseNoJob(job)
 	}
 	if !t.get(keyAttempt(job, epoch), a) || a.Site != site {
-		return nil, nil, refuseJob(j, command.Result_STALE_EPOCH, "attempt %d is not at this site", epoch)
+		return nil, nil, refuseJob(j, command.Result_STALE_EPOCH, "attempt %d was not given to this site", epoch)
 	}
 	return j, a, nil
 }

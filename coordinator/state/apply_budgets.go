@@ -60,7 +60,7 @@ func (t *tx) checkBudget(g *Group, b *Budget) *command.Result {
 	case b.Site != "" && t.site(b.Site).RemovedUs > 0:
 		return refuseRemoved("site", b.Site)
 	case len(g.Budgets) >= maxBudgets:
-		return refuse(command.Result_INVALID, "a group has at most %d budgets; remove one that has ended", maxBudgets)
+		return refuse(command.Result_INVALID, "a group can have at most %d budgets; remove one that has ended", maxBudgets)
 	}
 	return nil
 }

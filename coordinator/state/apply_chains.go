@@ -73,7 +73,7 @@ func (t *tx) checkWaiting(j *Job) *command.Result {
 		return nil
 	}
 	return refuse(command.Result_OVER_LIMIT,
-		"%d jobs wait for other jobs, and the limit is %d; wait until one starts, or abort one", waiting, limit)
+		"%d jobs wait for other jobs, and the limit is %d for this account; wait until one starts, or abort one", waiting, limit)
 }
 
 // isAwaited reports whether a job has, or may get, results that another job waits for.
@@ -95,7 +95,7 @@ func (t *tx) waitingJob(id string) (*Job, *command.Result) {
 	case j == nil || j.Deleted:
 		return nil, refuseNoJob(id)
 	case !j.Waiting:
-		return nil, refuseJob(j, command.Result_ILLEGAL_PHASE, "the job does not wait for its inputs")
+		return nil, refuseJob(j, command.Result_ILLEGAL_PHASE, "the job is not waiting for the results of other jobs")
 	}
 	return j, nil
 }

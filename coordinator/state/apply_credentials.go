@@ -45,7 +45,8 @@ func (t *tx) saveCredential(c *command.SaveCredential) *command.Result {
 	old := u.Credential(next.Name)
 	stored := old.GetSecret().GetSha256()
 	if c.IfSha256 != "" && stored != c.IfSha256 && stored != next.Secret.Sha256 {
-		return refuse(command.Result_CHANGED, "the credential %s was changed or removed meanwhile", next.Name)
+		return refuse(command.Result_CHANGED, "the credential %s was changed or removed meanwhile; check it, and "+
+			"try again", next.Name)
 	}
 
 	next.StoredUs = old.GetStoredUs()
@@ -74,10 +75,11 @@ func (t *tx) checkCredential(u *User, c *command.Credential) *command.Result {
 	case !ids.ValidName(c.GetName()) || !c.GetSecret().GetSecret():
 		return refuse(command.Result_INVALID, "a credential needs a name and a secret")
 	case proto.Size(c) > maxCredentialSize:
-		return refuse(command.Result_TOO_LARGE, "the prefixes and sites of a credential have at most %d bytes together",
+		return refuse(command.Result_TOO_LARGE, "the prefixes and sites of a credential can have at most %d bytes "+
+			"together",
 			maxCredentialSize)
 	case u.Credential(c.Name) == nil && len(u.Credentials) >= maxCredentials:
-		return refuse(command.Result_TOO_LARGE, "a user has at most %d credentials; remove one first", maxCredentials)
+		return refuse(command.Result_TOO_LARGE, "a user can have at most %d credentials; remove one first", maxCredentials)
 	}
 	for _, name := range c.Sites {
 		if t.site(name) == nil || ids.IsSiteOfOther(name, u.Name) {
@@ -88,7 +90,8 @@ func (t *tx) checkCredential(u *User, c *command.Credential) *command.Result {
 		for _, prefix := range c.Prefixes {
 			isSame := func(p string) bool { return strings.TrimSuffix(p, "/") == strings.TrimSuffix(prefix, "/") }
 			if other.Name != c.Name && slices.ContainsFunc(other.Prefixes, isSame) {
-				return refuse(command.Result_INVALID, "the credential %s is for %s already; renew or remove that one",
+				return refuse(command.Result_INVALID, "your credential %s already covers %s; renew or remove that "+
+					"credential instead of adding a second one",
 					other.Name, prefix)
 			}
 		}

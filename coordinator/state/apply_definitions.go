@@ -69,7 +69,8 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 		return refuseRemoved("code", c.Name)
 	}
 	if count >= maxVersions {
-		return refuse(command.Result_REFUSED, "a definition has at most %d versions, and as many drafts", maxVersions)
+		return refuse(command.Result_REFUSED, "a definition can have at most %d published versions, and the same "+
+			"number of drafts", maxVersions)
 	}
 	if refusal := cmp.Or(t.checkAliases(c), t.checkStops(c, others)); refusal != nil {
 		return refusal
@@ -97,7 +98,8 @@ func (t *tx) claimName(c *command.PublishDefinition) *command.Result {
 	case t.hasDefinition(c.Name):
 		return refuse(command.Result_EXISTS, "the name %s belongs to another author", c.Name)
 	case len(u.Roles) >= maxNames:
-		return refuse(command.Result_REFUSED, "a user has at most %d roles, and each definition needs one", maxNames)
+		return refuse(command.Result_REFUSED, "you cannot publish another code: each code that you own gives you "+
+			"one role, and a user can have at most %d roles", maxNames)
 	}
 	u.Roles = uniqueNames(append(u.Roles, RoleAuthor+c.Name))
 	t.saveAccount(keyUser(u.Name), u)
@@ -128,7 +130,8 @@ func (t *tx) versions(name string) (all []*Definition) {
 // checkAliases refuses names and aliases that lead to another definition.
 func (t *tx) checkAliases(c *command.PublishDefinition) *command.Result {
 	if t.has(keyAlias(c.Name)) {
-		return refuse(command.Result_EXISTS, "%s is an alias of another definition; an operator can free it", c.Name)
+		return refuse(command.Result_EXISTS, "%s is an alias of another definition; choose another name, or ask "+
+			"an operator to run consort definition free-alias", c.Name)
 	}
 	for _, alias := range c.Aliases {
 		if owner, ok := t.getBytes(keyAlias(strings.ToLower(alias))); ok && string(owner) != c.Name {
@@ -186,7 +189,8 @@ func (t *tx) setDefinitionStatus(c *command.SetDefinitionStatus) *command.Result
 	case d.WithdrawnByOperator && !c.ByOperator:
 		return refuse(command.Result_STOPPED, "%s; only an operator can change that", d.Notice())
 	case d.LacksPackages() && c.Status != command.SetDefinitionStatus_WITHDRAWN:
-		return refuse(command.Result_REFUSED, "the packages of %s were deleted; publish the same files again first", d.Ref())
+		return refuse(command.Result_REFUSED, "the packages of %s were deleted; publish the same files again "+
+			"first, which uploads the packages again", d.Ref())
 	}
 
 	d.Status, d.StatusReason, d.WithdrawnByOperator = c.Status, c.Reason, isStop
@@ -228,9 +232,9 @@ func checkDefinition(c *command.PublishDefinition) *command.Result {
 	case c.Digest == "" || len(c.Digest) > maxText:
 		return refuse(command.Result_INVALID, "the definition's digest is malformed")
 	case len(c.Files) > maxBundleFiles:
-		return refuse(command.Result_TOO_LARGE, "a definition has at most %d files", maxBundleFiles)
+		return refuse(command.Result_TOO_LARGE, "a definition can have at most %d files", maxBundleFiles)
 	case len(c.Defaults) > MaxParameters:
-		return refuse(command.Result_TOO_LARGE, "a definition has at most %d defaults", MaxParameters)
+		return refuse(command.Result_TOO_LARGE, "a definition can have at most %d default values", MaxParameters)
 	case slices.ContainsFunc(c.Files, isMalformedFile):
 		return refuse(command.Result_INVALID, "a file's SHA-256 or size is malformed")
 	case slices.ContainsFunc(c.Aliases, isMalformedAlias):

@@ -30,7 +30,7 @@ func (t *tx) planDowntime(c *command.PlanDowntime) *command.Result {
 	case d.EndUs <= t.now:
 		return refuse(command.Result_INVALID, "the end of the downtime, %s, has passed", minuteText(d.EndUs))
 	case d.Reason == "":
-		return refuse(command.Result_INVALID, "a downtime needs a reason, which users read")
+		return refuse(command.Result_INVALID, "a downtime needs a reason, which is shown to users")
 	case len(d.Reason) > MaxClosedMessage:
 		return refuse(command.Result_TOO_LARGE, "the reason has more than %d bytes", MaxClosedMessage)
 	}
@@ -42,7 +42,8 @@ func (t *tx) planDowntime(c *command.PlanDowntime) *command.Result {
 			return new(command.Result) // repeated
 		case other.StartUs == d.StartUs:
 		case other.StartUs < d.EndUs && d.StartUs < other.EndUs:
-			return refuse(command.Result_INVALID, "it overlaps the %s; cancel that one, or give its start to change it",
+			return refuse(command.Result_INVALID, "it overlaps the %s; cancel that downtime first, or give "+
+				"exactly its start time to replace it",
 				DowntimeText(other))
 		default:
 			kept = append(kept, other)

@@ -21,7 +21,8 @@ func (t *tx) holdFolder(c *command.HoldFolder) *command.Result {
 	folder := new(Folder)
 	t.get(keyFolder(c.Sha256), folder)
 	if c.Part > folder.Parts {
-		return refuse(command.Result_INCOMPLETE, "the files of a folder are not stored any more; send it again")
+		return refuse(command.Result_INCOMPLETE, "the files of a folder are not stored any more on the server; "+
+			"upload the folder again")
 	}
 
 	list := &Content{Size: c.Size}

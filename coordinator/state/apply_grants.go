@@ -16,7 +16,8 @@ func (t *tx) grantSites(c *command.GrantSites) *command.Result {
 	}
 	for _, site := range slices.Concat(c.Add, c.Remove) {
 		if ids.IsPersonal(site) {
-			return refuse(command.Result_NOT_FOUND, "a personal site needs no grant: it reads what its owner may read")
+			return refuse(command.Result_NOT_FOUND, "a personal site needs no grant: it can already read every "+
+				"definition that its owner may read")
 		}
 		if _, refusal := t.restrictedName(command.SetAccess_SITE, site); refusal != nil {
 			return refusal

@@ -448,7 +448,7 @@ func (t *tx) abortJob(c *command.AbortJob) *command.Result {
 	case isFinal(j):
 		return jobResult(j)
 	case c.Epoch != 0 && (c.Epoch != j.Epoch || !j.AttemptOpen):
-		return refuseJob(j, command.Result_STALE_EPOCH, "attempt %d is not the current one", c.Epoch)
+		return refuseJob(j, command.Result_STALE_EPOCH, "attempt %d is not the job's current attempt", c.Epoch)
 	}
 	return jobResult(t.abort(j, c.Reason, c.Epoch != 0)) // an epoch is given for run limits
 }
@@ -504,7 +504,7 @@ func (t *tx) keepResults(j *Job) {
 // forJobs changes the jobs of a command. It refuses the command if one of them never existed.
 func (t *tx) forJobs(jobs []string, change func(*Job)) *command.Result {
 	if len(jobs) > command.MaxJobs {
-		return refuse(command.Result_TOO_LARGE, "a command changes at most %d jobs", command.MaxJobs)
+		return refuse(command.Result_TOO_LARGE, "one request can change at most %d jobs", command.MaxJobs)
 	}
 	for _, id := range jobs {
 		j := t.job(id)

@@ -22,7 +22,7 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 	case len(c.Leases) > MaxLeases:
 		return refuse(command.Result_TOO_LARGE, "a command grants at most %d leases", MaxLeases)
 	case len(c.WorkFolderId) > maxText:
-		return refuse(command.Result_INVALID, "the id of the work folder has more than %d bytes", maxText)
+		return refuse(command.Result_INVALID, "the id of the work directory has more than %d bytes", maxText)
 	}
 	s, refusal := t.enrolledSite(c.Site)
 	if refusal != nil {

@@ -132,7 +132,8 @@ func (t *tx) checkUsage(before, after *Job, added int64) *command.Result {
 	}
 	u := t.usage(after.Owner)
 	if addsJob && maxJobs > 0 && u.Jobs >= maxJobs {
-		return refuse(command.Result_OVER_LIMIT, "%d jobs wait or run, and the limit is %d; wait until one ends, or abort one",
+		return refuse(command.Result_OVER_LIMIT, "%d jobs wait or run, and the limit is %d for this account; wait "+
+			"until one ends, or abort one",
 			u.Jobs, maxJobs)
 	}
 	bytes := u.Bytes + ownBytes(after) - ownBytes(before)

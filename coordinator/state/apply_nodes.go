@@ -26,7 +26,7 @@ func (t *tx) saveNodes(n *Nodes) *command.Result {
 
 func (t *tx) inviteNode(c *command.InviteNode) *command.Result {
 	if len(c.GetTokenSha256()) != sha256.Size || c.LifeSeconds <= 0 {
-		return refuse(command.Result_INVALID, "the token or the life of the invitation is malformed")
+		return refuse(command.Result_INVALID, "the token or the period of validity of the invitation is malformed")
 	}
 	n := t.nodes()
 	if n.invitation(c.TokenSha256) != nil {

@@ -32,10 +32,10 @@ func checkNotify(notify, owner string) *command.Result {
 	case notify == "":
 		return nil
 	case notify != NotifyMail && notify != NotifyWebhook:
-		return refuse(command.Result_INVALID, "unknown notice %.40q; the notices are %s and %s", notify, NotifyMail,
+		return refuse(command.Result_INVALID, "unknown kind of notification %.40q; supported: %s and %s", notify, NotifyMail,
 			NotifyWebhook)
 	case owner == "":
-		return refuse(command.Result_INVALID, "anonymous users get no notices")
+		return refuse(command.Result_INVALID, "notifications need an account; log in first")
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (t *tx) updateNotice(before, after *Job) {
 
 func (t *tx) markNotified(c *command.MarkNotified) *command.Result {
 	if len(c.Notices) > MaxNotices || len(c.Owner) > maxText || len(c.Notify) > maxText {
-		return refuse(command.Result_INVALID, "a command can name %d notices of one owner", MaxNotices)
+		return refuse(command.Result_INVALID, "one request can list at most %d notifications, all for the same user", MaxNotices)
 	}
 	for _, n := range c.Notices {
 		if !ids.ValidJob(n.Job) && !ids.ValidSweep(n.Job) {
@@ -93,7 +93,8 @@ func (t *tx) setWebhook(c *command.SetWebhook) *command.Result {
 		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", c.User)
 	}
 	if len(c.Url) > maxURL || c.Url != "" && len(c.Salt) != webhookSalt {
-		return refuse(command.Result_INVALID, "a webhook has a URL of at most %d bytes and a salt", maxURL)
+		return refuse(command.Result_INVALID, "a webhook needs a URL of at most %d bytes, and a random value "+
+			"(salt) for its signing secret", maxURL)
 	}
 	u.WebhookUrl, u.WebhookSalt = c.Url, c.Salt
 	return t.saveAccount(keyUser(u.Name), u)

@@ -47,7 +47,8 @@ func (t *tx) connectOpenID(c *command.ConnectOpenID) *command.Result {
 	holder, connected := t.getBytes(keyOpenID(c.Subject))
 	switch {
 	case connected && string(holder) != c.User:
-		return refuse(command.Result_EXISTS, "another user is connected with this account")
+		return refuse(command.Result_EXISTS, "another user is already connected with this account at the login "+
+			"provider")
 	case connected && len(c.InvitationSha256) == 0:
 		return new(command.Result)
 	}
@@ -69,7 +70,8 @@ func (t *tx) connectOpenID(c *command.ConnectOpenID) *command.Result {
 	case c.Subject == "":
 		t.disconnectOpenID(u, c.OnlyIssuer)
 	case u.OidcSubject != "" && !c.Add, u.OpenIDSubjectAt(IssuerOf(c.Subject)) != "":
-		return refuse(command.Result_EXISTS, "the user is connected with another account")
+		return refuse(command.Result_EXISTS, "the user is already connected with another account at this login "+
+			"provider")
 	default:
 		u.setOpenIDSubjects(append(u.OpenIDSubjects(), c.Subject))
 		t.putBytes(keyOpenID(c.Subject), []byte(c.User))

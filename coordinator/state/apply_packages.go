@@ -97,7 +97,8 @@ func (t *tx) takePackages(d *Definition, c *command.PublishDefinition) *command.
 		return nil
 	}
 	if !t.takeSet(c.Lock, c.Packages) {
-		return refuse(command.Result_INCOMPLETE, "its packages are not stored any more; publish it again")
+		return refuse(command.Result_INCOMPLETE, "the code's packages are not stored any more on the server; "+
+			"publish it again to upload them")
 	}
 	d.Lock, d.PackagesOf = c.Lock, new(t.principal)
 	return nil
@@ -137,7 +138,7 @@ func (t *tx) deletePackages(c *command.DeletePackages) *command.Result {
 	case d.Lock == "":
 		return refuse(command.Result_REFUSED, "%s has no packages", d.Ref())
 	case !d.IsWithdrawn():
-		return refuse(command.Result_REFUSED, "%s needs its packages; withdraw it first", d.Ref())
+		return refuse(command.Result_REFUSED, "%s needs its packages as long as users can run it; withdraw it first", d.Ref())
 	case d.LacksPackages():
 		return new(command.Result) // repeated
 	}

@@ -29,7 +29,7 @@ func (t *tx) inviteUser(c *command.InviteUser) *command.Result {
 		return refuseApplicationUser(u)
 	}
 	if len(c.Sha256) != sha256.Size || c.ExpiresUs <= t.now {
-		return refuse(command.Result_INVALID, "the hash or the end of the invitation is malformed")
+		return refuse(command.Result_INVALID, "the hash or the expiry time of the invitation is malformed")
 	}
 	u.Invitation = &Invitation{Sha256: c.Sha256, ExpiresUs: c.ExpiresUs}
 	return t.saveAccount(keyUser(u.Name), u)

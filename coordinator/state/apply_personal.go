@@ -66,7 +66,8 @@ func (t *tx) giveSite(s *Site) *command.Result {
 	case slices.Contains(u.Sites, s.Name):
 		return nil
 	case len(u.Sites) >= maxPersonalSites:
-		return refuse(command.Result_OVER_LIMIT, "you have used %d names for sites; take one of them again", len(u.Sites))
+		return refuse(command.Result_OVER_LIMIT, "you have used %d names for sites, which is the limit; give this "+
+			"site one of your earlier names", len(u.Sites))
 	}
 	u.Sites = append(u.Sites, s.Name)
 	t.storeAccount(keyUser(u.Name), u)

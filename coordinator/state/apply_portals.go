@@ -128,8 +128,9 @@ func (t *tx) addApplicationUser(c *command.AddApplicationUser) *command.Result {
 		return refusal
 	}
 	if g.ApplicationUsers >= MaxApplicationUsers {
-		return refuse(command.Result_REFUSED, "the application %s has %d users, which is the maximum; send one lasting "+
-			"name for each person, and ask an operator for another application", c.Application, MaxApplicationUsers)
+		return refuse(command.Result_REFUSED, "the application %s has %d users, which is the maximum; the "+
+			"application should always send the same name for the same person; if it needs more users, ask an "+
+			"operator for another application", c.Application, MaxApplicationUsers)
 	}
 	g.ApplicationUsers++
 	t.storeAccount(keyGroup(g.Name), g)

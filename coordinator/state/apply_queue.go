@@ -40,7 +40,8 @@ func checkPriority(priority int32) *command.Result {
 func checkSiteChoice(p *command.SiteChoice) *command.Result {
 	for _, names := range [][]string{p.GetWanted(), p.GetAvoided()} {
 		if len(names) > MaxChosenSites {
-			return refuse(command.Result_TOO_LARGE, "a job can want, and avoid, at most %d sites and tags", MaxChosenSites)
+			return refuse(command.Result_TOO_LARGE, "a job can list at most %d sites and tags to use, and the "+
+				"same number to avoid", MaxChosenSites)
 		}
 		for _, name := range names {
 			if !ids.ValidSite(name) {

@@ -14,7 +14,8 @@ import (
 // copies of the entity, and results made from it, may exist elsewhere.
 func (t *tx) retract(c *command.Retract) *command.Result {
 	if len(c.Reason) > maxReason || len(t.principal) > maxText {
-		return refuse(command.Result_TOO_LARGE, "the reason has more than %d bytes, or the principal more than %d",
+		return refuse(command.Result_TOO_LARGE, "the reason has more than %d bytes, or the user's name has more "+
+			"than %d",
 			maxReason, maxText)
 	}
 	old, k := new(Retraction), keyRetraction(c.Entity)
@@ -24,14 +25,14 @@ func (t *tx) retract(c *command.Retract) *command.Result {
 	}
 
 	if !ids.ValidSHA256(c.Sha256) {
-		return refuse(command.Result_INVALID, "a retraction needs the SHA-256 of the entity's content")
+		return refuse(command.Result_INVALID, "a retraction needs the SHA-256 of the file")
 	}
 	if exists && old.WithdrawnUs == 0 {
 		return &command.Result{Message: fmt.Sprintf("%.256q was retracted at %s by %s: %s",
 			c.Entity, timeText(old.TimeUs), principalText(old.By), old.Reason)}
 	}
 	if !c.OfProject && !t.entityExists(c.Entity, c.Sha256) {
-		return refuse(command.Result_NOT_FOUND, "there is no entity %.256q with this content", c.Entity)
+		return refuse(command.Result_NOT_FOUND, "there is no file with the id %.256q and this SHA-256", c.Entity)
 	}
 
 	retraction := &Retraction{Entity: c.Entity, Sha256: c.Sha256, TimeUs: t.now, By: t.principal, Reason: c.Reason}

@@ -23,9 +23,9 @@ func (t *tx) reuseResults(j *Job, spec *Spec, from string) *command.Result {
 	case old.RanElsewhere():
 		return refuse(command.Result_REFUSED, "job %s was imported, so its results are not reused", from)
 	case ids.IsSiteOfOther(old.Site, j.Owner):
-		return refuse(command.Result_REFUSED, "job %s ran at a personal site, so only its owner reuses it", from)
+		return refuse(command.Result_REFUSED, "job %s ran at a personal site, so only its owner can reuse its results", from)
 	case hasStays(results.Outputs):
-		return refuse(command.Result_REFUSED, "results of job %s stayed at their site, so they are not reused", from)
+		return refuse(command.Result_REFUSED, "results of job %s are kept at their site, so they are not reused", from)
 	case !t.sameRequest(j, spec, old):
 		return refuse(command.Result_REFUSED, "job %s had another request: definition, inputs and parameters must match",
 			from)

@@ -99,7 +99,7 @@ func (t *tx) takePlace(j *Job, c *command.CreateJob, s *Sweep) *command.Result {
 	if s != nil {
 		r := t.row(s.Id, c.Row.Index)
 		if r.Phase != "" || r.Index >= s.Rows || j.Owner != s.Owner {
-			return refuse(command.Result_CHANGED, "row %s has a job", c.Row.Name)
+			return refuse(command.Result_CHANGED, "row %s has a job already", c.Row.Name)
 		}
 		for _, from := range c.Row.From {
 			if t.sweep(from.Sweep).IsVisible() && t.row(from.Sweep, from.Index).Job != from.Job {
@@ -125,7 +125,7 @@ func (t *tx) takePlace(j *Job, c *command.CreateJob, s *Sweep) *command.Result {
 	}
 	s, r := t.sweep(old.Sweep), t.row(old.Sweep, old.RowIndex)
 	if !s.IsVisible() || s.Aborting || r.Job != old.Id {
-		return refuse(command.Result_CHANGED, "job %s is not in its row any more", old.Id)
+		return refuse(command.Result_CHANGED, "job %s is no longer the current job of its row in the sweep", old.Id)
 	}
 	r.Earlier = old.Id
 	t.joinRow(j, s, r)
@@ -186,7 +186,8 @@ func (t *tx) startRows(c *command.StartRows) *command.Result {
 		return refuse(command.Result_CHANGED, "the sweep was aborted")
 	}
 	if (s.Paused || s.Parallel > 0 || s.HasStopped()) && int64(len(c.Jobs)) > s.Room() {
-		return refuse(command.Result_CHANGED, "the sweep has no room for these jobs")
+		return refuse(command.Result_CHANGED, "the sweep cannot start these jobs now: it is paused or stopped, or "+
+			"would exceed its limit on parallel rows")
 	}
 	if s.Problem != "" {
 		s.Problem = ""
@@ -211,7 +212,7 @@ func (t *tx) resetRows(c *command.ResetRows) *command.Result {
 		return refusal
 	}
 	if len(c.Rows) > MaxResetRows {
-		return refuse(command.Result_TOO_LARGE, "a command resets at most %d rows", MaxResetRows)
+		return refuse(command.Result_TOO_LARGE, "one request can reset at most %d rows", MaxResetRows)
 	}
 
 	for _, wanted := range c.Rows {

@@ -69,7 +69,8 @@ func (t *tx) addScript(c *command.PublishDefinition) *command.Result {
 			d.Folder, isWhole = append(d.Folder, part.GetSet()), isWhole && t.takeSet(part.GetSet(), part.GetFiles())
 		}
 		if !isWhole {
-			return refuse(command.Result_INCOMPLETE, "the files of the script are not stored any more; run it again")
+			return refuse(command.Result_INCOMPLETE, "the files of the script are not stored any more on the "+
+				"server; run it again to upload them")
 		}
 	}
 

@@ -16,7 +16,8 @@ const maxSessions = 100
 func (t *tx) startSession(c *command.StartSession) *command.Result {
 	if !validTokenID(c.Id) || !ValidUser(c.User) || len(c.Sha256) != sha256.Size || c.ExpiresUs <= t.now ||
 		!slices.Contains(loginMethods, c.Method) || len(c.Client) > maxClient {
-		return refuse(command.Result_INVALID, "the session's id, user, hash, end, method or client is malformed")
+		return refuse(command.Result_INVALID, "the session's id, user, hash, expiry time, method or client is "+
+			"malformed")
 	}
 	u, refusal := t.findUser(c.User)
 	if refusal != nil {

@@ -89,7 +89,8 @@ func (s *Sharing) change(c *command.ShareJob) *command.Result {
 	}
 	for _, name := range c.AddGroups {
 		if name == GroupAnonymous {
-			return refuse(command.Result_INVALID, "a job cannot be shared with the group %s; make a link", GroupAnonymous)
+			return refuse(command.Result_INVALID, "a job cannot be shared with the group %s; create a link "+
+				"instead, which anybody can open", GroupAnonymous)
 		}
 		if !ids.ValidName(name) {
 			return refuse(command.Result_INVALID, "%.64q cannot be the name of a group", name)
@@ -151,7 +152,7 @@ func (t *tx) addLink(c *command.AddLink) *command.Result {
 	case !validTokenID(c.Id) || len(c.Sha256) != sha256.Size:
 		return refuse(command.Result_INVALID, "the id or the hash of the link is malformed")
 	case c.ExpiresUs <= t.now || c.ExpiresUs > t.now+maxLinkLife:
-		return refuse(command.Result_INVALID, "a link must end in the future, at most a year from now")
+		return refuse(command.Result_INVALID, "a link must expire in the future, at most a year from now")
 	}
 	return t.changeSharing(c.Job, func(s *Sharing) *command.Result {
 		if s.link(c.Id) != nil {

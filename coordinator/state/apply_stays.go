@@ -48,7 +48,7 @@ func (t *tx) changeStay(c *command.ChangeStay) *command.Result {
 	}
 	o := results.Output(c.Output)
 	if o.GetStay() == nil {
-		return refuseJob(j, command.Result_NOT_FOUND, "result %.64q has not stayed at its site", c.Output)
+		return refuseJob(j, command.Result_NOT_FOUND, "result %.64q is not kept at its site", c.Output)
 	}
 	if c.Change == command.ChangeStay_ARRIVE {
 		return t.noteArrived(c.Files)

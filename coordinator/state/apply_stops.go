@@ -19,7 +19,8 @@ func (t *tx) checkStops(c *command.PublishDefinition, versions []*Definition) *c
 	freed := t.name(c.Name).FreedAliases
 	for _, alias := range c.Aliases {
 		if slices.Contains(freed, strings.ToLower(alias)) {
-			return refuse(command.Result_STOPPED, "the alias %s was taken from %s; remove it from aliases", alias, c.Name)
+			return refuse(command.Result_STOPPED, "the alias %s was taken from %s by an operator; remove it from "+
+				"aliases in the definition", alias, c.Name)
 		}
 	}
 	return nil

@@ -227,7 +227,7 @@ func (t *tx) checkPlan(s *Sweep, c *command.SaveSweep) *command.Result {
 		switch {
 		case slices.Contains(s.Sources, id):
 		case !source.IsVisible() || source.Owner != s.Owner:
-			return refuse(command.Result_NOT_FOUND, "a sweep from which it takes inputs was deleted")
+			return refuse(command.Result_NOT_FOUND, "a sweep from which this sweep takes inputs was deleted")
 		case t.dependsOn(id, s.Id, map[string]bool{}):
 			return refuse(command.Result_INVALID, "%s needs results of %s, so they would wait for each other",
 				source.Name, s.Name)

@@ -49,7 +49,7 @@ func (t *tx) startTests(c *command.StartTests) *command.Result {
 	run := &TestRun{Version: first.Version, Policy: c.Policy, StartedUs: t.now}
 	for _, job := range c.Jobs {
 		if job.Owner != siteapi.TestOwner || job.Digest != first.Digest {
-			return refuse(command.Result_INVALID, "%.64q is no test job of the same code", job.Id)
+			return refuse(command.Result_INVALID, "%.64q is not a test job of the same code", job.Id)
 		}
 		if r := t.createJob(job, nil); r.Code != command.Result_OK {
 			return r
@@ -82,7 +82,7 @@ func (t *tx) endTests(c *command.EndTests) *command.Result {
 	case r.Running == nil || r.Running.Jobs[0] != c.FirstJob:
 		return new(command.Result) // repeated
 	case !slices.Contains([]string{"", definition.Passed, definition.Failed, definition.Differs}, c.Outcome):
-		return refuse(command.Result_INVALID, "%.64q is no outcome of a test", c.Outcome)
+		return refuse(command.Result_INVALID, "%.64q is not a valid outcome of a test", c.Outcome)
 	}
 
 	run, pause := r.Running, testPause

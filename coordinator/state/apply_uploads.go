@@ -58,7 +58,8 @@ func (t *tx) beginUpload(c *command.BeginUpload) *command.Result {
 		return refusal
 	}
 	if t.countUploads(u.Owner, 1) > maxOwnUploads {
-		return refuse(command.Result_OVER_LIMIT, "you have %d uploads; they expire after a week", maxOwnUploads)
+		return refuse(command.Result_OVER_LIMIT, "you have %d uploads, which is the limit; remove some (consort "+
+			"upload ls lists them), or wait until they expire after a week", maxOwnUploads)
 	}
 	t.putBytes(prefixUploads(u.Owner).text(u.Id), []byte(u.Id))
 	t.renewUpload(u)
@@ -85,7 +86,8 @@ func (t *tx) finishUpload(c *command.FinishUpload) *command.Result {
 	case u.IsFinished():
 		return new(command.Result) // repeated
 	case !ids.ValidSHA256(c.File.GetSha256()) || c.File.Size != u.Size:
-		return refuse(command.Result_INVALID, "the file is not that of the upload")
+		return refuse(command.Result_INVALID, "the stored file does not match the upload: its size differs, or "+
+			"its SHA-256 is malformed")
 	}
 	u.Sha256 = c.File.Sha256
 	t.renewUpload(u)

@@ -58,10 +58,10 @@ func (t *tx) deleteDraft(c *command.DeleteDraft) *command.Result {
 		t.removeDraft(d)
 		return new(command.Result)
 	case job.Deleted && (job.AttemptOpen || t.has(keyPurge(job.Id))):
-		return refuse(command.Result_CHANGED, "the deleted job %s is not purged yet", job.Id)
+		return refuse(command.Result_CHANGED, "the deleted job %s is still being stopped or removed; try again later", job.Id)
 	case job.Deleted:
-		return refuse(command.Result_REFUSED, "other jobs use results of the deleted job %s, and need %s for their "+
-			"provenance; delete them first", job.Id, d.Ref())
+		return refuse(command.Result_REFUSED, "other jobs use results of the deleted job %s, and need %s for "+
+			"their provenance; delete those other jobs first", job.Id, d.Ref())
 	}
 	return refuse(command.Result_REFUSED, "job %s needs %s for its provenance; delete the jobs of the draft, and those "+
 		"that use their results: consort job rm --definition %[2]s", job.Id, d.Ref())

@@ -15,7 +15,8 @@ import (
 // jobs can name, and that lives as long as the record of the script's version.
 
 // UnknownSources is why a job that names other sources is refused.
-const UnknownSources = "these sources were not stored for this version of the script"
+const UnknownSources = "these sources (the git commit and earlier jobs that the files came from) were not stored " +
+	"for this version of the script"
 
 // maxMakers limits the index keys of one file of sources.
 const maxMakers = 200
