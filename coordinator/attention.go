@@ -41,8 +41,9 @@ func (s *Server) checkPublicCodes(context.Context) ([]userapi.Attention, error) 
 	}
 	return []userapi.Attention{{
 		Kind: "public-codes", Urgency: userapi.Soon, Link: "/help/operators/upgrade#choose-who-can-list-the-codes",
-		Title:  "web.public_codes is not set, so the APIs list the codes without a login",
-		Effect: "Anyone can see the names of unrestricted codes, as before the upgrade. New federations hide them.",
+		Title: "web.public_codes is not set, so the APIs list the codes without a login",
+		Effect: "Anyone can see the names of unrestricted codes, as before the upgrade. A newly created " +
+			"federation hides these names until a user logs in.",
 		Action: "Set web.public_codes to true or false in coordinator.toml on every node, and restart the nodes.",
 	}}, nil
 }

@@ -29,7 +29,7 @@ func (s *Server) runErasures(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if err := s.eraseIfDue(ctx); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Error("erase the values of deleted jobs from the disk; will try again", "error", err)
+			s.cfg.Logger.Error("cannot erase the parameter values of deleted jobs from the disk; will try again", "error", err)
 		}
 		select {
 		case <-tick.C:

@@ -67,14 +67,15 @@ func (s *Server) enterOnce(ctx context.Context) error {
 		return err
 	}
 	if err := s.allFiles.FetchDefinitions(ctx); err != nil {
-		s.cfg.Logger.Warn("fetch the files of definitions; will try again", "error", err)
+		s.cfg.Logger.Warn("cannot fetch the files of definitions; will try again", "error", err)
 	}
 	err := s.accounts.AddConfigured(ctx, s.cfg.Auth.Tokens)
 	if err == nil && s.cfg.Auth.Anonymous && !s.cfg.Auth.AnonymousOperator && !s.cfg.UnlimitedAnonymous {
 		err = s.accounts.LimitAnonymous(ctx)
 	}
 	if errors.Is(err, content.ErrDiskLow) { // the node must work, so that users can delete jobs
-		s.cfg.Logger.Error("new tokens of the configuration, or the limit of anonymous callers, are not added", "error", err)
+		s.cfg.Logger.Error("the disk is too full to store new tokens from the configuration, or the quota for "+
+			"users without a login", "error", err)
 	} else if err != nil {
 		return err
 	}

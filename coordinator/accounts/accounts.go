@@ -370,7 +370,8 @@ func (s *Service) AddConfigured(ctx context.Context, tokens []auth.Token) error 
 		configured[sum] = true
 		if known := s.cfg.Accounts.TokenByHash(sum); known != nil {
 			if known.User != t.Name {
-				s.cfg.Logger.Error("a token in the configuration belongs to another user; create a new one", "user", t.Name,
+				s.cfg.Logger.Error("a token in the configuration belongs to another user; create a new token for "+
+					"this user", "user", t.Name,
 					"belongs to", known.User, "token", known.Id)
 			}
 			continue

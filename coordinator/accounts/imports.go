@@ -191,7 +191,7 @@ func (m *UserImport) addToken(body *command.ImportUser, u userapi.ImportedUser) 
 	case known.User != body.Name:
 		return "the token is left out, because " + known.User + " has the same token", nil
 	case m.s.TokenState(known) != TokenValid:
-		return "the token stays " + m.s.TokenState(known), nil
+		return "the token is already known here, and stays " + m.s.TokenState(known), nil
 	}
 	return "", nil
 }
@@ -262,7 +262,8 @@ func (s *Service) ImportApplication(
 	case known.User != holder:
 		return outcome, fmt.Errorf("%w: %s has the same token", command.ErrInvalid, known.User)
 	case s.TokenState(known) != TokenValid:
-		outcome.Outcome, outcome.Notes = userapi.ImportKept, []string{"the token stays " + s.TokenState(known)}
+		outcome.Outcome, outcome.Notes = userapi.ImportKept, []string{"the token is already known here, and stays " +
+			s.TokenState(known)}
 		return outcome, nil
 	case slices.Equal(known.Codes, slices.Compact(slices.Sorted(slices.Values(app.Codes)))):
 		outcome.Outcome = userapi.ImportKept

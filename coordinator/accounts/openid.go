@@ -143,7 +143,8 @@ func (s *Service) ConnectionTicket(p auth.Principal) string {
 // ErrOtherIdentity.
 func (s *Service) ConnectOwn(ctx context.Context, p auth.Principal, ticket string, id openid.Identity) error {
 	if own := s.ConnectionTicket(p); own == "" || !hmac.Equal([]byte(own), []byte(ticket)) {
-		return fmt.Errorf("%w: connecting this login was started in another session", openid.ErrEnded)
+		return fmt.Errorf("%w: connecting this login was started in another session; start again from your "+
+			"account page", openid.ErrEnded)
 	}
 	return s.connect(ctx, p, id, nil)
 }

@@ -26,12 +26,13 @@ type series struct {
 func newMetrics(r prometheus.Registerer, queue *meter.Queue) *metrics {
 	m := &metrics{series: map[series]prometheus.Observer{}, duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "consort_http_request_seconds",
-		Help:    "Time from the header of a request to its answer, waits included.",
+		Help:    "Time from receiving a request's header to sending the response, including any time spent waiting.",
 		Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10, 60},
 	}, []string{"method", "route", "status"})}
 	if r != nil {
 		r.MustRegister(m.duration, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "consort_http_waiting_requests", Help: "Large requests that wait for memory.",
+			Name: "consort_http_waiting_requests", Help: "Number of large requests that are waiting until the " +
+				"server has enough free memory for them.",
 		}, func() float64 {
 			_, waiting := queue.Load()
 			return float64(waiting)

@@ -80,7 +80,7 @@ func (s *Server) findPortalUser(c *fiber.Ctx) (auth.Principal, error) {
 	header := c.Get(fiber.HeaderAuthorization)
 	p, err := s.cfg.Guard.Authenticate(request.Context(c), header, request.Client(c), time.Now())
 	if err == nil && !p.Anonymous && p.Token == "" {
-		return auth.Principal{}, fmt.Errorf("%w: a page of another origin cannot use a password; send a token",
+		return auth.Principal{}, fmt.Errorf("%w: a web page of another origin cannot use a password; send a token",
 			auth.ErrBadCredentials)
 	}
 	p.Unrestricted = false

@@ -190,5 +190,5 @@ func (n *neededFiles) describe(sha256 string) (*MissingFile, error) {
 			}, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: the lease names no such content", command.ErrNotFound)
+	return nil, fmt.Errorf("%w: the attempt does not need a file with this SHA-256, so the site may not download it", command.ErrNotFound)
 }

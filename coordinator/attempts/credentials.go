@@ -51,7 +51,8 @@ func (s *Service) Credential(ctx context.Context, a Attempt, name string) (*site
 			return c, siteapi.Credential{}
 		}
 		return nil, siteapi.Credential{
-			Problem: fmt.Sprintf("the credential %.64q no longer exists for this input; run the job again", name),
+			Problem: fmt.Sprintf("the credential %.64q was removed, or no longer covers this input's URL; check "+
+				"your credentials on your account page, then run the job again", name),
 		}
 	})
 }

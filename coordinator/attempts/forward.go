@@ -158,7 +158,7 @@ func (s *Service) DiscardEnded(ctx context.Context) {
 	for retry.Sleep(ctx, discardEvery) == nil {
 		err := s.cfg.Uploads.DiscardExcept(ctx, func(job string, epoch uint64) bool { return !s.hasEnded(ctx, job, epoch) })
 		if err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("discard uploads of closed attempts", "error", err)
+			s.cfg.Logger.Warn("cannot delete the uploaded files of attempts that have ended", "error", err)
 		}
 	}
 }

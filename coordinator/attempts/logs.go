@@ -94,7 +94,8 @@ func (s *Service) checkLogs(ctx context.Context, a Attempt, f siteapi.Facts) err
 		isProven := hmac.Equal([]byte(l.Proof), []byte(s.proof(a, l.Name, l.SHA256, l.Size)))
 		if !isProven || l.Name == siteapi.LogPiece {
 			return fmt.Errorf(
-				"%w: log %.64q has no valid proof; store the log and repeat the proof of the answer",
+				"%w: log %.64q has no valid proof of its upload; upload the log, and send the proof that the "+
+					"response contains",
 				command.ErrInvalid, l.Name,
 			)
 		}

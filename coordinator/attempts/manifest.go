@@ -79,7 +79,8 @@ func (s *Service) readParts(
 	}
 	if staged != parts || hex.EncodeToString(agentHash.Sum(nil)) != hash {
 		return nil, fmt.Errorf(
-			"%w: %d of %d parts are here, or their hash differs", command.ErrIncomplete, staged, parts,
+			"%w: the coordinator has %d of %d parts of the list of output files; either a part is missing, or "+
+				"their hash differs", command.ErrIncomplete, staged, parts,
 		)
 	}
 	return &command.Manifest{Parts: int32(parts), Hash: stateHash.Sum(nil)}, nil
@@ -153,7 +154,8 @@ func (r *results) addStayed(out *command.Output, declared *definition.Output, f 
 	case f.IsFolder(), !f.Stayed && sizes == nil:
 		return nil
 	case !declared.Stay || !f.Stayed || sizes == nil && out.Files > 0:
-		return fmt.Errorf("%w: output %q cannot stay at the site, or only a part of it stays", command.ErrInvalid, f.Output)
+		return fmt.Errorf("%w: output %q cannot be kept at the site, or only some of its files are marked as kept "+
+			"there", command.ErrInvalid, f.Output)
 	case sizes == nil:
 		sizes = staySizes{}
 		r.stayed[f.Output] = sizes
@@ -190,7 +192,7 @@ func (r *results) outputs(complete bool) ([]*command.Output, error) {
 			out.Sha256 = filelist.Hash(r.lists[o.Name].Text())
 		}
 		if sizes := r.stayed[o.Name]; sizes != nil && !complete {
-			return nil, fmt.Errorf("%w: outputs of a job that did not complete cannot stay", command.ErrInvalid)
+			return nil, fmt.Errorf("%w: outputs of a job that did not complete cannot be kept at the site", command.ErrInvalid)
 		} else if sizes != nil {
 			out.Stay = &command.Stay{Digest: sizes.digest()}
 		}
@@ -201,7 +203,7 @@ func (r *results) outputs(complete bool) ([]*command.Output, error) {
 		}
 	}
 	if complete && len(first) == 0 && r.definition.Main().Multiplicity.Min > 0 {
-		return nil, fmt.Errorf("%w: the main output is not in the manifest", command.ErrIncomplete)
+		return nil, fmt.Errorf("%w: the main output is not in the manifest (the list of output files)", command.ErrIncomplete)
 	}
 	return append(first, rest...), nil
 }

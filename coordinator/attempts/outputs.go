@@ -216,7 +216,7 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 		return err
 	}
 	if err != nil || !isProven || stored.Size != f.Size {
-		return fmt.Errorf("%w: %.256q is not sealed", command.ErrIncomplete, f.Path)
+		return fmt.Errorf("%w: %.256q is not sealed: its upload has not been verified yet", command.ErrIncomplete, f.Path)
 	}
 	return nil
 }

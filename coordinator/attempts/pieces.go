@@ -16,7 +16,7 @@ func (s *Service) JoinPieces(a Attempt, pieces []siteapi.StoredLog, limit int64)
 	var size int64
 	for i, p := range pieces {
 		if !hmac.Equal([]byte(p.Proof), []byte(s.proof(a, siteapi.LogPiece, p.SHA256, p.Size))) {
-			return nil, fmt.Errorf("%w: piece %d has no valid proof", command.ErrInvalid, i)
+			return nil, fmt.Errorf("%w: piece %d has no valid proof of its upload", command.ErrInvalid, i)
 		}
 		if size += p.Size; size > limit {
 			return nil, fmt.Errorf("%w: the pieces have more than %d bytes", command.ErrTooLarge, limit)

@@ -169,10 +169,10 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 				listBytes += checkpointListBytes(lease)
 			}
 		case s.overran(&a, info):
-			s.warn("abort a job that exceeded its run limit", ref, s.abortOverrun(ctx, &a))
+			s.warn("cannot abort a job that exceeded its time limit", ref, s.abortOverrun(ctx, &a))
 			answer.Cancel = append(answer.Cancel, ref)
 		case a.Waiting && info.RunSeconds > 0: // its report is not in the backup from which this node was restored
-			s.warn("record that a job runs", ref, s.reportFor(ctx, site, ref, state.AttemptRunning))
+			s.warn("cannot record that a job is running", ref, s.reportFor(ctx, site, ref, state.AttemptRunning))
 		}
 	}
 
@@ -230,23 +230,23 @@ func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.Attempt
 	case errors.Is(err, state.ErrNotFound): // the job was deleted just now
 		return nil
 	case errors.Is(err, errStayElsewhere), errors.Is(err, errTooLittleMemory):
-		s.warn("take back a lease", ref, s.takeBack(ctx, ref, err.Error(), false))
+		s.warn("cannot take a job back from a site", ref, s.takeBack(ctx, ref, err.Error(), false))
 		return nil
 	case errors.As(err, &missing) && unconfirmed:
-		s.warn("take back a lease", ref, errors.Join(err, s.takeBack(ctx, ref, missing.Error(), true)))
+		s.warn("cannot take a job back from a site", ref, errors.Join(err, s.takeBack(ctx, ref, missing.Error(), true)))
 		return nil
 	case errors.As(err, &missing):
-		s.warn("give up a forgotten attempt", ref, errors.Join(err, s.giveUpForgotten(ctx, ref, missing)))
+		s.warn("cannot close an attempt that its site no longer knows", ref, errors.Join(err, s.giveUpForgotten(ctx, ref, missing)))
 		return nil
 	case err != nil:
 		s.markWithheld(ref)
 		s.warn("read a lease", ref, err)
 		return nil
 	case unconfirmed && lease.WorkFolderID != workFolder: // its files would be in the wrong folder
-		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it uses a different work directory now", false))
+		s.warn("cannot take a job back from a site", ref, s.takeBack(ctx, ref, "it uses a different work directory now", false))
 		return nil
 	case unconfirmed && !s.mayHaveCredentials(site, lease):
-		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it is not allowed to use a credential that the job "+
+		s.warn("cannot take a job back from a site", ref, s.takeBack(ctx, ref, "it is not allowed to use a credential that the job "+
 			"needs", false))
 		return nil
 	}

@@ -210,6 +210,6 @@ func isRefusal(err error) bool {
 // discardLeftovers drops what only an open attempt needs. What remains after an error is removed by housekeeping.
 func (s *Service) discardLeftovers(ctx context.Context, a Attempt) {
 	if err := s.cfg.Uploads.Discard(ctx, a.Job, a.Epoch); err != nil {
-		s.cfg.Logger.Warn("discard uploads of a closed attempt", "job", a.Job, "epoch", a.Epoch, "error", err)
+		s.cfg.Logger.Warn("cannot delete the uploaded files of an attempt that has ended", "job", a.Job, "epoch", a.Epoch, "error", err)
 	}
 }

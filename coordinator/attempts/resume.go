@@ -29,7 +29,7 @@ func (s *Service) resume(ctx context.Context, site, workFolder string, ref sitea
 	case errors.Is(err, state.ErrNotFound):
 		return false
 	case err != nil:
-		s.warn("read whether an attempt can continue", ref, err)
+		s.warn("cannot read whether an attempt can continue", ref, err)
 		return true
 	case ids.IsSiteOfOther(site, job.Owner):
 		return false

@@ -58,7 +58,8 @@ func (s *Service) sealStay(ctx context.Context, a Attempt, r siteapi.SealRequest
 		sizes[f.SHA256], files[i] = f.Size, &command.File{Sha256: f.SHA256, Size: f.Size}
 	}
 	if sizes.digest() != stay.Digest {
-		return siteapi.SealResponse{}, fmt.Errorf("%w: these are not the files of result %s", command.ErrInvalid, stay.Output)
+		return siteapi.SealResponse{}, fmt.Errorf("%w: these are not the files of result %s that the site "+
+			"reported when the job ended", command.ErrInvalid, stay.Output)
 	}
 	answer, err := s.seal.at(ctx, r.Node, a, r)
 	if err != nil || len(answer.Bad) > 0 {
@@ -152,7 +153,8 @@ func (s *Service) refuseUnsent(job string, in *command.Input) (missing *MissingF
 		return missingStay(w.Unsent[0]), nil
 	case len(w.Unsent) > 1:
 		return &MissingFile{Name: "a file of " + inputName(in.Name, in.FileName),
-			Why: "is lost: the site had the only copy, and cannot read it; see the job of its row"}, nil
+			Why: "is lost: the site had the only copy, and cannot read it; see the job of the sweep row that " +
+				"produced it"}, nil
 	}
 	if len(s.sent.known) == 0 || len(s.sent.known) >= maxSentInputs {
 		s.sent.known = map[string]bool{}

@@ -196,7 +196,7 @@ func (s *Service) alert(ctx context.Context, before map[string]*recipient, lines
 			if err := s.cfg.Notices.SendAlert(ctx, user, alert); err == nil {
 				r.markTold(alert.Open)
 			} else if ctx.Err() == nil {
-				s.cfg.Logger.Warn("an alert is not sent yet", "user", user.Name, "error", err)
+				s.cfg.Logger.Warn("an alert is not sent yet; will try again", "user", user.Name, "error", err)
 			}
 			return nil
 		})

@@ -120,7 +120,7 @@ func (s *Service) find(ctx context.Context) *findings {
 		if err != nil {
 			lines = append(lines, userapi.Attention{
 				Kind: kindCheck, Urgency: userapi.Soon, Title: fmt.Sprintf("%s cannot be checked: %v", check.Name, err),
-				Effect: "A problem can go unnoticed.", Action: "Read the node's log.", Link: help + "symptoms",
+				Effect: "While this check fails, a problem can go unnoticed.", Action: "Read the node's log.", Link: help + "symptoms",
 			})
 		}
 		if f.lines = append(f.lines, lines...); len(lines) == 0 {

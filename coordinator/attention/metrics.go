@@ -22,15 +22,17 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	linesMetric   = gauge("consort_attention", "Problems that need attention.", "kind", "urgency", "site", "node")
-	totalMetric   = gauge("consort_attention_lines", "All problems that need attention.", "urgency")
-	jobsMetric    = gauge("consort_jobs", "Jobs that are neither archived nor deleted.", "phase")
-	waitMetric    = gauge("consort_queue_oldest_seconds", "How long the oldest job has waited for a site.")
-	sitesMetric   = gauge("consort_sites", "Sites that are enrolled and not revoked.", "state")
-	coresMetric   = gauge("consort_sites_cores", "Cores that the sites offer which take jobs.")
-	freeMetric    = gauge("consort_sites_free_cores", "Free cores at the sites that take jobs.")
-	backupMetric  = gauge("consort_backup_timestamp_seconds", "When the last backup was completed; 0: none is recorded.")
-	certEndMetric = gauge("consort_certificate_end_timestamp_seconds", "When a certificate of this node ends.",
+	linesMetric  = gauge("consort_attention", "Problems that need attention.", "kind", "urgency", "site", "node")
+	totalMetric  = gauge("consort_attention_lines", "All problems that need attention.", "urgency")
+	jobsMetric   = gauge("consort_jobs", "Jobs that are neither archived nor deleted.", "phase")
+	waitMetric   = gauge("consort_queue_oldest_seconds", "How long the oldest queued job has been waiting for a site.")
+	sitesMetric  = gauge("consort_sites", "Sites that are enrolled and not revoked.", "state")
+	coresMetric  = gauge("consort_sites_cores", "Total number of cores at the sites that are accepting jobs.")
+	freeMetric   = gauge("consort_sites_free_cores", "Free cores at the sites that take jobs.")
+	backupMetric = gauge("consort_backup_timestamp_seconds", "Time when the last backup was completed; 0 if no "+
+		"backup is recorded.")
+	certEndMetric = gauge("consort_certificate_end_timestamp_seconds", "Expiry time of each of this node's "+
+		"certificates.",
 		"certificate")
 )
 

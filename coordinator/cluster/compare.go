@@ -93,7 +93,7 @@ func (s *Service) recordComparison(ctx context.Context, c userapi.Comparison) er
 	body := &command.Comparison{Index: c.Index}
 	for _, n := range c.Nodes {
 		if n.Differs || n.Hash == "" && slices.Contains(s.differing(), n.ID) {
-			s.cfg.Logger.Error("a node has another state than the others", "node", n.ID, "entry", c.Index)
+			s.cfg.Logger.Error("a node's state (its copy of the cluster's data) differs from that of the other nodes", "node", n.ID, "entry", c.Index)
 			body.Differing = append(body.Differing, n.ID)
 		}
 	}
@@ -119,6 +119,6 @@ func (s *Service) compareIfDue(ctx context.Context) {
 		return
 	}
 	if _, err := s.compareAsLeader(ctx, none{}); err != nil {
-		s.cfg.Logger.Warn("compare the states of the nodes; will try again", "error", err)
+		s.cfg.Logger.Warn("cannot compare the states of the nodes; will try again", "error", err)
 	}
 }

@@ -60,6 +60,6 @@ func (s *Service) upgradeIfDue(ctx context.Context) {
 		}
 	}
 	if _, err := s.upgradeAsLeader(ctx, change{By: auth.Principal{Name: command.PrincipalLeader}}); err != nil {
-		s.cfg.Logger.Warn("raise the feature level; will try again", "error", err)
+		s.cfg.Logger.Warn("cannot raise the feature level; will try again", "error", err)
 	}
 }

@@ -124,7 +124,8 @@ func (s *Service) releaseFiles(ctx context.Context, id string) error {
 		return refuse("node %s is not removed yet: the other nodes are still checking their copies of its files; "+
 			"run the command again to continue", id)
 	default:
-		return refuse(`files depend on node %s: %v; see "consort cluster status", or accept the risk with --force`, id, err)
+		return refuse(`files depend on node %s, and could be lost if it is removed: %v; see "consort cluster `+
+			`status", or accept the risk with --force`, id, err)
 	}
 }
 

@@ -66,19 +66,21 @@ func (s *Service) Metrics() []prometheus.Collector {
 			func() float64 { return float64(value()) })
 	}
 	return []prometheus.Collector{
-		gauge("consort_cluster_voters", "Members with a vote.",
+		gauge("consort_cluster_voters", "Number of voting nodes in the cluster.",
 			func() int64 { voters, _ := countVoters(s.lastKnown()); return int64(voters) }),
-		gauge("consort_cluster_reachable_voters", "Voters that answer this node, with itself.",
+		gauge("consort_cluster_reachable_voters", "Number of voting nodes that this node can reach, including itself.",
 			func() int64 { _, reachable := countVoters(s.lastKnown()); return int64(reachable) }),
-		gauge("consort_cluster_clock_offset_seconds", "Greatest difference between this node's clock and another one.",
+		gauge("consort_cluster_clock_offset_seconds", "Largest difference between this node's clock and the clock "+
+			"of any other node.",
 			func() int64 { return int64(greatestOffset(s.lastKnown()).Seconds()) }),
 		gauge("consort_cluster_level", "Feature level of the cluster.",
 			func() int64 { return int64(s.cfg.State.Level()) }),
-		gauge("consort_cluster_differing_states", "Members with another state than most, at the last comparison.",
+		gauge("consort_cluster_differing_states", "Number of nodes whose data differed from that of the majority "+
+			"at the last comparison.",
 			func() int64 { return int64(len(s.differing())) }),
-		gauge("consort_cluster_compared_timestamp_seconds", "When the states were last compared.",
+		gauge("consort_cluster_compared_timestamp_seconds", "Time when the nodes last compared their data.",
 			func() int64 { return s.records().Comparison.GetTimeUs() / 1e6 }),
-		gauge("consort_disk_free_bytes", "Free space in the data folder.",
+		gauge("consort_disk_free_bytes", "Free space in the data directory.",
 			func() int64 { free, _ := s.cfg.Disk(); return int64(free) }),
 	}
 }

@@ -65,7 +65,7 @@ func (s *Store) saveChecksums(h *Hasher) {
 	if _, err := os.Stat(s.pathOf(sum)); err == nil && !bytes.Equal(saved, checksums) {
 		err := errors.Join(os.MkdirAll(s.checksumsPath(""), 0o700), os.WriteFile(s.checksumsPath(sum), checksums, 0o600))
 		if err != nil {
-			s.log.Warn("save the checksums of a file", "error", err)
+			s.log.Warn("cannot save the checksums of a file", "error", err)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (s *Service) runCounts(ctx context.Context) {
 		begun, end := time.Now(), s.counter.begin()
 		count, err := s.count(ctx)
 		if err != nil && ctx.Err() == nil {
-			s.log.Warn("count the stored files", "error", err)
+			s.log.Warn("cannot count the stored files", "error", err)
 		}
 		end(count)
 		pause = max(countEvery, restFactor*time.Since(begun))
@@ -134,7 +134,8 @@ func (s *Service) Metrics() []prometheus.Collector {
 		})
 	}
 	return []prometheus.Collector{
-		gauge("consort_files_unsafe", "Files that only one node had, or that could not be read, at the last count.",
+		gauge("consort_files_unsafe", "Number of files that only one node had, or that could not be read, when "+
+			"the stored files were last counted.",
 			func(f *userapi.Files) int { return f.Unsafe + f.Away }),
 		gauge("consort_files_lost", "Files without an intact copy, at the last count.",
 			func(f *userapi.Files) int { return f.Lost }),

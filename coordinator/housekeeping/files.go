@@ -114,7 +114,7 @@ func (h *Housekeeper) removeUnrecorded(ctx context.Context) error {
 // removeFile only logs an error, so that one file does not stop the removal of all others.
 func (h *Housekeeper) removeFile(ctx context.Context, sum string, storedBefore time.Time) {
 	if _, err := h.cfg.Files.RemoveUnused(ctx, sum, storedBefore); err != nil && ctx.Err() == nil {
-		h.cfg.Logger.Warn("remove an unused file; will try again", "error", err)
+		h.cfg.Logger.Warn("cannot remove an unused file; will try again", "error", err)
 	}
 }
 

@@ -192,7 +192,7 @@ func (r *chainRun) addFollowers(sources []string) {
 		return nil
 	})
 	if err != nil {
-		r.s.cfg.Logger.Error("read which jobs wait for other jobs", "error", err)
+		r.s.cfg.Logger.Error("cannot read which jobs wait for other jobs", "error", err)
 		r.later[allFollowers] = time.Now().Add(lookLater)
 	}
 }

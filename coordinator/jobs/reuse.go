@@ -98,7 +98,7 @@ func (s *Service) findEarlier(p auth.Principal, body *command.CreateJob, maxRead
 		return err
 	})
 	if err != nil {
-		s.cfg.Logger.Warn("look for what was computed already", "job", body.Id, "error", err)
+		s.cfg.Logger.Warn("cannot search for earlier results to reuse", "job", body.Id, "error", err)
 		return nil
 	}
 	if len(found) == 0 {
@@ -194,7 +194,7 @@ func (s *Service) retracted(job string, inputs []*command.Input) []string {
 		return err
 	})
 	if err != nil {
-		s.cfg.Logger.Warn("look for retracted inputs", "job", job, "error", err)
+		s.cfg.Logger.Warn("cannot check whether a job's inputs are retracted", "job", job, "error", err)
 	}
 	for i, local := range found {
 		found[i] = prov.QName{Prefix: "ent", Local: local}.String()

@@ -108,7 +108,7 @@ func (s *Service) runsOfAll(definition string) (RunStats, []ownedRun) {
 		return addWaits(v, jobs, c.runs)
 	})
 	if err != nil { // the page is useful without the statistics
-		s.cfg.Logger.Warn("read the recent runs", "definition", definition, "error", err)
+		s.cfg.Logger.Warn("cannot read the recent runs", "definition", definition, "error", err)
 	}
 	c.readAt = now
 	return c.stats, c.runs

@@ -24,7 +24,7 @@ type health struct {
 
 func newHealth() *health {
 	h := &health{tries: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "consort_notices_total", Help: "Tries to send a notice or an alert.",
+		Name: "consort_notices_total", Help: "Number of attempts to send a notification or an alert.",
 	}, []string{"notify", "outcome"})}
 	for _, notify := range []string{state.NotifyMail, state.NotifyWebhook} {
 		h.tries.WithLabelValues(notify, "sent")
@@ -71,7 +71,7 @@ func (s *Service) Metrics() []prometheus.Collector {
 	all := []prometheus.Collector{s.health.tries}
 	for _, notify := range []string{state.NotifyMail, state.NotifyWebhook} {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "consort_notices_oldest_seconds", Help: "How long the oldest notice has waited.",
+			Name: "consort_notices_oldest_seconds", Help: "How long the oldest unsent notification has been waiting.",
 			ConstLabels: prometheus.Labels{"notify": notify},
 		}, func() (oldest float64) {
 			waiting, _ := s.waiting(notify) // the sender logs the error

@@ -167,7 +167,7 @@ func (s *Service) removeOld(ctx context.Context, notify, owner string, before ti
 		if err != nil || len(old) == 0 {
 			return err
 		}
-		s.cfg.Logger.Warn("notices are given up, because they could not be sent for a day", "owner", owner,
+		s.cfg.Logger.Warn("notifications were dropped, because they could not be sent for a day", "owner", owner,
 			"notify", notify, "jobs", len(old))
 		if err := s.remove(ctx, notify, owner, old); err != nil {
 			return err

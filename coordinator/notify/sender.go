@@ -94,7 +94,7 @@ func (r *recipient) givesUp() bool {
 func (s *sender) round(ctx context.Context, now time.Time) time.Duration {
 	waiting, err := s.waiting()
 	if err != nil {
-		s.logger.Error("read the queue of notices", "error", err)
+		s.logger.Error("cannot read the queue of notifications", "error", err)
 		return maxRound
 	}
 
@@ -110,7 +110,7 @@ func (s *sender) round(ctx context.Context, now time.Time) time.Duration {
 	for _, w := range waiting {
 		if now.Sub(time.UnixMicro(w.FirstUs)) > giveUpAfter && (s.server.givesUp() || s.of(w.Owner).givesUp()) {
 			if err := s.giveUp(ctx, w.Owner, now.Add(-giveUpAfter)); err != nil && ctx.Err() == nil {
-				s.logger.Error("give up old notices", "owner", w.Owner, "error", err)
+				s.logger.Error("cannot drop old notifications", "owner", w.Owner, "error", err)
 			}
 		}
 		next = min(next, max(0, s.pause(w, now)))
@@ -176,7 +176,7 @@ func (s *sender) sendTo(ctx context.Context, owners []string) {
 		default:
 			s.of(owner).failed()
 		}
-		s.logger.Warn("a notice is not sent yet", "owner", owner, "error", err)
+		s.logger.Warn("a notification is not sent yet", "owner", owner, "error", err)
 	}
 }
 

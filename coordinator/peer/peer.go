@@ -141,7 +141,7 @@ func (p *Port) accept() {
 			if p.ctx.Err() != nil {
 				return
 			}
-			p.cfg.Logger.Warn("accept a peer's connection", "error", err) // for example, too many open files
+			p.cfg.Logger.Warn("cannot accept a connection from another node", "error", err) // for example, too many open files
 			_ = retry.Sleep(p.ctx, 100*time.Millisecond)
 			continue
 		}
@@ -159,7 +159,7 @@ func (p *Port) serve(raw net.Conn) {
 	if err != nil {
 		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, net.ErrClosed)
 		if p.ctx.Err() == nil && !closed {
-			p.cfg.Logger.Warn("refuse a peer's connection", "from", raw.RemoteAddr().String(), "error", err)
+			p.cfg.Logger.Warn("refused a connection on the port for other nodes", "from", raw.RemoteAddr().String(), "error", err)
 		}
 		return
 	}

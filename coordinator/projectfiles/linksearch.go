@@ -121,7 +121,8 @@ func (l *LinkSearch) add(found usesByMaker, use Use) error {
 
 	l.bytes += useMemory
 	if l.bytes > searchMemory {
-		return meter.Limitf("too many scripts have read these results for one search; start from a later step")
+		return meter.Limitf("too many scripts have read these results for one search; start from a later step of " +
+			"the chain, so that there are fewer jobs to follow")
 	}
 	return l.reserve(l.bytes)
 }

@@ -40,5 +40,6 @@ func (e *InvalidError) Error() string {
 func (e *InvalidError) Unwrap() error { return command.ErrInvalid }
 
 func invalidCursorError(cursor string) error {
-	return &InvalidError{Parameter: "cursor", Value: cursor, Problem: "does not belong to this query"}
+	return &InvalidError{Parameter: "cursor", Value: cursor, Problem: "does not belong to this query; start again " +
+		"from the first page"}
 }

@@ -238,7 +238,7 @@ func (f *JobFilter) chooseIndex(p auth.Principal, readsAll bool) (state.SearchPr
 
 // noIndexError is returned for a filter that no index supports.
 func (f *JobFilter) noIndexError() error {
-	e := &InvalidError{Parameter: "filter", Problem: "needs one more criterion",
+	e := &InvalidError{Parameter: "filter", Problem: "needs one more criterion to narrow the search",
 		Allowed: []string{"definition", "image", "software", "definition, parameter and value", "site", "owner"}}
 	switch {
 	case !f.Since.IsZero():

@@ -127,17 +127,21 @@ func (f *siteFragment) checkChain(r *Report, name string, p *siteapi.FragmentPay
 	name += ": chain"
 	switch {
 	case slices.ContainsFunc(f.twins, isFork):
-		r.add(name, false, fmt.Sprintf("number %d of %s was used twice: a copy of the site's state folder or key was in use",
+		r.add(name, false, fmt.Sprintf("number %d of %s was used twice for signed records: a copy of the site's "+
+			"state directory or key was in use",
 			p.Number, p.Site))
 	case previousDiffers:
-		r.add(name, false, fmt.Sprintf("fragment %d has another hash than this fragment says", p.Number-1))
+		r.add(name, false, fmt.Sprintf("the site's previous signed record (fragment %d) has another hash than "+
+			"this record states for it", p.Number-1))
 	case f.nextDiffers(p):
-		r.add(name, false, fmt.Sprintf("fragment %d has the hash of another fragment as the previous one", p.Number+1))
+		r.add(name, false, fmt.Sprintf("the site's next signed record (fragment %d) states another record than "+
+			"this one as its predecessor", p.Number+1))
 	default:
 		r.add(name, true, fmt.Sprintf("number %d of %s%s", p.Number, p.Site, previous))
 		exists := func(o *siteFragment) bool { return !o.isErased() }
 		if len(f.twins) > 0 || previous != "" && slices.ContainsFunc(f.previous, exists) {
-			r.addRemark(name, p.Site+" has several series of numbers: it has lost its state folder, or its key was used elsewhere")
+			r.addRemark(name, p.Site+" has several series of numbers for its signed records: it has lost its "+
+				"state directory, or its key was used elsewhere")
 		}
 	}
 }

@@ -24,9 +24,10 @@ func (e *evidence) checkFragments(r *Report) {
 		case i >= 0:
 			e.checkFragment(r, what, a, e.fragments[i])
 		case a.Fragment != 0:
-			r.add(what+": signature", false, fmt.Sprintf("fragment %d of %s is missing", a.Fragment, a.Site))
+			r.add(what+": signature", false, fmt.Sprintf("the site's signed record is not on the server: fragment "+
+				"%d of %s is missing", a.Fragment, a.Site))
 		case a.State == state.AttemptCommitted:
-			r.add(what+": signature", false, "the site signed nothing")
+			r.add(what+": signature", false, "the site signed nothing about this attempt")
 		}
 	}
 }
@@ -45,7 +46,8 @@ func (e *evidence) checkFragment(r *Report, what string, a *state.Attempt, f *si
 	isSubject := payload.Site == a.Site && f.record.Site == a.Site && payload.ClusterID == e.cluster &&
 		payload.Job == a.Job && payload.Epoch == a.Epoch && a.Fragment == number
 	r.add(what+": subject", isSubject, choose(isSubject,
-		fmt.Sprintf("fragment %d of %s is about this attempt", number, a.Site), "the fragment is about another attempt"))
+		fmt.Sprintf("fragment %d of %s is about this attempt", number, a.Site), "the site's signed record is "+
+			"about another attempt"))
 
 	e.compareWithState(r, what, a, payload)
 	checkReads(r, what, a, payload)
@@ -81,7 +83,7 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 	check := func(name string, same bool, signed, stored any) {
 		r.add(
 			what+": "+name, same,
-			choose(same, fmt.Sprint(signed), fmt.Sprintf("the site signed %v, the state has %v", signed, stored)),
+			choose(same, fmt.Sprint(signed), fmt.Sprintf("the site signed %v, but the server has recorded %v", signed, stored)),
 		)
 	}
 
@@ -91,7 +93,8 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 		check("definition", p.Digest == e.job.Digest, p.Digest, e.job.Digest)
 	}
 	if p.Request != "" && a.State == state.AttemptCommitted {
-		r.add(what+": values", p.Request == e.request, choose(p.Request == e.request, "as signed", "the site signed other values"))
+		r.add(what+": values", p.Request == e.request, choose(p.Request == e.request, "as signed", "the site signed other "+
+			"values than the server has recorded"))
 	}
 	check("outcome", isOutcomeOf(p.Outcome, a), p.Outcome, a.State)
 
@@ -128,7 +131,8 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 			check(name, same, signed, stored)
 			return
 		}
-		r.add(what+": "+name, same, choose(same, fmt.Sprintf("%d files", len(signed)), "the site signed other files"))
+		r.add(what+": "+name, same, choose(same, fmt.Sprintf("%d files", len(signed)), "the site signed other "+
+			"files than the server has recorded"))
 	}
 	if hadLease {
 		checkHashes("inputs", signedInputs(p.Inputs), e.storedInputs())

@@ -21,7 +21,8 @@ func checkReads(r *Report, what string, a *state.Attempt, p *siteapi.FragmentPay
 		return
 	}
 	isSame := p.Facts.Files != nil && bytes.Equal(p.Facts.Files.Reads, stored)
-	r.add(what+": files that the script has read", isSame, choose(isSame, "as signed", "the site signed other files"))
+	r.add(what+": files that the script has read", isSame, choose(isSame, "as signed", "the site signed other "+
+		"files than the server has recorded"))
 }
 
 // checkProject checks the files that a script has read in its project, and the record of where they come from.

@@ -91,7 +91,7 @@ func (r *Replica) WhileFollowing(ctx context.Context, f func(context.Context) er
 			case <-ctx.Done():
 			}
 		} else if err := f(ctx); err != nil {
-			r.cfg.Logger.Debug("work of a follower; will try again", "error", err)
+			r.cfg.Logger.Debug("a background task of this node, which is not the leader, has failed; will try again", "error", err)
 			_ = retry.Sleep(ctx, formerLeaderTime)
 		}
 	}

@@ -136,7 +136,7 @@ func (r *Replica) runTerm(ctx context.Context) {
 	l, err := r.proposeLeaderStarted(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			r.cfg.Logger.Warn("leadership ended before it could accept commands", "error", err)
+			r.cfg.Logger.Warn("this node was elected leader, but lost that role before it could accept any change", "error", err)
 		}
 		return
 	}
@@ -213,7 +213,7 @@ func (r *Replica) establishUntilDone(ctx context.Context, term uint64) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		r.cfg.Logger.Error("start the leader's work; will try again", "term", term, "error", err)
+		r.cfg.Logger.Error("cannot start this node's work as the leader; will try again", "term", term, "error", err)
 		select {
 		case <-time.After(establishPause):
 		case <-ctx.Done():

@@ -27,15 +27,16 @@ func newMetrics(r *Replica) (*metrics, error) {
 	m := &metrics{
 		registerer: r.cfg.Registerer,
 		proposeSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "consort_propose_seconds",
-			Help: "Time from proposing a command to its result, on the node that received the request.", Buckets: latency}),
+			Help: "Time that the cluster takes to agree on a change and apply it, measured on the node that " +
+				"received the request.", Buckets: latency}),
 		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "consort_propose_total",
-			Help: "Commands proposed, by outcome."}, []string{"outcome"}),
+			Help: "Number of changes that this node has asked the cluster to make, by outcome."}, []string{"outcome"}),
 		logSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "consort_raft_log_write_seconds",
 			Help: "Time to write and sync one batch of log entries.", Buckets: latency}),
 		snapshotBytes: prometheus.NewGauge(prometheus.GaugeOpts{Name: "consort_raft_snapshot_bytes",
 			Help: "Size of the last copy of the state that was made for another node."}),
 		snapshotTime: prometheus.NewGauge(prometheus.GaugeOpts{Name: "consort_raft_snapshot_timestamp_seconds",
-			Help: "When the last snapshot since the start was taken."}),
+			Help: "Time of the last Raft snapshot that this node has taken since it started."}),
 	}
 	m.succeeded = m.outcomes.WithLabelValues(outcomeName(nil))
 	m.collectors = append(m.gauges(r), m.proposeSeconds, m.outcomes, m.logSeconds, m.snapshotBytes, m.snapshotTime)
@@ -66,20 +67,21 @@ func (m *metrics) gauges(r *Replica) []prometheus.Collector {
 		}
 	}
 	return []prometheus.Collector{
-		gauge("consort_raft_leader", "1 if this node is the leader and accepts commands.", func() float64 {
+		gauge("consort_raft_leader", "1 if this node is the leader and accepts changes.", func() float64 {
 			if r.Leading() {
 				return 1
 			}
 			return 0
 		}),
 		gauge("consort_raft_term", "Raft's current term.", ofRaft((*raft.Raft).CurrentTerm)),
-		gauge("consort_raft_commit_index", "Index of the last committed entry known here.", ofRaft((*raft.Raft).CommitIndex)),
-		gauge("consort_raft_last_index", "Index of the last entry in the log.", ofRaft((*raft.Raft).LastIndex)),
-		gauge("consort_raft_seen_index", "Index of the last command in the state.",
+		gauge("consort_raft_commit_index", "Index of the last Raft log entry that this node knows to be committed.", ofRaft((*raft.Raft).CommitIndex)),
+		gauge("consort_raft_last_index", "Index of the last entry in this node's Raft log.", ofRaft((*raft.Raft).LastIndex)),
+		gauge("consort_raft_seen_index", "Index of the last Raft log entry that this node has applied to its data.",
 			func() float64 { return float64(r.applied.load()) }),
-		gauge("consort_propose_in_flight", "Commands that were proposed and have no result yet.",
+		gauge("consort_propose_in_flight", "Number of changes that this node has asked the cluster to make, and "+
+			"that are not finished yet.",
 			func() float64 { return float64(len(r.inFlight)) }),
-		gauge("consort_raft_log_since_snapshot_bytes", "Log written since the last snapshot.",
+		gauge("consort_raft_log_since_snapshot_bytes", "Size of the Raft log entries written since the last snapshot.",
 			func() float64 { return float64(r.logSize.bytes.Load()) }),
 	}
 }

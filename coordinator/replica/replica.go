@@ -274,7 +274,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 
 	if r.Err() == nil && r.raft.State() == raft.Leader && len(r.otherVoters()) > 0 {
 		if err := r.transferToAny(ctx); err != nil {
-			r.cfg.Logger.Warn("transfer the leadership before the stop", "error", err)
+			r.cfg.Logger.Warn("cannot hand the leadership to another node before stopping", "error", err)
 		}
 	}
 

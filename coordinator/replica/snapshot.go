@@ -70,7 +70,7 @@ func (r *Replica) snapshotLoop() {
 		if err := r.Snapshot(r.ctx); err != nil && isTooEarly(err) {
 			r.addLogBytes(0) // it is still due
 		} else if err != nil && r.ctx.Err() == nil {
-			r.cfg.Logger.Error("take a snapshot; will try again", "error", err)
+			r.cfg.Logger.Error("cannot take a snapshot of the state; will try again", "error", err)
 			pause.Reset(snapshotRetryPause)
 		}
 	}
@@ -115,6 +115,6 @@ func (r *Replica) setTrailingLogs(entries uint64) {
 	conf := r.raft.ReloadableConfig()
 	conf.TrailingLogs = entries
 	if err := r.raft.ReloadConfig(conf); err != nil { // only if Raft does not accept the value
-		r.cfg.Logger.Error("change how many entries before a snapshot stay in the log", "error", err)
+		r.cfg.Logger.Error("cannot change how many entries before a snapshot stay in the log", "error", err)
 	}
 }

@@ -91,7 +91,7 @@ func (s *Service) discardExpired(ctx context.Context) (someAreLeft bool) {
 		return isWanted
 	})
 	if err != nil && ctx.Err() == nil {
-		s.cfg.Logger.Warn("delete expired snapshots; will try again", "error", err)
+		s.cfg.Logger.Warn("cannot delete expired snapshots of running jobs' files; will try again", "error", err)
 	}
 	return someAreLeft || err != nil
 }

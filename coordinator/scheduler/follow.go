@@ -85,7 +85,7 @@ func (s *Scheduler) load() {
 		return err
 	})
 	if err != nil {
-		s.cfg.Logger.Error("read the core time of the users", "error", err)
+		s.cfg.Logger.Error("cannot read how many core hours the users have used", "error", err)
 	}
 }
 
@@ -111,7 +111,7 @@ func (s *Scheduler) update(jobs map[string]struct{}) (waiting []string) {
 		for id := range jobs {
 			waits, err := s.updateJob(v, id)
 			if err != nil && !errors.Is(err, state.ErrNotFound) { // deleted just now
-				s.cfg.Logger.Error("read a job for the queue", "job", id, "error", err)
+				s.cfg.Logger.Error("cannot read a job for the queue", "job", id, "error", err)
 			}
 			if waits {
 				waiting = append(waiting, id)
@@ -120,7 +120,7 @@ func (s *Scheduler) update(jobs map[string]struct{}) (waiting []string) {
 		return nil
 	})
 	if err != nil {
-		s.cfg.Logger.Error("read jobs for the queue", "error", err)
+		s.cfg.Logger.Error("cannot read jobs for the queue", "error", err)
 	}
 	return waiting
 }
@@ -226,7 +226,7 @@ func (s *Scheduler) readJob(v *state.View, j *state.ActiveJob) (*storedJob, erro
 	s.checkCode(v, needs.Code())
 	needs = s.queuedNeeds(needs).AddDefinition(s.definitions[needs.Code()])
 	if err := s.avoidRefusers(v, j.ID, needs); err != nil {
-		s.cfg.Logger.Error("find the sites that have refused a job", "job", j.ID, "error", err)
+		s.cfg.Logger.Error("cannot find the sites that have refused a job", "job", j.ID, "error", err)
 	}
 
 	job := queue.Job{

@@ -149,7 +149,7 @@ func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 		return nil
 	})
 	if err != nil {
-		s.cfg.Logger.Error("look at sites and definitions", "error", err)
+		s.cfg.Logger.Error("cannot read the sites and definitions", "error", err)
 	}
 	more = s.reviewOwners() || more
 	more = s.reviewCredentials() || more
@@ -331,7 +331,7 @@ func (s *Scheduler) checkLeases(site string, leases []queue.Lease) (good []queue
 		return err
 	})
 	if err != nil {
-		s.cfg.Logger.Error("check the definitions of jobs", "error", err)
+		s.cfg.Logger.Error("cannot check the definitions of jobs", "error", err)
 	}
 	if err != nil || hasNewRules {
 		back = s.putBack(leases)

@@ -116,7 +116,7 @@ func (s moveSource) Movable(ref siteapi.AttemptRef) (found *queue.Movable) {
 		return nil
 	})
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		s.cfg.Logger.Error("read a job that waits at its site", "job", ref.Job, "error", err)
+		s.cfg.Logger.Error("cannot read a job that waits at its site", "job", ref.Job, "error", err)
 	}
 	return found
 }

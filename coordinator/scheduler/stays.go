@@ -92,7 +92,7 @@ func (s *Scheduler) wantStays(ctx context.Context, work *sync.WaitGroup) {
 	clear(s.staying.undecided)
 	work.Go(func() {
 		if err := s.cfg.Leases.WantStays(ctx, wanted); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("ask sites for results that have stayed there; will try again", "error", err)
+			s.cfg.Logger.Warn("cannot ask sites to upload results that are kept there; will try again", "error", err)
 		}
 	})
 }

@@ -101,7 +101,7 @@ func (s *Scheduler) OnlineSites() []shape.Site {
 		return nil
 	})
 	if err != nil {
-		s.cfg.Logger.Error("read the rules for sites", "error", err)
+		s.cfg.Logger.Error("cannot read the rules for sites", "error", err)
 	}
 	return found
 }

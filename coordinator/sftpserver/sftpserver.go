@@ -37,9 +37,9 @@ import (
 var (
 	// ErrNoLease is returned if a site cannot upload to an attempt: another site has the lease, or the attempt has
 	// ended or does not exist. It is the same for all of these, so that sites cannot find out about jobs of others.
-	ErrNoLease = errors.New("no upload lease for this job and epoch")
+	ErrNoLease = errors.New("this site has no right to upload files for this job and attempt (epoch)")
 	// ErrSealed is returned for changes of files that are sealed, or are being sealed.
-	ErrSealed = errors.New("the attempt's files are sealed")
+	ErrSealed = errors.New("the attempt's files are sealed: they were verified, and cannot change any more")
 	// ErrLimit is returned for an upload that exceeds a limit of its lease or of the server.
 	ErrLimit = errors.New("upload limit reached")
 	// errLeaseLimit is ErrLimit for a limit of the lease, which stays the same at each try.
@@ -234,7 +234,7 @@ func (us *Uploads) DiscardExcept(ctx context.Context, keep func(job string, epoc
 		if keep(id.job, id.epoch) {
 			continue
 		}
-		us.log.DebugContext(ctx, "discarding an upload without a lease", "job", id.job, "epoch", id.epoch)
+		us.log.DebugContext(ctx, "deleting an upload whose attempt may no longer deliver files", "job", id.job, "epoch", id.epoch)
 		if err := us.Discard(ctx, id.job, id.epoch); err != nil {
 			return err
 		}

@@ -222,7 +222,8 @@ func (w *Study) warnOfCopies(v *state.View) error {
 		}
 	}
 
-	const text = "the record ends at copies of results of %s, which were uploaded without their origin: %s"
+	const text = "the provenance stops at files that are copies of results of %s. The steps that produced these " +
+		"files are not included, because the copies were uploaded without their origin: %s"
 	for _, source := range slices.Sorted(maps.Keys(bySource)) {
 		files := bySource[source].text(shownNames)
 		if isGap[source] {

@@ -37,7 +37,7 @@ func (g *group) nameOf(f *userapi.GroupFile) string { return script.ResultPath(g
 const (
 	makerUnknown    = "a job that is deleted, not shared with you, or in another federation"
 	makerUnfinished = "a job that has not completed"
-	makerWithKeys   = "a job with keys of URLs in the names of its files"
+	makerWithKeys   = "a job whose file names contain access keys from URLs"
 )
 
 // projectNotes has what the warnings say about the projects of all jobs.

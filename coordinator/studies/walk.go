@@ -341,7 +341,8 @@ func (w *Study) findMissing(ctx context.Context, s *step) error {
 	}
 	s.Rows, s.Unused = rows.Len(), len(failed)+len(others)
 	if s.Missing = slices.Clone(append(failed, others...)[:min(s.Unused, maxMissing)]); replaced > 0 {
-		w.warn("sweep %s has got newer jobs for %s; this record has the earlier ones", s.Sweep, study.Count(replaced, "row"))
+		w.warn("sweep %s has newer jobs for %s; this provenance describes the earlier jobs, whose results were used",
+			s.Sweep, study.Count(replaced, "row"))
 	}
 	return nil
 }
@@ -364,7 +365,8 @@ func (w *Study) addGap(format string, args ...any) {
 
 func (w *Study) addWarnings(v *state.View) error {
 	w.ClusterID, w.Authority = v.Cluster()
-	const leftOut = "jobs or sweeps that are deleted, or that you may not read, are left out with all behind them: %d"
+	const leftOut = "jobs or sweeps that are deleted, or that you may not read, are left out together with all " +
+		"their upstream jobs: %d"
 	if w.lacksSource {
 		w.addGap(leftOut, len(w.hidden))
 	} else if len(w.hidden) > 0 {

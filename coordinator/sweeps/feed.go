@@ -90,7 +90,7 @@ func (f *feeder) tend(ctx context.Context, r *state.Sweep) (t trouble, hasTroubl
 
 	if !hadTrouble {
 		t.since = time.Now()
-		f.cfg.Logger.Info("rows of a sweep get no jobs at present", "sweep", r.Id, "error", err)
+		f.cfg.Logger.Info("cannot create jobs for the rows of a sweep at present", "sweep", r.Id, "error", err)
 	}
 	t.retryAt = time.Now().Add(retryPause)
 	if problem := problemOf(err, time.Since(t.since)); problem != "" && problem != r.Problem && r.HasWork() {

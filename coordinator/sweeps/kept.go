@@ -37,7 +37,8 @@ func (m *merger) alignKept() error {
 		}
 		old := &m.next.Kept[i]
 		if old.Unit != "" && k.Unit != "" && !units.Same(old.Unit, k.Unit) {
-			return fmt.Errorf("%w: the sweep %s keeps %s in %s, and not in %s; choose another name",
+			return fmt.Errorf("%w: the sweep %s already has the kept column %s with the unit %s, but this "+
+				"submission has the unit %s; use the same unit, or choose another name for the sweep",
 				ErrDiffers, m.old.Record.Name, k.Name, old.Unit, k.Unit)
 		}
 		old.Type, old.Unit = old.Type.With(cmp.Or(k.Type, old.Type)), cmp.Or(old.Unit, k.Unit)

@@ -38,8 +38,8 @@ func (s *Sheet) describeValueNotes() string {
 func (o *outline) describeGrowth(sources []*state.Sweep) (notes []string) {
 	for _, source := range sources {
 		if more := int(source.Rows) - o.sourceRows[source.Id]; more > 0 {
-			notes = append(notes, fmt.Sprintf("this sweep has no row for %s of %s; submit it again to add the "+
-				"missing rows",
+			notes = append(notes, fmt.Sprintf("this sweep takes its inputs from another sweep that has grown, and "+
+				"has no row for %s of %s; submit it again to add the missing rows",
 				count(more, "row"), source.Name))
 		}
 	}

@@ -152,7 +152,7 @@ func (r *reader) cell(place, name, text string) item {
 		return item{}
 	}
 	if p := r.definition.Parameter(name); p != nil && p.Multiplicity.Min > 1 {
-		r.add(name, "", "needs several values in each job, so it cannot vary")
+		r.add(name, "", "needs several values in each job, so it cannot vary from row to row")
 		return item{}
 	}
 	if items := r.items(place, name, []string{text}); len(items) > 0 {

@@ -67,7 +67,7 @@ func (s *Service) save(ctx context.Context, p auth.Principal, n *saving, change 
 	}
 	failpoint.Here("coordinator-after-sweep")
 	if err := s.settle(ctx, id); err != nil { // the leader does it, too
-		s.cfg.Logger.Warn("cannot settle a sweep yet", "sweep", id, "error", err)
+		s.cfg.Logger.Warn("cannot bring the jobs of a sweep up to date yet", "sweep", id, "error", err)
 	}
 	return s.describe(ctx, p, id, change)
 }

@@ -32,8 +32,9 @@ func (s *Service) takeScriptSources(p *plan, d *state.Definition) error {
 	return s.cfg.State.View(func(v *state.View) error {
 		all, err := v.SourcesOf(d.Name, d.Version)
 		if len(all) > 1 {
-			return fmt.Errorf("%w: version %s of the script was run with files of different origins; repeat your "+
-				"consort run command with --only-failed instead", command.ErrInvalid, d.Version)
+			return fmt.Errorf("%w: version %s of the script was run with files of different origins (git commits "+
+				"or earlier jobs), so a retry cannot tell which origin to record; repeat your consort run command "+
+				"with --only-failed instead", command.ErrInvalid, d.Version)
 		}
 		if len(all) == 1 {
 			p.Sources = all[0].Sha256

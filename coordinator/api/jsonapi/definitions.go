@@ -183,7 +183,8 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	draft, err := queryBoolean(c, "draft")
 	whenAllowed, wrong := queryBoolean(c, "when_allowed")
 	if err != nil || wrong != nil || draft && whenAllowed {
-		return cmp.Or(err, wrong, httperror.BadRequest("a draft cannot wait for sites"))
+		return cmp.Or(err, wrong, httperror.BadRequest("a draft cannot wait for sites to allow it; only the "+
+			"publication of a final version can be delayed in that way"))
 	}
 
 	if err := h.Definitions.CheckSize(p, request.DefinitionFileBytes(c)); err != nil {

@@ -72,7 +72,8 @@ func parseEventID(id string, n int) ([]uint64, error) {
 	for i, part := range parts {
 		number, err := strconv.ParseUint(part, 36, 64)
 		if err != nil || len(parts) != n {
-			return nil, httperror.BadRequest(lastEventHeader + " is not from a stream with this query; leave it out")
+			return nil, httperror.BadRequest(lastEventHeader + " is not from a stream with this query; leave that " +
+				"header out to start a new stream")
 		}
 		numbers[i] = number
 	}

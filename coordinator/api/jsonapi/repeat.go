@@ -54,7 +54,7 @@ func (h *Handlers) repeatJob(c *fiber.Ctx) error {
 			advice = script.SecretAdvice
 		}
 		return &jobs.InvalidError{Problems: []definition.Problem{{
-			Name: again.Secrets[0], Why: "is secret, so it cannot be repeated; " + advice,
+			Name: again.Secrets[0], Why: "is secret, so it cannot be repeated from the earlier job; " + advice,
 		}}}
 	}
 

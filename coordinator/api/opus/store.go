@@ -80,7 +80,7 @@ func (h *Handlers) getFile(c *fiber.Ctx) error {
 		return err
 	}
 	if entity == "" {
-		return httperror.BadRequest("ID is missing: the links in the results of a job have it")
+		return httperror.BadRequest("ID is missing: use one of the links in a job's results, which include the ID")
 	}
 	f, err := h.openFile(request.Context(c), request.Principal(c), entity)
 	if err == command.ErrNotFound { // its text is about jobs

@@ -76,8 +76,8 @@ func readColumns(c *fiber.Ctx, d *definition.Definition) (map[string]string, err
 
 		switch {
 		case name == "":
-			return nil, httperror.BadRequest(fmt.Sprintf("%s has no input or parameter %.64q that a column can fill; "+
-				"without a query, the descriptor lists them", d.Name, given))
+			return nil, httperror.BadRequest(fmt.Sprintf("%s has no input or parameter %.64q that a column can "+
+				"fill; request the descriptor without a query to see the names that you can use", d.Name, given))
 		case columns[name] != "":
 			return nil, httperror.BadRequest(name + " is given more than once")
 		case !votable.IsID(id):

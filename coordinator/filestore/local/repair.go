@@ -51,7 +51,8 @@ func (s *Store) runPasses(ctx context.Context, later *filestore.Hints) {
 		}
 		voters = s.voters()
 		if err := s.pass(ctx, voters, later); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("compare the stored files with the state; will try again", "error", err)
+			s.cfg.Logger.Warn("cannot compare the files on this node's disk with the cluster's list of files; "+
+				"will try again", "error", err)
 			later.AddAll()
 		}
 		passed = time.Now()
@@ -88,7 +89,7 @@ func (s *Store) repair(ctx context.Context, sums []string, later *filestore.Hint
 			return
 		}
 		for sum, err := range s.keep(ctx, sumsOf(batch), "") {
-			s.cfg.Logger.Debug("fetch a lacking file; will try again", "file", sum, "error", err)
+			s.cfg.Logger.Debug("cannot copy a missing file from another node; will try again", "file", sum, "error", err)
 			later.Add(sum)
 		}
 	}

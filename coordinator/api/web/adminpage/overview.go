@@ -150,7 +150,7 @@ func (f *federation) addNodes(nodes []userapi.Node) {
 	if answering < len(nodes) {
 		f.State = "bad"
 	}
-	f.Reserve = "No node is spare: a failure would stop the cluster."
+	f.Reserve = "No node is spare: if one more coordinator fails, the cluster stops."
 	if spare := votes - (voters/2 + 1); spare > 0 {
 		f.Reserve = fmt.Sprintf("The cluster can lose %d of them and keep working.", spare)
 	}

@@ -99,7 +99,7 @@ func (f *codeForm) readParameter(a *answers, p *definition.Parameter, form *requ
 		values = append(values, lines(text)...)
 	}
 	if shown := form.TakeAll(p.Name + ".boxes"); shown != nil && values == nil && p.Default != nil {
-		a.problems = append(a.problems, definition.Problem{Name: p.Name, Why: "needs at least one"}) // not the default
+		a.problems = append(a.problems, definition.Problem{Name: p.Name, Why: "needs at least one selected value"}) // not the default
 	}
 	for i, v := range values {
 		values[i] = strings.ReplaceAll(v, "\r\n", "\n") // browsers send line breaks in this form

@@ -168,9 +168,11 @@ func (s *submit) addInput(in *definition.Input, a *answers) {
 	case varies && isSplit(values):
 		s.Each = append(s.Each, userapi.Each{Name: in.Name, Text: values[0]})
 	case varies && len(values) == 0:
-		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "choose its files, or a sweep"})
+		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "choose its files, or a sweep " +
+			"whose results it should use; each file gives one row"})
 	case varies && slices.Contains(values, answer.sweep):
-		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "can vary by files or by a sweep, not both"})
+		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "can vary by files or by a sweep, " +
+			"not both; choose either files or the results of a sweep"})
 	case varies:
 		s.Each = append(s.Each, userapi.Each{Name: in.Name, Values: values})
 	case len(values) > 0:
@@ -237,7 +239,7 @@ type tally struct {
 func (f *codeForm) count(a *answers, s *submit) *tally {
 	t := &tally{Headline: "The rows are not counted yet", problems: slices.Concat(a.problems, s.problems)}
 	if a.table.unsent {
-		t.Details = "Counting uploads the table, but starts no jobs."
+		t.Details = "Counting the rows uploads the table to the server, but starts no jobs."
 		return t
 	}
 	var change *userapi.SweepChange

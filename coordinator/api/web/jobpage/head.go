@@ -236,8 +236,8 @@ func siteReason(d *jobData) (title, text string) {
 
 func adviceHeld(d *jobData) string {
 	if definition.Class(d.Failure.GetClass()) == definition.ClassStopped {
-		return "Check the log, and tell the authors of the code. Press Run to try three more parts, or Abort to " +
-			"end the job."
+		return "Check the log, and tell the authors of the code. Press Run to try three more parts (attempts that " +
+			"continue from the last checkpoint), or Abort to end the job."
 	}
 	if d.Attempt.GetMayResume() {
 		return "If its site reports again, the job continues automatically. Press Run to restart the job now, " +

@@ -123,7 +123,7 @@ func (h *Handlers) post(show view, change change) fiber.Handler {
 	}
 }
 
-var errUnknownAction = httperror.BadRequest("the form has no known action")
+var errUnknownAction = httperror.BadRequest("the form has no known action; reload the page and try again")
 
 // frame is what all these pages show.
 type frame struct {
