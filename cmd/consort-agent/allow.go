@@ -70,9 +70,10 @@ file's owner can add it. A running agent applies a change within seconds.`,
 	addConfigFlag(cmd, &flags.configFile)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.yes, "yes", "y", false, "do not ask for a confirmation")
-	f.StringArrayVar(&flags.rule.Keys, "key", nil, "allow everything that is signed with this user's public "+
-		"`KEY`; repeatable")
-	f.BoolVar(&flags.rule.Scripts, "scripts", false, "with --key and without NAME: allow that user's scripts")
+	f.StringArrayVar(&flags.rule.Keys, "key", nil, "allow codes or scripts that are signed by the user with this "+
+		"public `KEY`; repeatable")
+	f.BoolVar(&flags.rule.Scripts, "scripts", false, "allow the scripts of the user whose key is given with "+
+		"--key; leave out NAME")
 	f.StringSliceVar(&flags.rule.Owners, "owners", nil, "comma-separated `USERS` whose jobs are allowed (default: all)")
 	f.StringVar(&flags.maxDuration, "max-duration", "", "longest `TIME` limit that a job may ask for, such as 2h")
 	f.Var(flagvalue.Whole(&flags.rule.MaxCores, 0), "max-cores", "maximum `NUMBER` of cores per job")
@@ -139,7 +140,8 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 
 func (f *allowFlags) allowKeys(cmd *cobra.Command, site agent.Config, ref string) error {
 	if len(f.rule.Keys) == 0 {
-		return errors.New(`--scripts needs --key; the user gets the key by running "consort key"`)
+		return errors.New("--scripts needs --key; ask the user for their public key, which they can print with " +
+			`"consort key"`)
 	}
 	f.rule.Definition, f.rule.Drafts = strings.CutSuffix(ref, "@"+ids.NewestDraft)
 	text, err := f.ruleText(site)
@@ -178,8 +180,8 @@ func showChanges(cmd *cobra.Command, site agent.Config, ref string, next *defini
 		rule.Digests, rule.Versions, rule.Drafts = old.Digests, old.Versions, old.Drafts
 		before, _ := allow.Text(*old)
 		if now, _ := allow.Text(rule); now != before {
-			fmt.Fprintf(out, "\nWarning: the rule for the earlier version has other settings. To keep them, add "+
-				"their flags to this command:\n\n%s", before)
+			fmt.Fprintf(out, "\nWarning: the rule for the earlier version has other settings. To keep those "+
+				"settings, repeat this command with the corresponding flags. The earlier settings are:\n\n%s", before)
 		}
 	}
 	if err != nil {

@@ -65,7 +65,7 @@ func resumeCommand() *cobra.Command {
 		},
 	}
 	addConfigFlag(cmd, &configFile)
-	cmd.Flags().StringVar(&node, "node", "", "only resume using the compute node with this `NAME`, which the "+
-		"agent suspects is broken")
+	cmd.Flags().StringVar(&node, "node", "", "use the compute node with this `NAME` again, after the agent has "+
+		"suspected that it is broken; this does not end a drain")
 	return cmd
 }

@@ -57,12 +57,13 @@ directory as this program. "consort site connect" runs these commands for you.`,
 	flags.StringVar(&o.Server, "server", "", "base `URL` of a coordinator; the token is in $"+tokenVariable)
 	flags.StringVar(&o.Site, "site", "", "full `NAME` of the site")
 	flags.StringVar(&o.Key, "key", "", "public `KEY` of the site's owner")
-	flags.BoolVar(&o.IsUpgraded, "upgraded", false, "stop the running agent, because its program was replaced")
+	flags.BoolVar(&o.IsUpgraded, "upgraded", false, "stop the running agent first, so that the newly installed "+
+		"program takes over")
 	for name, value := range map[string]*string{
 		"batch": &o.Batch, "work": &o.Work, "account": &o.Account, "partition": &o.Partition, "qos": &o.QOS, "restart": &o.Restart,
 		"constraint": &o.Constraint,
 	} {
-		flags.StringVar(value, name, "", `as for "consort site connect"`)
+		flags.StringVar(value, name, "", `see the option with the same name in "consort site connect --help"`)
 	}
 	return cmd
 }

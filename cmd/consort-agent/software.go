@@ -138,7 +138,7 @@ func (f *softwareFlags) complete(ctx context.Context) (err error) {
 		return errors.New("--container needs --image")
 	}
 	if len(s.Modules)+len(s.Path) == 0 && s.Conda+s.From == "" {
-		return errors.New("name the software with --module, --conda, --image or --path")
+		return errors.New("say how jobs find the software: name it with --module, --conda, --image or --path")
 	}
 	s.Environment = map[string]string{}
 	for _, v := range f.variables {

@@ -22,8 +22,8 @@ func statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show what runs here, and for whom",
-		Long: `Show whether the agent is running, when it last reached the coordinators, and why
-it accepts no jobs if that is the case. The command also lists all jobs at this
+		Long: `Show whether the agent is running, when it last reached the coordinators, and, if
+it accepts no jobs, the reason. The command also lists all jobs at this
 site, with their owners and batch job ids.
 
 If the agent is not running, the list shows the jobs as they were when the agent

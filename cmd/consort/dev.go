@@ -82,7 +82,8 @@ directory. There, agent/policy.toml says what the site may run; you can change i
 	flags.StringVar(&f.peer, "peer", "", "`address` for other coordinators")
 	flags.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`address` of /metrics, /healthz and /readyz")
 	flags.StringArrayVar(&f.definitions, "definitions", nil, "`directory` with more job definitions; repeatable")
-	flags.BoolVar(&f.publish, "publish", false, "accept new codes without a login; they run under your account")
+	flags.BoolVar(&f.publish, "publish", false, "allow new codes to be published without a login; "+
+		"those codes run under your account")
 	flags.BoolVar(&f.open, "open", false, "let everybody on this machine manage the server, and so run programs as you")
 	flags.StringVar(&f.tokenFile, "token-file", "", "require the token in this `file` from every client")
 	flags.StringVar(&f.token, "token", "", "require this `token`; other accounts can see it, so prefer --token-file")

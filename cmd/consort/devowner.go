@@ -43,7 +43,8 @@ func (f *serverFlags) readAccessFlags() (err error) {
 func reserveForOwner(cfg *coordinator.Config) (err error) {
 	owner := new(loopback.Owner)
 	if err := owner.MarkJobs(); err != nil {
-		cfg.Logger.Warn("a job that clears its environment can use this server as you; prefer --token-file", "error", err)
+		cfg.Logger.Warn("a job that clears its environment cannot be told apart from your own commands, and can "+
+			"use this server as you; prefer --token-file", "error", err)
 	}
 
 	cfg.Owner = &api.Owner{Made: owner.Made, Token: rand.Text()}

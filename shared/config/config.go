@@ -67,7 +67,7 @@ func (e Errors) Error() string {
 func (e Errors) Warnings() []string {
 	var all []string
 	for _, err := range e {
-		all = append(all, err.Error()+". The settings in this table may have no effect: correct or remove it")
+		all = append(all, err.Error()+". The settings in this table may have no effect: correct or remove the table")
 	}
 	return all
 }

@@ -69,7 +69,8 @@ func (p *Paths) Resolve(key string, path *string) {
 	if part := NeedsShell(*path); part != "" {
 		if _, err := os.Lstat(p.join(*path)); err == nil {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %s: %s is not expanded, because the literal path %s "+
-				"already exists and remains in use; stop the program, and move it to the intended place", p.File, key, part, p.join(*path)))
+				"already exists and remains in use; stop the program, and move that file or directory to the "+
+				"intended place", p.File, key, part, p.join(*path)))
 		} else if *path, err = expand(*path); err != nil {
 			p.errs = append(p.errs, &Error{File: p.File, Key: key, Problem: err.Error()})
 		}

@@ -47,13 +47,14 @@ func (l *lint) checkExampleKeys(key string, d *Definition, in *Input) {
 	case !in.Takes(FromUpload):
 		l.add(key+".example", `needs "upload" in "from", because the example is passed to the job as an upload`)
 	case in.Multiplicity.Min > 1:
-		l.add(key+".example", "is one file, but multiplicity is %s", in.Multiplicity)
+		l.add(key+".example", "is one file, but multiplicity is %s, which requires several files", in.Multiplicity)
 	}
 	if in.Edit && (!in.Takes(FromUpload) || in.Multiplicity.Many() || in.Unpack) {
 		l.add(key+".edit", `needs a single-file input that has "upload" in "from" and does not use unpack`)
 	}
 	if in.Schema != "" && in.Unpack {
-		l.add(key+".schema", "must not be combined with unpack")
+		l.add(key+".schema", "must not be combined with unpack, because a schema describes one file, and unpack "+
+			"gives the code a folder")
 	}
 }
 

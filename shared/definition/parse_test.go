@@ -306,7 +306,7 @@ func TestErrors(t *testing.T) {
 		{output("name_from='p'\n[[parameter]]\nname='p'"),
 			`output[1].name_from: parameter p must be a single string with a pattern, and not secret`},
 		{output("name_from='p'\n[[parameter]]\nname='p'\npattern='a+'\nrequired=false"),
-			`output[1].name_from: parameter p can be unset, so multiplicity must be 0..1`},
+			`output[1].name_from: parameter p can be unset, and the output then has no file, so multiplicity must be 0..1`},
 		{output("file='a'\nderived_from=['zz']"), `output[1].derived_from[0]: "zz" is not an input; available: none`},
 		{minimal + minimalRun + "[[output]]\nname='STDOUT'\nmain=true\nfile='x'",
 			`output[0].name: "STDOUT" is reserved; reserved names (in upper or lower case): result, stdout, stderr, rocrate, prov*`},

@@ -281,10 +281,11 @@ func (l *lint) checkNameFrom(path string, d *Definition, o *Output) {
 		l.add(path, "%q is not a parameter; available: %s", clip(o.NameFrom), joinNames(parameterNames(d)))
 	case !slices.Contains(Types, p.Type): // checkParameter reports it
 	case p.Type != String || p.Pattern == "" || p.Secret || p.Multiplicity.Many():
-		l.add(path, "parameter %s must be a single string with a pattern, and not secret", p.Name)
+		l.add(path, "parameter %s must be a single string with a pattern, and not secret, because its value "+
+			"becomes the output's file name", p.Name)
 	case p.Required || p.Default != nil:
 	case o.Multiplicity.Min > 0:
-		l.add(path, "parameter %s can be unset, so multiplicity must be 0..1", p.Name)
+		l.add(path, "parameter %s can be unset, and the output then has no file, so multiplicity must be 0..1", p.Name)
 	}
 	if o.Multiplicity.Many() && d.Format < 2 {
 		l.add(path, "names one file, so multiplicity must be 1 or 0..1")

@@ -112,7 +112,7 @@ func (l *lint) checkConstraints(path string, p *Parameter, format int) {
 			return
 		}
 		if len(p.Options) > 0 {
-			l.add(path+".pattern", "must not be combined with options")
+			l.add(path+".pattern", "must not be combined with options, which already lists the allowed values")
 		}
 	}
 	if p.Secret && p.Default != nil {
@@ -246,7 +246,7 @@ func (l *lint) checkSources(path string, in *Input, format int) {
 		return
 	}
 	if in.Multiplicity.Min > 1 {
-		l.add(path+".default", "is one file, but multiplicity is %s", in.Multiplicity)
+		l.add(path+".default", "is one file, but multiplicity is %s, which requires several files", in.Multiplicity)
 	}
 	if problem := in.referenceProblem(in.ParseReference(in.Default)); problem != "" {
 		l.add(path+".default", "%s", problem)

@@ -117,7 +117,8 @@ func (m *importer) addParameter(p param, pattern string) {
 // checkDefault reports a default that the shell of OPUS expands.
 func (m *importer) checkDefault(t *table, usual string) {
 	if reads.MatchString(usual) || strings.Contains(usual, "$(") || strings.Contains(usual, "`") {
-		m.changes.add("%s %s: the default %.60q is not expanded as in OPUS; do that in the script", t.kind, t.name, usual)
+		m.changes.add("%s %s: the default %.60q is not expanded as in OPUS, whose shell replaced variables and "+
+			"commands in it; compute the value in the script instead", t.kind, t.name, usual)
 	}
 }
 

@@ -148,7 +148,8 @@ func SoftwareNote(s *userapi.Study) string {
 	var notes []string
 	if labels := LabelsWhere(s.Codes, func(c userapi.StudyCode) bool { return c.OnlyImports }); labels != "" {
 		notes = append(notes, "For "+labels+", the paragraph names only the imported packages, because the "+
-			"dependency list is frozen or is not on the server. Add any other program that the code runs.")
+			"dependency list is frozen (it lists every installed package) or is not on the server. Add any other "+
+			"program that the code runs.")
 	}
 	if labels := LabelsWhere(s.Codes, LacksLock); labels != "" {
 		notes = append(notes, "The paragraph lists no dependencies for "+labels+", which used the software "+

@@ -209,8 +209,8 @@ func (s *selection) takeOthers(kept []int) {
 		return
 	}
 	if taken != nil {
-		s.notes = append(s.notes, "these columns are also used, because they match the code's parameters or inputs: "+
-			listNames(taken))
+		s.notes = append(s.notes, "these columns are also used although you did not choose them, because they "+
+			"match the code's parameters or inputs: "+listNames(taken))
 	}
 	if left = append(left, s.from.Others...); left != nil {
 		s.notes = append(s.notes, "these columns are left out: "+listNames(left))

@@ -158,7 +158,8 @@ func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder)
 	}
 	if !c.hasRoom(ctx, s.Definition, needed+bytes) { // the files count until the job has the folder
 		c.ReleaseFiles(ctx, f.holder)
-		return notResumable{errors.New("a resumable upload would need twice its size of your storage quota")}
+		return notResumable{errors.New("a resumable upload would temporarily need twice its size of your storage " +
+			"quota, and that much is not free")}
 	}
 	if len(missing) < len(f.files) {
 		s.Transfer.note("Uploading %d of the %d files of %s; the server already has the others.", len(missing), len(f.files), f.FileName)

@@ -137,7 +137,8 @@ func (t *Texts) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-const errTexts FieldError = "varied values and table cells must be arrays of strings, numbers, true or false"
+const errTexts FieldError = "varied values and table cells must be arrays of strings, numbers, true or false: " +
+	"give the values that vary as a list such as [1, 2], and each row of a table as a list of its cells"
 
 // FieldProblem is what is wrong with one parameter, input or resource.
 type FieldProblem struct {

@@ -432,7 +432,7 @@ func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64,
 func (t UploadOptions) noteOneRequest(name string, refusal error) {
 	why := "the server does not support resumable uploads"
 	if hasCode(refusal, "over-limit") {
-		why = "your storage quota has no space for it as a new file"
+		why = "your storage quota has no space for it as a new file, although the server may already have it"
 	}
 	t.note("%s is uploaded in one request, which cannot be resumed: %s.", name, why)
 }

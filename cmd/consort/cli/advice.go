@@ -67,8 +67,8 @@ func (a *App) printAdvice(r *userapi.ResourceAdvice) error {
 	}
 	counted := ""
 	if r.Memory.Most > 0 {
-		counted = "Memory is the total of all processes on a node, or the largest process if the site measures " +
-			"only that."
+		counted = "Memory is the total of all processes on a node, or the memory of the largest process if the " +
+			"site does not measure the total."
 	}
 	return a.printLines(counted, r.Cores.Advice, r.Memory.Advice, r.RunTime.Advice)
 }

@@ -165,7 +165,8 @@ func (a *App) siteAuthority(server string) ([]byte, error) {
 	}
 	authority, err := a.trustedAuthority(server)
 	if authority != nil && a.caFile == "" {
-		a.notify("The agent will trust only the certificate authority of your login. To leave it out, add --ca none.")
+		a.notify("The agent will trust only the certificate authority of your login (the one saved by consort " +
+			"login --ca). To set up the agent without that authority, add --ca none.")
 	}
 	return authority, err
 }

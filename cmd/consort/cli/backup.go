@@ -83,8 +83,8 @@ func (a *App) saveBackup(ctx context.Context, c *userapi.Client, path string, f 
 	case errors.Is(err, backupfile.ErrDamaged) && (s.Path == "" || !f.incremental):
 		return s, fmt.Errorf("%w; nothing was saved; see the log of the coordinator, and run the command again", err)
 	case err == nil && s.Missing > 0:
-		return s, fmt.Errorf("%s is saved, but without %d files that no node could read; "+
-			"the log of the coordinator names them; keep your older backups", s.Path, s.Missing)
+		return s, fmt.Errorf("%s is saved, but without %d files that no node could read; the log of the "+
+			"coordinator names them; keep your older backups, which may still contain those files", s.Path, s.Missing)
 	}
 	return s, err
 }
@@ -130,11 +130,11 @@ func (a *App) checkBackup(ctx context.Context, backup *backupstore.Backup) error
 	case err != nil:
 		return fmt.Errorf("%s: %w", backup.Path, err)
 	case damaged > 0:
-		return fmt.Errorf("%d files of %s are damaged or lost; delete the damaged files, and the next backup will "+
-			"copy them again if the cluster still has them", damaged, backup.Path)
+		return fmt.Errorf("%d files of %s are damaged or lost; delete the damaged files from the backup "+
+			"directory, and the next backup will copy them again if the cluster still has them", damaged, backup.Path)
 	case s.Missing > 0:
-		return fmt.Errorf("%s is intact, but was saved without %d files that no node could read, or that were deleted "+
-			"while it was made", backup.Path, s.Missing)
+		return fmt.Errorf("%s is intact, but was saved without %d files that no node could read, or that were "+
+			"deleted while the backup was made", backup.Path, s.Missing)
 	case a.output == jsonFormat:
 		return a.printJSON(s)
 	}

@@ -90,8 +90,10 @@ func (a *App) budgetRemoveCommand() *cobra.Command {
 }
 
 func addBudgetFlags(cmd *cobra.Command, b *userapi.SetBudget) {
-	cmd.Flags().StringVar(&b.After, "after", "", "the period begins with this `month`, such as 2026-10-01")
-	cmd.Flags().StringVar(&b.Before, "before", "", "the period ends when this `month` begins")
+	cmd.Flags().StringVar(&b.After, "after", "", "the period begins with this `month`, given as its first day, "+
+		"such as 2026-10-01")
+	cmd.Flags().StringVar(&b.Before, "before", "", "the period ends when this `month` begins, given as its first "+
+		"day, such as 2027-04-01")
 	cmd.Flags().StringVar(&b.Site, "site", "", "only for this `site` (default: all sites together)")
 	must(cmd.MarkFlagRequired("after"))
 	must(cmd.MarkFlagRequired("before"))

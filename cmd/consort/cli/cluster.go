@@ -151,7 +151,7 @@ because whoever uses it receives the cluster's keys and all its data.`,
 			_, err := fmt.Fprintln(a.Out, safeLine(line))
 			return err
 		}))
-	cmd.Flags().Var(flagvalue.Duration(&life, time.Hour), "valid-for", "`time` in which the token must be used")
+	cmd.Flags().Var(flagvalue.Duration(&life, time.Hour), "valid-for", "`time` until the token expires, such as 30m")
 	return cmd
 }
 
@@ -190,7 +190,8 @@ func (a *App) clusterUpgradeCommand() *cobra.Command {
 		return c.Upgrade(ctx)
 	}
 	return command("upgrade", "Enable the features of a new version",
-		`Raise the feature level after you have upgraded all nodes. Without this command, the level rises by itself a day later.
+		`Turn on the features of a new version, by raising the cluster's feature level. Do this after you have upgraded all nodes.
+Without this command, the level rises by itself a day later.
 You can roll back to the old version only until the level has risen.`,
 		"  consort cluster upgrade", argumentCount(0, 0), operate(a, call, func(u *userapi.Upgrade) error {
 			if u.Level == u.Before {

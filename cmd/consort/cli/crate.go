@@ -23,13 +23,14 @@ every step that led to these files: its code, the files that it read, its result
 You can also name a job or sweep:NAME, which means all its results.
 
 Other files of your project are left out, and so are their names and checksums. If it is not known whether a job read a
-file, or if an older job signed the names of all files, the command lists those files and asks. It also reports anything
-that looks like a secret or a home directory, and includes a suspected secret only if you agree.
+file, or if an older job signed the names of all files, the command lists those files and asks whether to continue.
+It also reports anything that looks like a secret or a home directory, and includes a suspected secret only if you agree.
 
 Files that have expired on the server are taken from the project and from git. Title, authors and licence come from
 CITATION.cff, unless you give them.
 
-A script can depend on a file that it never reads. So run "consort reproduce" once before you publish the crate.`
+A script can depend on a file that it never reads, for example by checking that the file exists. The crate leaves such
+files out, so run "consort reproduce" once before you publish the crate.`
 
 // crateExport is one "consort crate", or one "consort prov export" of a whole study.
 type crateExport struct {
@@ -64,7 +65,7 @@ func (a *App) crateCommand() *cobra.Command {
 	flags.StringVar(&c.file, "to", "", "write to this `file` (default FIGURE.crate.zip, or PROJECT.crate.zip for "+
 		"several figures)")
 	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
-	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask, except about secrets")
+	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask for a confirmation, except about suspected secrets")
 	flags.BoolVar(&c.allowSecrets, "allow-secrets", false, "write the crate even if it seems to contain a secret")
 	return cmd
 }
@@ -74,11 +75,12 @@ func (c *crateExport) addFlags(cmd *cobra.Command) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.StringArrayVar(&c.export.With, "with", nil, "also include this `path`, which a job received but did not read; repeatable")
 	flags.StringArrayVar(&c.export.Without, "without", nil, "leave out the files that match this `pattern`; repeatable")
-	flags.BoolVar(&c.export.Packages, "packages", false, "include the packages of the codes")
+	flags.BoolVar(&c.export.Packages, "packages", false, "include the packages of the codes themselves, so that "+
+		"readers need not download them")
 	flags.BoolVar(&c.export.AllFiles, "all-files", false, "include large intermediate files, too")
 	flags.BoolVar(&c.export.Restricted, "restricted", false, "include the source of restricted codes and drafts")
-	flags.StringArrayVar(&c.inputs, "input", nil, "look in this file or `directory` for files that would "+
-		"otherwise be missing; repeatable")
+	flags.StringArrayVar(&c.inputs, "input", nil, "look in this file or `directory` for files that the crate "+
+		"would otherwise lack, such as expired ones; repeatable")
 	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would contain")
 	c.citation.add(flags)
 
@@ -231,8 +233,8 @@ func (c *crateExport) save(ctx context.Context) error {
 	})
 
 	if err == nil && c.export.OnlyRead {
-		c.notify("A script can depend on a file that it never reads. Before you publish the crate, run once: "+
-			"consort reproduce %s", c.system.quote(c.file))
+		c.notify("A script can depend on a file that it never reads, for example by checking that the file "+
+			"exists, and the crate leaves such files out. Before you publish the crate, run once: consort reproduce %s", c.system.quote(c.file))
 	}
 	return err
 }

@@ -67,12 +67,12 @@ func (c *crateExport) sayDoubts() {
 	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
 	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows the names of these empty files", report.Empty, c.mostLines())
 	c.sayList("These steps are included only because a job may have read their outputs; to drop a step, exclude "+
-		"its outputs",
+		"its outputs with --without",
 		report.UnknownSteps, c.mostLines())
 	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
 		report.OwnPackages, c.mostLines())
 	c.sayList("The crate also shows the names and checksums of these files, because older jobs and reproductions "+
-		"sign a list of all their files",
+		"sign a list of all their files, and that signed list cannot be shortened",
 		report.Named, c.mostLines())
 }
 

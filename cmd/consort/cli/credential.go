@@ -97,7 +97,8 @@ A job that needs a credential runs only at the sites named with --site. Their ad
 	cmd.Flags().StringVar(&r.Endpoint, "endpoint", "", "`URL` of the S3 server (default: Amazon S3)")
 	cmd.Flags().StringVar(&r.Region, "region", "", "`region` of the bucket")
 	cmd.Flags().StringVar(&r.Header, "header", "", "`header` for a token, such as X-Api-Key or 'Authorization: Token'")
-	cmd.Flags().BoolVar(&r.RequesterPays, "requester-pays", false, "pay for downloads from an S3 bucket that demands it")
+	cmd.Flags().BoolVar(&r.RequesterPays, "requester-pays", false, "agree to pay for the downloads, if the S3 "+
+		`bucket is a "requester pays" bucket`)
 	secret.addTo(cmd)
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
@@ -141,7 +142,8 @@ func (a *App) credentialSetCommand() *cobra.Command {
 
 func (a *App) credentialRemoveCommand() *cobra.Command {
 	cmd := command("rm NAME", "Remove a credential",
-		`Remove a credential. No site gets it from now on. It stays valid at its archive until you revoke it there.`,
+		`Remove a credential. No site gets it from now on. The password or token itself stays valid until you revoke it at
+the archive.`,
 		"  consort credential rm eso",
 		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.DeleteCredential(ctx, args[0]); err != nil {
@@ -178,7 +180,8 @@ func (f *secretFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.file, "secret-file", "-", "`file` with the secret; - is standard input")
 	cmd.Flags().StringVar(&f.sessionFile, "session-token-file", "", "`file` with the session token of temporary keys for S3")
 	cmd.Flags().StringVar(&f.expires, "expires", "",
-		"`time` when the secret expires, such as 2027-03-01 or 60d (default: a JSON Web Token's own expiry)")
+		"`time` when the secret expires, such as 2027-03-01 or 60d (default: the expiry time in the secret, if it "+
+			"is a JSON Web Token)")
 }
 
 func (a *App) readCredentialSecret(

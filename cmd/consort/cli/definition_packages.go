@@ -32,7 +32,8 @@ automatically. With --update, all packages, or the named ones, get their newest 
 			if update {
 				free = &solve.Update{Names: args[1:]}
 			} else if len(args) > 1 {
-				return usageError(cmd, "give only one directory; to name packages, add --update")
+				return usageError(cmd, "give only one directory; to update particular packages, add --update "+
+					"before their names")
 			}
 			own, err := a.openProject(cmd.Context(), args[0], free)
 			if err != nil {
@@ -40,7 +41,7 @@ automatically. With --update, all packages, or the named ones, get their newest 
 			}
 			lock := own.Bundle.Definition.Lock
 			if lock == nil {
-				return fmt.Errorf("%s has no [packages]", filepath.Join(own.Dir, definition.MainFile))
+				return fmt.Errorf("%s has no [packages] table, so there are no dependencies to lock", filepath.Join(own.Dir, definition.MainFile))
 			}
 			path := filepath.Join(own.Dir, packages.LockFile)
 			if a.output == jsonFormat {

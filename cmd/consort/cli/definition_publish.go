@@ -49,8 +49,8 @@ after 30 days. The files of drafts and versions count towards your storage quota
 			})
 		})
 	cmd.Flags().BoolVar(&draft, "draft", false, "upload a draft, which only you can run")
-	cmd.Flags().BoolVar(&whenAllowed, "when-allowed", false, "delay publication until a site that runs the code "+
-		"has allowed this version")
+	cmd.Flags().BoolVar(&whenAllowed, "when-allowed", false, "delay publication until one of the sites that run "+
+		"earlier versions has allowed this version")
 	return cmd
 }
 

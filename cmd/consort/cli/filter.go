@@ -43,8 +43,8 @@ func (a *App) addFilterFlags(cmd *cobra.Command, f *jobFilter) {
 	flags.StringArrayVar(&q.Phases, "phase", nil, "only jobs in this `phase`; repeatable")
 	flags.StringVar(&q.Definition, "definition", "", "only jobs of this code or script, `NAME[@VERSION]`")
 	flags.StringVar(&q.Site, "site", "", "only jobs at the site with this `name`")
-	flags.StringVar(&q.Owner, "owner", "", "only jobs of this `user`, or * for all users; needs --shared unless "+
-		"you are an operator")
+	flags.StringVar(&q.Owner, "owner", "", "only jobs of this `user`, or * for all users; unless you are an "+
+		"operator, also give --shared")
 	flags.BoolVar(&q.Shared, "shared", false, "other users' jobs that are shared with you, instead of your own")
 	flags.StringVar(&f.after, "after", "", "only jobs created after this `time`, such as 2026-01-31T12:00Z, or 7d "+
 		"for 7 days ago")
@@ -137,7 +137,8 @@ func (a *App) selectJobs(
 	} else if s.skip != nil {
 		all := len(jobs)
 		if jobs = slices.DeleteFunc(jobs, s.skip); len(jobs) < all {
-			a.notify("Left out because of their phase: %d of %d jobs.", all-len(jobs), all)
+			a.notify("Left out because of their phase: %d of %d jobs. This command does not apply to jobs in "+
+				"those phases.", all-len(jobs), all)
 		}
 	}
 

@@ -90,7 +90,8 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	})
 	cmd.Flags().StringVar(&title, "title", "", "full `name` of the group")
 	cmd.Flags().Int32Var(&share, "share", 1,
-		"the group's `share` of all sites' cores when groups compete: 1 to 1000, relative to the other groups")
+		"the group's `share` of all sites' cores when several groups have waiting jobs: a weight from 1 to 1000, "+
+			"relative to the other groups")
 	f.add(cmd.Flags())
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

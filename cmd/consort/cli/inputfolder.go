@@ -101,7 +101,8 @@ func (f *inputFolder) stat(local string) (fs.FileInfo, error) {
 	info, err := os.Lstat(local)
 	if err == nil && info.Mode().Type() == fs.ModeIrregular {
 		if info, err = os.Stat(local); err == nil && info.IsDir() {
-			f.notify("Warning: %q is a junction. The directory that it points to is uploaded in its place.", local)
+			f.notify("Warning: %q is a junction (a Windows link to a directory). The directory that it points to "+
+				"is uploaded in its place.", local)
 		}
 	}
 	if err != nil || info.Mode()&fs.ModeSymlink == 0 {

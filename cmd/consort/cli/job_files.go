@@ -39,7 +39,8 @@ later jobs ignore. A second snapshot of trace.png is called trace-2.png.`,
 				return a.getOrListFiles(ctx, c, job.ID, filepath.ToSlash(args[1]), to)
 			}
 			if to != "" {
-				return errors.New("--to needs the path of a file; list the files with: consort job files " + job.ID)
+				return errors.New("--to needs the path of a file of the job to save, as in: consort job files JOB " +
+					"PATH --to DESTINATION; list the files with: consort job files " + job.ID)
 			}
 			list, err := c.RunningFiles(ctx, job.ID, "")
 			if err != nil {

@@ -38,8 +38,8 @@ login, unless flags or environment variables override them.
 Without a browser, --password asks for your user name and password in the terminal.
 
 If your institute's own certificate authority has signed the server's certificate, name its file once with --ca. All
-commands and the Python package then trust that authority for this server. If you use an access token, --ca only
-saves the authority.`,
+commands and the Python package then trust that authority for this server. If you already use an access token, the command
+with --ca saves the authority and does not log you in.`,
 		`  consort login https://consort.example.org
   consort login https://consort.example.org --ca institute-ca.pem
   consort login --password

@@ -199,8 +199,8 @@ func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, ep
 	}
 	for _, l := range job.Attempts[i].Logs {
 		if l.Name == stream && l.FullSize > l.Size {
-			a.notify("(this log has %s and was truncated, so lines may be missing above; without -f you get its "+
-				"start and its end)",
+			a.notify("(this log has %s and was truncated, so lines may be missing above; without -f you get the "+
+				"log's start and its end)",
 				bytesText(l.FullSize))
 		}
 	}

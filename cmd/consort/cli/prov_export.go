@@ -50,7 +50,8 @@ type exportScope struct {
 
 func (s *exportScope) flags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&s.depth, "depth", "1", "number of `steps` to follow, or all; one job back is 2 steps")
+	flags.StringVar(&s.depth, "depth", "1", "number of `steps` to follow, or all; each job and each file is one "+
+		"step, so the previous job is 2 steps back")
 	flags.BoolVar(&s.back, "back", false, "include what the job or file was made from (default for a result)")
 	flags.BoolVar(&s.forth, "forth", false, "include what was made from the job or file (default for a job: "+
 		"--back --forth)")
@@ -83,7 +84,7 @@ func (s *exportScope) parameters(cmd *cobra.Command, ids []string, form string) 
 	}
 	if s.forth && namesSweep(ids[0]) {
 		return nil, usageError(cmd, "--forth works only for a job or a file; for a sweep, you always get all "+
-			"upstream steps")
+			"upstream steps, and no later ones")
 	}
 	values := url.Values{
 		"ID": ids, "RESPONSEFORMAT": {form}, "DEPTH": {strings.ToUpper(s.depth)}, "DIRECTION": {"BACK"},

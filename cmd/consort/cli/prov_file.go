@@ -79,7 +79,8 @@ func (a *App) findFile(ctx context.Context, c *userapi.Client, name string) (*na
 			"instead of the file", name, last.Job)
 		return nil, withCandidates(ctx, c, changed, f.results)
 	case last.SHA256 != "":
-		a.notify("Warning: %s has changed since job %s wrote it. What follows is about the changed file.", name, last.Job)
+		a.notify("Warning: %s has changed since job %s wrote it. What follows is about the changed file, not "+
+			"about the version that the job wrote.", name, last.Job)
 		return f, nil
 	case f.results == nil && f.inputs == nil:
 		return nil, &advice{

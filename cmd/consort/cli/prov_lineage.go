@@ -61,7 +61,8 @@ it. Jobs and files that you may not read are shown without details.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&f.back, "back", false, "show what the job or file was made from (default)")
 	flags.BoolVar(&f.forth, "forth", false, "show what was made from the job or file; with --back, show both")
-	flags.StringVar(&f.depth, "depth", "all", "number of `steps` to follow, or all; one job back is 2 steps")
+	flags.StringVar(&f.depth, "depth", "all", "number of `steps` to follow, or all; each job and each file is one "+
+		"step, so the previous job is 2 steps back")
 	flags.Var(flagvalue.Whole(&f.limit, maxLineage), "limit", "maximum number of `jobs`")
 	flags.BoolVar(&f.same, "same", false, "also follow other files that have the same content")
 	flags.BoolVar(&f.ascii, "ascii", false, "draw with ASCII characters (default if the locale is not UTF-8)")

@@ -21,6 +21,7 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/flagvalue"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/rocrate"
 	"consort/shared/study"
 	"consort/shared/usagetext"
@@ -33,9 +34,9 @@ const exitIncomplete = 3
 const reproduceHelp = `Run the steps of a crate again, and compare their results with the recorded ones. CRATE is a zip file written by
 "consort crate", or the directory into which it was unpacked.
 
-The command checks the crate, shows what would run where, and asks. The steps run as sweeps under your name, and each uses
-the new results of the steps before it. After an interruption, repeat the command to continue. The new figures are saved
-in a directory.
+The command checks the crate, shows what would run where, and asks for a confirmation. The steps run as sweeps under
+your name, and each uses the new results of the steps before it. After an interruption, repeat the command to continue.
+The new figures are saved in a directory.
 
 A crate contains untrusted code. So by default it runs only in a sandbox that has no network and none of your files, such
 as the sandbox of "consort dev". Any other site needs --site, and runs the crate like one of your own scripts: read its
@@ -80,8 +81,8 @@ func (a *App) reproduceCommand() *cobra.Command {
 	flags.StringArrayVar(&r.secrets, "secret", nil, "pass your variable `NAME` to the scripts that used this "+
 		"secret; repeatable")
 	flags.StringVarP(&r.dir, "dir", "d", "", "`directory` for the new figures (default CRATE-reproduced)")
-	flags.StringVar(&r.run.Name, "name", "", "start the sweeps' names with this `name`; a new name runs "+
-		"everything again")
+	flags.StringVar(&r.run.Name, "name", "", "prefix for the `name` of each sweep that runs a step; with a new "+
+		"prefix, everything runs again")
 	flags.String("tolerance", "0", "accept relative differences of numbers up to this `fraction`, such as 1e-9")
 	flags.String("cores", "", "`number` of cores for each task, instead of the recorded number")
 	flags.String("memory", "", "memory `size`, instead of the recorded size")
@@ -194,17 +195,21 @@ func (r *reproduction) say(format string, args ...any) {
 	fmt.Fprintln(to, ofStranger(fmt.Sprintf(format, args...)))
 }
 
+// adviceForAuthor matches the options of the export in a crate's list of omissions, which a reader cannot use.
+var adviceForAuthor = lazyregexp.New(` \(add with --[^)]*\)`)
+
 func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	const most = 100
 	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
 	r.say("%s is consistent: %s, %s, %s. This does not prove who created it.", name,
 		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
-	r.say("The records were checked, but not the page (%s) or the descriptions in the metadata.", ownscript.Some(report.Unverified))
+	r.say("The records were checked, but not the page (%s) or the descriptions in the metadata, so do not rely on "+
+		"those texts.", ownscript.Some(report.Unverified))
 	for _, key := range keys {
 		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
 	}
 	for _, text := range crate.LeftOut[:min(len(crate.LeftOut), most)] {
-		r.say("The crate's author left out: %s", text)
+		r.say("The crate's author left out: %s", adviceForAuthor.ReplaceAllString(text, ""))
 	}
 	for _, text := range crate.Warnings[:min(len(crate.Warnings), most)] {
 		r.say("The crate's author was warned: %s", text)
@@ -216,7 +221,8 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 		r.say("Warning: these files are not part of the crate, and are not checked: %s", ownscript.Some(report.Foreign))
 	}
 	if report.ByOld > 0 {
-		r.say("Warning: for %s, an older agent has signed only the values in the command.", study.Count(report.ByOld, "job"))
+		r.say("Warning: for %s, an older agent has signed only the values in the command, so a change to the "+
+			"other values cannot be detected.", study.Count(report.ByOld, "job"))
 	}
 	if report.Unsigned > 0 {
 		r.say("Warning: the crate has no signature for %s, so anybody could have changed those values and results.", study.Count(report.Unsigned, "job"))
@@ -256,8 +262,8 @@ func (r *reproduction) agree(ctx context.Context) error {
 		r.say(`"consort dev" has such a sandbox if bubblewrap is installed. If you trust the crate, name a site with --site.`)
 	}
 	if r.lacksSoftware {
-		r.say("Sites list their software in their policies. If a site has this software installed for all jobs, " +
-			"try that site with --site NAME.")
+		r.say("Sites list their software in their policies. If a site does not list this software, but has it " +
+			"installed for all jobs, try that site with --site NAME.")
 	}
 	if r.lacksKey {
 		r.say("A site's administrator can allow your scripts with: %s", r.allowCommand(ctx))
@@ -274,7 +280,8 @@ func (r *reproduction) agree(ctx context.Context) error {
 		how = "under the account of the site's agent, and WITHOUT ISOLATION unless that site has a sandbox"
 	}
 	r.say("According to the crate, its jobs took %s core hours in total.", usagetext.Hours(crate.Footprint.Total.CoreHours))
-	r.say("The jobs would run as scripts of %s at %s, %s.", cmp.Or(account.Name, "anonymous"),
+	r.say("The jobs would run as your own scripts (your user name on this server is %s) at the site %s, %s.",
+		cmp.Or(account.Name, "anonymous"),
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(sites))), ", "), how)
 	if !r.yes && !r.agrees(ctx, "Run "+study.Count(planned, "job")+"?") {
 		return cmp.Or[error](ctx.Err(), &advice{errors.New("not confirmed; nothing was started"), "In a script, use --yes."})

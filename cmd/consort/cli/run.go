@@ -137,8 +137,8 @@ func (r *scriptRun) addFlags() {
 	flags.String("cores", "", "`number` of cores for each task (default 1)")
 	flags.String("memory", "", "`size` of the memory on each node (default 2GiB)")
 	flags.String("gpus", "", "`number` of GPUs for each task")
-	flags.String("nodes", "", "`number` of nodes; the script starts once, on the first")
-	flags.String("tasks", "", "`number` of tasks, which the script starts itself")
+	flags.String("nodes", "", "`number` of nodes; the script starts once, on the first node")
+	flags.String("tasks", "", "`number` of tasks, which the script must start itself, for example with mpirun or srun")
 	flags.String("scratch", "", "`size` of the free disk space that the job needs (default 1GiB)")
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, `set a resource as in "consort job submit": `+
 		"`resource_NAME=VALUE`")
@@ -156,8 +156,8 @@ func (r *scriptRun) addFlags() {
 	flags.BoolVar(&f.replace, "replace", false, "after an edit: run all rows again")
 	flags.BoolVar(&r.onlyFailed, "only-failed", false, "after an edit: keep the completed and running rows, and "+
 		"run the others again")
-	flags.BoolVar(&r.again, "again", false, "run all rows again, even if nothing was edited (for example after a "+
-		"module has changed)")
+	flags.BoolVar(&r.again, "again", false, "run all rows again, even if nothing was edited (for example after an "+
+		"environment module at the site has changed)")
 	addLimitFlags(r.cmd)
 }
 

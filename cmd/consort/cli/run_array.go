@@ -23,7 +23,7 @@ func (a *App) arrayNames() memory {
 }
 
 var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +
-	"kept (tasks share files only with --chdir)")
+	"kept (each task has its own copy of the project; tasks share files only with --chdir)")
 
 // fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {

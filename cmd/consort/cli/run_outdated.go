@@ -46,7 +46,8 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 	return nil, &advice{
 		fmt.Errorf("files at %s have changed since rows of %s used them: %s", r.account.Name, r.asked.Sweep,
 			safeLine(ownscript.Some(changed))),
-		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results.",
+		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results, "+
+			"although they come from the earlier versions of these files.",
 			countRows(replaced)),
 	}
 }
@@ -128,7 +129,8 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 		})
 	}
 	if len(others) > 0 {
-		r.notify("Warning: these rows are not in this command, so their files at the site were not compared: %s",
+		r.notify("Warning: these rows are not in this command, so their files at the site were not compared with "+
+			"the versions that the rows have used: %s",
 			safeLine(ownscript.Some(others)))
 	}
 	return used, work.Wait()

@@ -17,8 +17,10 @@ const defaultParts = 20
 func (r *scriptRun) addPartFlags() {
 	flags := r.cmd.Flags()
 	flags.StringArrayVar(&r.asked.Parts.Patterns, "checkpoint", nil,
-		"restart after the time limit, as long as files matching this `pattern` change; repeatable")
-	flags.IntVar(&r.asked.Parts.Most, "max-parts", defaultParts, "with --checkpoint: the maximum `number` of parts")
+		"`pattern` of the files in which the script saves its state; the script is restarted after each time "+
+			"limit, as long as these files change; repeatable")
+	flags.IntVar(&r.asked.Parts.Most, "max-parts", defaultParts, "with --checkpoint: the maximum `number` of "+
+		"parts (runs of the script)")
 }
 
 // readPartFlags needs the job's settings.

@@ -209,6 +209,7 @@ func (r *scriptRun) leaveToPython(id string) error {
 func (r *scriptRun) markDelivered(id string) {
 	err := os.Remove(r.undelivered().file(id))
 	if err != nil && r.python != nil && !errors.Is(err, fs.ErrNotExist) {
-		r.insist("Warning: the next consort.connect() will deliver these files again: %v", err)
+		r.insist("Warning: the next consort.connect() will download these files again, because their download "+
+			"could not be recorded: %v", err)
 	}
 }

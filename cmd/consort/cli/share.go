@@ -65,8 +65,8 @@ all sharing.`,
 	flags.StringArrayVar(&f.groups, "group", nil, "share with this `group`; repeatable")
 	flags.BoolVar(&f.link, "link", false, "create a link with which everybody can read the job")
 	flags.Var(flagvalue.Whole(&f.days, 30), "days", "`number` of days until the link expires")
-	flags.BoolVar(&f.transfers, "transfers", false, "let visitors with the link request the transfer of results "+
-		"that are kept at the site")
+	flags.BoolVar(&f.transfers, "transfers", false, "let visitors with the link also download results that are "+
+		"kept at the site, which makes the site upload them")
 	flags.BoolVar(&f.stop, "stop", false, "stop sharing")
 	a.acceptConfirmedFilters(cmd, &filter)
 	return cmd

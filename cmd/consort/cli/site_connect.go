@@ -35,7 +35,7 @@ var setupFlags = map[string]string{
 	"account":    "`name` of the account to charge for jobs",
 	"partition":  "`name` of the default partition",
 	"qos":        "`name` of the default quality of service",
-	"constraint": "`features` that nodes must have by default, as for sbatch; empty: none",
+	"constraint": "`features` that nodes must have by default, as for sbatch; an empty value removes the default",
 	"batch":      "batch `system`, such as slurm, or local for a workstation (default: the one in your PATH)",
 	"work":       "`path` for jobs and packages, visible to the compute nodes (default: $SCRATCH, $WORK or your home)",
 	"restart":    "`how` the agent is restarted: systemd, scrontab or none (default: what the centre allows)",
@@ -60,7 +60,7 @@ copy with --agent. Only --upgrade replaces an installed agent.`,
 	flags.StringVar(&o.shortName, "name", "", "`name` of the site (default: derived from the host name)")
 	flags.StringVar(&o.agentFile, "agent", "", "install this consort-agent `file` instead of downloading the server's")
 	a.addAuthorityFlag(cmd, siteAuthorityUsage)
-	flags.BoolVar(&o.upgrade, "upgrade", false, "replace the agent; its jobs continue")
+	flags.BoolVar(&o.upgrade, "upgrade", false, "replace the installed agent program; the site's jobs continue")
 	for name, usage := range setupFlags {
 		flags.String(name, "", usage)
 	}
@@ -105,7 +105,8 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 	o.name = cmp.Or(o.name, ids.PersonalSite(o.owner, o.defaultName()))
 	if o.hasAgents && !slices.Contains(o.installed, o.name) && !o.upgrade && o.agentFile == "" { // a server can feign that
 		return &advice{errors.New("this account already has an agent, but for another site, user or server"),
-			"To add another site, use --upgrade. " + trustsServer + "; --agent FILE does not."}
+			"To add another site, use --upgrade, which downloads an agent from the server. " + trustsServer +
+				"; --agent FILE does not, because it installs your own copy."}
 	}
 	if err := o.checkAgentFlags(); err != nil {
 		return err
@@ -166,7 +167,8 @@ func (o *siteConnect) checkAgentFlags() error {
 func (o *siteConnect) invite(ctx context.Context) (string, error) {
 	if s := ownscript.FindSite(o.sites, o.name); s != nil && s.State != "invited" && s.State != "revoked" {
 		if _, err := o.shell.Run("test -e "+shellword.Quote(o.file("agent.toml")), nil); err != nil {
-			return "", &advice{fmt.Errorf("you already have a site %s, but its files are not in this account", o.name),
+			return "", &advice{fmt.Errorf("you already have a site %s, but its files are not in this account on "+
+				"the cluster", o.name),
 				"To add another site, use --name NAME. If the existing site's files are lost, first run: consort " +
 					"site revoke " + o.name}
 		}
@@ -248,7 +250,8 @@ func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; give the program with --agent FILE", err)
 	}
-	o.notify("Copying the agent from %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not.",
+	o.notify("Copying the agent from %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not, "+
+		"because it installs your own copy.",
 		o.c.Server(), filelist.Hash(program))
 	return program, nil
 }

@@ -146,7 +146,8 @@ func (o *ownSite) logIn(ctx context.Context, target string) error {
 		}
 	}
 	if o.name == "" && len(o.installed) > 1 {
-		return fmt.Errorf("that account has the sites %s; name one, or first run: consort site connect %s --name NAME",
+		return fmt.Errorf("that account has the sites %s; give the name of one of them, or first run: consort "+
+			"site connect %s --name NAME",
 			ownscript.Some(o.installed), target)
 	}
 	o.name = cmp.Or(o.name, strings.Join(o.installed, ""))
@@ -209,8 +210,8 @@ func (o *ownSite) disconnect(ctx context.Context, args []string) (err error) {
 	if site != nil && site.State != "revoked" {
 		if jobs := *cmp.Or(site.Running, new(int)); jobs > 0 {
 			return &advice{fmt.Errorf("%s still has jobs: %d", o.name, jobs),
-				"Wait for the jobs or abort them while the agent is still running. To abandon them: consort site " +
-					"revoke " + o.name}
+				"Wait for the jobs or abort them while the agent is still running. To abandon them instead: " +
+					"consort site revoke " + o.name}
 		}
 		if err := o.c.RevokeSite(ctx, o.name); err != nil {
 			return err
@@ -247,6 +248,7 @@ new jobs. Lowering the limit does not remove existing sites; use "consort site r
 		}
 		return a.printFacts([][2]string{{"sites of each user", fmt.Sprint(now.Limit)}})
 	})
-	cmd.Flags().Var(flagvalue.Whole(&limit, 0), "limit", "`number` of sites for each user; 0 turns them off")
+	cmd.Flags().Var(flagvalue.Whole(&limit, 0), "limit", "`number` of personal sites for each user; 0 turns "+
+		"personal sites off")
 	return cmd
 }

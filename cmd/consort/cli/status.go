@@ -29,8 +29,8 @@ is out of date if its job read a file that has changed since, or that is itself 
 The command then prints the commands that bring everything up to date, in order. It takes them from this machine's
 record of your earlier commands, and runs nothing itself.
 
-Exit status with --check: 0 everything is up to date, 1 something is not or its state is unknown, 7 the files are
-up to date but the server could not be asked about retractions.`,
+Exit status with --check: 0 everything is up to date, 1 something is out of date or its state is unknown, 7 the files
+are up to date but the server could not be asked whether a result was retracted (marked as wrong).`,
 		`  consort status
   consort status --check -o json
   consort status --forget figs/trial.pdf`,
@@ -38,10 +38,10 @@ up to date but the server could not be asked about retractions.`,
 			return a.showStatus(cmd.Context(), check, forget, ignore)
 		})
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
-	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop listing the command that produced this `output`, job "+
-		"or sweep; repeatable")
-	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "stop reporting the new data file, or the missing file of "+
-		"a row, at this `path`; repeatable")
+	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop tracking this `output`, job or sweep, and stop "+
+		"suggesting its command; repeatable")
+	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "do not report this `path` any more as a new data file, or "+
+		"as the missing file of a sweep's row; repeatable")
 	return cmd
 }
 

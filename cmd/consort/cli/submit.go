@@ -48,7 +48,7 @@ Set inputs with -f:
   -f NAME=URL                 an http, https or s3 URL, which the site downloads; for passwords, see consort credential
 
 --like JOB repeats a job with the same version, parameters, inputs, resources, label and sites, except for those that
-you set. No file is uploaded again. Add NAME to use the current version of the code. Secrets must be given again.
+you set. No file is uploaded again. To use the current version, also give the code's name. Give secrets again.
 
 Uploads of 32 MiB or more can be resumed. After an interruption, run the same command again to continue.
 
@@ -330,7 +330,8 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		return errNoAfter
 	case errors.As(err, &p) && refusedInputReference(p, s) != "":
 		return &advice{
-			errors.New("the server is too old to reuse a job's input when that job has a result with the same name"),
+			errors.New("the server is too old to reuse a job's input when that job has a result with the same " +
+				"name as the input"),
 			fmt.Sprintf("Ask its operator for an upgrade, or upload the file again: consort job submit --like JOB "+
 				"-f %s=@FILE", refusedInputReference(p, s)),
 		}

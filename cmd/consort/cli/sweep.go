@@ -285,7 +285,7 @@ func (a *App) reportSweep(ctx context.Context, c *userapi.Client, name string, t
 func (a *App) sweepRemoveCommand() *cobra.Command {
 	cmd := a.sweepAction("rm NAME", "Delete a sweep and its jobs",
 		`Delete a sweep with all its jobs, their values and their files. Running jobs are aborted. This cannot be undone.
-Jobs that have used its results keep their copies.`,
+Jobs that have used its results keep their own copies of those results.`,
 		"  consort sweep rm scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.DeleteSweep(ctx, args[0]); err != nil {
 				return err

@@ -130,8 +130,8 @@ func newerAdvice(s *userapi.Sweep, name string) string {
 func retryAdvice(s *userapi.Sweep, name string) (lines []string) {
 	for _, f := range s.Failures {
 		if f.Elsewhere {
-			lines = append(lines, fmt.Sprintf("%s failed, all at %s, where %d completed. Try another site with: "+
-				"consort sweep retry %s --where failure=%s --avoid-site %[2]s",
+			lines = append(lines, fmt.Sprintf("%s failed, all at %s, where %d completed, so the site may be the "+
+				"cause. Try another site with: consort sweep retry %s --where failure=%s --avoid-site %[2]s",
 				countRows(f.Rows), f.Site, f.CompletedThere, name, f.ID))
 		}
 	}
@@ -139,8 +139,8 @@ func retryAdvice(s *userapi.Sweep, name string) (lines []string) {
 		lines = append(lines, newerAdvice(s, name))
 	}
 	if s.HasEnded() && s.Counts.Waiting > 0 {
-		lines = append(lines, "The sweep has stopped at --max-failures. Run only the waiting rows with: consort "+
-			"sweep resume "+name)
+		lines = append(lines, "The sweep has stopped at --max-failures. To run the remaining rows without "+
+			"repeating the failed ones: consort sweep resume "+name)
 	}
 	return lines
 }

@@ -234,7 +234,7 @@ func (a *App) planRows(root *os.Root, rows []userapi.SweepRow, results []string)
 		wanted, why := rowResults(row, job, results)
 		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {
 			messages = append(messages, fmt.Sprintf("Warning: the files in %s do not come from the row's current "+
-				"job, which is %s.", dir, row.Phase))
+				"job, which is %s. They are left over from an earlier job.", dir, row.Phase))
 		}
 		if why != "" {
 			lacking = append(lacking, row.Name+" ("+why+")")

@@ -65,15 +65,17 @@ again, and all jobs that depend on them.`,
 	flags.StringArrayVar(&f.each, "each", nil, "a parameter or input that varies, `NAME=VALUES`; repeatable")
 	flags.StringVar(&f.rows, "rows", "", "`file` with a table of rows; - is standard input")
 	flags.StringArrayVar(&f.columns, "column", nil,
-		"read NAME from a column of --rows, `NAME=COLUMN`, and ignore unknown columns; repeatable")
-	flags.StringArrayVar(&f.keep, "keep", nil, "copy this `column` of --rows into the sweep's table; repeatable")
-	flags.BoolVar(&f.pair, "pair", false, "match the files or rows of several --each by name, instead of "+
-		"combining all with all")
+		"take a parameter or input from a column of --rows that has another name, `NAME=COLUMN`; columns that the "+
+			"code does not know are then ignored; repeatable")
+	flags.StringArrayVar(&f.keep, "keep", nil, "copy this `column` of --rows into the sweep's table, even if "+
+		"the code does not use it; repeatable")
+	flags.BoolVar(&f.pair, "pair", false, "with several --each: make one row from the files or rows that have "+
+		"matching names, instead of one row for every combination")
 	addLimitFlags(cmd)
 	flags.BoolVar(&f.replace, "replace", false, "run rows again if their values or files have changed")
-	flags.Lookup("like").Usage = "copy the values that all rows share from this `job`, except for those that you set"
-	flags.Lookup("key").Usage = "idempotency `key`: submitting again with the same key changes nothing, not even " +
-		"failed rows"
+	flags.Lookup("like").Usage = "give all rows the values of this `job`, except for the values that you set"
+	flags.Lookup("key").Usage = "idempotency `key`: submitting again with the same key changes nothing, and does " +
+		"not even run failed rows again"
 	flags.Lookup("wait").Usage = `wait until all rows have ended; the exit status is as for "sweep wait"`
 	flags.Lookup("dry-run").Usage = "create nothing: check and count the rows, and show which sites could run the first"
 	must(flags.MarkHidden("draft"))
@@ -267,7 +269,8 @@ func changeText(c *userapi.SweepChange) string {
 	var parts []string
 	for i, n := range []int{c.New, c.Again, c.Replaced} {
 		if n > 0 {
-			parts = append(parts, fmt.Sprint(n, []string{" new", " that did not complete", " that differed"}[i]))
+			parts = append(parts, fmt.Sprint(n, []string{" new", " that did not complete", " that differed from the " +
+				"earlier submission"}[i]))
 		}
 	}
 	return fmt.Sprintf("new jobs for %s (%s); no change for %s", countRows(c.Jobs()), strings.Join(parts, ", "),
@@ -380,8 +383,9 @@ func (a *App) sweepRetryCommand() *cobra.Command {
 		`Start new jobs for the rows of a sweep that failed, were aborted or are HELD. Your other jobs that failed only because
 of these rows are run again, too. The earlier jobs are kept, with their logs and provenance.
 
--p and the other flags change values for these rows. The table shows the new values, and they do not count as a change
-when you submit the sweep again. With --where, only some rows are retried; see "consort sweep table --help".
+-p and the other flags change values for these rows. The table shows the new values, and you can still repeat your
+original submit command: it does not treat them as a difference. With --where, only some rows are retried;
+see "consort sweep table --help".
 
 With --version, these rows and all that start later get another version of the code. Completed and running rows are
 kept, and the table shows the version of each row.`,

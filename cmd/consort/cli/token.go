@@ -89,8 +89,8 @@ func (a *App) tokenAddCommand() *cobra.Command {
 	cmd := command("add", "Create a token",
 		`Create a token and print it. It is shown only once. Operators can create tokens for other users.
 
-A token cannot outlast the login or token with which you create it. Without --days, it expires together with that login,
-but after 90 days at the latest.
+A token cannot be valid for longer than the login or token with which you create it. Without --days, it expires together
+with that login, but after 90 days at the latest.
 
 With --application and --code, an operator creates a token for an application, which does not expire with the login. The
 application sends the token as its HTTP Basic password with any user name, and then acts as the user NAME@APPLICATION.

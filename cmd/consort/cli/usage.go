@@ -17,8 +17,8 @@ func (a *App) usageCommand() *cobra.Command {
 		`Show how much of your limits your jobs use, the jobs with the largest files, and the jobs whose files are deleted next.
 An input that several jobs use counts once, until the last of those jobs is deleted. Operators can show other users.
 
-CORE-HOURS is your jobs' recent core time; it is halved at the end of each week. While many jobs wait, users and groups
-that have used less get their jobs started earlier.
+CORE-HOURS is your jobs' recent core time; the number is halved at the end of each week, so that old usage counts less.
+While many jobs wait, users and groups that have used less get their jobs started earlier.
 
 With --by, show totals instead: jobs, core hours, GPU hours, energy and CO2e. They include failed attempts and deleted jobs,
 and are never halved. You see yourself, your groups, and the sites that you administer. Totals are kept by month, so

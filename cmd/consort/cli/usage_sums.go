@@ -69,7 +69,7 @@ func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQ
 		return usagetext.WriteCSV(a.Out, sums)
 	}
 	if len(sums.Rows) == 0 {
-		a.notify("Among %s, no ended job matches.", sums.Of)
+		a.notify("Among %s, no ended job matches these options.", sums.Of)
 		return nil
 	}
 

@@ -161,7 +161,8 @@ func withoutEmpty(values []string) *[]string {
 func (a *App) userAddCommand() *cobra.Command {
 	var f userFlags
 	cmd := command("add NAME", "Create a user",
-		`Create a user. To let the user in, create a link with "consort user invite NAME". Only operators can do this.`,
+		`Create a user. Then create a link with "consort user invite NAME", with which the user can set a password.
+Only operators can do this.`,
 		`  consort user add ada --full-name "Ada Lovelace" --group radio
   consort user add obs-admin --role site-admin:meudon`,
 		argumentCount(1, 1), nil)

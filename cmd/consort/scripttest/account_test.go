@@ -81,7 +81,7 @@ func TestChangeInPlace(t *testing.T) {
 	u.want(125, "echo new >~/real/raw; consort run"+sweep, "1 row again")
 	u.ok("consort run --replace"+sweep+"; cat n/*/out", "new\nold")
 	u.ok("touch ~/then; consort run --again" + sweep + "; [ ~/n/b/log -nt ~/then ]")
-	u.ok("rm -r ~/n/b; consort run"+sweep, "not compared: b")
+	u.ok("rm -r ~/n/b; consort run"+sweep, "not compared with the versions that the rows have used: b")
 
 	const refine = "consort run --name r --each x=$X sh -c 'cat $0 >out' 'local:~/real/raw' {x}"
 	u.ok("X=1; " + refine)

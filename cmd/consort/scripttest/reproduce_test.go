@@ -54,7 +54,7 @@ func TestEveryWayRunsAgain(t *testing.T) {
 	u.ok("consort reproduce --check "+crate, "The records were checked, but not the page", "!Warning")
 
 	again := "consort reproduce --site rome " + crate
-	f.bob.want(1, again, "as scripts of bob at rome", "nothing was started")
+	f.bob.want(1, again, "as your own scripts (your user name on this server is bob) at the site rome", "nothing was started")
 	f.bob.ok("consort sweep ls", "!re-")
 	f.bob.ok(again+" --rows 1 --yes", "sweep s: identical (1 of 3 jobs ran)", "job of total: identical", "!the same data")
 	f.bob.ok("echo mine >s-reproduced/list; echo y | "+again+"; cat s-reproduced/list", "reuses 1 row", "mine",

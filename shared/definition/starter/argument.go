@@ -121,13 +121,13 @@ func (c *scriptConverter) addField(a argument) {
 
 func (c *scriptConverter) noteLimits(a argument) {
 	if a.action == "append" && a.takesList() {
-		c.notef(a.assignment, "users can give %s only once", a.option)
+		c.notef(a.assignment, "users can give %s only once, although the script accepts it several times", a.option)
 	}
 	if a.nargs == "?" && a.keywords["const"] != "" {
-		c.notef(a.assignment, "users cannot give %s without a value", a.name)
+		c.notef(a.assignment, "users cannot give %s without a value, although the script allows that", a.name)
 	}
 	if a.keywords["required"] != "" && a.literal("required").kind != definition.Boolean {
-		c.notef(a.assignment, "only the script checks whether %s is required", a.name)
+		c.notef(a.assignment, "only the script checks whether %s is required; Consort does not refuse a job without it", a.name)
 	}
 }
 
@@ -154,7 +154,7 @@ func (c *scriptConverter) addValue(a argument, name string) {
 	if choices := a.literal("choices"); choices.isList && choices.fits(a.kind()) {
 		c.set("options", choices.toml())
 	} else if a.keywords["choices"] != "" {
-		c.notef(a.assignment, "only the script checks the choices of %s", a.name)
+		c.notef(a.assignment, "only the script checks the choices of %s; Consort does not refuse other values", a.name)
 	}
 	c.writeCount(a, c.writeOwnDefault(a, a.kind()))
 }

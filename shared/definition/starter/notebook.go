@@ -107,7 +107,8 @@ func (c *converter) add(a assignment) {
 	value, isLiteral := parseLiteral(a.value)
 	switch {
 	case a.name == "":
-		c.notef(a, "%.40q does not set a single variable, so it is left unchanged", a.value)
+		c.notef(a, "%.40q is not an assignment to exactly one variable (such as x = 1), so it did not become a "+
+			"parameter, and is left unchanged", a.value)
 		return
 	case !isLiteral:
 		c.notef(a, "%s did not become a parameter, because its value is not a plain number, string or boolean, or "+

@@ -96,7 +96,7 @@ func (c *scriptConverter) addInput(a argument, name string) {
 	c.notef(a.assignment, "%s became an input (-f %s=@FILE); if it is not a file that the script reads, make it a "+
 		"parameter", a.name, name)
 	if code := a.keywords["default"]; code != "" && code != "[]" {
-		c.notef(a.assignment, "the default %.40q of %s was not copied", code, a.name)
+		c.notef(a.assignment, "the default %.40q of %s was not copied, so users must supply the file themselves", code, a.name)
 	}
 }
 
@@ -106,7 +106,8 @@ func (c *scriptConverter) addOutputPath(a argument, name string) {
 	if !staysInJob.MatchString(file) {
 		file = path.Clean(strings.TrimLeft(path.Base(file), "./~"))
 		a.keywords["default"] = quote(file)
-		c.notef(a.assignment, "the default of %s became %q, so that the file is delivered", a.name, file)
+		c.notef(a.assignment, "the default of %s became %q, so that the file is written inside the job's "+
+			"directory, and becomes a result", a.name, file)
 	}
 	c.notef(a.assignment, "%s became an output path; if the script reads that file, make it an input", a.name)
 	c.addValue(a, name)
@@ -128,7 +129,8 @@ func (c *scriptConverter) noteNamedFiles() {
 		}
 		for token := range tokens(a.code) {
 			if file, ok := parseText(token); ok && c.isFile(file) && !slices.Contains(c.Copied, path.Clean(file)) {
-				c.notef(a, "if the script reads %s, copy that file and add it to files", file)
+				c.notef(a, "if the script reads %s, copy that file into the definition's directory, and add it to "+
+					"files in definition.toml", file)
 			}
 		}
 	}

@@ -102,7 +102,8 @@ func (c *scriptConverter) convert(call call) {
 	case "parse_known_args":
 		c.skip(call.assignment, "the script accepts additional arguments")
 	case "add_mutually_exclusive_group":
-		c.notef(call.assignment, "only the script checks that the arguments in this group are mutually exclusive")
+		c.notef(call.assignment, "only the script checks that the arguments in this group are mutually exclusive; "+
+			"Consort does not refuse a job that sets several of them")
 	case "add_parser", "add_argument_group", "set_defaults":
 	default:
 		c.addParser(call)
@@ -128,7 +129,8 @@ func (c *scriptConverter) addParser(call call) {
 // prose returns a text for users, without the indentation that Markdown would show as code.
 func (c *scriptConverter) prose(call call, key string) string {
 	if call.keywords[key] != "" && call.literal(key).kind == "" && call.word(key) != "SUPPRESS" {
-		c.notef(call.assignment, "the %s is computed, so write it into the definition", key)
+		c.notef(call.assignment, "the %s is computed when the script runs, and could not be copied; write it into "+
+			"the definition by hand", key)
 	}
 	text := strings.NewReplacer("%%", "%", "%(prog)s", c.place,
 		"%(default)s", cmp.Or(call.text("default"), call.keywords["default"], "None"),

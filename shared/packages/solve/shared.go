@@ -140,8 +140,8 @@ func (p *Project) useEarlier(ctx context.Context) bool {
 
 	locked := pythonOf(&lock.Environments[0]).version
 	if m := oneVersion.FindStringSubmatch(p.Python); m != nil && !strings.HasPrefix(locked+".", m[1]+m[2]+".") {
-		p.notef("The sweep keeps its lock file, although that does not use the project's Python %s. To update it, "+
-			"add --update-packages.",
+		p.notef("The sweep keeps its lock file, although that lock file does not use the project's Python %s. To "+
+			"update it, add --update-packages.",
 			p.Python)
 	}
 	return true

@@ -29,7 +29,8 @@ func (m *mover) moveApplications(ctx context.Context) error {
 		}
 		isEarlier := func(other installation.Application) bool { return other.Name == a.Name && other.Token < a.Token }
 		if slices.ContainsFunc(m.From.Settings.Applications, isEarlier) {
-			m.note("application", a.Name, "has several tokens, which all act for the same users in Consort")
+			m.note("application", a.Name, "has several tokens, which all act for the same users in Consort, so "+
+				"each token gives access to the same jobs")
 		}
 		codes := m.codesOf(a)
 		switch {

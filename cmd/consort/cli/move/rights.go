@@ -93,8 +93,8 @@ func (m *mover) closeAhead(ctx context.Context, c *code) error {
 	if c.exists || !errors.As(err, &p) || p.Status >= http.StatusInternalServerError || userapi.IsTemporary(err) {
 		return err
 	}
-	m.note("code", c.old, "gets its access rule only after it is published; if this import is interrupted, repeat "+
-		"it immediately (%v)", p)
+	m.note("code", c.old, "gets its access rule only after it is published, so it is briefly open to all users; "+
+		"if this import is interrupted, repeat it immediately (%v)", p)
 	return nil
 }
 

@@ -91,7 +91,8 @@ func (m *mover) findHeirs(ctx context.Context) (map[*installation.Account]*insta
 		a.Disabled = a.Disabled || heir.Disabled
 		if byName && m.hasEnded(a) && !isAnonymous(heir.Login) && !m.isApplication(heir.Token) {
 			heirs[a], heir.Jobs = heir, heir.Jobs+a.Jobs
-			m.note("user", a.Name, "gets %d jobs of an earlier token, which was not imported", a.Jobs)
+			m.note("user", a.Name, "gets %d jobs of an earlier token with the same user name; that token itself "+
+				"was not imported", a.Jobs)
 		}
 	}
 	return heirs, err

@@ -164,8 +164,8 @@ func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) e
 		case isAncestor(p):
 			s.Origin.Named = append(s.Origin.Named, p)
 			if s.OnlyNamed || levelsUp(p) > s.Origin.ProjectLevels {
-				s.note("These parent directories are not uploaded in full; add the files that the job needs with "+
-					"--with", p)
+				s.note("These parent directories are not uploaded in full, although an argument names them; add "+
+					"the files that the job needs with --with", p)
 			}
 		case s.isExcluded(p):
 			s.Origin.Named = append(s.Origin.Named, p)

@@ -56,8 +56,8 @@ func (s *Script) readArray(context.Context) error {
 		return err
 	}
 	if mail := s.job.find("mail-type"); mail != nil && !mailsEachOrNone.MatchString(mail.Value) {
-		s.Notef("Warning: Slurm sends an email only for the last task. To get one email for the whole array, add " +
-			"--notify mail.")
+		s.Notef("Warning: Slurm sends an email only for the last task, and not for the array as a whole. To get " +
+			"one email for the whole array, add --notify mail.")
 	}
 
 	id := strconv.Itoa(leastArrayID + rand.IntN(arrayIDs))

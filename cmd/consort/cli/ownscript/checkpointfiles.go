@@ -121,8 +121,8 @@ func (s *Script) settleCheckpoints(context.Context) error {
 	}
 
 	if unclear != nil {
-		return fmt.Errorf("the rows would resume from these files, which match --checkpoint: %s. "+
-			"Leave the files out with --without, or add them with --with if the rows need them", Some(unclear))
+		return fmt.Errorf("the rows would resume from these files, which match --checkpoint: %s. Leave the files "+
+			"out with --without to start from the beginning, or add them with --with if the rows need them", Some(unclear))
 	}
 	if leftOut != nil {
 		s.leaveOutState(leftOut)
@@ -132,7 +132,8 @@ func (s *Script) settleCheckpoints(context.Context) error {
 	switch {
 	case given == nil:
 	case s.isVariation():
-		s.warnf("Each job starts with these files, which match --checkpoint; leave them out with --without: %s", Some(given))
+		s.warnf("Each job starts with these files, which match --checkpoint; to start from the beginning instead, "+
+			"leave them out with --without: %s", Some(given))
 	default:
 		s.Notef("The job starts with these files, which match --checkpoint: %s", Some(given))
 	}

@@ -52,10 +52,10 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		lacksData   bool
 	}{
 		{name: "tracked", files: data, sent: "../data/, ../data/a"},
-		{name: "hidden", files: inRepository("touch .env"), note: "hidden; add it with --with: ../.env"},
+		{name: "hidden", files: inRepository("touch .env"), note: "hidden; if the job needs it, add it with --with: ../.env"},
 		{
 			name: "untracked and ignored", files: data + "mkdir -p fig/png; touch data/b.big private", lacksData: true,
-			sent: "../data/, ../data/a, ../fig/, ../fig/png/", note: "not in git; add it with --with: ../data/b.big, ../private",
+			sent: "../data/, ../data/a, ../fig/, ../fig/png/", note: "not in git; if the job needs it, add it with --with: ../data/b.big, ../private",
 		},
 		{name: "without", files: data, command: Command{Without: []string{"../data"}}, lacksData: true},
 		{name: "home is no project", files: "cd; git init -q; touch a; git add a"},

@@ -200,7 +200,7 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 		s.note(notSent+ofSecret, p)
 		return nil
 	case !isNamed && slices.ContainsFunc(s.Own, isIt):
-		s.note(notSent+", because consort run itself reads or writes it; add it with --with", p)
+		s.note(notSent+", because consort run itself reads or writes it; if the job needs it too, add it with --with", p)
 		return nil
 	case !isAncestor(p):
 		s.files[p] = &file{info: info, isNamed: isNamed || s.files[p] != nil && s.files[p].isNamed}
@@ -329,11 +329,11 @@ const SnapshotMarker = definition.ReservedDir + "-snapshots"
 // Reasons of whyLeftOut that are treated specially.
 const (
 	noContent   = "nothing to say"
-	ofGit       = ", because git ignores it; add it with --with"
+	ofGit       = ", because git ignores it; if the job needs it, add it with --with"
 	ofSecret    = ", because it contains your key or a token"
 	ofBadName   = ", because its name is not UTF-8, has control characters or is too long"
 	ofOwnRows   = "results of this sweep"
-	ofOtherRows = ", because these are the results of another sweep; add them with --with"
+	ofOtherRows = ", because these are the results of another sweep; if the job needs them, add them with --with"
 )
 
 // whyLeftOut continues notSent, or returns "".
@@ -355,24 +355,25 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	}
 	switch {
 	case strings.HasPrefix(name, ".") && !delivery.IsMetadata(name):
-		return ", because it is hidden; add it with --with"
+		return ", because it is hidden; if the job needs it, add it with --with"
 	case e.IsDir() && s.exists(p+"/"+HomeMarker):
-		return ", because a job's home directory can contain credentials; add it with --with"
+		return ", because a job's home directory can contain credentials; if the job needs it, add it with --with"
 	case isNamed:
 	case s.Origin.isSkippedNotebook(p):
-		return ", because a notebook changes whenever it is saved; add it with --with"
+		return ", because a notebook changes whenever it is saved; if the job needs it, add it with --with"
 	case e.IsDir() && s.exists(p+"/"+SnapshotMarker):
-		return ", because it holds snapshots of a running job; add it with --with"
+		return ", because it holds snapshots of a running job; if the job needs it, add it with --with"
 	case p == script.InputsDir:
 		return ", because Consort puts the results of other jobs in this directory; move your files elsewhere"
 	case e.IsDir() && isEnvironment(s.local(p)):
 		return ", because it is a local conda or virtual environment"
 	case s.local(p) == s.Origin.Results && (s.ignored[p] || s.Sweep == "" && s.files[p] == nil && s.glob(p+"/*.py") == nil):
-		return ", because the results are saved there; add it with --with"
+		return ", because the results are saved there; if the job needs it, add it with --with"
 	case s.ignored[p] && (e.IsDir() || s.files[delivery.DatabaseOf(p)] == nil):
 		return ofGit
 	case s.Sweep != "" && (ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
-		return ", because a growing log file would count as a change to the sweep; add it with --with"
+		return ", because a growing log file would count as a change to the sweep; if the job needs it, add it " +
+			"with --with"
 	}
 	return ""
 }

@@ -82,7 +82,7 @@ func TestWhatIsSent(t *testing.T) {
 		note        string
 	}{
 		{name: "plain files", files: "mkdir d e; echo 1 | tee 'a b.txt' d/f; touch empty", sent: "a b.txt, d/, d/f, e/, empty"},
-		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; add it with --with: .env"},
+		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; if the job needs it, add it with --with: .env"},
 		{name: "caches", files: "mkdir __pycache__; touch a __pycache__/a.pyc .DS_Store", sent: "a"},
 		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "virtual environment: v"},
 		{name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},

@@ -20,7 +20,8 @@ func (s *Script) askGit(ctx context.Context, dir string) {
 	if hasRepository && !s.exists(dir+"/.git") &&
 		exec.CommandContext(ctx, "git", "-C", filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
 		hasRepository = false
-		s.note("Warning: git ignores these directories entirely, so only the .gitignore files inside them apply", dir)
+		s.note("Warning: git ignores these directories entirely, so only the .gitignore files inside them decide "+
+			"what is left out of the upload", dir)
 	}
 
 	var listed []string

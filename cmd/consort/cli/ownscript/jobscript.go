@@ -128,7 +128,7 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 		name, unknown := sbatch.FileName(o.Value, "", s.Words)
 		isOfRow := strings.Contains(name, "SLURM_JOB_ID") || s.Rows.template(name) != escape(name) || s.Array != nil
 		if s.Rows.columns != nil && path.IsAbs(o.Value) && !sbatch.IsDevice(o.Value) && !isOfRow {
-			return true, "all rows would write to the same file; put %j in the file name"
+			return true, "all rows would write to the same file; put %j (the job id) in the file name"
 		}
 		isWritable := filepath.IsLocal(o.Value) && !isHidden(o.Value) || path.IsAbs(o.Value) && a.Name != "" || o.Value == "/dev/null"
 		return true, cmp.Or(unless(unknown == "", unknown+" is not known"),
@@ -136,7 +136,8 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 	case "requeue", "no-requeue":
 		s.runsOnce = o.Name == "no-requeue"
 	case "open-mode":
-		return true, unless(o.Value == "truncate", "only truncate is supported, because each job starts new log files")
+		return true, unless(o.Value == "truncate", "only the mode truncate is supported, because each job starts "+
+			"new log files")
 	case "export":
 		return true, s.translateExport(o.Value)
 	case "get-user-env": // a job has the environment of a login anyway

@@ -263,8 +263,10 @@ func isAncestor(p string) bool { return p == "." || path.Base(p) == ".." }
 
 // Topics about inputs that the job probably lacks. They are printed even with --quiet.
 const (
-	privateModule = notSent + ", because git ignores this module or it is behind a symbolic link; add it with --with"
-	editedProduct = notSent + ", because it has changed since a job produced it, and is not in git; add it with --with"
+	privateModule = notSent + ", because git ignores this module or it is behind a symbolic link; if the job " +
+		"needs it, add it with --with"
+	editedProduct = notSent + ", because it has changed since a job produced it, and is not in git; if the job " +
+		"needs it, add it with --with"
 	unknownSource = "Warning: if the script sources these files from the project, add them with --with"
 )
 

@@ -249,7 +249,8 @@ func (s *Script) addSource(p string) (err error) {
 	switch f := s.files[p]; {
 	case f == nil || f.info.IsDir() || f.isOfRow || f.Platform != "" || s.source[p] != nil:
 	case f.info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
-		s.note("These source files exceed the limits of the provenance, which keeps only their SHA-256", p)
+		s.note("These source files exceed the limits of the provenance in size or number; the job gets them, but "+
+			"the provenance keeps only their SHA-256", p)
 	default:
 		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.SHA256 {
 			s.ForgetHashes(filelist.List{s.entry(p)})

@@ -77,7 +77,8 @@ func (s *Script) usersPythonPath() []string {
 		s.Notef("Warning: the job does not get your PYTHONPATH, because the server or the sites need an upgrade for that.")
 		return nil
 	case s.Earlier != nil && len(s.Earlier.Definition.Script.PythonPath) == 0:
-		s.Notef("The sweep was created without your PYTHONPATH, and continues without it. To change that, add --env PYTHONPATH")
+		s.Notef("The sweep was created without your PYTHONPATH, and continues without it. To pass your PYTHONPATH " +
+			"to its jobs, add --env PYTHONPATH")
 		return nil
 	}
 	return s.wholePythonPath

@@ -111,8 +111,8 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 		all = append(all, script.Request(d, values, inputs))
 	}
 	if s.Account.InPlace != nil && len(slices.Compact(slices.Sorted(slices.Values(all)))) < len(all) {
-		return nil, errors.New("several rows have the same arguments, but identical rows run in place only once; " +
-			"add a column with a different value in each row")
+		return nil, errors.New("several rows have the same arguments, but identical rows run in place only once, " +
+			"because the site takes them for the same job; add a column with a different value in each row")
 	}
 	return all, nil
 }

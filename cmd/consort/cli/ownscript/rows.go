@@ -169,7 +169,8 @@ func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 			continue
 		}
 		if strings.EqualFold(name, sweep.RowColumn) {
-			return fmt.Errorf("the column %s only names the rows; for an argument, use a column with another name", name)
+			return fmt.Errorf("the column %s only names the rows, and cannot be used in an argument; copy its "+
+				"values into a column with another name", name)
 		}
 		c := &column{name: name, unit: t.Units[i]}
 		for _, line := range t.Rows {

@@ -23,7 +23,8 @@ const (
 	maxOtherEntries = 100_000
 )
 
-const ofUntracked = ", because it is above the working directory and not in git; add it with --with"
+const ofUntracked = ", because it is above the working directory and not in git; if the job needs it, add it with " +
+	"--with"
 
 // search finds the extras of a script; see extras.go.
 type search struct {
@@ -220,8 +221,8 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 			return allLacking
 		}
 		if w.isExhausted(p) {
-			w.note("Warning: there are too many ignored files and directories, so the job does not get all "+
-				"subdirectories of", group(p))
+			w.note("Warning: there are too many ignored files and directories to search, so the job does not get "+
+				"all subdirectories of", group(p))
 			return allLacking
 		}
 	}

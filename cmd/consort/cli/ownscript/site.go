@@ -131,8 +131,8 @@ func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
 	}
 	file := extension.ReplaceAllString(p, "")
 	if recorded := s.Rows.template(file); strings.Contains(recorded, "{input.") {
-		return nil, fmt.Errorf("%s: a path at a site can contain a {NAME} that stands for a value, but not one "+
-			"that stands for a file", text)
+		return nil, fmt.Errorf("%s: a path at a site can contain a {NAME} that stands for a value, but not a "+
+			"{NAME} that stands for a file", text)
 	} else if !slices.Contains(s.Account.Paths, recorded) {
 		s.Account.Paths = append(s.Account.Paths, recorded)
 	}

@@ -102,8 +102,8 @@ func (s *Script) ReportProducts() {
 	switch {
 	case added == nil:
 	case s.isVariation():
-		s.warnf("Each job starts with these outputs of earlier jobs; if one of them is a checkpoint, leave it out "+
-			"with --without: %s", Some(added))
+		s.warnf("Besides the other files of the project, each job starts with these outputs of earlier jobs; if "+
+			"one of them is a checkpoint from which the jobs should not resume, leave it out with --without: %s", Some(added))
 	default:
 		s.Notef("Also included, because earlier jobs have produced these files: %s", Some(added))
 	}
@@ -127,8 +127,8 @@ func (s *Script) reportOutdated(context.Context) error {
 		}
 	}
 	for job, files := range byJob {
-		s.warnf("Warning: this job gets old versions of code that job %s has rebuilt. Download the new versions with: "+
-			"consort run --attach %[1]s %s", job, FetchOptions(files))
+		s.warnf("Warning: this job gets old versions of code that job %s has rebuilt, because the rebuilt files "+
+			"were not downloaded. Download the new versions with: consort run --attach %[1]s %s", job, FetchOptions(files))
 	}
 	return nil
 }

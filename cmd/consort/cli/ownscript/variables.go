@@ -24,7 +24,7 @@ func (c *Command) lookupEnv(name string) (value string, isSet bool) {
 
 func checkVariableName(name string) error {
 	if name == "PWD" {
-		return fmt.Errorf("%q is always the job's working directory", name)
+		return fmt.Errorf("%q is always the job's working directory, and cannot be set", name)
 	}
 	if err := definition.CheckVariableName(name); err != nil {
 		return fmt.Errorf("%q %w", name, err)

@@ -128,9 +128,9 @@ func (e *Export) reportSoftware() {
 
 	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software "+
 		"installed at the site")
-	e.Notef("Warning: readers must install the dependencies of %s themselves, because the jobs used the software "+
-		"installed at the site. To record the exact versions, run these steps with a dependency list, or with "+
-		"--packages current.", labels)
+	e.Notef("Warning: readers must install the dependencies of these steps themselves: %s. The jobs used the "+
+		"software installed at the site, so the crate cannot say which programs and packages they need. To record "+
+		"the exact versions, run these steps with a dependency list, or with --packages current.", labels)
 }
 
 // isOfAuthor is false for packages, and for the files that describe a code.

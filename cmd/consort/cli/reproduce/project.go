@@ -115,7 +115,8 @@ func (r *Run) newVersion(f *userapi.GroupFile) (_ filelist.Entry, job, whyNot st
 		return recorded, "", "the earlier step did not write the file this time"
 	}
 	if now.SHA256 != f.SHA256 && r.As.Trusted && ownscript.IsLoadedUnasked(f.Path) { // the server could choose the code
-		return recorded, "", "a changed module or dependency list is passed on only in a sandbox, without --site"
+		return recorded, "", "a changed module or dependency list could run unchecked code, and is passed on only " +
+			"in a sandbox, without --site"
 	}
 	return filelist.Entry{Path: f.Path, SHA256: now.SHA256, Size: now.Size}, maker.id, ""
 }

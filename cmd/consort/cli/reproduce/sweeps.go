@@ -306,7 +306,8 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 		r.Notef("%s reuses %s from an earlier command. To start from scratch, give another --name.", g.name, study.Count(change.Kept, "row"))
 	}
 	if err == nil && change.Replaced > 0 {
-		r.Notef("%s reruns %s from an earlier command, which had different inputs or trusted sites.", g.name, study.Count(change.Replaced, "row"))
+		r.Notef("%s reruns %s from an earlier command, because that command had different inputs or trusted other "+
+			"sites.", g.name, study.Count(change.Replaced, "row"))
 	}
 	return err
 }

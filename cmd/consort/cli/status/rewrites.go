@@ -113,7 +113,8 @@ func (p *Project) warnOfRepeats(t *task) {
 	for _, in := range t.usedUp {
 		isDue := t.mustRun && t.obstacle == "" && exists(in.path)
 		if in.maker == nil && isDue {
-			p.notef("%s rewrites %s, and no step restores the original. A new run starts from the rewritten file.",
+			p.notef("%s rewrites %s, and no step restores the original. A new run starts from the rewritten file, "+
+				"and so rewrites it once more.",
 				title(t.done), p.shown(in.path))
 			return
 		}

@@ -23,7 +23,8 @@ func (p *Project) judgeRows(t *task) {
 		}
 	}
 
-	const toDrop = `To drop them, run "consort sweep rm %[1]s", delete their directories, and run the sweep again.`
+	const toDrop = `To drop those rows, run "consort sweep rm %[1]s", delete their directories, and run the sweep ` +
+		"again."
 	if lost != nil {
 		t.block("the sweep has rows for missing files: " + p.some(lost))
 		p.notef(`To keep the rows of %[1]s whose files are missing, run "consort status --ignore FILE". `+toDrop, s.Sweep)

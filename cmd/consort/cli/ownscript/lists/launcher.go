@@ -63,7 +63,7 @@ func ParseLauncher(words []string) (Launcher, error) {
 		l.options = append(l.options, strings.TrimSuffix(name+"="+value, "="))
 	}
 	if len(rest) == 0 {
-		return Launcher{}, fmt.Errorf("%s run has no command", l.Tool)
+		return Launcher{}, fmt.Errorf("%s run has no command; write the command to run after it", l.Tool)
 	}
 
 	for _, request := range l.values("--python") {
