@@ -101,7 +101,7 @@ func (o *operator) setUpCluster() {
 	o.join("c")
 	o.wantThreeNodes()
 
-	o.run("you", "curl -fsSL $CONSORT_SERVER | grep 'consort-help@example.org'") // without a login
+	o.run("you", "curl -fsSL -H 'Accept: text/html' $CONSORT_SERVER | grep 'consort-help@example.org'") // without a login
 	o.run("you", "consort cluster status | grep 'No backup yet'")
 
 	metrics := o.run("a", "curl -fsS http://127.0.0.1:9090/metrics")
