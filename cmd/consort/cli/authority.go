@@ -181,6 +181,8 @@ func linesWithAuthority(lines string, authority []byte) string {
 	rest = strings.Replace(rest, "curl -fsS ", "curl -fsS --cacert "+siteCAFile+" ", 1)
 	rest = strings.Replace(rest, " enroll ", " enroll --ca "+siteCAFile+" ", 1)
 
-	write := fmt.Sprintf("echo %s >%s &&", shellword.Quote(strings.TrimSpace(string(authority))), siteCAFile)
+	// An agent that is already enrolled in this directory depends on its own file.
+	content := shellword.Quote(strings.TrimSpace(string(authority)))
+	write := fmt.Sprintf("{ [ -e agent.toml ] && [ -e %[1]s ] || echo %[2]s >%[1]s; } &&", siteCAFile, content)
 	return first + "\n" + write + "\n" + rest
 }

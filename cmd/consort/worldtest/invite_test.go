@@ -69,8 +69,18 @@ func TestInvitationWithPrivateAuthority(t *testing.T) {
 	s.startCoordinator(t, "")
 	lines := s.invite(t, "meudon", "--ca", ca)
 
-	launch(t, "", "env", "HOME="+t.TempDir(), "no_proxy=127.0.0.1", "sh", "-c", lines)
+	home := t.TempDir()
+	launch(t, "", "env", "HOME="+home, "no_proxy=127.0.0.1", "sh", "-c", lines)
 	eventually(t, "the site is online", func() error { return s.siteIsOnline(t, "meudon") })
+
+	// Lines that are pasted over an enrolled agent leave its authority alone.
+	const own = "the authority of another server"
+	file := filepath.Join(home, "consort", "ca.pem")
+	writeFile(t, file, own)
+	launch(t, "", "env", "HOME="+home, "no_proxy=127.0.0.1", "sh", "-c", lines).wait()
+	if got, err := os.ReadFile(file); err != nil || string(got) != own {
+		t.Errorf("ca.pem holds %q (%v), want %q", got, err, own)
+	}
 }
 
 func (s *standalone) siteIsOnline(t *testing.T, name string) error {
