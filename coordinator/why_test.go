@@ -92,7 +92,7 @@ func TestCheck(t *testing.T) {
 		}
 		w.WantWords(check(`{"parameters":{"resource_cores":["2"]}}`, http.StatusOK).Text(), `"needs":"2","allows":"1"`)
 
-		w.WantWords(check(`{"sites":["lyon"]}`, http.StatusOK).Text(), "the job is restricted to lyon",
+		w.WantWords(check(`{"sites":["lyon"]}`, http.StatusOK).Text(), "the job is only for lyon",
 			"If the job were not restricted to certain sites, 1 site could run it.")
 		w.WantWords(check(`{"parameters":{"number":["x"],"unknown":["1"]}}`, http.StatusBadRequest).Text(), "number", "unknown")
 		w.WantWords(check(`{"parameters":{"data":["https://b.example/x"]}}`, http.StatusOK).Text(), `"rule":"url"`)

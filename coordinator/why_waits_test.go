@@ -46,7 +46,7 @@ func TestFullSiteIsNotCalledFree(t *testing.T) {
 		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, "/codes/trial").Text(),
 			"is busy: "+full, "has free capacity: 2 of 8 cores idle", "not known whether the job would start")
 
-		const reason = "the site lyon is free, but the job is restricted to paris"
+		const reason = "the site lyon is free, but the job is only for paris"
 		const advice = "The site lyon is free. To let the job start there, submit it without --site."
 		why := "/api/v1/jobs/" + job + "/why"
 		coordtest.CheckHas(t, w.GetAs(coordtest.Alice, why).Text(), reason, advice, `"batch":{"site":"paris","seconds":10}`)
@@ -95,7 +95,7 @@ func TestFreePersonalSiteStaysPrivate(t *testing.T) {
 
 		coordtest.CheckHas(t, why(coordtest.Alice, setting.AvoidSiteField, "den.alice"), "without --avoid-site")
 		coordtest.CheckHas(t, why(coordtest.Alice, setting.SiteField, "paris"),
-			"another site is free, but the job is restricted to paris", "The site den.alice is free.")
+			"another site is free, but the job is only for paris", "The site den.alice is free.")
 
 		text := why(coordtest.Bob, setting.SiteField, "paris")
 		if strings.Contains(text, "is free") || strings.Contains(text, "den.alice") {

@@ -75,9 +75,9 @@ func describePin(j *state.Job, needs *shape.Needs) *pin {
 			remedy: "download the input that is kept at " + needs.Home + ", so that the coordinators have a copy",
 		}
 	case len(needs.Wanted) > 0 && len(needs.Avoided) > 0:
-		return &pin{cause: "the job is restricted to other sites", remedy: "submit it without --site and --avoid-site"}
+		return &pin{cause: "the job is only for other sites", remedy: "submit it without --site and --avoid-site"}
 	case len(needs.Wanted) > 0:
-		return &pin{cause: "the job is restricted to " + strings.Join(needs.Wanted, ", "), remedy: "submit it without --site"}
+		return &pin{cause: "the job is only for " + strings.Join(needs.Wanted, ", "), remedy: "submit it without --site"}
 	case len(needs.Avoided) > 0:
 		return &pin{cause: "the job avoids " + strings.Join(needs.Avoided, ", "), remedy: "submit it without --avoid-site"}
 	}

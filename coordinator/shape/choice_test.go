@@ -20,7 +20,7 @@ func TestReasons(t *testing.T) {
 		"accepted tag":  {func(n *Needs, _ *siteapi.PollRequest) { n.Wanted = []string{"france"} }, "", "", "", ""},
 		"avoids others": {func(n *Needs, _ *siteapi.PollRequest) { n.Avoided = []string{"lyon"} }, "", "", "", ""},
 		"wants others": {func(n *Needs, _ *siteapi.PollRequest) { n.Wanted = []string{"spain", "lyon"} },
-			RuleNotWanted, "lyon, spain", "", "the job is restricted to lyon, spain"},
+			RuleNotWanted, "lyon, spain", "", "the job is only for lyon, spain"},
 		"avoids tag": {func(n *Needs, _ *siteapi.PollRequest) { n.Avoided = []string{"france"} },
 			RuleAvoided, "", "", "the job is set to avoid this site"},
 		"old software": {func(_ *Needs, p *siteapi.PollRequest) { p.Software["astropy"] = "5.3" },

@@ -111,7 +111,7 @@ func (r *Reason) Text() string {
 		return fmt.Sprintf("it has no access to %s; an author of the code or an operator can grant that with: %s",
 			need, GrantCommand(r.code.Value().Definition, r.what))
 	case RuleNotWanted:
-		return "the job is restricted to " + need
+		return "the job is only for " + need
 	case RuleAvoided:
 		return "the job is set to avoid this site"
 	case RulePolicy:

@@ -181,7 +181,7 @@ func (w *moveWorld) moveMembers() {
 	for _, job := range others {
 		w.wantMoved(job)
 	}
-	w.awaitWhy(pinned, "the site free is free, but the job is restricted to busy")
+	w.awaitWhy(pinned, "the site free is free, but the job is only for busy")
 	w.awaitWhy(pinned, "in the batch queue of busy for ")
 	w.startBatchJob(pinnedID)
 	w.wantStayed(pinned)
