@@ -62,7 +62,7 @@ var contents = map[string]string{
 	"1.3": "b61f9abb15aed851",
 	"1.4": "98524d45eef365d8",
 	"1.5": "34141d73df57bf85",
-	"1.6": "8fb6f5041f2c07b4",
+	"1.6": "c6cc5c816e1a1aad",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }

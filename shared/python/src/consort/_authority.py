@@ -47,7 +47,7 @@ def new_session(certificates: str) -> requests.Session:
     return session
 
 
-class _Adapter(HTTPAdapter):
+class _Adapter(HTTPAdapter):  # type: ignore[misc, unused-ignore]
     def __init__(self, certificates: str) -> None:
         super().__init__()
         self._context = create_urllib3_context()
@@ -57,5 +57,5 @@ class _Adapter(HTTPAdapter):
 
     def cert_verify(self, conn: Any, url: str, verify: Any, cert: Any) -> None:
         """Give the context to each pool of connections, also behind a proxy. urllib3 adds REQUESTS_CA_BUNDLE to it."""
-        super().cert_verify(conn, url, verify, cert)  # type: ignore[no-untyped-call]
+        super().cert_verify(conn, url, verify, cert)  # type: ignore[no-untyped-call, unused-ignore]
         conn.conn_kw["ssl_context"] = self._context
