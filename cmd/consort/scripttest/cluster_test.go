@@ -68,7 +68,7 @@ func TestOwnCluster(t *testing.T) {
 	u.want(1, connect+"login1.tycho.example", "Authorised use only", "trusts the server", "optical, radio", "--account NAME")
 	u.ok("echo radio | "+connect+"tycho", "!trusts the server", "trial job", "note: your jobs can read",
 		"tycho.alice has started on login1", "It will not be restarted", "!problem")
-	u.ok(connect+"login2.tycho.example", "runs already on login1", "!trial job")
+	u.ok(connect+"login2.tycho.example", "is already running on login1", "!trial job")
 	if logins := c.Run("sh", "-c", `cat "$0"/log/sshd.* | grep -c Accepted`, c.Dir); logins != "3" {
 		t.Errorf("three commands have logged in %s times, want once each", logins)
 	}

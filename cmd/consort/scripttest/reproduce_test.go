@@ -172,5 +172,5 @@ func TestFigureRunsAgain(t *testing.T) {
 	u.want(1, `consort reproduce --check ~/s; cd ~/s; for f in record/{1-scan.jsonl,study.json} tables/1-scan.ecsv; do
 			old=$(sha256sum <$f); sed -i 's/"0\.25"/"0.15"/g; s/= 0\.25/= 0.15/' $f; new=$(sha256sum <$f)
 			sed -i "s/${old::64}/${new::64}/"'; s/"0\.25"/"0.15"/g; s/= 0\.25/= 0.15/' ro-crate-*
-		done; consort reproduce --check .`, "is consistent", "its site has signed other values")
+		done; consort reproduce --check .`, "is consistent", "signed statement names different values")
 }

@@ -112,7 +112,7 @@ func testVersions(a *author) {
 		{list: "pip: [sky, aged]", want: "3.12 aged==2 arr==1 setuptools==30 sky==1", note: "replaces version", isAsUV: true},
 		{list: "pip: [closed, setuptools==30]", python: "~=3.10", want: "3.12 closed==1 setuptools==30"},
 		{list: "pip: [drift, --prefer-binary]", python: "3.12.999", want: "3.12 drift==0.9", note: "asks for Python 3.12.999"},
-		{list: "plot, pip: [py-base, late]", want: "3.13 base==2 late==1 plot==1", note: "because 2 has no wheel"},
+		{list: "plot, pip: [py-base, late]", want: "3.13 base==2 late==1 plot==1", note: "because version 2 has no wheel"},
 		{list: "plot=1=mac_0, pip: [py-base==1]", want: "3.13 base==1 plot==1", note: "no build mac_0"},
 		{list: "pip: [own-1-py3-none-any.whl]", want: "3.13 lib==7 own==1"},
 	} {
