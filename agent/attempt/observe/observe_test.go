@@ -161,7 +161,7 @@ func TestProbes(t *testing.T) {
 	wantReport(t, after("use_probes"), "", yes, yes, no)
 	wantReport(t, after(""), "ended before", yes, yes, maybe)
 	wantReport(t, after("use_probes; cat probe-unread"), "backup", yes, maybe, maybe)
-	wantReport(t, after("use_probes; rm probe-read"), "gone", yes, maybe, maybe)
+	wantReport(t, after("use_probes; rm probe-read"), "were deleted", yes, maybe, maybe)
 }
 
 func TestFilesWithoutTrace(t *testing.T) {
@@ -204,5 +204,5 @@ func TestAttemptsAddUp(t *testing.T) {
 	report.Add(Report{Reads: script.Reads{no, yes, no}})
 	wantReport(t, report, "", yes, yes, no)
 	report.Add(Report{})
-	wantReport(t, report, "unknown", yes, yes, maybe)
+	wantReport(t, report, "not known", yes, yes, maybe)
 }
