@@ -92,7 +92,7 @@ func checkScript(s *batch.JobScript, cluster string) error {
 	}
 	for _, v := range [][2]string{{"SBATCH_ARRAY_INX", "--array"}, {"SBATCH_WAIT", "--wait"}} {
 		if _, isSet := lookup(s.Env, v[0]); isSet {
-			return fmt.Errorf("Consort cannot track the job while the variable %s is set; unset it, also in your "+
+			return fmt.Errorf("the variable %s is set, so Consort cannot track the job; unset it, also in your "+
 				"login files on the cluster, and use consort sbatch %s instead", v[0], v[1])
 		}
 	}

@@ -65,7 +65,7 @@ func From(name string, folder fs.FS, file string) (*Converted, error) {
 
 func fromScript(name string, folder fs.FS, file string, data []byte) (*Converted, error) {
 	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("Python cannot read the encoding of this file; save the script as UTF-8")
+		return nil, errors.New("this file has an encoding that Python cannot read; save the script as UTF-8")
 	}
 	runner, source := "run_script.py", usertext.Decode(data)
 	if file == runner {
