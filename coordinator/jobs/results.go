@@ -90,7 +90,7 @@ func (s *Service) OpenInput(ctx context.Context, j *Job, name string, n int) (*F
 	return nil, fmt.Errorf("%w: no such input file", command.ErrNotFound)
 }
 
-var errDestroyed = errors.New("the files of this job were deleted when their retention period ended")
+var errDestroyed = errors.New("the files of this job were destroyed at the end of their retention")
 
 func (s *Service) openFile(j *Job, name, sha256 string, size int64, contentType string) (*File, error) {
 	if uws.Phase(j.Phase) == uws.Archived {

@@ -90,7 +90,7 @@ func (h *Handlers) getMembersTar(c *fiber.Ctx) error {
 		return err
 	}
 	if uws.Phase(j.Phase) == uws.Archived {
-		return httperror.NotFound("the files of this job were deleted when their retention period ended")
+		return httperror.NotFound("the files of this job were destroyed at the end of their retention")
 	}
 	offset, err := queryNumber(c, "offset", math.MaxInt32)
 	if err != nil {

@@ -143,7 +143,7 @@ const manifestTime = 5 * time.Minute
 // sendManifest sends the list of a collection's files as a VOTable.
 func (h *Handlers) sendManifest(c *fiber.Ctx, j *jobs.Job, o *command.Output, url string) error {
 	if uws.Phase(j.Phase) == uws.Archived {
-		return httperror.NotFound("the files of this job were deleted when their retention period ended")
+		return httperror.NotFound("the files of this job were destroyed at the end of their retention")
 	}
 	codes, err := datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c))
 	if err != nil {
