@@ -203,7 +203,7 @@ func TestFormFields(t *testing.T) {
 	if strings.Contains(page, "resource_memory") {
 		t.Error("a resource that users cannot change has a field")
 	}
-	coordtest.CheckHas(t, b.sendForm("/codes/everything", nil, "count", "3", "bands.boxes", "").Text(), "Needs at least one.")
+	coordtest.CheckHas(t, b.sendForm("/codes/everything", nil, "count", "3", "bands.boxes", "").Text(), "Needs at least one selected value.")
 	b.Open(404, "/codes/nothing")
 	b.Open(200, "/codes/everything@2.0.0")
 
