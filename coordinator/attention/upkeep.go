@@ -44,7 +44,7 @@ func (s *Service) checkBackup(context.Context) ([]userapi.Attention, error) {
 }
 
 // noBackupYet is shown from the first start. The line of backupLines, which causes an alert, replaces it later.
-const noBackupYet = `No backup yet. Run "consort cluster backup" now, and then every night.`
+const noBackupYet = `No backup yet. Run "consort cluster backup PATH" now, and then every night.`
 
 // hasBackup reports whether a completed backup is recorded.
 func (s *Service) hasBackup() bool {
@@ -59,7 +59,7 @@ func (s *Service) hasBackup() bool {
 func backupLines(last *state.LastBackup, sites []*state.Site, now time.Time) []userapi.Attention {
 	line := userapi.Attention{
 		Kind: kindBackup, Urgency: userapi.Soon, Link: "/help/operators/backup",
-		Action: `Run "consort cluster backup" every night. If you already do, check why it fails.`,
+		Action: `Run "consort cluster backup PATH" every night. If you already do, check why it fails.`,
 	}
 	isOld := func(us int64) bool { return now.Sub(time.UnixMicro(us)) >= oldBackup }
 	switch made := time.UnixMicro(last.TimeUs); {

@@ -100,7 +100,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The last backup is over two days old, or lacks files'
-          description: 'Run "consort cluster backup" every night. If you already do, check why it fails.'
+          description: 'Run "consort cluster backup PATH" every night. If you already do, check why it fails.'
 
       - alert: ConsortMailFails
         expr: max by (job) (consort_attention{kind="mail"}) > 0
