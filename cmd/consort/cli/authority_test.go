@@ -63,7 +63,8 @@ func TestLoginRemembersAuthority(t *testing.T) {
 	run("logout", exitOK, "You are logged out")
 	run(addSite+" --server "+secure.URL, exitOK, "enroll --ca ca.pem") // a script with a token still trusts the server
 
-	run(login+" --ca none", exitUnreachable, "No certificate authority is saved")
+	run("login "+secure.URL+" --ca none", exitOK, "No certificate authority is saved")
+	run(login, exitUnreachable, "--ca FILE")
 	write(certificate)
 	run("login "+secure.URL+" --ca "+file+" --token "+coordtest.Operator, exitOK, "no login was started")
 	run(login, exitOK, "You are logged in")

@@ -56,7 +56,7 @@ with --ca saves the authority and does not log you in.`,
 	}
 	cmd.Flags().BoolVar(&f.password, "password", false, "ask for user name and password in the terminal")
 	a.addAuthorityFlag(cmd, "PEM `file` of the server's private certificate authority, saved with the login; --ca "+
-		"none removes it")
+		"none removes the saved authority")
 	cmd.Flags().StringVar(&f.user, "user", "", "with --password: your user `name`")
 	cmd.Flags().StringVar(&f.scope, "scope", "all", "what the login can be used for: all, jobs or read")
 	cmd.Flags().Var(flagvalue.Whole(&f.days, defaultTokenDays), "days", "`number` of days until the login expires")
@@ -71,6 +71,9 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 	}
 	if err := a.updateAuthority(ctx, server); err != nil {
 		return err
+	}
+	if a.caFile == noAuthority && !f.password {
+		return nil
 	}
 	hasToken := a.token+a.tokenFile+a.Getenv(envToken)+a.Getenv(envTokenFile) != ""
 	if a.caFile != "" && hasToken && !f.password {
