@@ -168,8 +168,9 @@ func checkSFTP(ctx context.Context, site string, server siteapi.SFTP, key ed2551
 			"the agent sends no results to a server whose host key it does not know. Ask the operator for the "+
 				"host key, and correct sftp.host_key in agent.toml")
 	case err != nil:
-		return problem(check, server.Address+": "+err.Error(), "the firewall must allow connections to "+server.Address+
-			", directly or by CONNECT of the proxy")
+		return problem(check, server.Address+": "+err.Error(), "ask the operator whether this coordinator is running. "+
+			"If it is, your firewall must allow connections to "+server.Address+", either directly or through the "+
+			"proxy (HTTP CONNECT)")
 	}
 	return ok(check, server.Address+" has the expected host key and accepts the site's key")
 }
