@@ -221,7 +221,7 @@ func (s *Service) takeBack(ctx context.Context, ref siteapi.AttemptRef, reason s
 	s.mu.Unlock()
 	err := command.DoIfCurrent(ctx, s.cfg.Log, returnLease(Attempt{Site: u.site, Job: ref.Job, Epoch: ref.Epoch}, reason, hold))
 	if err != nil {
-		return fmt.Errorf("take back the lease of %s: %w", ref.Job, err)
+		return fmt.Errorf("take job %s back from its site: %w", ref.Job, err)
 	}
 	s.dropUnconfirmed(ref)
 	return nil

@@ -42,7 +42,7 @@ func (s *Service) triesElsewhere(ctx context.Context, a Attempt, r *siteapi.Fail
 		return false, nil // no site could run it, and the report must be accepted
 	}
 	if !s.cfg.Presence.IsOnline(a.Site) { // a new leader does not know yet what sites accept
-		return false, fmt.Errorf("%w: the site has not polled yet", command.ErrChanged)
+		return false, fmt.Errorf("%w: the site's agent has not contacted the current leader yet", command.ErrChanged)
 	}
 
 	isOverLimit := state.IsOverLimit(r.Class, siteapi.FailureCode(r.Code, r.Message, a.Site))

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrUploadAway means that the node with the files of an upload cannot continue it. The site sends them to another one.
-var ErrUploadAway = errors.New("the coordinator that received the outputs cannot be used")
+var ErrUploadAway = errors.New("the coordinator that received the outputs cannot continue their upload")
 
 const (
 	// A node that works on a forwarded call sends a space every signEvery. After maxSilence without one, it is away.

@@ -19,7 +19,8 @@ const unknownJobLife = 30 * 24 * time.Hour
 // Kept tells a personal site which folders of ended attempts it can remove.
 func (s *Service) Kept(ctx context.Context, site string, r siteapi.KeptRequest) (answer siteapi.KeptResponse, _ error) {
 	if !ids.IsPersonal(site) || len(r.Attempts) > siteapi.MaxKept {
-		return answer, fmt.Errorf("%w: a personal site can ask about %d attempts at once", command.ErrInvalid, siteapi.MaxKept)
+		return answer, fmt.Errorf("%w: only a personal site can ask which files to keep, and for at most %d "+
+			"attempts at once", command.ErrInvalid, siteapi.MaxKept)
 	}
 	nodes, err := s.cfg.State.Nodes()
 	if err != nil {

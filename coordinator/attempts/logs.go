@@ -35,7 +35,7 @@ func (s *Service) StoreLog(ctx context.Context, a Attempt, name string, r io.Rea
 	}
 	file, err := s.cfg.Files.Put(ctx, countedLog{r, s.arrivalsOf(a.Site, j), a}, limit)
 	if errors.Is(err, content.ErrTooLarge) {
-		return siteapi.StoredLog{}, fmt.Errorf("%w: %s has at most %d bytes", command.ErrTooLarge, name, limit)
+		return siteapi.StoredLog{}, fmt.Errorf("%w: the upload of %s may have at most %d bytes", command.ErrTooLarge, name, limit)
 	}
 	if err != nil {
 		return siteapi.StoredLog{}, err
@@ -52,7 +52,7 @@ func (s *Service) StoreLiveLog(
 	}
 	if offset < 0 || len(chunk) > siteapi.MaxLiveChunk {
 		return siteapi.LiveLogAnswer{}, fmt.Errorf(
-			"%w: chunk of %d bytes at %d", command.ErrInvalid, len(chunk), offset,
+			"%w: a log chunk of %d bytes at offset %d is too large, or its offset is negative", command.ErrInvalid, len(chunk), offset,
 		)
 	}
 	if _, _, err := s.openAttempt(ctx, a); err != nil {
@@ -106,7 +106,8 @@ func (s *Service) checkLogs(ctx context.Context, a Attempt, f siteapi.Facts) err
 			}
 		}
 		if content.IsUnreadable(err) { // stored long ago, and removed since
-			return fmt.Errorf("%w: log %s was removed; store it again", command.ErrIncomplete, l.Name)
+			return fmt.Errorf("%w: the uploaded log %s was removed from the coordinator; the agent must upload it "+
+				"again", command.ErrIncomplete, l.Name)
 		}
 	}
 	return nil

@@ -79,8 +79,8 @@ func (s *Service) readParts(
 	}
 	if staged != parts || hex.EncodeToString(agentHash.Sum(nil)) != hash {
 		return nil, fmt.Errorf(
-			"%w: the coordinator has %d of %d parts of the list of output files; either a part is missing, or "+
-				"their hash differs", command.ErrIncomplete, staged, parts,
+			"%w: the coordinator has %d of %d parts of the list of output files; either a part is missing, or the "+
+				"list's hash differs from the one that the agent sent", command.ErrIncomplete, staged, parts,
 		)
 	}
 	return &command.Manifest{Parts: int32(parts), Hash: stateHash.Sum(nil)}, nil
@@ -122,7 +122,8 @@ func (r *results) add(files []*command.File) error {
 			return fmt.Errorf("%w: the definition has no output %q", command.ErrInvalid, f.Output)
 		}
 		if f.IsFolder() && r.definition.Format < 2 {
-			return fmt.Errorf("%w: output %q has a folder, which needs format 2", command.ErrInvalid, f.Output)
+			return fmt.Errorf("%w: output %q contains a folder, which is allowed only in a definition of format 2",
+				command.ErrInvalid, f.Output)
 		}
 		out := r.byOutput[f.Output]
 		switch {
@@ -134,7 +135,7 @@ func (r *results) add(files []*command.File) error {
 			}
 			r.byOutput[f.Output] = out
 		case !out.Collection, out.Folder && !strings.HasPrefix(f.Path, r.lists[f.Output][0].Path):
-			return fmt.Errorf("%w: output %q has several files", command.ErrInvalid, f.Output)
+			return fmt.Errorf("%w: output %q has several files, but may be only one file or folder", command.ErrInvalid, f.Output)
 		}
 		if err := r.addStayed(out, o, f); err != nil {
 			return err

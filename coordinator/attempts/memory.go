@@ -45,7 +45,7 @@ func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailReq
 		return nil, nil
 	}
 	if !s.cfg.Presence.IsOnline(a.Site) { // a new leader does not know yet what sites can give
-		return nil, fmt.Errorf("%w: the site has not polled yet", command.ErrChanged)
+		return nil, fmt.Errorf("%w: the site's agent has not contacted the current leader yet", command.ErrChanged)
 	}
 	raised := &command.RaisedMemory{Bytes: s.cfg.MostMemory(shape.From(j, spec).AddDefinition(d), wanted)}
 	if raised.Bytes <= had {

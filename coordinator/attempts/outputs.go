@@ -55,7 +55,8 @@ func (s *Service) offsetsHere(ctx context.Context, a Attempt, r siteapi.OffsetRe
 	answer := siteapi.OffsetResponse{Node: s.cfg.Node, Offsets: map[string]int64{}, SHA256: map[string]string{}}
 	var err error
 	if answer.Sealed, err = s.cfg.Uploads.Sealed(a.Job, a.Epoch); err != nil { // first, because it may take a seal back
-		return siteapi.OffsetResponse{}, fmt.Errorf("read the seal: %w", err)
+		return siteapi.OffsetResponse{}, fmt.Errorf("check whether the attempt's uploaded files were already "+
+			"verified: %w", err)
 	}
 	for _, path := range r.Paths {
 		offset, sum, err := s.cfg.Uploads.Offset(ctx, a.Job, a.Epoch, path)
@@ -145,7 +146,7 @@ func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest
 func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.ManifestPart) (siteapi.Answer, error) {
 	if len(part.Files) == 0 || len(part.Files) > siteapi.MaxManifestPart {
 		return siteapi.Answer{}, fmt.Errorf(
-			"%w: a part of a manifest has 1 to %d files", command.ErrInvalid, siteapi.MaxManifestPart,
+			"%w: the agent must send the list of output files in parts of 1 to %d files", command.ErrInvalid, siteapi.MaxManifestPart,
 		)
 	}
 	if part.Part < 0 || part.Part > MaxFiles {
@@ -203,7 +204,7 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 	if f.Proof == "" { // an older agent
 		sealed, isSealed, err := s.cfg.Uploads.SealedFile(a.Job, a.Epoch, f.Path)
 		if err != nil {
-			return fmt.Errorf("look for sealed file %.256q: %w", f.Path, err)
+			return fmt.Errorf("look for the verified upload of the file %.256q: %w", f.Path, err)
 		}
 		if isSealed {
 			f.Proof = s.outputProof(a, f.Path, sealed.SHA256, sealed.Size)
@@ -216,7 +217,7 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 		return err
 	}
 	if err != nil || !isProven || stored.Size != f.Size {
-		return fmt.Errorf("%w: %.256q is not sealed: its upload has not been verified yet", command.ErrIncomplete, f.Path)
+		return fmt.Errorf("%w: the coordinator has no verified upload of the output file %.256q", command.ErrIncomplete, f.Path)
 	}
 	return nil
 }

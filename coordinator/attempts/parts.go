@@ -51,7 +51,7 @@ func (s *Service) readStop(ctx context.Context, a Attempt, r siteapi.FailRequest
 	manifest, err := s.readParts(ctx, a, r.Parts, r.Hash, func(files []*command.File) error {
 		for _, f := range files {
 			if f.Output != definition.CheckpointOutput || f.Stayed || len(entries) == definition.MaxCheckpointFiles {
-				return fmt.Errorf("%w: %.256q cannot be in the checkpoint", command.ErrInvalid, f.Path)
+				return fmt.Errorf("%w: the file %.256q cannot be in the checkpoint", command.ErrInvalid, f.Path)
 			}
 			entries, paths = append(entries, filelist.Entry{Path: f.Path, SHA256: f.Sha256, Size: f.Size}), append(paths, f.Path)
 		}
@@ -76,7 +76,8 @@ func (s *Service) readScriptStop(ctx context.Context, a Attempt, r siteapi.FailR
 		return nil, err
 	}
 	if int(j.StoppedParts)+1 >= mostParts {
-		return nil, fmt.Errorf("%w: the script may run in at most %d parts", command.ErrInvalid, mostParts)
+		return nil, fmt.Errorf("%w: the script may run in at most %d parts (attempts that continue from a checkpoint)",
+			command.ErrInvalid, mostParts)
 	}
 
 	manifest, err := s.incompleteOutputs(ctx, a, r.Parts, r.Hash)

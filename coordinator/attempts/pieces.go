@@ -16,10 +16,11 @@ func (s *Service) JoinPieces(a Attempt, pieces []siteapi.StoredLog, limit int64)
 	var size int64
 	for i, p := range pieces {
 		if !hmac.Equal([]byte(p.Proof), []byte(s.proof(a, siteapi.LogPiece, p.SHA256, p.Size))) {
-			return nil, fmt.Errorf("%w: piece %d has no valid proof of its upload", command.ErrInvalid, i)
+			return nil, fmt.Errorf("%w: the agent sent a file in pieces, and piece %d has no valid proof of its upload",
+				command.ErrInvalid, i)
 		}
 		if size += p.Size; size > limit {
-			return nil, fmt.Errorf("%w: the pieces have more than %d bytes", command.ErrTooLarge, limit)
+			return nil, fmt.Errorf("%w: the pieces of the uploaded file total more than %d bytes", command.ErrTooLarge, limit)
 		}
 	}
 	return &joinedPieces{files: s.cfg.Files, left: pieces}, nil
@@ -39,7 +40,8 @@ func (j *joinedPieces) Read(b []byte) (int, error) {
 		}
 		f, err := j.files.Open(j.left[0].SHA256)
 		if content.IsUnreadable(err) {
-			return 0, fmt.Errorf("%w: a piece was removed; store it again", command.ErrIncomplete)
+			return 0, fmt.Errorf("%w: a piece of the uploaded file was removed from the coordinator; the agent "+
+				"must upload it again", command.ErrIncomplete)
 		}
 		if err != nil {
 			return 0, err

@@ -240,7 +240,7 @@ func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.Attempt
 		return nil
 	case err != nil:
 		s.markWithheld(ref)
-		s.warn("read a lease", ref, err)
+		s.warn("cannot prepare a job for its site", ref, err)
 		return nil
 	case unconfirmed && lease.WorkFolderID != workFolder: // its files would be in the wrong folder
 		s.warn("cannot take a job back from a site", ref, s.takeBack(ctx, ref, "it uses a different work directory now", false))

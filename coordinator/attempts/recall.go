@@ -46,5 +46,6 @@ func (s *Service) recalledJobs(
 
 // recallUnconfirmed takes a lease back without asking its site, which may not start a code before the confirmation.
 func (s *Service) recallUnconfirmed(ctx context.Context, ref siteapi.AttemptRef) {
-	s.warn("take back a lease", ref, s.takeBack(ctx, ref, "the job was recalled before the site confirmed it", false))
+	s.warn("cannot take back a job that its site has not confirmed",
+		ref, s.takeBack(ctx, ref, "the job was recalled before the site confirmed it", false))
 }

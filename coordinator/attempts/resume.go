@@ -29,14 +29,15 @@ func (s *Service) resume(ctx context.Context, site, workFolder string, ref sitea
 	case errors.Is(err, state.ErrNotFound):
 		return false
 	case err != nil:
-		s.warn("cannot read whether an attempt can continue", ref, err)
+		s.warn("cannot check whether an attempt that a site reports may continue", ref, err)
 		return true
 	case ids.IsSiteOfOther(site, job.Owner):
 		return false
 	case ref.Epoch > job.Epoch:
 		return s.resumeUnknown(ctx, site, workFolder, ref, job)
 	case canResume: // it was given up because its site was silent, or had lost the work folder
-		s.warn("continue an attempt", ref, s.reportFor(ctx, site, ref, state.AttemptLeased))
+		s.warn("cannot continue an attempt that was given up, and that its site has reported again",
+			ref, s.reportFor(ctx, site, ref, state.AttemptLeased))
 	}
 	return canResume
 }
@@ -66,7 +67,7 @@ func (s *Service) resumeUnknown(
 			Energy: s.energyOf(site),
 		})
 	}
-	s.warn("continue an attempt that is not in the backup", ref, err)
+	s.warn("cannot continue an attempt that a site reports, but that is not in the restored backup", ref, err)
 	return true
 }
 

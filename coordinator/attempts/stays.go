@@ -22,7 +22,8 @@ import (
 // nothing, it waits for news, at most as long as the request allows.
 func (s *Service) Stays(ctx context.Context, site string, r siteapi.StaysRequest) (*siteapi.StaysResponse, error) {
 	if max(len(r.Stays), len(r.Jobs)) > siteapi.MaxStays {
-		return nil, fmt.Errorf("%w: a site keeps at most %d results", command.ErrTooLarge, siteapi.MaxStays)
+		return nil, fmt.Errorf("%w: a site's request may list at most %d results that are kept at the site",
+			command.ErrTooLarge, siteapi.MaxStays)
 	}
 	sub := s.cfg.Hub.Subscribe(watch.Site(state.StayTopic(site)))
 	defer sub.Close()
@@ -85,7 +86,8 @@ func ChangeStays(ctx context.Context, log command.Log, changes []*command.Change
 func (s *Service) WantStays(ctx context.Context, results []state.Staying) error {
 	changes, noRoom := SendRequests(s.cfg.State, s.cfg.Files, results)
 	if noRoom != nil {
-		s.cfg.Logger.Warn("a job needs a result that cannot be sent; will try again", "error", noRoom)
+		s.cfg.Logger.Warn("a job needs a result that is kept at a site, but the coordinator cannot receive that "+
+			"result now; will try again", "error", noRoom)
 	}
 	return ChangeStays(ctx, s.cfg.Log, changes)
 }

@@ -74,7 +74,8 @@ func (s *Service) sealStay(ctx context.Context, a Attempt, r siteapi.SealRequest
 		}
 	}
 	if _, err = s.propose(ctx, a, stay.Command(command.ChangeStay_SEND)); err == nil {
-		s.warn("discard an upload", siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}, s.cfg.Uploads.Discard(ctx, a.Job, a.Epoch))
+		s.warn("cannot delete the temporary upload of a result that was kept at its site",
+			siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}, s.cfg.Uploads.Discard(ctx, a.Job, a.Epoch))
 	}
 	return answer, err
 }

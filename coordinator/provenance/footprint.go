@@ -75,7 +75,7 @@ func (t *traversal) footprint() (*userapi.Footprint, error) {
 	}
 	note(hidden, "Jobs that are deleted, or that you may not read, are left out: %d.")
 	note(imported, "Imported jobs are left out, because their usage is not known: %d.")
-	note(running, "For unfinished jobs, only earlier attempts are counted. Unfinished jobs: %d.")
+	note(running, "Jobs that have not finished: %d. Only their earlier attempts are counted.")
 	view.Notes = notes
 	return view, err
 }

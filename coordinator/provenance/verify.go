@@ -252,15 +252,17 @@ func (e *evidence) checkResults(r *Report) {
 		case o.Collection:
 			r.add(
 				"result "+o.Id+": manifest", int64(len(listed)) == int64(o.Files),
-				fmt.Sprintf("%d of %d files are listed", len(listed), o.Files),
+				fmt.Sprintf("%d of %d files are in the job's list of output files", len(listed), o.Files),
 			)
 		case len(listed) != 1:
-			r.add("result "+o.Id+": manifest", false, fmt.Sprintf("%d files are listed instead of one", len(listed)))
+			r.add("result "+o.Id+": manifest", false, fmt.Sprintf("the job's list of output files has %d files "+
+				"for this result instead of one", len(listed)))
 		default:
 			same := listed[0].Sha256 == o.Sha256 && listed[0].Size == o.Size
 			r.add(
 				"result "+o.Id+": manifest", same,
-				choose(same, "SHA-256 "+o.Sha256, "the manifest has "+listed[0].Sha256),
+				choose(same, "SHA-256 "+o.Sha256, "the job's list of output files has the SHA-256 "+
+					listed[0].Sha256),
 			)
 		}
 	}
@@ -283,7 +285,7 @@ type storedFile struct {
 // checkFiles compares the content of all files of the job with their hashes. It drops the manifest and its hold.
 func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence, manifest *meter.Hold) error {
 	if uws.Phase(e.job.Phase) == uws.Archived {
-		r.add("files", true, "they were deleted at the end of their retention; their hashes are kept")
+		r.add("files", true, "the files were deleted at the end of their retention; their hashes are kept")
 		return nil
 	}
 
@@ -369,7 +371,7 @@ func (s *Service) checkFolderInput(ctx context.Context, r *Report, what string, 
 		return err
 	}
 	if err != nil {
-		r.add(what+": content", false, "their list cannot be read")
+		r.add(what+": content", false, "the list of these files cannot be read")
 		return nil
 	}
 	files := make([]storedFile, 0, list.Files())

@@ -127,15 +127,15 @@ func (f *siteFragment) checkChain(r *Report, name string, p *siteapi.FragmentPay
 	name += ": chain"
 	switch {
 	case slices.ContainsFunc(f.twins, isFork):
-		r.add(name, false, fmt.Sprintf("number %d of %s was used twice for signed records: a copy of the site's "+
-			"state directory or key was in use",
+		r.add(name, false, fmt.Sprintf("number %d of the site %s was used twice for signed records, so a copy of "+
+			"the site's state directory or key was in use",
 			p.Number, p.Site))
 	case previousDiffers:
-		r.add(name, false, fmt.Sprintf("the site's previous signed record (fragment %d) has another hash than "+
+		r.add(name, false, fmt.Sprintf("the site's previous signed record (number %d) does not have the hash that "+
 			"this record states for it", p.Number-1))
 	case f.nextDiffers(p):
-		r.add(name, false, fmt.Sprintf("the site's next signed record (fragment %d) states another record than "+
-			"this one as its predecessor", p.Number+1))
+		r.add(name, false, fmt.Sprintf("the site's next signed record (number %d) should refer back to this "+
+			"record, but refers to another one", p.Number+1))
 	default:
 		r.add(name, true, fmt.Sprintf("number %d of %s%s", p.Number, p.Site, previous))
 		exists := func(o *siteFragment) bool { return !o.isErased() }
@@ -154,9 +154,9 @@ func (f *siteFragment) findPrevious(p *siteapi.FragmentPayload) (remark string, 
 	case slices.ContainsFunc(f.previous, func(o *siteFragment) bool { return !o.isErased() && !f.areApart(p, o.payload()) }):
 		return "", true
 	case slices.ContainsFunc(f.previous, (*siteFragment).isErased):
-		return "; the previous fragment was erased with its job", false
+		return "; the site's previous signed record was erased with its job", false
 	}
-	return "; the previous fragment never arrived", false
+	return "; the site's previous signed record never arrived", false
 }
 
 // nextDiffers reports whether the next fragment of the series follows another fragment than this one.

@@ -24,8 +24,8 @@ func (e *evidence) checkFragments(r *Report) {
 		case i >= 0:
 			e.checkFragment(r, what, a, e.fragments[i])
 		case a.Fragment != 0:
-			r.add(what+": signature", false, fmt.Sprintf("the site's signed record is not on the server: fragment "+
-				"%d of %s is missing", a.Fragment, a.Site))
+			r.add(what+": signature", false, fmt.Sprintf("the site's signed record is not on the server: number "+
+				"%d of the site %s is missing", a.Fragment, a.Site))
 		case a.State == state.AttemptCommitted:
 			r.add(what+": signature", false, "the site signed nothing about this attempt")
 		}
@@ -46,7 +46,8 @@ func (e *evidence) checkFragment(r *Report, what string, a *state.Attempt, f *si
 	isSubject := payload.Site == a.Site && f.record.Site == a.Site && payload.ClusterID == e.cluster &&
 		payload.Job == a.Job && payload.Epoch == a.Epoch && a.Fragment == number
 	r.add(what+": subject", isSubject, choose(isSubject,
-		fmt.Sprintf("fragment %d of %s is about this attempt", number, a.Site), "the site's signed record is "+
+		fmt.Sprintf("the signed record number %d of the site %s describes this attempt, as it should",
+			number, a.Site), "the site's signed record is "+
 			"about another attempt"))
 
 	e.compareWithState(r, what, a, payload)

@@ -40,7 +40,7 @@ func (s *Service) checkProject(ctx context.Context, p auth.Principal, r *Report,
 
 	project, err := s.viewProject(ctx, p, j, false)
 	if content.IsUnreadable(err) {
-		r.add("inputs from the project: content", false, "their list cannot be read")
+		r.add("inputs from the project: content", false, "the list of these files cannot be read")
 		return nil
 	}
 	if err != nil {

@@ -157,7 +157,7 @@ func (a *attemptFolder) discard(ctx context.Context) error {
 	}
 	for _, name := range []string{a.sealFile(), a.sealFile() + sealTemp} {
 		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("remove a seal: %w", err)
+			return fmt.Errorf("remove a list of verified uploads: %w", err)
 		}
 	}
 	_ = os.Remove(filepath.Dir(a.dir)) // the job's directory, unless another attempt is in it

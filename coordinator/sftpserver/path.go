@@ -42,7 +42,7 @@ func parseTarget(p string) (target, error) {
 
 	job, rest, below := strings.Cut(rest, "/")
 	if !ids.ValidJob(job) {
-		return target{}, fmt.Errorf("want /<job>/<epoch>/<path>: not a job id: %w", ErrBadPath)
+		return target{}, fmt.Errorf("the path must be /<job>/<epoch>/<path>, but its first part is not a job id: %w", ErrBadPath)
 	}
 	if !below {
 		return target{job: job}, nil
@@ -51,7 +51,8 @@ func parseTarget(p string) (target, error) {
 	number, rel, below := strings.Cut(rest, "/")
 	epoch, err := strconv.ParseUint(number, 10, 64)
 	if err != nil || epoch == 0 || strconv.FormatUint(epoch, 10) != number {
-		return target{}, fmt.Errorf("want /<job>/<epoch>/<path>: not an epoch: %w", ErrBadPath)
+		return target{}, fmt.Errorf("the path must be /<job>/<epoch>/<path>, but its second part is not an "+
+			"attempt number (epoch): %w", ErrBadPath)
 	}
 	if !below {
 		return target{job: job, epoch: epoch}, nil

@@ -14,7 +14,8 @@ import (
 const maxSpans = 1024
 
 // errScattered is returned for a file with more than maxSpans separate pieces.
-var errScattered = errors.New("too many separate pieces: write the file roughly from its start to its end")
+var errScattered = errors.New("the file arrives in too many separate pieces: write the file roughly from its " +
+	"start to its end")
 
 // span is the half-open range [from, to) of a file's bytes.
 type span struct{ from, to int64 }

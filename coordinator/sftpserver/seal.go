@@ -60,7 +60,7 @@ type SealError struct{ Problems []Problem }
 func (e *SealError) Error() string {
 	const show = 3
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d files differ from the manifest:", len(e.Problems))
+	fmt.Fprintf(&b, "%d uploaded files differ from the agent's list of output files:", len(e.Problems))
 	for i, p := range e.Problems {
 		if i == show {
 			b.WriteString(" …")
@@ -73,7 +73,7 @@ func (e *SealError) Error() string {
 
 // ErrManifest is returned for a manifest that is invalid in itself: with a bad path, a duplicate path, a negative size
 // or a malformed SHA-256.
-var ErrManifest = errors.New("malformed manifest")
+var ErrManifest = errors.New("the agent's list of output files is malformed")
 
 // Seal makes an attempt's files durable. When it returns nil, the files of the manifest are in the content store and
 // would survive a power cut, and the attempt accepts no more uploads. The steps are:
@@ -117,7 +117,7 @@ func (us *Uploads) seal(
 	}
 	if a.is(sealed) {
 		if !maps.Equal(want, a.manifest) {
-			return fmt.Errorf("with another manifest: %w", ErrSealed)
+			return fmt.Errorf("the agent sent a different list of output files than before: %w", ErrSealed)
 		}
 		return us.moveToStore(a, manifest)
 	}
@@ -346,7 +346,7 @@ func (a *attemptFolder) forgetMoved(rel string) {
 // unseal removes the seal, so that files can be uploaded again.
 func (a *attemptFolder) unseal() error {
 	if err := os.Remove(a.sealFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("remove a seal: %w", err)
+		return fmt.Errorf("remove a list of verified uploads: %w", err)
 	}
 	a.inStore = false
 	a.mu.Lock()
@@ -367,22 +367,22 @@ type sealDocument struct {
 func writeSeal(name string, manifest []ManifestFile) error {
 	f, err := os.OpenFile(name+sealTemp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return content.DiskError("write the seal", err)
+		return content.DiskError("write the list of verified uploads", err)
 	}
 	defer f.Close()
 	w := bufio.NewWriter(f)
 	if err := json.NewEncoder(w).Encode(sealDocument{Version: 1, Files: manifest}); err != nil {
-		return content.DiskError("write the seal", err)
+		return content.DiskError("write the list of verified uploads", err)
 	}
 	if err := w.Flush(); err != nil {
-		return content.DiskError("write the seal", err)
+		return content.DiskError("write the list of verified uploads", err)
 	}
 	if err := f.Sync(); err != nil {
-		return content.DiskError("sync the seal", err)
+		return content.DiskError("sync the list of verified uploads", err)
 	}
 
 	if err := os.Rename(name+sealTemp, name); err != nil {
-		return fmt.Errorf("write the seal: %w", err)
+		return fmt.Errorf("write the list of verified uploads: %w", err)
 	}
 	if err := atomicfile.SyncDir(filepath.Dir(name)); err != nil {
 		return err
@@ -397,15 +397,16 @@ func readSeal(name string) (map[string]ManifestFile, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read a seal: %w", err)
+		return nil, fmt.Errorf("read a list of verified uploads: %w", err)
 	}
 	var doc sealDocument
 	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, fmt.Errorf("read the seal %s: %w", filepath.Base(name), err)
+		return nil, fmt.Errorf("read the list of verified uploads %s: %w", filepath.Base(name), err)
 	}
 	if doc.Version != 1 {
 		return nil, fmt.Errorf(
-			"the seal %s has version %d; this program supports version 1", filepath.Base(name), doc.Version,
+			"the list of verified uploads %s has format version %d, but this program reads only version 1; use "+
+				"the version of consort that wrote the list", filepath.Base(name), doc.Version,
 		)
 	}
 	return checkManifest(doc.Files)

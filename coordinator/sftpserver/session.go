@@ -132,7 +132,7 @@ func (s *session) Filewrite(r *sftp.Request) (io.WriterAt, error) {
 func (s *session) takeHandle() error {
 	if s.handles.Add(1) > int32(s.server.cfg.MaxHandles) {
 		s.handles.Add(-1)
-		return fmt.Errorf("%d files are open: %w", s.server.cfg.MaxHandles, ErrLimit)
+		return fmt.Errorf("this SFTP session already has %d open files: %w", s.server.cfg.MaxHandles, ErrLimit)
 	}
 	return nil
 }

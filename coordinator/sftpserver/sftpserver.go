@@ -39,7 +39,7 @@ var (
 	// ended or does not exist. It is the same for all of these, so that sites cannot find out about jobs of others.
 	ErrNoLease = errors.New("this site has no right to upload files for this job and attempt (epoch)")
 	// ErrSealed is returned for changes of files that are sealed, or are being sealed.
-	ErrSealed = errors.New("the attempt's files are sealed: they were verified, and cannot change any more")
+	ErrSealed = errors.New("the attempt's uploaded files were already verified, and cannot change any more")
 	// ErrLimit is returned for an upload that exceeds a limit of its lease or of the server.
 	ErrLimit = errors.New("upload limit reached")
 	// errLeaseLimit is ErrLimit for a limit of the lease, which stays the same at each try.
@@ -78,7 +78,7 @@ type Uploads struct {
 // on the same file system.
 func New(store *content.Store, dir string, leases Leases, logger *slog.Logger) (*Uploads, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the folder of uploads: %w", err)
+		return nil, fmt.Errorf("create the directory for uploads: %w", err)
 	}
 	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil {
 		return nil, err
@@ -234,7 +234,8 @@ func (us *Uploads) DiscardExcept(ctx context.Context, keep func(job string, epoc
 		if keep(id.job, id.epoch) {
 			continue
 		}
-		us.log.DebugContext(ctx, "deleting an upload whose attempt may no longer deliver files", "job", id.job, "epoch", id.epoch)
+		us.log.DebugContext(ctx, "deleting the uploaded files of an attempt that may no longer deliver results",
+			"job", id.job, "epoch", id.epoch)
 		if err := us.Discard(ctx, id.job, id.epoch); err != nil {
 			return err
 		}

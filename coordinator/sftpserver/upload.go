@@ -26,7 +26,8 @@ const (
 )
 
 // errRewrite is returned for a write that would change hashed bytes.
-var errRewrite = errors.New("these bytes were received before and differ: truncate or remove the file to start again")
+var errRewrite = errors.New("this part of the file was already received with different bytes: truncate or remove " +
+	"the file to start again")
 
 // upload is one uploaded file. It exists longer than the connections that write it.
 type upload struct {
@@ -121,7 +122,7 @@ func (u *upload) countGrowth(a *attemptFolder, l Lease, end int64) error {
 	}
 	if total := a.bytes.Add(more); l.MaxBytes > 0 && total > l.MaxBytes {
 		a.bytes.Add(-more)
-		return fmt.Errorf("all files have %d bytes, the limit is %d: %w", total, l.MaxBytes, errLeaseLimit)
+		return fmt.Errorf("the attempt's files total %d bytes, the limit is %d: %w", total, l.MaxBytes, errLeaseLimit)
 	} else if err := a.count(l, total, 0); err != nil {
 		a.bytes.Add(-more)
 		return err

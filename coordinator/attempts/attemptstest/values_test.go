@@ -46,5 +46,5 @@ func TestUnreadableValuesLeaveANote(t *testing.T) {
 
 	w.WantPhase(job, "COMPLETED")
 	w.wantValues(job, "null")
-	w.WantWords(w.snapshot(job), "the values of output answer cannot be read: it is not valid JSON: line 3")
+	w.WantWords(w.snapshot(job), "the values of output answer cannot be read: the file is not valid JSON: line 3")
 }
