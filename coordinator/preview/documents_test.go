@@ -168,7 +168,7 @@ func TestLimitsOfDocuments(t *testing.T) {
 		"is too large to show":           fileOf("a.ipynb", "", attached),
 		"document is too large":          fileOf("a.html", "", "<p "+strings.Repeat("a ", 2<<20)+">"),
 		"large to show here; download":   fileOf("a.html", "", `<p a="`+strings.Repeat("<", 7<<20)+`">`),
-		"has too many parts":             fileOf("a.ipynb", "", `{"cells": [`+strings.Repeat("{},", 300_000)),
+		"has too many cells or outputs":  fileOf("a.ipynb", "", `{"cells": [`+strings.Repeat("{},", 300_000)),
 		"This is not a Jupyter notebook": fileOf("a.ipynb", "", `{"cells": [`),
 	} {
 		checkHas(t, f.Name, documentOf(t, f), want)

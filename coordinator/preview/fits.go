@@ -168,7 +168,7 @@ func (hdu *HDU) whyNoPicture() string {
 	_, length := hdu.line()
 	switch short, long := min(hdu.Width, hdu.Height), max(hdu.Width, hdu.Height); {
 	case short > 1 && long/short > MaxSide, length == 1, long == 1 && hdu.Compressed:
-		return "No image: it would be only a line."
+		return "No image: the data are so narrow that the image would be only a line."
 	case short == 1 && length > maxPoints:
 		return sentence("no plot: " + errPoints.Error())
 	}

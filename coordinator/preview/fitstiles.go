@@ -66,7 +66,7 @@ func newTileReader(hdu *HDU) (*tileReader, error) {
 	case r.method != "RICE_ONE" && !slices.Contains(tileMethods, r.method):
 		return nil, fmt.Errorf("the compression %q is not supported; supported: %s", r.method, strings.Join(tileMethods, ", "))
 	case r.width < 1 || r.height < 1 || r.depth < 1 || min(h.Integer("ZTILE4", 1), h.Integer("ZNAXIS4", 1)) > 1:
-		return nil, errors.New("the tiles are not parts of one cube")
+		return nil, errors.New("the tiles of the compressed image do not form one image or cube")
 	case pixels < 0 || pixels > maxTiledPixels/r.depth || r.width*r.height > maxTilePixels/r.depth ||
 		ceilDiv(hdu.Width, r.width)*ceilDiv(hdu.Height, r.height) > maxTiles:
 		return nil, errors.New("the compressed image is too large")

@@ -11,7 +11,7 @@ import (
 )
 
 // errLimit is returned for reading more of a file than a preview may.
-var errLimit = errors.New("read limit of previews reached")
+var errLimit = errors.New("the preview would have to read too much of the file")
 
 const (
 	pageSize = 32 << 10

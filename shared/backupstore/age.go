@@ -89,7 +89,7 @@ func (keys Identities) decrypt(r io.Reader) (io.Reader, error) {
 	}
 	plain, err := age.Decrypt(r, keys...)
 	if wrong := new(age.NoIdentityMatchError); errors.As(err, &wrong) {
-		return nil, errors.New("it is encrypted for a key that is not in the --identity file")
+		return nil, errors.New("the backup is encrypted for a key that is not in the --identity file")
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: %w", backupfile.ErrDamaged, err)
 	}

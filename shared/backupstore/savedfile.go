@@ -27,7 +27,7 @@ func (e *FileError) Error() string {
 	return fmt.Sprintf("%s: %v", e.Path, cause)
 }
 
-var errChanged = errors.New("its content has changed")
+var errChanged = errors.New("the file's content has changed")
 
 // savedFile reads a stored file from a folder, and checks it.
 type savedFile struct {

@@ -86,9 +86,9 @@ func TestDecodeErrors(t *testing.T) {
 		{"\ufeffname = 5", `c.toml:1: name: must be a string, not an integer`},
 		{"\n[htp.limits]\na = 1\n[htp.other]", `c.toml:2: htp: unknown key; allowed: name, http, site, any`},
 		{"[[http.a.b]]\nc = 1", `c.toml:1: http.a: unknown key; allowed: listen, timeout, body`},
-		{"any = " + strings.Repeat("[", 40) + strings.Repeat("]", 40), `c.toml:1: nested deeper than 32 levels`},
-		{strings.Repeat("a.", 40) + "b = 1", `c.toml:1: nested deeper than 32 levels`},
-		{"any = " + strings.Repeat("[", 1<<19), `c.toml:1: nested deeper than 32 levels`},
+		{"any = " + strings.Repeat("[", 40) + strings.Repeat("]", 40), `c.toml:1: tables or arrays are nested deeper than 32 levels`},
+		{strings.Repeat("a.", 40) + "b = 1", `c.toml:1: tables or arrays are nested deeper than 32 levels`},
+		{"any = " + strings.Repeat("[", 1<<19), `c.toml:1: tables or arrays are nested deeper than 32 levels`},
 		{strings.Repeat("#", MaxFile+1), `c.toml: the file is larger than 1 MiB`},
 	} {
 		err := Decode("c.toml", []byte(c.toml), new(sample))

@@ -51,7 +51,7 @@ func Locate(data []byte) (*Positions, error) {
 		}
 	}
 	if at := tooDeep(data); at >= 0 {
-		return p, &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
+		return p, &syntaxError{at, fmt.Sprintf("tables or arrays are nested deeper than %d levels", MaxDepth)}
 	}
 	w := walker{Positions: p, last: map[string]int{}}
 	w.parser.Reset(data)
@@ -236,7 +236,7 @@ func (w *walker) visitValue(path []string, n *unstable.Node, at int) error {
 func (w *walker) checkLimits(path []string, at int) error {
 	switch {
 	case len(path) > MaxDepth:
-		return &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
+		return &syntaxError{at, fmt.Sprintf("tables or arrays are nested deeper than %d levels", MaxDepth)}
 	case len(w.entries) >= maxEntries:
 		return &syntaxError{at, fmt.Sprintf("the file has more than %d keys and values", maxEntries)}
 	case pathLen(path) > maxKey:

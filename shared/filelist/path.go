@@ -26,16 +26,16 @@ func CheckPath(p string) error {
 		return fmt.Errorf("a path must have 1 to %d bytes, not %d: %w", MaxPath, len(p), ErrBadPath)
 	}
 	if !utf8.ValidString(p) {
-		return fmt.Errorf("not UTF-8: %w", ErrBadPath)
+		return fmt.Errorf("the path is not UTF-8: %w", ErrBadPath)
 	}
 	if i := strings.IndexFunc(p, unicode.IsControl); i >= 0 {
-		return fmt.Errorf("control character at byte %d: %w", i, ErrBadPath)
+		return fmt.Errorf("the path has a control character at byte %d: %w", i, ErrBadPath)
 	}
 
 	depth := 0
 	for name := range strings.SplitSeq(p, "/") {
 		if depth++; depth > MaxDepth {
-			return fmt.Errorf("more than %d directories deep: %w", MaxDepth, ErrBadPath)
+			return fmt.Errorf("the path is more than %d directories deep: %w", MaxDepth, ErrBadPath)
 		}
 		if name == "" || name == "." || name == ".." {
 			return fmt.Errorf("component %q: %w", name, ErrBadPath)

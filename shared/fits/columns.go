@@ -49,7 +49,7 @@ func (h *Header) Columns() ([]Column, error) {
 			return nil, fmt.Errorf("TFORM%s has the unknown format %q", c.Number, form)
 		}
 		if end = c.Offset + c.Size; c.Offset < 0 || c.Offset > MaxSize || end > h.Integer("NAXIS1", 0) {
-			return nil, fmt.Errorf("column %d is outside of the rows", i+1)
+			return nil, fmt.Errorf("according to the header, column %d lies outside the table's rows", i+1)
 		}
 		columns = append(columns, c)
 	}

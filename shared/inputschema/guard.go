@@ -251,7 +251,7 @@ func (s *Schema) compilePattern(text string) (jsonschema.Regexp, error) {
 	const maxPattern, stepsOfClass = 100_000, 200
 	s.check.count(len(text) / 8)
 	if len(text) > maxPattern {
-		return nil, fmt.Errorf("it is longer than %d bytes", maxPattern)
+		return nil, fmt.Errorf("the pattern is longer than %d bytes", maxPattern)
 	}
 	cost := definition.CostOfPattern(text)
 	switch {
@@ -260,7 +260,7 @@ func (s *Schema) compilePattern(text string) (jsonschema.Regexp, error) {
 			panic(stop{err})
 		}
 	case cost.Memory > maxRoom/2:
-		return nil, fmt.Errorf("reading it needs more than %d MiB of memory", maxRoom/2>>20)
+		return nil, fmt.Errorf("reading the pattern needs more than %d MiB of memory", maxRoom/2>>20)
 	case cost.Memory > s.check.room/2:
 		panic(stop{errRoom})
 	}

@@ -139,7 +139,7 @@ func (l *fileLoader) Load(address string) (any, error) {
 	name, _ = url.PathUnescape(name)
 	file, exists := l.files[name]
 	if !isOurs || !exists {
-		return nil, errors.New(`it is not listed in "files"`)
+		return nil, errors.New(`the file is not listed in the definition's "files"`)
 	}
 	data, err := readStart(file)
 	if l.err = err; err != nil {

@@ -189,8 +189,8 @@ func TestCheckBundle(t *testing.T) {
 		"{\n\"type\" 1}":                                         "schema.json:2: not valid JSON",
 		`{"allOf": [` + strings.Repeat("{},", maxParts) + "{}]}": "more than 20000 objects",
 		`{"type": "nothing"}`:                                    "schema.json: is not a valid JSON Schema",
-		`{"$ref": "https://schemas.example/a"}`:                  `it is not listed in "files"`,
-		`{"$ref": "../other.json"}`:                              `it is not listed in "files"`,
+		`{"$ref": "https://schemas.example/a"}`:                  `the file is not listed in the definition's "files"`,
+		`{"$ref": "../other.json"}`:                              `the file is not listed in the definition's "files"`,
 	} {
 		b, err := definition.FromFiles(map[string][]byte{
 			definition.MainFile: []byte(`format = 2

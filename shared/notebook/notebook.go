@@ -14,7 +14,7 @@ import (
 )
 
 // ErrTooLarge is returned for a notebook whose parts would need too much memory.
-var ErrTooLarge = errors.New("the notebook has too many parts")
+var ErrTooLarge = errors.New("the notebook has too many cells or outputs")
 
 // Notebook is the content of a file .ipynb.
 type Notebook struct {

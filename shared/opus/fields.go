@@ -67,7 +67,8 @@ func (m *importer) usable(names []string, kindOf func(name string) string) (kept
 			m.changes.add("%s %s is left out: a variable with this name would change how programs start", kind, name)
 		default:
 			if !isVariable(name) {
-				m.changes.add("%s %.60q is not set as a variable, because bash does not allow this name", kind, name)
+				m.changes.add("%s %.60q is not passed to the script as a variable, because bash does not allow "+
+					"this name", kind, name)
 			}
 			kept = append(kept, name)
 		}
@@ -170,7 +171,8 @@ func (m *importer) setFile(t *table, file string) (many bool) {
 
 	pattern := path.Clean(stars.ReplaceAllString(alternatives.ReplaceAllString(cmp.Or(file, t.name), "*"), "*"))
 	if alternatives.MatchString(file) || strings.Contains(expanded.ReplaceAllString(file, ""), "$") {
-		m.changes.add("result %s contains the files that match %q, not %.60q; check this", t.name, pattern, file)
+		m.changes.add("result %s contains the files that match %q, because Consort cannot expand the shell syntax "+
+			"in %.60q; check that this pattern selects the right files", t.name, pattern, file)
 	}
 	if hasSeveral := len(strings.Fields(pattern)) > 1; last > 0 || hasSeveral {
 		t.lateFiles = pattern

@@ -140,7 +140,7 @@ func (m *importer) setLimit(t *table, key string, limit *value, usual string, be
 	text := limit.Text
 	bound, err := typed.ParseNumber(text)
 	if n, usualErr := typed.ParseNumber(usual); err == nil && usualErr == nil && n.Compare(bound) == beyond {
-		m.changes.add("parameter %s: %s was changed to %s, because the default was out of range", t.name, key, usual)
+		m.changes.add("parameter %s: its limit %s was changed to %s, because the default was out of range", t.name, key, usual)
 		text = usual
 	}
 	t.set(key, number(text))

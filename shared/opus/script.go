@@ -53,7 +53,8 @@ func exportScript(b *definition.Bundle, report *Report) (string, error) {
 			continue
 		}
 		if in.Multiplicity.Many() {
-			report.add("input %s: the script does not put its files into %s", in.Name, in.File)
+			report.add("input %s takes several files, and the exported script does not put its files into %s; add "+
+				"that by hand", in.Name, in.File)
 			continue
 		}
 		fmt.Fprintf(&out, "if [ -f \"$%[1]s\" ] && [ \"$%[1]s\" != %[2]s ]; then install -D -- \"$%[1]s\" %[2]s; fi\n",

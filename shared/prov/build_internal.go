@@ -135,7 +135,7 @@ func checkAcyclic(g *Graph, kinds ...Kind) error {
 			next[st.Ref(0)] = append(next[st.Ref(0)], st.Ref(1))
 		}
 		if at, found := findCycle(nodes, next); found {
-			return fmt.Errorf("%w: %v leads from %s back to itself", ErrConflict, k, at)
+			return fmt.Errorf("%w: the relation %v forms a cycle that leads from %s back to itself", ErrConflict, k, at)
 		}
 	}
 	return nil

@@ -224,7 +224,7 @@ func (in *internalReader) readInstances(k *internalSection, key string, d *json.
 		}
 	}
 	if id == JobID(in.job) && k.kind != Activity {
-		return fmt.Errorf("%w: %s is an activity", ErrConflict, currentJob)
+		return fmt.Errorf("%w: %s stands for the job, so it must be declared as an activity", ErrConflict, currentJob)
 	}
 
 	return readEach(d, func(t json.Token) error {

@@ -35,10 +35,10 @@ func parseJSON(text string) (*Set, error) {
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			err = fmt.Errorf("line %d: %w", 1+bytes.Count(data[:max(syntax.Offset-1, 0)], []byte("\n")), err)
 		}
-		return nil, fmt.Errorf("it is not valid JSON: %w", err)
+		return nil, fmt.Errorf("the file is not valid JSON: %w", err)
 	}
 	if whole = onlyElement(whole); whole[0] != '{' {
-		return nil, errors.New(`it must be one JSON object, such as {"period": 11.0}`)
+		return nil, errors.New(`the file must contain one JSON object, such as {"period": 11.0}`)
 	}
 	return readMembers(json.NewDecoder(bytes.NewReader(whole)))
 }

@@ -173,7 +173,7 @@ func (s *Set) completeUnits(d *definition.Definition) {
 	for i, v := range s.Values {
 		declared, _, _ := d.Returned(v.Name)
 		if v.Unit != "" && declared != "" && !units.Same(v.Unit, declared) {
-			s.notef("%s has the unit %s in the file, but the definition declares %s", v.Name, v.Unit, declared)
+			s.notef("the value %s has the unit %s in the file, but the definition declares %s", v.Name, v.Unit, declared)
 		}
 
 		of := slices.IndexFunc(s.Values, func(other Value) bool { return other.Name+definition.ErrorSuffix == v.Name })

@@ -73,7 +73,7 @@ func TestRead(t *testing.T) {
 		{"", "", "the file is empty"},
 		{"\x89PNG\x00\x01", "", "neither JSON nor a table"},
 		{"{\"a\": 1}\n{\"a\": 2}", "", "not valid JSON: line 2"},
-		{"[1, 2]", "", "must be one JSON object"},
+		{"[1, 2]", "", "must contain one JSON object"},
 		{`{"a": 1, "a": 2}`, "", `two values have the name "a"`},
 		{`{"a\n": 1}`, "", "must be one line"},
 		{"a,b\n1,2\n3,4\n", "", "more than one row"},

@@ -14,8 +14,10 @@ import (
 const maxWaiting = 512 << 20
 
 var (
-	errNoGraph       = errors.New(`it must be one JSON object with one "@graph", a list of entities that each have an "@id"`)
-	errLargeMetadata = errors.New("an entity is too large, or too many entities were added or moved")
+	errNoGraph = errors.New(`the metadata must be one JSON object with one "@graph", a list of entities ` +
+		`that each have an "@id"`)
+	errLargeMetadata = errors.New("an entity in the metadata is too large, or too many entities were added or " +
+		"reordered after the export")
 )
 
 // graphReader reads the entities of ro-crate-metadata.json, which may come from anybody. A large study has millions of
@@ -203,7 +205,7 @@ func (r *graphReader) takeAny() (e entity, err error) {
 	}
 
 	if e != nil && r.taken[maphash.String(r.seed, e.id())] {
-		return nil, fmt.Errorf("it describes %.200q twice", e.id())
+		return nil, fmt.Errorf("the metadata describes the entity %.200q twice", e.id())
 	}
 	return e, err
 }

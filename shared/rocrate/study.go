@@ -87,11 +87,11 @@ func newLines(r io.Reader) *bufio.Scanner {
 
 func decodeLine(lines *bufio.Scanner, into any) error {
 	if !lines.Scan() && !errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return cmp.Or(lines.Err(), errors.New("a record is missing"))
+		return cmp.Or(lines.Err(), errors.New("the file ends too early: a line is missing"))
 	}
 	line := lines.Bytes()
 	if lines.Err() != nil || bytes.Count(line, []byte(",")) > study.MaxSteps && hasTooMany(line) {
-		return errors.New("a record is too large")
+		return errors.New("a line of the file is too large")
 	}
 	return json.Unmarshal(line, into)
 }
@@ -155,7 +155,7 @@ func (s *Study) Jobs(step int) iter.Seq2[*userapi.JobRecord, error] {
 			}
 		}
 		if lines.Scan() || lines.Err() != nil {
-			yield(nil, fmt.Errorf("%s has more jobs than its step declares, or is damaged", s.jobsFile(step)))
+			yield(nil, fmt.Errorf("the file %s has more jobs than its step declares, or is damaged", s.jobsFile(step)))
 		}
 	}
 }

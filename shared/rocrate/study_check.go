@@ -96,7 +96,7 @@ func (a *Archive) Check(ctx context.Context) (*Report, error) {
 // checkItem also copies the content, unless the item is absent or checked already.
 func (c *checker) checkItem(item Item, to io.Writer) error {
 	if !ids.ValidSHA256(item.SHA256) || item.Size < 0 {
-		return fmt.Errorf("the record of %s is malformed", item.Place)
+		return fmt.Errorf("the crate lists a malformed SHA-256 or size for the file %s", item.Place)
 	}
 	c.items++
 	if !c.hasPlace(item.Place) || c.seen[item.Place] {
@@ -111,7 +111,7 @@ func (c *checker) checkItem(item Item, to io.Writer) error {
 		return err
 	}
 	if n, _ := f.Read(c.buffer); n > 0 {
-		return fmt.Errorf("%s is larger than its record states", item.Place)
+		return fmt.Errorf("the file %s is larger than its record states", item.Place)
 	}
 	c.seen[item.Place] = true
 	c.add(item)
@@ -135,7 +135,7 @@ func (c *checker) checkCode(i int) error {
 
 		var text bytes.Buffer
 		if c.loaded += item.Size; item.Size > definition.MaxFileSize || c.loaded > maxSources || !c.hasPlace(item.Place) {
-			return fmt.Errorf("%s is missing, or the codes are too large", item.Place)
+			return fmt.Errorf("the file %s is missing, or the crate's codes are too large to check", item.Place)
 		}
 		if err := c.checkItem(item, &text); err != nil {
 			return err
@@ -154,7 +154,7 @@ func (c *checker) checkCode(i int) error {
 	name, version := study.SplitRef(code.Ref)
 	version, _ = ids.SplitDraft(version)
 	if !sameJSON(study.ExpectedCredit(d, code.Credit), code.Credit) || name != d.Name || version != d.Version && !d.IsPrivate() {
-		return fmt.Errorf("%s describes the code %s in a way that contradicts its definition", studyFile, code.Ref)
+		return fmt.Errorf("the file %s describes the code %s in a way that contradicts its definition", studyFile, code.Ref)
 	}
 	for _, item := range c.CodeItems(i) {
 		if err := c.checkItem(item, io.Discard); err != nil {
@@ -184,7 +184,7 @@ func (c *checker) checkStep(ctx context.Context, step int) error {
 		return ctx.Err()
 	})
 	if err == nil && !sameJSON(summary.Facts(), c.Steps[step].StepFacts) {
-		return fmt.Errorf("%s describes the %s in a way that contradicts the records of its jobs", studyFile, title)
+		return fmt.Errorf("the file %s describes the %s in a way that contradicts the records of its jobs", studyFile, title)
 	}
 	return cmp.Or(err, c.checkTable(c.TableFile(step), true))
 }
@@ -285,7 +285,7 @@ func (c *checker) checkTable(place string, isOfStep bool) error {
 	err = study.EditTable(io.Discard, f, func(row study.Row) error {
 		cells, isKnown := c.cells[row.Cell("job")]
 		if !isKnown && isOfStep && row.Cell("phase") == "COMPLETED" {
-			return fmt.Errorf("row %s has no record", row.Cell("row"))
+			return fmt.Errorf("the table lists row %s as completed, but the crate has no record of its job", row.Cell("row"))
 		}
 		for _, cell := range cells {
 			text := row.Cell(row.ColumnOf(cell))
@@ -293,7 +293,7 @@ func (c *checker) checkTable(place string, isOfStep bool) error {
 				text = cmp.Or(row.Fixed[cell.Name], text)
 			}
 			if study.AreOtherNumbers(text, cell.Text) {
-				return fmt.Errorf("row %s has %s = %s, but its job has %s", row.Cell("row"), cell.Name, text, cell.Text)
+				return fmt.Errorf("in the table, row %s has %s = %s, but its job has %s", row.Cell("row"), cell.Name, text, cell.Text)
 			}
 		}
 		return nil

@@ -75,7 +75,7 @@ func (m *metadataCheck) compare(want entity) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(got)) {
 		if slices.Contains(recordedProperties, key) && len(valuesOf(got[key])) > 0 {
-			return fmt.Errorf("%.200q has the property %q, but the records do not support it", id, key)
+			return fmt.Errorf("the entity %.200q has the property %q, but the crate's job records do not confirm it", id, key)
 		}
 		m.noteEdit("the property %.100q of %.200q", key, id)
 	}
@@ -148,7 +148,8 @@ func (m *metadataCheck) checkAdditions(hasPlace func(string) bool) error {
 		}
 		for _, result := range valuesOf(e["result"]) {
 			if place, _ := url.PathUnescape(result.text); strings.HasPrefix(place, "results/") {
-				return fmt.Errorf("%.200q claims the result %.200q, but the records have no such job", e.id(), place)
+				return fmt.Errorf("the entity %.200q claims the result %.200q, but the crate has no record of "+
+					"such a job", e.id(), place)
 			}
 		}
 		m.noteEdit("the entity %.200q", e.id())

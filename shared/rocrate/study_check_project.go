@@ -45,7 +45,7 @@ func (c *checker) checkProject(j JobItems) error {
 	case source == nil:
 		return nil
 	case source.Definition.Script == nil && j.Project != nil:
-		return errors.New("its record lists project files, but its code is not a script")
+		return errors.New("the job's record lists project files, but the job's code is not a script")
 	case source.Definition.Script == nil:
 		return nil
 	case c.folders[j.Code] == nil:

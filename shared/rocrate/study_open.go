@@ -52,7 +52,7 @@ func Open(name string) (*Archive, error) {
 	case info.Mode().IsRegular():
 		err = a.listZip(name, info.Size())
 	default:
-		err = errors.New("it is neither a file nor a directory")
+		err = errors.New("the path is neither a file nor a directory")
 	}
 	if err == nil {
 		err = a.readStudy()
@@ -72,9 +72,9 @@ func (a *Archive) addEntry(name string, mode fs.FileMode, f *zip.File) error {
 	case !fs.ValidPath(name) || strings.ContainsAny(name, `\:`) || !mode.IsRegular():
 		return fmt.Errorf("%.200q is a symbolic link, or its path could point outside the crate", name)
 	case a.hasPlace(name):
-		return fmt.Errorf("it contains %.200q twice", name)
+		return fmt.Errorf("the crate contains the file %.200q twice", name)
 	case len(a.entries) == MaxEntries:
-		return fmt.Errorf("it has more than %d files", MaxEntries)
+		return fmt.Errorf("the crate has more than %d files", MaxEntries)
 	}
 	a.entries[name] = f
 	return nil
@@ -114,8 +114,8 @@ func (a *Archive) listZip(name string, size int64) (err error) {
 	left := most
 	for _, f := range z.File {
 		if f.UncompressedSize64 > left {
-			return fmt.Errorf("it unpacks to more than %s, which is the limit for a zip file of its size; if you "+
-				"trust it, unpack it and give the directory instead", config.Size(most).Decimal())
+			return fmt.Errorf("the crate unpacks to more than %s, which is the limit for a zip file of its size; "+
+				"if you trust it, unpack it and give the directory instead", config.Size(most).Decimal())
 		}
 		left -= f.UncompressedSize64
 		if err := a.addEntry(strings.TrimPrefix(strings.TrimPrefix(f.Name, top), "./"), f.Mode(), f); err != nil {
@@ -145,18 +145,18 @@ func (a *Archive) readStudy() error {
 	lines.Buffer(nil, maxStudyLine)
 	switch err = decodeLine(lines, a.Study); {
 	case a.Format > StudyFormat:
-		return fmt.Errorf("it has format %d, which needs a newer consort", a.Format)
+		return fmt.Errorf("the crate has format %d, which needs a newer consort", a.Format)
 	case err != nil:
 		return fmt.Errorf("%s: %w", studyFile, err)
 	case a.Format < 1 || len(a.Steps) == 0:
 		return errNoStudy
 	}
 	if len(a.Subjects) > MaxSubjects {
-		return fmt.Errorf("it has more than %d subjects", MaxSubjects)
+		return fmt.Errorf("the crate has more than %d subjects (main results)", MaxSubjects)
 	}
 	for _, subject := range a.Subjects {
 		if subject.Step < 0 || subject.Step >= len(a.Steps) {
-			return fmt.Errorf("%s: a subject belongs to no step", studyFile)
+			return fmt.Errorf("%s: one of the crate's main results (subjects) belongs to no step", studyFile)
 		}
 	}
 	jobs := 0
@@ -166,7 +166,7 @@ func (a *Archive) readStudy() error {
 		}
 	}
 	if jobs > study.MaxJobs || max(len(a.Steps), len(a.Codes)) > study.MaxSteps {
-		return fmt.Errorf("it has more than %d jobs, or more than %d steps or codes", study.MaxJobs, study.MaxSteps)
+		return fmt.Errorf("the crate has more than %d jobs, or more than %d steps or codes", study.MaxJobs, study.MaxSteps)
 	}
 	return nil
 }

@@ -48,7 +48,8 @@ func (c *checker) checkSubjects() error {
 		file := userapi.RecordFile{Output: subject.Output, Path: subject.Path}
 		_, isResult := slices.BinarySearchFunc(c.results[subject.Job], file, study.CompareFiles)
 		if subject.IsFile() && (!isResult || c.stepOf[subject.Job] != subject.Step) {
-			return fmt.Errorf("%s has the subject %.200q, which is not a result of its step", studyFile, subject.Path)
+			return fmt.Errorf("the file %s lists %.200q as a main result (subject), but that is not a result of "+
+				"its step", studyFile, subject.Path)
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func copyChecked(to io.Writer, from io.Reader, item Item, buffer []byte) error {
 		return fmt.Errorf("%s: %w", item.Place, err)
 	}
 	if c.size != item.Size || c.sha256() != item.SHA256 {
-		return fmt.Errorf("%s does not have the SHA-256 that the record states", item.Place)
+		return fmt.Errorf("the file %s does not have the SHA-256 that the record states", item.Place)
 	}
 	return nil
 }

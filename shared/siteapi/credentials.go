@@ -68,7 +68,8 @@ func (c *Credential) Covers(u *url.URL) bool {
 // ParsePrefix parses and normalizes the prefix of the addresses that a credential is for.
 func ParsePrefix(text string) (*url.URL, error) {
 	if strings.ContainsAny(text, "*?#") {
-		return nil, errors.New(`it must not contain "*", "?" or "#"; it covers everything below its path, with any query`)
+		return nil, errors.New(`a prefix must not contain "*", "?" or "#"; it already covers every URL below its ` +
+			"path, with any query")
 	}
 	if IsS3(text) {
 		return parseS3(text)

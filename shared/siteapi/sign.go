@@ -64,7 +64,7 @@ func VerifyToken(
 func SignFragment(key ed25519.PrivateKey, payload FragmentPayload) (*Fragment, error) {
 	data, err := json.Marshal(payload)
 	if err != nil {
-		return nil, fmt.Errorf("encode fragment: %w", err)
+		return nil, fmt.Errorf("encode the site's signed record of an attempt: %w", err)
 	}
 	return &Fragment{Number: payload.Number, Payload: data, Signature: ed25519.Sign(key, data)}, nil
 }
@@ -72,14 +72,15 @@ func SignFragment(key ed25519.PrivateKey, payload FragmentPayload) (*Fragment, e
 // OpenFragment checks the signature of a fragment and returns its payload.
 func OpenFragment(key ed25519.PublicKey, f *Fragment) (*FragmentPayload, error) {
 	if !ed25519.Verify(key, f.Payload, f.Signature) {
-		return nil, errors.New("the provenance fragment was not signed by this site")
+		return nil, errors.New("the provenance record of the attempt was not signed by this site")
 	}
 	var p FragmentPayload
 	if err := json.Unmarshal(f.Payload, &p); err != nil {
-		return nil, fmt.Errorf("decode fragment: %w", err)
+		return nil, fmt.Errorf("decode the site's signed record of an attempt: %w", err)
 	}
 	if p.Number != f.Number {
-		return nil, fmt.Errorf("the fragment has number %d, but its signed payload has number %d", f.Number, p.Number)
+		return nil, fmt.Errorf("the site's signed record is filed as number %d, but the signed text says number %d",
+			f.Number, p.Number)
 	}
 	return &p, nil
 }

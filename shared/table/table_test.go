@@ -104,7 +104,7 @@ var samples = map[string]struct{ content, want string }{
 		"line 4, column 2: wrong number of cells: 1 instead of 2"},
 	"separators at the end": {"a,b,\n1,2,\n3,,\n", "a¦b • 2:1¦2 • 3:3¦"},
 	"units in a row": {"a,b\nd,Jy\n1,2\n3,4\n", "a¦b • 2:d¦Jy • 3:1¦2 • 4:3¦4 • " +
-		"the first row has text in columns of numbers; it may be part of the header"},
+		"the first row has text in columns of numbers, so that row may be part of the header"},
 	"title and footer": {"Stars\na,b\n1,2\n3,4\nend\n", "a¦b • 3:1¦2 • 4:3¦4 • " +
 		"line 5, column 2: wrong number of cells: 1 instead of 2 • line 1 is skipped as a title"},
 	"tabs in cells":  {"a,b\n1,x\ty\n2,3\t4\n5,6\t7\n", "a¦b • 2:1¦x\ty • 3:2¦3\t4 • 4:5¦6\t7"},

@@ -141,7 +141,8 @@ func (t *textFile) readHeader(r *Reader, l *layout, comments []string) error {
 		columns, rows, t.hasHeader = namedColumns(first[:l.width()]), rows[1:], true
 		t.width = len(columns)
 		if len(rows) > 2 && namedNumbers(rows) > 0 {
-			t.remarks = append(t.remarks, "the first row has text in columns of numbers; it may be part of the header")
+			t.remarks = append(t.remarks, "the first row has text in columns of numbers, so that row may be part "+
+				"of the header")
 		}
 	} else if columns == nil {
 		columns = make([]Column, t.width)

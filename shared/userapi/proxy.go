@@ -89,7 +89,7 @@ func (c *Client) doWithUpload(ctx context.Context, r request, private int64) err
 	}
 	rest, err := c.uploadStream(ctx, body)
 	if err != nil {
-		return fmt.Errorf("send the request in pieces, because sending it whole failed: %w", err)
+		return fmt.Errorf("sending the request whole failed, and so did sending it in pieces: %w", err)
 	}
 
 	r.body, r.length = func() io.Reader { return bytes.NewReader(start) }, private

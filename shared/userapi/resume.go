@@ -289,7 +289,7 @@ func (s *sender) compare(ctx context.Context) (isDone bool, err error) {
 	if s.upload.SHA256 == s.file.sum() {
 		return true, nil
 	}
-	why := fmt.Sprintf("the data on the server has the SHA-256 %s, but the file has %s", s.upload.SHA256, s.file.sum())
+	why := fmt.Sprintf("the data on the server has the SHA-256 %s, but the local file has %s", s.upload.SHA256, s.file.sum())
 	return false, s.beginAgain(ctx, why)
 }
 
@@ -370,7 +370,7 @@ func (f *hashedFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.content.ReadAt(p, offset)
 	if n < len(p) {
 		if err == io.EOF {
-			err = errors.New("it has become shorter")
+			err = errors.New("the file has become shorter")
 		}
 		f.err = cmp.Or(f.err, err)
 		return 0, err
@@ -432,7 +432,8 @@ func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64,
 func (t UploadOptions) noteOneRequest(name string, refusal error) {
 	why := "the server does not support resumable uploads"
 	if hasCode(refusal, "over-limit") {
-		why = "your storage quota has no space for it as a new file, although the server may already have it"
+		why = "a resumable upload would count as a new file, and your storage quota has no space for that; the " +
+			"server may already have the file"
 	}
 	t.note("%s is uploaded in one request, which cannot be resumed: %s.", name, why)
 }

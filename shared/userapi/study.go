@@ -131,7 +131,8 @@ type JobRecord struct {
 func (j *JobRecord) TakeInputs(before *JobRecord) error {
 	for i, in := range j.Inputs {
 		if in.Again && i >= len(before.Inputs) {
-			return errors.New("the job before it lacks an input")
+			return errors.New("the job's record says that it has the same input as the previous job, but the " +
+				"previous job has no such input")
 		} else if in.Again {
 			j.Inputs[i] = before.Inputs[i]
 			j.Inputs[i].Again = true

@@ -56,7 +56,7 @@ func SplitList(text, unit string) ([]string, error) {
 		}
 	}
 	if emptyElement.MatchString(text) {
-		return nil, errors.New("must have a value between two separators")
+		return nil, errors.New("has an empty value between two separators")
 	}
 
 	var all []string

@@ -92,7 +92,7 @@ func (b *binaryRows) next() ([]string, error) {
 		}
 	}
 	if size == 0 {
-		return nil, fmt.Errorf("%w: its rows have no bytes", ErrDocument) // there would be no end
+		return nil, fmt.Errorf("%w: its columns give each row a size of zero bytes", ErrDocument) // there would be no end
 	}
 	return row, nil
 }

@@ -164,7 +164,7 @@ func TestDamagedBackups(t *testing.T) {
 	}
 
 	file := write(t, savedPath(folder, "monday"), "sunday")
-	w.nightly.want(1, file+": its content has changed", "cluster check-backup", folder)
+	w.nightly.want(1, file+": the file's content has changed", "cluster check-backup", folder)
 	wantResult(t, restore(t, folder, "", 1), result, "tuesday")
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
