@@ -55,7 +55,7 @@ func (s *Server) checkTime(context.Context) ([]userapi.Attention, error) {
 	}
 	return []userapi.Attention{{
 		Kind: "time", Urgency: userapi.Soon, Title: notice, Link: "/help/operators/troubleshooting#wrong-clock",
-		Effect: "If the time is wrong, jobs will then be archived too early.",
+		Effect: "If the clock is wrong, jobs will be archived too early after that time.",
 		Action: "Check the clocks of the nodes, unless the cluster was off for that long.",
 	}}, nil
 }

@@ -189,8 +189,8 @@ func (f *File) checkTokens(path string) error {
 	for i, t := range f.AuthConfig().Tokens {
 		key, problem := t.Check()
 		if isOperator, known := operators[t.Name]; problem == "" && known && isOperator != t.Operator {
-			key, problem = "name", "rights belong to the user, not to a token: set operator in all tokens of "+
-				t.Name+", or in none"
+			key, problem = "name", `rights belong to the user, not to a token: set the key "operator" in all `+
+				"tokens of "+t.Name+", or in none"
 		}
 		operators[t.Name] = t.Operator
 		if problem != "" {

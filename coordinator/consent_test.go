@@ -214,7 +214,7 @@ func TestPortalGetsNoKeys(t *testing.T) {
 			}))
 	}
 	for i, a := range answers {
-		refusal := "and a portal only if"
+		refusal := "and a portal may reuse only"
 		if i == 0 { // the form of the sweep
 			refusal = "and not through a portal"
 		}
@@ -247,7 +247,7 @@ func TestPortalUsesItsOwnKeys(t *testing.T) {
 		for range 2 { // the repeated job can be repeated, too
 			form := w.Want(http.StatusOK, w.GetAs(portal, "/codes/trial?from="+job)).Text()
 			answer := w.Want(http.StatusCreated, repeat(job)).Text()
-			if strings.Contains(form+answer, urlKey) || strings.Contains(form, "and a portal only if") {
+			if strings.Contains(form+answer, urlKey) || strings.Contains(form, "and a portal may reuse only") {
 				t.Errorf("want neither the key nor a refusal in the form and in the answer:\n%s\n%s", form, answer)
 			}
 			job = finish()
@@ -255,5 +255,5 @@ func TestPortalUsesItsOwnKeys(t *testing.T) {
 	}
 
 	w.PostAs(coordtest.Alice, draft+"/parameters", http.StatusSeeOther, "data", keyedURL+"2")
-	w.WantWords(w.Want(http.StatusBadRequest, repeat(draft)).Text(), "and a portal only if")
+	w.WantWords(w.Want(http.StatusBadRequest, repeat(draft)).Text(), "and a portal may reuse only")
 }

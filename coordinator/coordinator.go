@@ -195,7 +195,7 @@ func (s *Server) listen(context.Context) error {
 		return nil
 	}
 	conf, err := tlsconfig.Server(s.cfg.TLSCert, s.cfg.TLSKey, func(err error) {
-		s.cfg.Logger.Error("the renewed TLS certificate is not used", "error", err)
+		s.cfg.Logger.Error("the renewed TLS certificate cannot be loaded, so the previous one stays in use", "error", err)
 	})
 	if err != nil {
 		return fmt.Errorf("tls_cert, tls_key: %w", err)

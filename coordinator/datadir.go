@@ -57,7 +57,7 @@ func checkParts(dir string) error {
 		case errors.Is(err, fs.ErrNotExist):
 			missing = append(missing, i)
 		default:
-			return fmt.Errorf("check the data folder: %w", err)
+			return fmt.Errorf("check the data directory: %w", err)
 		}
 	}
 
@@ -89,7 +89,7 @@ func hasContent(dir string) (bool, error) {
 		return fs.SkipAll
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, fmt.Errorf("search the content store: %w", err)
+		return false, fmt.Errorf("search the file store: %w", err)
 	}
 	return found, nil
 }

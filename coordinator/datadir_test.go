@@ -229,7 +229,7 @@ func TestForeignParts(t *testing.T) {
 		text string
 	}{
 		{"state", "belongs to cluster"},
-		{"raft", "belongs to something else"},
+		{"raft", "belongs to another node or cluster"},
 		{"pki", "belongs to another cluster"},
 	} {
 		t.Run(test.part, func(t *testing.T) {

@@ -260,7 +260,7 @@ func (s *Service) ImportApplication(
 			"users' accounts", command.ErrInvalid, app.Name)
 	case known == nil:
 	case known.User != holder:
-		return outcome, fmt.Errorf("%w: %s has the same token", command.ErrInvalid, known.User)
+		return outcome, fmt.Errorf("%w: the user %s has the same token", command.ErrInvalid, known.User)
 	case s.TokenState(known) != TokenValid:
 		outcome.Outcome, outcome.Notes = userapi.ImportKept, []string{"the token is already known here, and stays " +
 			s.TokenState(known)}

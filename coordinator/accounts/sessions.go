@@ -36,7 +36,7 @@ func (s *Service) LoginByPassword(ctx context.Context, user, password, client st
 func (s *Service) LoginByToken(ctx context.Context, token, client string) (string, error) {
 	p, err := s.cfg.Guard.CheckToken(token, client, s.cfg.WallClock())
 	if err == nil && s.cfg.Accounts.Token(p.Token).GetSession() != nil {
-		err = fmt.Errorf("%w: this is a session, not an access token", auth.ErrBadCredentials)
+		err = fmt.Errorf("%w: this token belongs to a login session, and is not an access token", auth.ErrBadCredentials)
 	}
 	if err != nil {
 		s.RecordResult(ctx, Login{User: p.Name, Method: state.LoginByToken, Client: client}, err)

@@ -26,7 +26,8 @@ func (s *Service) newUserName(id openid.Identity) (string, error) {
 		return id.Name, nil
 	}
 	if len(s.usersWithEmail(id.ClaimedEmail)) > 0 {
-		return "", fmt.Errorf("%w: a user has the address %.150q, but the provider has not verified it",
+		return "", fmt.Errorf("%w: a user here has the email address %.150q, but the provider has not verified "+
+			"that this address is yours",
 			ErrNoAccount, id.ClaimedEmail)
 	}
 

@@ -123,7 +123,7 @@ func (s *Server) checkProtocol(c *fiber.Ctx) error {
 		problem = "the Host header is malformed"
 	case len(header.Host()) > 0 && !bytes.Equal(c.Context().URI().Host(), header.Host()) &&
 		!validHost.Match(c.Context().URI().Host()):
-		problem = "the host in the address of the request is malformed"
+		problem = "the host in the request's URL is malformed"
 	}
 	if problem == "" {
 		return c.Next()

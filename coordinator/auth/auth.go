@@ -314,9 +314,9 @@ var errDisabled = fmt.Errorf("%w: the account is disabled", ErrBadCredentials)
 func (g *Guard) checkValid(t *state.Token, now time.Time) error {
 	switch {
 	case g.accounts.IsRevoked(t):
-		return fmt.Errorf("%w: it was revoked, or the token that created it was revoked", ErrBadCredentials)
+		return fmt.Errorf("%w: the token was revoked, or the token that created it was revoked", ErrBadCredentials)
 	case t.ExpiresUs > 0 && now.UnixMicro() >= t.ExpiresUs:
-		return fmt.Errorf("%w: it has expired", ErrBadCredentials)
+		return fmt.Errorf("%w: the token has expired", ErrBadCredentials)
 	}
 	return nil
 }

@@ -43,7 +43,8 @@ func (h *Hashes) Stop() {
 func (h *Hashes) wait(ctx context.Context, index uint64) (string, error) {
 	work := h.newest.Load()
 	if work == nil || work.index != index {
-		return "", errors.New("it was restarted or received a copy of the state in the meantime; try again")
+		return "", errors.New("the node was restarted, or received a copy of the cluster's data, during the " +
+			"comparison; try again")
 	}
 	select {
 	case <-work.done:

@@ -72,7 +72,8 @@ func (i *Invitation) Join(ctx context.Context, dial peer.Dialer, a Applicant) (p
 	case unreached != nil:
 		return nil, fmt.Errorf("no node of cluster %s answers: %w", i.Cluster, unreached)
 	}
-	return nil, errors.Join(ctx.Err(), fmt.Errorf("%s is the address of the inviting node; choose another one", a.Address))
+	return nil, errors.Join(ctx.Err(), fmt.Errorf("%s is the address of the inviting node; give the new node an "+
+		"address of its own", a.Address))
 }
 
 // IsCoordinator reports whether a node of any cluster listens at an address.
@@ -188,7 +189,7 @@ func (s *Service) checkApplicant(ctx context.Context, r joinRequest) error {
 
 	for _, m := range s.cfg.Replica.Members() {
 		if m.Address == r.Address && m.ID != r.Node && Runs(ctx, s.cfg.Port, m.At()) {
-			return refuse("node %s runs at %s; set advertise in [cluster] to the address of the new node", m.ID, m.Address)
+			return refuse("node %s already runs at %s; set advertise in [cluster] to the address of the new node", m.ID, m.Address)
 		}
 	}
 	c, err := s.cfg.Dial(ctx, "tcp", r.Address)

@@ -35,7 +35,8 @@ func (s *Service) clusterProblems(nodes []node, leader string) (problems []usera
 	if voters > 0 && voters%2 == 0 {
 		problems = append(problems, userapi.Attention{
 			Kind: KindVoters, Urgency: userapi.Soon, Link: help + "even-number-of-voters",
-			Title:  fmt.Sprintf("%d voters tolerate no more failures than %d would; add or remove a node", voters, voters-1),
+			Title: fmt.Sprintf("%d voters tolerate no more failures than %d would, so the number of nodes should "+
+				"be odd; add or remove a node", voters, voters-1),
 			Effect: "The cluster stops when half of its nodes fail.",
 			Action: `Run "consort cluster invite" or "consort cluster remove".`,
 		})
@@ -73,20 +74,21 @@ func nodeProblems(nodes []node) (problems []userapi.Attention) {
 			Kind: KindNode, Urgency: userapi.Now, Node: n.ID, Link: help + "problems-of-a-cluster",
 			Title:  fmt.Sprintf("node %s at %s: %s", n.ID, n.Address, problem),
 			Effect: "The node cannot become the leader, so the cluster tolerates fewer failures.",
-			Action: "Read the end of its log.",
+			Action: "Read the end of the node's log.",
 		}
 		switch {
 		case n.Damaged:
-			line.Action, line.Link = "Check its disk, and replace the node. Its log names the file.", help+"a-damaged-data-folder"
+			line.Action, line.Link = "Check the node's disk, and replace the node. The node's log names the "+
+				"damaged file.", help+"a-damaged-data-folder"
 		case !n.reachable:
-			line.Action, line.Link = "Start it, or read the end of its log.", help+"a-node-does-not-answer"
+			line.Action, line.Link = "Start the node, or read the end of its log.", help+"a-node-does-not-answer"
 		case !n.Voter:
 			line.Urgency, line.Link = userapi.Soon, help+"a-node-has-not-caught-up"
-			line.Action = "Wait. If this lasts for an hour, read its log."
+			line.Action = "Wait. If this lasts for an hour, read the node's log."
 		case problem == n.DiskProblem:
 			line.Kind, line.Link = KindDisk, help+"full-disk"
-			line.Effect, line.Action = "The node accepts no new jobs or files.", "Free some space on its disk, or delete "+
-				"jobs."
+			line.Effect, line.Action = "The node accepts no new jobs or files.", "Free some space on the node's "+
+				"disk, or delete jobs."
 		}
 		problems = append(problems, line)
 	}
@@ -133,7 +135,8 @@ func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []u
 	add(files.Unsafe, userapi.Attention{
 		Kind: KindFilesUnsafe, Urgency: userapi.Soon, Link: help + "files-are-not-safe",
 		Title:  "files that are at risk, with only one reachable copy",
-		Effect: "One more failure can lose them.", Action: "Do not stop another node until the files have been copied.",
+		Effect: "These files can be lost if one more node or disk fails.",
+		Action: "Do not stop another node until the files have been copied.",
 	})
 	return problems
 }

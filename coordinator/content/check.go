@@ -50,7 +50,7 @@ func (s *Store) Checksums(file File) (Checksums, error) {
 	// The check has no context of a client, because other clients may wait for it too.
 	made, err, _ := s.verifying.Do(file.SHA256, func() (any, error) { return s.verify(context.Background(), file.SHA256) })
 	if err == nil && !made.(Checksums).BelongTo(file) {
-		err = fmt.Errorf("%w: it was just repaired", ErrAway) // the size was that of the damaged copy
+		err = fmt.Errorf("%w: the stored copy was just repaired; try again", ErrAway) // the size was that of the damaged copy
 	}
 	return made.(Checksums), err
 }
@@ -129,9 +129,9 @@ func (s *Store) RunChecks(ctx context.Context) error {
 // readError wraps an error of a read. An error of the disk counts as damage.
 func readError(sum string, err error) error {
 	if isDiskError(err) {
-		return fmt.Errorf("read content %s: %w: %w", sum, ErrCorrupt, err)
+		return fmt.Errorf("read the stored file %s: %w: %w", sum, ErrCorrupt, err)
 	}
-	return fmt.Errorf("read content %s: %w", sum, err)
+	return fmt.Errorf("read the stored file %s: %w", sum, err)
 }
 
 // isDiskError reports whether a local file cannot be read, and trying again would not help.

@@ -42,7 +42,7 @@ func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (*Copy,
 		err = ErrCorrupt
 	}
 	discard(f)
-	return nil, fmt.Errorf("the copy of %s: %w", want.SHA256, err)
+	return nil, fmt.Errorf("the copy of the stored file %s: %w", want.SHA256, err)
 }
 
 // StoreCopies moves copies into the store. They are durable after SyncFolders. All are synced before the first is

@@ -69,7 +69,8 @@ func (s *Store) CheckRoom(size int64) error {
 		fraction *= float64(left) / float64(bytes)
 	}
 	if limits.Soft.isMoreThan(left, fraction) || limits.Hard.isMoreThan(left, fraction) {
-		return fmt.Errorf("%w: uploads need %s plus a reserve, but the coordinator has only %s; tell its operator",
+		return fmt.Errorf("%w: uploads need %s of disk space plus a reserve, but the coordinator has only %s "+
+			"free; tell its operator",
 			ErrDiskLow, config.Size(size).Decimal(), config.Size(bytes).Decimal())
 	}
 	return nil
@@ -188,7 +189,7 @@ func (w *partialWriter) copy(ctx context.Context, r io.Reader, savesOften bool) 
 	for checked, saved := h.size, time.Now(); ctx.Err() == nil; {
 		n, readErr := r.Read(buf)
 		if h.size+int64(n) > w.size {
-			return fmt.Errorf("more than the %d bytes of the upload: %w", w.size, ErrTooLarge)
+			return fmt.Errorf("the client sent more than the %d bytes that it announced for the upload: %w", w.size, ErrTooLarge)
 		}
 		if _, err := w.data.Write(buf[:n]); err != nil {
 			return DiskError("write an upload", err)
@@ -244,7 +245,7 @@ func (p *Partial) MoveIn(ctx context.Context) error {
 		return err
 	}
 	if h.size != p.size {
-		return fmt.Errorf("the upload has %d of %d bytes: %w", h.size, p.size, ErrNotFound)
+		return fmt.Errorf("only %d of the upload's %d bytes have arrived: %w", h.size, p.size, ErrNotFound)
 	}
 	sum := h.File().SHA256
 	if p.has("data", 0) {

@@ -104,11 +104,11 @@ func Open(cfg Config) (*Store, error) {
 	s.buffers.New = func() any { return new([copyBuffer]byte) }
 
 	if err := os.RemoveAll(s.tmpDir()); err != nil {
-		return nil, fmt.Errorf("empty the store's tmp: %w", err)
+		return nil, fmt.Errorf("empty the file store's directory tmp: %w", err)
 	}
 	for _, d := range []string{s.dir, s.tmpDir(), filepath.Join(s.dir, "sha256")} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
-			return nil, fmt.Errorf("make the store: %w", err)
+			return nil, fmt.Errorf("create the file store: %w", err)
 		}
 	}
 	for i := range 256 {
@@ -116,7 +116,7 @@ func Open(cfg Config) (*Store, error) {
 		s.folders[digits] = &folder{path: filepath.Join(s.dir, "sha256", digits)}
 		err := os.Mkdir(s.folders[digits].path, 0o700)
 		if err != nil && !errors.Is(err, fs.ErrExist) {
-			return nil, fmt.Errorf("make the store: %w", err)
+			return nil, fmt.Errorf("create the file store: %w", err)
 		}
 	}
 
@@ -362,7 +362,7 @@ func (s *Store) RemoveUnused(ctx context.Context, sum string, since time.Time) (
 
 	os.Remove(s.checksumsPath(sum)) // only large files have them
 	if err := os.Remove(s.pathOf(sum)); err != nil {
-		return false, fmt.Errorf("remove content: %w", err)
+		return false, fmt.Errorf("remove a stored file: %w", err)
 	}
 	s.knownDamage.Delete(sum)
 	return true, atomicfile.SyncDir(s.folder(sum).path)
@@ -376,7 +376,7 @@ func (s *Store) Walk(fn func(File, time.Time) error) error {
 	for i := range 256 {
 		entries, err := os.ReadDir(filepath.Join(s.dir, "sha256", fmt.Sprintf("%02x", i)))
 		if err != nil {
-			failure = fmt.Errorf("list content: %w", err)
+			failure = fmt.Errorf("list the stored files: %w", err)
 		}
 		for _, e := range entries {
 			info, err := e.Info()
@@ -417,7 +417,7 @@ func (s *Store) compare(ctx context.Context, sum string, f *os.File) (_ *Hasher,
 	}
 
 	if got := h.File().SHA256; got != sum {
-		return nil, fmt.Errorf("%s has the bytes of %s: %w", sum, got, ErrCorrupt)
+		return nil, fmt.Errorf("the stored file should have the SHA-256 %s, but has %s: %w", sum, got, ErrCorrupt)
 	}
 	return h, nil
 }

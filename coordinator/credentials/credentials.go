@@ -184,7 +184,7 @@ func (s *Service) store(
 	saved := &userapi.SavedCredential{Credential: s.view(stored)}
 	if !saved.Expired {
 		if saved.Restarted, saved.StillHeld, err = s.restartJobs(ctx, p, c.Name); err != nil {
-			return nil, fmt.Errorf("the credential is stored; run the jobs that wait for it: %w", err)
+			return nil, fmt.Errorf("the credential is stored, but the jobs that wait for it could not be restarted: %w", err)
 		}
 	}
 	return saved, nil

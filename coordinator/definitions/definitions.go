@@ -353,7 +353,7 @@ func (s *Service) Source(record *state.Definition) ([]byte, error) {
 		defer file.Close()
 		return io.ReadAll(io.LimitReader(file, definition.MaxFileSize))
 	}
-	return nil, fmt.Errorf("%s %s has no %s", record.Name, record.Version, definition.MainFile)
+	return nil, fmt.Errorf("the code %s %s has no file %s", record.Name, record.Version, definition.MainFile)
 }
 
 // parseRecord returns a published version. closed is nil if the definition is open.

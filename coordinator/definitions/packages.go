@@ -35,7 +35,7 @@ func checkLock(b *definition.Bundle) error {
 		case f == nil:
 			return nil, fs.ErrNotExist
 		case f.Size > config.MaxFile:
-			return nil, fmt.Errorf("%s is larger than %s", path, config.Size(config.MaxFile))
+			return nil, fmt.Errorf("the file %s is larger than the limit of %s", path, config.Size(config.MaxFile))
 		default:
 			return f.Bytes()
 		}

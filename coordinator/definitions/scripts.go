@@ -143,8 +143,8 @@ func (s *Service) holdFolder(ctx context.Context, p auth.Principal, b *definitio
 func ownFiles(v *state.View, owner string, list filelist.List) (all []*command.File, _ error) {
 	for _, f := range list {
 		if isOwn, err := v.OwnsFile(owner, f.Size, f.SHA256); !isOwn {
-			return nil, cmp.Or(err, fmt.Errorf("%w: %.200q was not uploaded, or has changed or expired; run the "+
-				"script again",
+			return nil, cmp.Or(err, fmt.Errorf("%w: the file %.200q was not uploaded, or has changed or expired; "+
+				"run the script again",
 				command.ErrInvalid, f.Path))
 		}
 		all = append(all, &command.File{Sha256: f.SHA256, Size: f.Size})
@@ -192,7 +192,7 @@ func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bu
 		body.Key = d.Key
 	case d.Key == "" || s.state.Level() < command.LevelThirdRelease:
 	case !userkey.OfCode(s.federation(), b.Digest, body.Draft).IsSigned(d.Key, b.Signature):
-		return fmt.Errorf("%w: the signature does not match the key and the files", ErrRefused)
+		return fmt.Errorf("%w: the signature does not match the author's key and the definition's files", ErrRefused)
 	default:
 		body.Key, body.Signature = d.Key, b.Signature
 	}

@@ -112,8 +112,8 @@ func (s *Service) WaitingNotice() string {
 			"reaches it: %s; %v",
 			command.KnownLevel, strings.Join(names, ", "), errLevel)
 	}
-	return "new versions of examples wait until all sites that run the old versions are known to run them: " +
-		strings.Join(names, ", ") + "; see /help/operators/upgrade#new-versions-of-the-examples"
+	return "new versions of examples wait until every site that runs an old version reports that it can run the " +
+		"new one: " + strings.Join(names, ", ") + "; see /help/operators/upgrade#new-versions-of-the-examples"
 }
 
 // sitesText returns the first names of some sites in brackets, or "".

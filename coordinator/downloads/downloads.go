@@ -129,7 +129,7 @@ func (f *Finder) open(ctx context.Context, name string, s source) (*os.File, Pro
 		return nil, Program{}, none(name, "install its version %s in the same directory as the coordinator's program", f.version)
 	}
 	if err != nil {
-		return nil, Program{}, none(name, "it cannot be read: %v", errors.Unwrap(err))
+		return nil, Program{}, none(name, "the program's file cannot be read: %v", errors.Unwrap(err))
 	}
 
 	program, err := f.examine(ctx, name, s, file)

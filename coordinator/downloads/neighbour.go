@@ -65,7 +65,7 @@ func versionOf(ctx context.Context, name, path string) (string, error) {
 	}
 	rest, ok := strings.CutPrefix(strings.TrimSpace(string(out)), name+" ")
 	if !ok {
-		return "", fmt.Errorf("%s is another program", path)
+		return "", fmt.Errorf("the file %s is another program than its name says", path)
 	}
 	version, _, _ := strings.Cut(strings.TrimPrefix(rest, "version "), " ")
 	return version, nil

@@ -88,7 +88,7 @@ func (h *Housekeeper) CleanFollower(ctx context.Context) error {
 func (h *Housekeeper) removeUnrecorded(ctx context.Context) error {
 	sealed, err := h.cfg.Uploads.SealedFiles(h.mayUpload)
 	if err != nil {
-		return fmt.Errorf("read seals: %w", err)
+		return fmt.Errorf("read the lists of verified uploads: %w", err)
 	}
 	before := h.cfg.WallClock().Add(-h.cfg.FileGrace)
 	err = h.cfg.Files.Walk(func(file content.File, modified time.Time) error {
@@ -106,7 +106,7 @@ func (h *Housekeeper) removeUnrecorded(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		err = fmt.Errorf("remove files without a record: %w", err)
+		err = fmt.Errorf("remove stored files that the database does not list: %w", err)
 	}
 	return errors.Join(err, h.cfg.Uploads.DiscardExcept(ctx, h.mayUpload))
 }

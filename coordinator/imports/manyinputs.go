@@ -46,11 +46,11 @@ func (s *Service) bundleInputs(ctx context.Context, p auth.Principal, j *prepare
 		surplus--
 	}
 	if surplus > 0 {
-		return problemf("it has more than %d inputs whose files were not uploaded", state.MaxInputs-1)
+		return problemf("the job has more than %d inputs whose files were not uploaded", state.MaxInputs-1)
 	}
 	list, err := filelist.New(entries)
 	if err != nil {
-		return problemf("its inputs: %v", err)
+		return problemf("its input files cannot be combined into one folder: %v", err)
 	}
 
 	folder := &command.Input{Name: name, FileName: name}
@@ -58,7 +58,8 @@ func (s *Service) bundleInputs(ctx context.Context, p auth.Principal, j *prepare
 		return err
 	}
 	folder.Upload = ids.ImportedUpload(j.given.Created, r.Id, folder.Sha256)
-	j.notef("it has more than %d inputs, so the last %d files are in the folder %s; their former ids do not lead to this job",
+	j.notef("the job has more than %d inputs, so the last %d files are in the folder %s; a search for the former "+
+		"ids of these files will not find this job",
 		state.MaxInputs, list.Files(), name)
 	slices.Reverse(kept)
 	r.Inputs = append(kept, folder)

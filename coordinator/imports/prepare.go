@@ -53,7 +53,7 @@ func (s *Service) prepare(
 	ctx context.Context, source string, given *userapi.ImportedJob, outcome *userapi.ImportOutcome,
 ) (*preparedJob, error) {
 	if given.Created.Unix() <= 0 {
-		return nil, problem("the time of its creation is missing, or is before 1970")
+		return nil, problem("the job's creation time is missing, or is before 1970")
 	}
 	published, err := s.cfg.Definitions.Get(given.Definition)
 	if errors.Is(err, definitions.ErrNotFound) {
@@ -70,7 +70,7 @@ func (s *Service) prepare(
 	}
 	r, err := s.cfg.Jobs.PrepareImported(ctx, published, parameters)
 	if errors.Is(err, content.ErrTooLarge) {
-		return nil, problem("its values are too large")
+		return nil, problem("the job's values are too large")
 	}
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func micros(t time.Time) int64 {
 
 func (j *preparedJob) clip(what, text string, limit int) string {
 	if len(text) > limit {
-		j.notef("only the first %d bytes of its %s are kept", limit, what)
+		j.notef("only the first %d bytes of the job's %s are kept", limit, what)
 	}
 	return usertext.Clip(text, limit)
 }
@@ -119,7 +119,7 @@ func (j *preparedJob) message() string {
 // parameters returns the values as they are. A draft keeps only those that it can run with.
 func (j *preparedJob) parameters() (parameters []*command.Parameter, err error) {
 	if len(j.given.Values) > jobs.MaxParameters {
-		return nil, problemf("it has %d values; the limit is %d", len(j.given.Values), jobs.MaxParameters)
+		return nil, problemf("the job has %d values; the limit is %d", len(j.given.Values), jobs.MaxParameters)
 	}
 	for _, v := range j.given.Values {
 		name, declared := v.Name, j.definition.ParameterOfValue(v.Name)
@@ -187,7 +187,7 @@ func (j *preparedJob) addInputs() error {
 			}
 			in.Source, in.Url = command.Input_URL, u.String()
 		case f.FormerID == "" || len(f.FormerID) > state.MaxFormerID:
-			return problemf("input %s needs a SHA-256, a URL or a former id", f.Name)
+			return problemf("input %s needs a SHA-256, a URL or a former id (its id in the other system)", f.Name)
 		}
 		r.Inputs = append(r.Inputs, in)
 	}

@@ -21,7 +21,7 @@ const partBytes = 16 << 10
 // addResults makes the outputs and the manifest: the main result first, then the declared ones, then all others.
 func (j *preparedJob) addResults() error {
 	if len(j.given.Results) > attempts.MaxFiles {
-		return problemf("it has %d result files; the limit is %d", len(j.given.Results), attempts.MaxFiles)
+		return problemf("the job has %d result files; the limit is %d", len(j.given.Results), attempts.MaxFiles)
 	}
 	var names []string
 	byName := map[string][]*command.File{}

@@ -179,8 +179,8 @@ func (s *Service) findRow(d *command.Dependency, r Request) error {
 	if d.Kind == setting.AfterSameRow {
 		isSingleJob := r.Row == "" && !r.isTrial
 		if isSingleJob || d.Row != "" || !ids.ValidSweep(d.Source) {
-			return invalidAfter("aftercorr works only between two sweeps, whose rows wait for each other one by " +
-				"one; use afterok")
+			return invalidAfter("aftercorr works only between two sweeps, where each row waits for the matching " +
+				"row of the other sweep; use afterok")
 		}
 		name = r.Row
 	}

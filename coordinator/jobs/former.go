@@ -78,7 +78,7 @@ func (s *Service) OpenFormerLog(j *Job, name string) (*File, error) {
 	l := j.FormerLog(name)
 	switch {
 	case l == nil:
-		return nil, fmt.Errorf("%w: the job was imported without %.40q", command.ErrNotFound, name)
+		return nil, fmt.Errorf("%w: the job was imported without the file %.40q", command.ErrNotFound, name)
 	case !state.IsFormerProvenance(l):
 		return s.openFile(j, name, l.Sha256, l.Size, userapi.ImportedLogs[name])
 	}

@@ -220,7 +220,7 @@ func (s *Service) copyInput(
 	p auth.Principal, declared *definition.Input, j *Job, old *command.Input,
 ) (*command.Input, error) {
 	if isHidden(old) {
-		return nil, invalidInput(declared.Name, "the file of job %s was produced by a job that you may not read", j.Id)
+		return nil, invalidInput(declared.Name, "this input file of job %s was produced by a job that you may not read", j.Id)
 	}
 	if old.Stayed && j.noTransfers {
 		return nil, invalidInput(declared.Name, "%v", errNoTransfers)

@@ -48,8 +48,8 @@ func (s *Service) InputURL(p auth.Principal, j *Job, in *command.Input, declared
 			return keyed, nil
 		default:
 			return in.Url, invalidInput(declared.Name, "its URL in job %s contains an access key. Only that job's "+
-				"owner may reuse the key, and a portal only if the job records that this portal supplied it; give "+
-				"the URL with your own key: %s", j.Id, in.Url)
+				"owner may reuse the key, and a portal may reuse only keys that it supplied itself; give the URL "+
+				"with your own key: %s", j.Id, in.Url)
 		}
 	}
 	return in.Url, nil

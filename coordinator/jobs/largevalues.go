@@ -88,7 +88,9 @@ func (s *Service) Spec(v *state.View, id string) (*state.Spec, error) {
 // for them while a view is open.
 type lacksMemory int
 
-func (lacksMemory) Error() string { return "the values of the job need more memory" }
+func (lacksMemory) Error() string {
+	return "the server needs more memory to read the job's parameter values"
+}
 
 // memoryToShow returns the memory for values of some size, with their escaped copies in an answer.
 func memoryToShow(bytes int) int { return min(12*bytes, 16<<20) }

@@ -34,7 +34,8 @@ func (s *Service) Home(p auth.Principal, j *Job) *command.HomeArchive {
 func (s *Service) OpenHome(p auth.Principal, j *Job) (*File, error) {
 	home := s.Home(p, j)
 	if home == nil {
-		return nil, fmt.Errorf("%w: the job has no saved temporary home directory that you may read", command.ErrNotFound)
+		return nil, fmt.Errorf("%w: the job saved no files from its temporary home directory, or they have "+
+			"expired, or you may not read them", command.ErrNotFound)
 	}
 	return s.openFile(j, "home-"+j.Id+".tar", home.Sha256, home.Size, userapi.TarType)
 }

@@ -89,7 +89,8 @@ func (s *Service) StoreSources(
 	ctx context.Context, p auth.Principal, ref string, asked *userapi.ScriptSources,
 ) (*userapi.StoredSources, error) {
 	if s.cfg.State.Level() < command.LevelFourthRelease {
-		return nil, fmt.Errorf("%w: the sources of scripts need feature level %d", command.ErrNotFound, command.LevelFourthRelease)
+		return nil, fmt.Errorf("%w: recording where a script's files come from needs feature level %d",
+			command.ErrNotFound, command.LevelFourthRelease)
 	}
 	found, err := s.cfg.Definitions.Find(p, ref)
 	if err != nil {

@@ -132,7 +132,8 @@ func (s *Service) load(counted *meter.Meter, v *state.View, h *state.Job) (*Job,
 		return nil, err
 	}
 	if j.Spec, err = s.withLargeValues(counted, stored, h.Id); content.IsUnreadable(err) { // the rest of the job can still be shown
-		s.cfg.Logger.Error("a job is shown without its large parameters", "job", h.Id, "error", err)
+		s.cfg.Logger.Error("cannot read the file with a job's large parameter values, so the job is shown without them",
+			"job", h.Id, "error", err)
 		j.Spec, err = stored, nil
 		stored.Inputs = slices.DeleteFunc(stored.Inputs, isLargeValues)
 	}

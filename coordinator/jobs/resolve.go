@@ -21,11 +21,11 @@ import (
 
 var (
 	// errUnsure means that a job must be looked at again soon; see condition.
-	errUnsure = errors.New("its sources are being changed")
+	errUnsure = errors.New("the jobs or sweeps that this job waits for are being changed")
 	// errPolled means that a job must be looked at again and again; see condition.
-	errPolled = errors.New("no event will tell that it can start")
+	errPolled = errors.New("the job must be checked regularly, because no event will signal that it can start")
 	// errNoRoom means that a job can start when its owner has fewer jobs.
-	errNoRoom = errors.New("its owner has too many jobs")
+	errNoRoom = errors.New("the job's owner has too many jobs")
 )
 
 // noRoomReason is the reason of a job that has errNoRoom.

@@ -38,7 +38,7 @@ func (j *Job) Output(id string) *command.Output {
 // OpenResult opens a result that is one file. The caller closes it.
 func (s *Service) OpenResult(j *Job, o *command.Output) (*File, error) {
 	if o.Collection {
-		return nil, fmt.Errorf("%w: %s is a collection", command.ErrNotFound, o.Id)
+		return nil, fmt.Errorf("%w: the result %s is a collection, not a single file", command.ErrNotFound, o.Id)
 	}
 	if err := s.checkSent(j, o); err != nil {
 		return nil, err
@@ -72,7 +72,8 @@ func (s *Service) OpenInput(ctx context.Context, j *Job, name string, n int) (*F
 			return nil, errHiddenInput
 		}
 		if n == 0 && in.Awaits() != "" {
-			return nil, fmt.Errorf("%w: the job has not received this input; it is %s", command.ErrNotFound, ReferenceOf(in))
+			return nil, fmt.Errorf("%w: the job has not received this input, which was to come from %s",
+				command.ErrNotFound, ReferenceOf(in))
 		}
 		if n == 0 && uws.Phase(j.Phase) != uws.Archived {
 			if err := firstUnsent(s.UnsentIn(j, in)); err != nil {

@@ -85,7 +85,7 @@ func (s *Service) SecretValues(p *command.Parameter) ([]string, error) {
 	}
 	text, err := s.decrypt(data, p.Name)
 	if err != nil {
-		return nil, fmt.Errorf("its file is damaged, or pki/cluster.key is another cluster's: %w", err)
+		return nil, fmt.Errorf("the file with the secret is damaged, or pki/cluster.key belongs to another cluster: %w", err)
 	}
 	var values []string
 	return values, json.Unmarshal(text, &values)

@@ -72,7 +72,7 @@ func (u *Uploads) CheckTotal(d *definition.Definition, ofFiles, withFolder int64
 		return nil
 	}
 	if limit := u.service.totalLimit(d); bytes > limit {
-		return fmt.Errorf("%w: the files for %s total more than %s, which is the size limit for its inputs",
+		return fmt.Errorf("%w: the files for the code %s total more than %s, which is the size limit for its inputs",
 			command.ErrTooLarge, d.Name, config.Size(limit))
 	}
 	if _, err := u.room(); err != nil || u.max == 0 {

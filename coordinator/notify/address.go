@@ -82,7 +82,7 @@ func refuseOwn(ip netip.Addr) error {
 	for _, a := range own {
 		prefix, err := netip.ParsePrefix(a.String())
 		if err == nil && prefix.Addr().Unmap() == ip {
-			return fmt.Errorf("%s is the coordinator itself", ip)
+			return fmt.Errorf("%s is an address of the coordinator itself, which webhooks may not call", ip)
 		}
 	}
 	return nil

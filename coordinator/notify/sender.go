@@ -176,7 +176,7 @@ func (s *sender) sendTo(ctx context.Context, owners []string) {
 		default:
 			s.of(owner).failed()
 		}
-		s.logger.Warn("a notification is not sent yet", "owner", owner, "error", err)
+		s.logger.Warn("a notification could not be sent; will try again", "owner", owner, "error", err)
 	}
 }
 

@@ -50,7 +50,7 @@ func (p *Provider) identify(
 	case token.Nonce != nonce:
 		return nil, fmt.Errorf("%w: the ID token has the nonce of another login", ErrInvalid)
 	case azp != "" && azp != p.cfg.ClientID, azp == "" && len(token.Audience) > 1:
-		return nil, fmt.Errorf("%w: the ID token is for the client %.100q", ErrInvalid, azp)
+		return nil, fmt.Errorf("%w: the ID token was issued for the client %.100q, not for this server", ErrInvalid, azp)
 	case token.Subject == "":
 		return nil, fmt.Errorf("%w: the ID token has no subject", ErrInvalid)
 	}
@@ -63,7 +63,8 @@ func (p *Provider) identify(
 	maps.DeleteFunc(info, func(name string, _ json.RawMessage) bool { return claims[name] != nil })
 	maps.Copy(claims, info)
 	if !p.isMember(claims) {
-		return nil, fmt.Errorf("%w: %s has none of %q", ErrNotMember, p.cfg.RequireClaim, p.cfg.RequireValues)
+		return nil, fmt.Errorf("%w: the claim %s has none of the required values %q",
+			ErrNotMember, p.cfg.RequireClaim, p.cfg.RequireValues)
 	}
 	id := &Identity{
 		Subject:    p.cfg.Issuer + " " + token.Subject,
@@ -90,7 +91,8 @@ func (p *Provider) userInfo(
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if info.Subject != subject {
-		return nil, fmt.Errorf("%w: the user info is about %.100q", ErrInvalid, info.Subject)
+		return nil, fmt.Errorf("%w: the provider's user info is about another user (%.100q) than the ID token",
+			ErrInvalid, info.Subject)
 	}
 	all := claims{}
 	if err := info.Claims(&all); err != nil {

@@ -35,7 +35,7 @@ var (
 	// ErrSetup is returned if the configuration does not fit the provider. Provider.Attention says how.
 	ErrSetup = errors.New("this login is not set up correctly; tell the operator of this server, or log in another way")
 	// ErrEnded is returned for a login that took too long, was used before, or began in another browser.
-	ErrEnded = errors.New("this login has ended; log in again")
+	ErrEnded = errors.New("this login attempt is no longer valid; log in again")
 	// ErrCancelled is returned if the user or the provider refused the login.
 	ErrCancelled = errors.New("the login was cancelled, or the login server refused it")
 	// ErrInvalid is returned if the identity from the provider cannot be trusted.
@@ -193,7 +193,7 @@ func (p *Provider) findAttempt(state string, cookies []string) (attempt, error) 
 			return a, nil
 		}
 	}
-	return attempt{}, fmt.Errorf("%w: there is no cookie for it", ErrEnded)
+	return attempt{}, fmt.Errorf("%w: the browser sent no cookie for this login", ErrEnded)
 }
 
 // Finish returns who has logged in. query is that of the request to redirect. Its errors are those of this package.
@@ -206,7 +206,7 @@ func (p *Provider) Finish(ctx context.Context, redirect string, query url.Values
 		return nil, fmt.Errorf("%w: %.100q: %.300q", ErrCancelled, code, query.Get("error_description"))
 	}
 	if issuer := query.Get("iss"); issuer != "" && issuer != p.cfg.Issuer { // RFC 9207
-		return nil, fmt.Errorf("%w: the answer is from %.300q", ErrInvalid, issuer)
+		return nil, fmt.Errorf("%w: the response is from %.300q, which is not the configured issuer", ErrInvalid, issuer)
 	}
 
 	found, err := p.discover(ctx)

@@ -153,7 +153,7 @@ func (c *client) abandon(ctx context.Context, id, before uint64) {
 	dead := c.framesReceived == before && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	c.mu.Unlock()
 	if dead {
-		c.close(errors.New("the peer does not answer"))
+		c.close(errors.New("the other node does not answer"))
 		return
 	}
 	c.conn.port.spawn(func() { c.send(frame{kind: cancel, call: id}) }) // do not delay the caller
@@ -201,7 +201,7 @@ func (c *client) deliver(f frame) error {
 		}
 		r.err = e
 	default:
-		return fmt.Errorf("the peer sent a frame of kind %d, which is no answer", f.kind)
+		return fmt.Errorf("the other node sent a message of kind %d instead of a response", f.kind)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -85,7 +85,7 @@ func (p *Port) dialAt(ctx context.Context, node, hostPort, protocol string) (*co
 	c, err := p.handshake(ctx, tls.Client(raw, cfg))
 	if err == nil && node != "" && c.peer != node {
 		c.Close()
-		return nil, fmt.Errorf("node %s listens at %s, not node %s", c.peer, hostPort, node)
+		return nil, fmt.Errorf("node %s listens at %s, where node %s was expected", c.peer, hostPort, node)
 	}
 	return c, err
 }

@@ -7,17 +7,17 @@ import (
 
 var (
 	// ErrUnreachable means that the request was not sent. It can be repeated safely.
-	ErrUnreachable = errors.New("peer cannot be reached")
+	ErrUnreachable = errors.New("the other node cannot be reached")
 	// ErrBroken means that the connection was lost. The request may have been processed.
-	ErrBroken = errors.New("connection to peer was lost")
+	ErrBroken = errors.New("the connection to the other node was lost")
 	// ErrClosed means that this node's own port is closed.
-	ErrClosed = errors.New("peer port is closed")
+	ErrClosed = errors.New("the port for other nodes is closed")
 	// ErrTooLarge means that a request or an answer is larger than MaxMessage.
 	ErrTooLarge = NewError("too-large", fmt.Sprintf("message between nodes has more than %d bytes", MaxMessage))
 	// ErrNoHandler means that the other node has no handler for the call. It may run another version.
-	ErrNoHandler = NewError("no-handler", "peer does not support this call")
+	ErrNoHandler = NewError("no-handler", "the other node does not support this call; it may run another version")
 	// ErrBusy means that the other node processes too many calls of this one. The call was not started.
-	ErrBusy = NewError("busy", "peer processes too many calls")
+	ErrBusy = NewError("busy", "the other node is busy with too many calls")
 )
 
 // Error is an error that can be sent to another node. errors.Is compares the codes.

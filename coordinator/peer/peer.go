@@ -234,7 +234,7 @@ func (p *Port) handshake(ctx context.Context, secure *tls.Conn) (*conn, error) {
 	}
 	id, err := p.cfg.PeerID(state)
 	if err == nil && state.NegotiatedProtocol == "" {
-		err = errors.New("peer supports no protocol of this port")
+		err = errors.New("the other node supports none of the protocols of this port")
 	}
 	if err != nil {
 		c.Close()

@@ -60,7 +60,7 @@ func (p *Port) serveCalls(c *conn) {
 		case cancel:
 			s.cancel(f.call)
 		default:
-			p.cfg.Logger.Warn("close the connection: the peer sent an answer, but no call was made", "peer", c.peer)
+			p.cfg.Logger.Warn("closing the connection: the other node sent a response, but no call was made", "peer", c.peer)
 			return
 		}
 	}

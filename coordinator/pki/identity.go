@@ -36,7 +36,7 @@ func (a *Authority) EnsureNode(dir, node string) (*Identity, error) {
 		return nil, err
 	default:
 		if got, err := NameOf(cert); err != nil || got != want {
-			return nil, fmt.Errorf("certificate in %s is of %q, not of %q: %w", dir, got, want, ErrForeign)
+			return nil, fmt.Errorf("the certificate in %s was issued for %q, not for %q: %w", dir, got, want, ErrForeign)
 		}
 		if needsRenewal(cert) {
 			if _, err := a.renewNode(dir, want, key.Public().(ed25519.PublicKey)); err != nil {
@@ -104,7 +104,7 @@ func LoadIdentity(dir string) (*Identity, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if name.Cluster != ca.Subject.CommonName {
-		return nil, fmt.Errorf("node certificate in %s is of cluster %q but ca.crt is of %q: %w",
+		return nil, fmt.Errorf("the node certificate in %s is for cluster %q, but ca.crt is for cluster %q: %w",
 			dir, name.Cluster, ca.Subject.CommonName, ErrForeign)
 	}
 
@@ -155,14 +155,14 @@ func (i *Identity) PeerTLS() *tls.Config {
 // this cluster.
 func (i *Identity) PeerID(s tls.ConnectionState) (string, error) {
 	if len(s.PeerCertificates) == 0 {
-		return "", fmt.Errorf("peer sent no certificate: %w", ErrForeign)
+		return "", fmt.Errorf("the other node sent no certificate: %w", ErrForeign)
 	}
 	n, err := NameOf(s.PeerCertificates[0])
 	if err != nil {
 		return "", fmt.Errorf("peer: %w: %w", ErrForeign, err)
 	}
 	if n.Cluster != i.name.Cluster || n.Role != RoleNode {
-		return "", fmt.Errorf("peer is %q: %w", n, ErrForeign)
+		return "", fmt.Errorf("the other node's certificate was issued for %q: %w", n, ErrForeign)
 	}
 	return n.ID, nil
 }

@@ -66,7 +66,7 @@ func (n Name) String() string { return n.URI().String() }
 // NameOf reads the name in a certificate. It does not verify the certificate.
 func NameOf(c *x509.Certificate) (Name, error) {
 	if len(c.URIs) != 1 {
-		return Name{}, fmt.Errorf("certificate has %d URI names, want one", len(c.URIs))
+		return Name{}, fmt.Errorf("the certificate has %d URI names, but must have exactly one", len(c.URIs))
 	}
 	u := c.URIs[0]
 	parts := strings.Split(u.Path, "/")
@@ -106,7 +106,7 @@ func EnsureAuthority(dir, cluster string) (*Authority, error) {
 		return nil, err
 	}
 	if a.cluster != cluster {
-		return nil, fmt.Errorf("authority in %s is of cluster %q, not %q: %w", dir, a.cluster, cluster, ErrForeign)
+		return nil, fmt.Errorf("the certificate authority in %s is for cluster %q, not %q: %w", dir, a.cluster, cluster, ErrForeign)
 	}
 	return a, nil
 }
@@ -125,7 +125,7 @@ func LoadAuthority(dir string) (*Authority, error) {
 
 func createAuthority(dir, cluster string) (*Authority, error) {
 	if !ValidID(cluster) {
-		return nil, fmt.Errorf("cluster id %q: want 2 to 63 lower-case letters, digits and inner hyphens", cluster)
+		return nil, fmt.Errorf("the cluster id %q must have 2 to 63 lower-case letters, digits and inner hyphens", cluster)
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: cluster, Organization: []string{"Consort cluster authority"}},
@@ -153,7 +153,8 @@ func createAuthority(dir, cluster string) (*Authority, error) {
 // issue signs a certificate of the public key for the named holder.
 func (a *Authority) issue(n Name, public ed25519.PublicKey) (*x509.Certificate, error) {
 	if !ValidID(n.ID) || !ValidID(n.Role) || n.Cluster != a.cluster {
-		return nil, fmt.Errorf("certify %q: malformed id or role, or not of cluster %q", n, a.cluster)
+		return nil, fmt.Errorf("cannot issue a certificate for %q: its id or role is malformed, or it does not "+
+			"belong to cluster %q", n, a.cluster)
 	}
 	return sign(&x509.Certificate{
 		Subject:     pkix.Name{CommonName: n.ID, OrganizationalUnit: []string{n.Role}},
@@ -173,7 +174,7 @@ func sign(template, parent *x509.Certificate, public ed25519.PublicKey,
 	key ed25519.PrivateKey) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("draw serial number: %w", err)
+		return nil, fmt.Errorf("generate a serial number: %w", err)
 	}
 	template.SerialNumber = serial
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, public, key)

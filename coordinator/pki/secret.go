@@ -32,7 +32,7 @@ func EnsureSecret(dir string) (Secret, error) {
 		return nil, fmt.Errorf("load the cluster's key: %w", err)
 	}
 	if len(data) != secretSize {
-		return nil, fmt.Errorf("%s has %d bytes, want %d: %w", path, len(data), secretSize, ErrCorrupt)
+		return nil, fmt.Errorf("the key file %s has %d bytes instead of %d: %w", path, len(data), secretSize, ErrCorrupt)
 	}
 	return data, nil
 }

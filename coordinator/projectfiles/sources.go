@@ -93,7 +93,8 @@ func (s *Service) Check(
 	case err != nil:
 		return nil, nil, err
 	case folder == nil:
-		return nil, nil, fmt.Errorf("%w: only scripts have sources", command.ErrInvalid)
+		return nil, nil, fmt.Errorf("%w: only a script can have a record of where its files come from, and this "+
+			"is a published code", command.ErrInvalid)
 	case asked.Git != nil && !commitID.MatchString(asked.Git.Commit):
 		return nil, nil, fmt.Errorf("%w: %.80q is not the full id of a git commit", command.ErrInvalid, asked.Git.Commit)
 	}

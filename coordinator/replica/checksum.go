@@ -14,7 +14,7 @@ import (
 
 var (
 	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
-	errChecksum = errors.New("its checksum is wrong")
+	errChecksum = errors.New("the entry's checksum is wrong")
 )
 
 func checksum(entry *raft.Log) uint32 {
@@ -39,7 +39,7 @@ func withChecksums(entries []*raft.Log) []*raft.Log {
 func (l *logStore) GetLog(index uint64, entry *raft.Log) (err error) {
 	defer func() {
 		if recover() != nil { // raft-wal panics at some damaged numbers
-			err = errors.New("it cannot be decoded")
+			err = errors.New("the entry cannot be decoded")
 		}
 	}()
 	if err := l.LogStore.GetLog(index, entry); err != nil {
@@ -49,7 +49,7 @@ func (l *logStore) GetLog(index uint64, entry *raft.Log) (err error) {
 		return errChecksum
 	}
 	if entry.Index != index {
-		return fmt.Errorf("entry %d is in its place", entry.Index)
+		return fmt.Errorf("the log has entry %d at this position instead", entry.Index)
 	}
 	entry.Extensions = nil
 	return nil

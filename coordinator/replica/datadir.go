@@ -22,7 +22,7 @@ var (
 	// ErrLocked means that another process uses the data folder.
 	ErrLocked = errors.New("data directory is in use by another process")
 	// ErrForeign means that the data folder belongs to another cluster or node, or contains other files.
-	ErrForeign = errors.New("data directory belongs to something else")
+	ErrForeign = errors.New("data directory belongs to another node or cluster, or contains other files")
 	// ErrNewer means that the data folder was written by a newer version of the program.
 	ErrNewer = errors.New("data directory was written by a newer version of consort")
 	// ErrOlder means that the data folder was written by a version before the first release.
@@ -57,14 +57,14 @@ type DirLock struct {
 // unchanged.
 func LockDir(dir string, id Identity) (*DirLock, error) {
 	if id.Cluster == "" || id.Node == "" {
-		return nil, errors.New("lock the data folder: ids of cluster and node are required")
+		return nil, errors.New("lock the data directory: the ids of the cluster and the node are required")
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make data folder: %w", err)
+		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
 	entries, err := os.ReadDir(dir) // before the lock file is created
 	if err != nil {
-		return nil, fmt.Errorf("read data folder: %w", err)
+		return nil, fmt.Errorf("read the data directory: %w", err)
 	}
 	if !isUnused(entries) && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == "FORMAT" }) {
 		return nil, fmt.Errorf("%w: %s is not empty and has no FORMAT file; choose an empty directory, or restore "+
@@ -97,7 +97,7 @@ func (c *DirLock) SetIdentity(id Identity) error {
 // Release unlocks the directory. It may be called again.
 func (c *DirLock) Release() error {
 	if err := c.lock.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
-		return fmt.Errorf("release data folder: %w", err)
+		return fmt.Errorf("unlock the data directory: %w", err)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func openLock(dir string) (*os.File, error) {
 		return nil, fmt.Errorf("%w: %s; stop that process or choose another directory", ErrLocked, dir)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("lock the data folder: %w", err)
+		return nil, fmt.Errorf("lock the data directory: %w", err)
 	}
 	return f, nil
 }
@@ -127,7 +127,7 @@ func checkFormat(dir string, id Identity) error {
 		return writeFormat(path, id)
 	}
 	if err != nil {
-		return fmt.Errorf("read format of data folder: %w", err)
+		return fmt.Errorf("read the format of the data directory: %w", err)
 	}
 	got, err := parseFormat(data)
 	if err != nil {
@@ -146,7 +146,7 @@ func ReadIdentity(dir string) (Identity, error) {
 	path := filepath.Join(dir, "FORMAT")
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return Identity{}, fmt.Errorf("read format of data folder: %w", err)
+		return Identity{}, fmt.Errorf("read the format of the data directory: %w", err)
 	}
 	f, err := parseFormat(data)
 	if err != nil {
@@ -158,7 +158,7 @@ func ReadIdentity(dir string) (Identity, error) {
 func writeFormat(path string, id Identity) error {
 	data, err := json.MarshalIndent(format{FormatVersion, id}, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encode format of data folder: %w", err)
+		return fmt.Errorf("encode the format of the data directory: %w", err)
 	}
 	return atomicfile.Write(path, append(data, '\n'), 0o600)
 }
@@ -166,21 +166,23 @@ func writeFormat(path string, id Identity) error {
 func parseFormat(data []byte) (format, error) {
 	var version struct{ Format int }
 	if err := json.Unmarshal(data, &version); err != nil || version.Format < 1 {
-		return format{}, fmt.Errorf("%w: not a FORMAT file; restore it from a backup", ErrCorrupt)
+		return format{}, fmt.Errorf("%w: the file FORMAT is malformed; restore it from a backup", ErrCorrupt)
 	}
 	if version.Format > FormatVersion {
-		return format{}, fmt.Errorf("%w: format %d, but this program reads only up to %d; upgrade it",
+		return format{}, fmt.Errorf("%w: the directory has format %d, but this program reads only up to %d; "+
+			"upgrade consort",
 			ErrNewer, version.Format, FormatVersion)
 	}
 	if version.Format < FormatVersion {
-		return format{}, fmt.Errorf("%w: format %d, but this program reads only %d; use the earlier version of "+
-			"consort, or choose an empty directory", ErrOlder, version.Format, FormatVersion)
+		return format{}, fmt.Errorf("%w: the directory has format %d, but this program reads only %d; use the "+
+			"earlier version of consort, or choose an empty directory", ErrOlder, version.Format, FormatVersion)
 	}
 	var f format
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&f); err != nil || f.Cluster == "" || f.Node == "" {
-		return format{}, fmt.Errorf("%w: not a FORMAT file of format %d; restore it from a backup", ErrCorrupt, version.Format)
+		return format{}, fmt.Errorf("%w: the file FORMAT is not valid for format %d; restore it from a backup",
+			ErrCorrupt, version.Format)
 	}
 	return f, nil
 }

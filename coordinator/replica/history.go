@@ -73,7 +73,7 @@ func (r *Replica) finishInstallation(h *history) error {
 // commands indexes from 1 on, and the state would skip them as already applied.
 func (r *Replica) checkHistory(h history) error {
 	if found, err := os.ReadFile(filepath.Join(r.cfg.Dir, damagedFile)); err == nil {
-		return fmt.Errorf("an earlier start found: %s", bytes.TrimSpace(found))
+		return fmt.Errorf("an earlier start of this node found damage: %s", bytes.TrimSpace(found))
 	}
 
 	applied, snapshot := r.applied.load(), h.snapshot.Index

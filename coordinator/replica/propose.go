@@ -35,7 +35,7 @@ type outcome struct {
 // nothing was proposed. With ErrUnknown the command may take effect.
 func (r *Replica) Propose(ctx context.Context, data []byte) (result any, index uint64, err error) {
 	if len(data) == 0 || len(data) > MaxCommand {
-		return nil, 0, fmt.Errorf("propose a command of %d bytes: want 1 to %d", len(data), MaxCommand)
+		return nil, 0, fmt.Errorf("a command has %d bytes, but must have 1 to %d", len(data), MaxCommand)
 	}
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
@@ -210,7 +210,7 @@ func (r *Replica) handlePropose(ctx context.Context, _ string, data []byte) ([]b
 		return nil, ErrNotLeader
 	}
 	if len(data) == 0 || len(data) > MaxCommand {
-		return nil, fmt.Errorf("forwarded command has %d bytes: want 1 to %d", len(data), MaxCommand)
+		return nil, fmt.Errorf("a command from another node has %d bytes, but must have 1 to %d", len(data), MaxCommand)
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()

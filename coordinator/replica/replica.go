@@ -28,9 +28,9 @@ var (
 	ErrNotLeader = peer.NewError("not-leader", "no leader can be reached")
 	// ErrUnknown means that the command may or may not take effect: after it was proposed, the leader changed or the
 	// time ran out. Repeat it only with the same idempotency key.
-	ErrUnknown = peer.NewError("unknown-outcome", "outcome of the command is unknown")
+	ErrUnknown = peer.NewError("unknown-outcome", "it is not known whether the cluster has made the change")
 	// ErrOverloaded means that too many commands are in flight. Nothing was proposed: try again later.
-	ErrOverloaded = peer.NewError("overloaded", "too many commands in flight")
+	ErrOverloaded = peer.NewError("overloaded", "too many changes are waiting for the cluster to agree on them")
 	// ErrStopped means that this node is stopping or has failed. Nothing was proposed.
 	ErrStopped = peer.NewError("stopped", "node is stopping")
 	// ErrInconsistent means that log, snapshots and state do not match: one of them was lost or replaced. The node does

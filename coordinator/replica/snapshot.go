@@ -115,6 +115,6 @@ func (r *Replica) setTrailingLogs(entries uint64) {
 	conf := r.raft.ReloadableConfig()
 	conf.TrailingLogs = entries
 	if err := r.raft.ReloadConfig(conf); err != nil { // only if Raft does not accept the value
-		r.cfg.Logger.Error("cannot change how many entries before a snapshot stay in the log", "error", err)
+		r.cfg.Logger.Error("cannot change how many old entries the Raft log keeps after a snapshot", "error", err)
 	}
 }

@@ -233,7 +233,7 @@ func (s *Service) askSite(ctx context.Context, r request, within time.Duration) 
 // Answer takes the answer of a site.
 func (s *Service) Answer(ctx context.Context, site string, answer siteapi.JobAnswer) error {
 	if len(answer.Files) > siteapi.MaxListedFiles {
-		return fmt.Errorf("%w: an answer lists at most %d files", command.ErrTooLarge, siteapi.MaxListedFiles)
+		return fmt.Errorf("%w: a site's response may list at most %d files", command.ErrTooLarge, siteapi.MaxListedFiles)
 	}
 	return s.cfg.Questions.Answer(ctx, site, answer)
 }

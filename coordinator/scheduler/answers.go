@@ -133,7 +133,7 @@ func (s *Scheduler) HasOtherSite(needs *shape.Needs, failed string, mayWait bool
 			return err
 		})
 		if err != nil {
-			s.cfg.Logger.Error("read the sites", "error", err)
+			s.cfg.Logger.Error("cannot read the list of sites", "error", err)
 		}
 	}
 	for i, refusal := range s.withCredentials(needs).Refusals(sites) {

@@ -225,7 +225,7 @@ func (s *Scheduler) refusals(online *survey, needs *shape.Needs, jobs *shape.Sha
 func (s *Scheduler) awaitedSites(online *survey, needs *shape.Needs, jobs *shape.Shape) (found []refusal) {
 	all, err := s.cfg.Sites.All()
 	if err != nil {
-		s.cfg.Logger.Error("read the sites", "error", err)
+		s.cfg.Logger.Error("cannot read the list of sites", "error", err)
 	}
 	for _, record := range all {
 		d := record.DowntimeAt(s.cfg.Now().UnixMicro())

@@ -201,7 +201,7 @@ func (s *Scheduler) readOffers(all bool) (names []string) {
 	for _, o := range s.cfg.Presence.Offers(all) {
 		isNew := s.sites[o.Site] == nil || s.sites[o.Site].offer != o.Number
 		if err := s.updateSite(o); err != nil {
-			s.cfg.Logger.Error("read a site", "site", o.Site, "error", err)
+			s.cfg.Logger.Error("cannot read a site's settings", "site", o.Site, "error", err)
 			continue
 		}
 		s.queue.SetRoom(o.Site, o.Free)
@@ -297,7 +297,7 @@ func (s *Scheduler) grant(
 		defer s.endGrant(ids, refs)
 		refused, err := s.cfg.Leases.Grant(ctx, site, refs)
 		if err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("grant leases", "site", site, "jobs", len(refs), "refused", len(refused), "error", err)
+			s.cfg.Logger.Warn("cannot assign jobs to a site", "site", site, "jobs", len(refs), "refused", len(refused), "error", err)
 		}
 	})
 	return back

@@ -17,7 +17,8 @@ import (
 
 var (
 	// ErrDisputed asks an agent to repeat its request.
-	ErrDisputed = peer.NewError("disputed", "another agent of this site has polled; checking whether it still runs")
+	ErrDisputed = peer.NewError("disputed", "another agent of this site has asked for jobs; the coordinator is "+
+		"checking whether that agent still runs")
 	// ErrReplaced ends an agent.
 	ErrReplaced = peer.NewError("replaced", "another agent of this site was started later and has replaced this one")
 )

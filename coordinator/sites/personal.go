@@ -19,8 +19,8 @@ func (s *Service) AddPersonal(ctx context.Context, p auth.Principal, name, title
 		return "", time.Time{}, fmt.Errorf("%w: you must log in to use a personal site", auth.ErrUnauthenticated)
 	}
 	if !ids.ValidSite(name) {
-		return "", time.Time{}, fmt.Errorf("%w: its name must have at most %d lower-case letters, digits and "+
-			"single hyphens, and begin with a letter", ErrInvalid, ids.MaxPersonalName)
+		return "", time.Time{}, fmt.Errorf("%w: the site's name must have at most %d lower-case letters, digits "+
+			"and single hyphens, and begin with a letter", ErrInvalid, ids.MaxPersonalName)
 	}
 	if err := cmp.Or(s.cfg.Guard.AllowScripts(p), s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(name))); err != nil {
 		return "", time.Time{}, err

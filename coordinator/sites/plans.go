@@ -60,7 +60,7 @@ func (s *Service) RequestTests(ctx context.Context, p auth.Principal, site strin
 		return err
 	}
 	if poll := s.LastPoll(site); poll != nil && poll.Tests == "" {
-		return fmt.Errorf("%w: %s runs no tests; that needs \"tests = true\" in its policy.toml", command.ErrInvalid, site)
+		return fmt.Errorf(`%w: the site %s runs no tests; that needs "tests = true" in its policy.toml`, command.ErrInvalid, site)
 	}
 	return s.propose(ctx, p, &command.RequestTests{Site: site})
 }

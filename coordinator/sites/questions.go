@@ -26,9 +26,9 @@ const (
 
 // Reasons why a question has no answer.
 var (
-	ErrCrowded = errors.New("too many requests are waiting for it; try again")
+	ErrCrowded = errors.New("too many requests are waiting for the site; try again")
 	ErrSilent  = errors.New("it does not answer")
-	ErrSlow    = errors.New("it takes too long to examine these files")
+	ErrSlow    = errors.New("the site takes too long to examine these files")
 )
 
 // Mailbox has questions of one kind to the sites. They wait in the leader's memory, and go with the polls.

@@ -295,7 +295,7 @@ func (r *record) addList(i int) error {
 	rows := list.Items() // their names begin with their numbers
 	for n, place := range r.places[i] {
 		if place >= len(rows) {
-			return fmt.Errorf("input %s of job %s has fewer files than rows", in.Name, r.ID)
+			return fmt.Errorf("input %s of job %s has fewer files than the sweep that it gathered has rows", in.Name, r.ID)
 		}
 		in.From[n].At = rows[place][0].Path
 	}

@@ -88,7 +88,8 @@ func (w *Study) addRoot(ctx context.Context, id string) error {
 		return err
 	}
 	if found.Job == "" || !strings.HasPrefix(found.Node.Local, found.Job) {
-		return fmt.Errorf("%w: no job that you may read produced this; name a job, a result or sweep:NAME",
+		return fmt.Errorf("%w: this identifier does not belong to a job that you may read, or to such a job's "+
+			"result; name a job, a result or sweep:NAME",
 			command.ErrInvalid)
 	}
 	w.enqueue(found.Job)

@@ -108,7 +108,8 @@ func (w *Study) stepOf(id string) *step {
 
 func (w *Study) checkSize(steps int) error {
 	if len(w.queue) > study.MaxJobs || steps > study.MaxSteps {
-		return meter.Limitf("it depends on more than %d jobs or %d steps; name an earlier step", study.MaxJobs, study.MaxSteps)
+		return meter.Limitf("the result depends on more than %d jobs or %d steps, which is the limit; name an "+
+			"earlier step", study.MaxJobs, study.MaxSteps)
 	}
 	return nil
 }

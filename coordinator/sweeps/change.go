@@ -172,7 +172,7 @@ func (n *saving) changeVersion() (notes []string) {
 		return nil
 	}
 	return []string{fmt.Sprintf("the sweep still has %s from another version, as its table shows; to run all rows "+
-		"with %s, submit %s with --replace", count(staying, "row"), r.Version, r.Ref())}
+		"with version %s, submit %s with --replace", count(staying, "row"), r.Version, r.Ref())}
 }
 
 // withoutFailedInputs leaves out rows whose new job would fail at once, because the row of its input is still failed.
@@ -324,7 +324,8 @@ func (s *Service) change(
 		err = s.settle(ctx, record.Id)
 	}
 	if err != nil {
-		s.cfg.Logger.Info("the leader will change the remaining jobs of a sweep", "sweep", record.Id, "error", err)
+		s.cfg.Logger.Info("could not update all jobs of a sweep now; the leader will update the rest",
+			"sweep", record.Id, "error", err)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (m *merger) alignKept() error {
 		m.keptPlaces = append(m.keptPlaces, i)
 	}
 	if len(m.next.Kept) > maxReturned {
-		return fmt.Errorf("%w: a sweep keeps at most %d columns", command.ErrTooLarge, maxReturned)
+		return fmt.Errorf("%w: a sweep keeps at most %d columns from its table of rows", command.ErrTooLarge, maxReturned)
 	}
 	return nil
 }

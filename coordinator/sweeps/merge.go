@@ -261,7 +261,7 @@ func (m *merger) hasVersion(row int) bool {
 	if has == asked || m.old.Definition.Version == asked && !m.namesVersion {
 		return true
 	}
-	m.differ("it has version %s, not %s (to change only the rows that failed, retry them with --version %[2]s)", has, asked)
+	m.differ("the sweep used version %s, not %s (to change only the rows that failed, retry them with --version %[2]s)", has, asked)
 	return false
 }
 

@@ -24,7 +24,7 @@ func (s *Service) storePlan(ctx context.Context, p *plan) (*command.File, error)
 	stored, err := s.cfg.Files.Put(ctx, r, maxPlanSize)
 	r.Close()
 	if <-written; err != nil {
-		return nil, fmt.Errorf("store the plan of a sweep: %w", err)
+		return nil, fmt.Errorf("store the file with a sweep's rows and values: %w", err)
 	}
 	return &command.File{Sha256: stored.SHA256, Size: stored.Size}, nil
 }
@@ -55,15 +55,16 @@ func (p *plan) write(to io.Writer) error {
 func (s *Service) readPlan(file *command.File) (*plan, error) {
 	f, err := s.cfg.Files.Open(file.Sha256)
 	if err != nil {
-		return nil, fmt.Errorf("open the plan of a sweep: %w", err)
+		return nil, fmt.Errorf("open the file with a sweep's rows and values: %w", err)
 	}
 	defer f.Close()
 	p := new(plan)
 	if err := p.read(bufio.NewReaderSize(f, 64<<10)); err != nil {
-		return nil, fmt.Errorf("read the plan of a sweep: %w", err)
+		return nil, fmt.Errorf("read the file with a sweep's rows and values: %w", err)
 	}
 	if p.Format != planFormat {
-		return nil, fmt.Errorf("the plan of a sweep has format %d, and this program knows only %d", p.Format, planFormat)
+		return nil, fmt.Errorf("the file with a sweep's rows and values has format %d, but this program reads "+
+			"only format %d", p.Format, planFormat)
 	}
 	return p, nil
 }
@@ -81,7 +82,7 @@ func (p *plan) read(r io.Reader) error {
 		return err
 	}
 	if _, err := d.Token(); err != io.EOF { // damage can show at the end of the file
-		return errors.Join(errors.New("it does not end after its last field"), err)
+		return errors.Join(errors.New("the file has unexpected data after its last field"), err)
 	}
 	return nil
 }

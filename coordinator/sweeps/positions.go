@@ -76,11 +76,12 @@ func parsePositions(condition string, length int) (rows []int, err error) {
 		first, firstErr := strconv.Atoi(from)
 		last, lastErr := strconv.Atoi(to)
 		if !hasPrefix || firstErr != nil || lastErr != nil || first < 1 || last < first || last > length {
-			return nil, fmt.Errorf("write positions from 1 to %d, such as %s7_1-3", length, positionsPrefix)
+			return nil, fmt.Errorf("write row positions from 1 to %d, such as %s7_1-3 for the rows 7, 1, 2 and 3",
+				length, positionsPrefix)
 		}
 		for row := first - 1; row < last; row++ {
 			if isListed[row] {
-				return nil, errors.New("it lists a row twice")
+				return nil, errors.New("the condition lists a row twice")
 			}
 			rows, isListed[row] = append(rows, row), true
 		}

@@ -262,7 +262,7 @@ func checkFile(f userapi.SweepFile) error {
 
 func (r *reader) folder(name string, folder userapi.SweepFile) (item, error) {
 	if folder.Collection && r.definition.Reproduction == nil {
-		return item{}, errors.New("a collection can be given as a file list only in a reproduction")
+		return item{}, errors.New("a collection can be given as a list of files only by consort reproduce")
 	}
 	for below, f := range folder.Members {
 		if !r.take(itemMemory + 4*(len(name)+len(below))) { // the JSON of the plan has the path, too

@@ -40,8 +40,9 @@ func (e *expansion) replaceNumbers(a *axis, column int, by map[string]string) {
 		}
 	}
 	example := slices.Min(slices.Collect(maps.Keys(by)))
-	e.note(fmt.Sprintf("%s differs from the sweep only by rounding in %s, such as %s and %s; these count as the "+
-		"same values, so the sweep keeps its numbers and rows", a.columns[column], count(len(by), "value"), example, by[example]))
+	e.note(fmt.Sprintf("%s differs from the existing sweep only by rounding in %s, such as %s and %s; these count "+
+		"as the same values, so the sweep keeps its numbers and rows",
+		a.columns[column], count(len(by), "value"), example, by[example]))
 }
 
 // numbersIn returns the texts of some cells by their numbers.

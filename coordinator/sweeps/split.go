@@ -149,7 +149,8 @@ func (e *expansion) listSplit(ctx context.Context, id, result, folder string) (p
 		return nil, "", err
 	}
 	if out := j.Output(result); out != nil && !out.Collection {
-		return nil, fmt.Sprintf("the result is a single file; give it to all rows as consort:%s/%s", id, result), nil
+		return nil, fmt.Sprintf("the result is a single file, so it cannot be split into rows; give it to all "+
+			"rows as consort:%s/%s", id, result), nil
 	} else if out != nil {
 		listing, err := service.Listing(ctx, j, out)
 		if err != nil || !e.take(jobs.MemberMemory*len(listing.Files)) {

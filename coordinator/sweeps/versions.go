@@ -189,8 +189,9 @@ func (s *Service) versionOfRetry(old *Sheet, version string) (*definitions.Publi
 			continue
 		}
 		if now.Name != before.Name || now.Secret != before.Secret || before.Unit != "" && !units.Same(now.Unit, before.Unit) {
-			return nil, fmt.Errorf("%w: version %s has changed the unit, spelling or secrecy of %s, so one sweep cannot have "+
-				"rows of both versions; submit %s@%[2]s with --replace, or under another name",
+			return nil, fmt.Errorf("%w: version %s has changed the unit or spelling of the parameter %s, or "+
+				"whether it is secret, so one sweep cannot have rows of both versions; submit %s@%[2]s with "+
+				"--replace, or under another name",
 				command.ErrInvalid, published.Record.Version, before.Name, name)
 		}
 	}

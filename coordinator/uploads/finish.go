@@ -91,7 +91,7 @@ func (r *receiver) makeSafe(ctx context.Context, record *state.Upload, f *finish
 			return failure
 		}
 
-		r.cfg.Logger.Warn("an upload is not safe yet; will try again", "upload", record.Id, "error", err)
+		r.cfg.Logger.Warn("cannot store an uploaded file safely yet; will try again", "upload", record.Id, "error", err)
 		f.problem.Store(new("the coordinator cannot store the file at the moment; its log has the reason"))
 		if errors.Is(err, content.ErrNotSafe) || errors.Is(err, content.ErrDiskLow) {
 			f.problem.Store(new(err.Error()))
@@ -106,7 +106,7 @@ func (r *receiver) run(ctx context.Context) {
 	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; {
 		pause = tidyEvery
 		if err := r.tidy(ctx); err != nil && ctx.Err() == nil {
-			r.cfg.Logger.Warn("look after unfinished uploads; will try again", "error", err)
+			r.cfg.Logger.Warn("cannot check and clean up unfinished uploads; will try again", "error", err)
 			pause = 10 * time.Second
 		}
 	}

@@ -188,7 +188,7 @@ func checkNothingFollows(size int64, piece *Piece) error {
 		return wrongOffset(piece.Offset, size)
 	}
 	if n, _ := io.ReadFull(piece.Body, make([]byte, 1)); n > 0 {
-		return fmt.Errorf("more than the %d bytes of the upload: %w", size, content.ErrTooLarge)
+		return fmt.Errorf("the client sent more than the %d bytes that it announced for the upload: %w", size, content.ErrTooLarge)
 	}
 	return nil
 }

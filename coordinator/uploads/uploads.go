@@ -229,7 +229,7 @@ func (s *Service) Append(ctx context.Context, p auth.Principal, id string, piece
 	if err == nil && u.ExpiresUs < s.cfg.WallClock().Add(state.ResumableLife-time.Hour).UnixMicro() {
 		renew := &command.BeginUpload{Id: id, Owner: u.Owner, Node: u.Node, Size: u.Size, Metadata: u.Metadata}
 		if _, err := command.Do(ctx, s.cfg.Log, p.Command(renew)); err != nil { // the next piece tries again
-			s.cfg.Logger.Warn("renew an upload", "error", err)
+			s.cfg.Logger.Warn("cannot extend the expiry time of an upload", "error", err)
 		}
 	}
 	return u, err

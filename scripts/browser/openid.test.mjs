@@ -41,7 +41,7 @@ play("a new user logs in at the provider and submits a job", async (open) => {
 play("wrong identities are refused", async (open) => {
   const page = await open({ ...guarded, path: "/login" });
   for (const [name, problem] of [
-    ["late", "This login has ended; log in again."],
+    ["late", "This login attempt is no longer valid; log in again."],
     ["stray", "The login server sent an invalid identity"],
     ["forger", "The login server sent an invalid identity"],
     ["bob", "No account on this server is connected"],
@@ -66,8 +66,8 @@ play("a login cannot be used twice", async (open) => {
   await page.waitForURL("**/login");
 
   await page.goto(callback.url()); // without the cookie
-  await page.getByRole("alert").getByText("This login has ended; log in again.").waitFor();
+  await page.getByRole("alert").getByText("This login attempt is no longer valid; log in again.").waitFor();
   await page.context().addCookies(cookies);
   await page.goto(callback.url()); // the provider refuses the code
-  await page.getByRole("alert").getByText("This login has ended; log in again.").waitFor();
+  await page.getByRole("alert").getByText("This login attempt is no longer valid; log in again.").waitFor();
 });

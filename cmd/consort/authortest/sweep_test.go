@@ -101,7 +101,7 @@ func TestSweepKeepsItsVersion(t *testing.T) {
 	publish("2")
 	w.alice.ok("sweep submit mine --name scan --each n=1,2")
 	w.alice.want(0, "mine@1", "sweep get scan")
-	w.alice.want(1, "it has version 1, not 2", "sweep submit mine@2 --name scan --each n=1,2")
+	w.alice.want(1, "the sweep used version 1, not 2", "sweep submit mine@2 --name scan --each n=1,2")
 	w.alice.want(0, "2 that differed", "sweep submit mine@2 --name scan --each n=1,2 --replace")
 	w.alice.want(0, "mine@2", "sweep get scan")
 }

@@ -222,7 +222,7 @@ func TestRepeatJob(t *testing.T) {
 		{"", "data@a.dat, number=3, text=a; crab; 2 cores; []"},
 		{`{"values":{"number":4,"text":null},"settings":{"RUNID":null}}`, "data@a.dat, number=4; ; 2 cores; []"},
 		{`{"definition":"probe","values":{"data":null}}`,
-			"text=a; crab; 2 cores; [number is left out, because probe does not have it]"},
+			"text=a; crab; 2 cores; [number is left out, because the code probe does not accept it]"},
 	} {
 		j := parse[userapi.SavedJob](t, c.call(201, "POST /jobs/"+first.ID+"/repeat", test.body))
 		got := fmt.Sprintf("%s; %s; %d cores; %v", given(j.Job), j.Label, j.Resources.Cores, j.Warnings)

@@ -27,7 +27,8 @@ func (h *Handlers) checkPackages(c *fiber.Ctx) error {
 	for i, f := range list.Packages {
 		if !ids.ValidSHA256(f.SHA256) || f.Size <= 0 || f.Size > maxPlannedSize ||
 			i >= len(packages.Machines)*packages.MaxPackages {
-			return httperror.BadRequest("there are too many packages, or a SHA-256 or size is malformed")
+			return httperror.BadRequest("the request lists too many packages, or a package's SHA-256 or size is " +
+				"malformed")
 		}
 		all = append(all, packages.Package{File: f.Path, SHA256: f.SHA256, Size: f.Size})
 	}

@@ -60,11 +60,11 @@ func (h *Handlers) repeatJob(c *fiber.Ctx) error {
 
 	var warnings []string
 	for _, name := range again.Dropped {
-		warnings = append(warnings, fmt.Sprintf("%s is left out, because %s does not have it", name, r.Definition))
+		warnings = append(warnings, fmt.Sprintf("%s is left out, because the code %s does not accept it", name, r.Definition))
 	}
 	if newer := h.Definitions.Newer(p, published.Record.Name, published.Record.Version); newer != "" {
-		warnings = append(warnings, fmt.Sprintf("this runs %s, but the newer version %s exists; to use it, set "+
-			`the field "definition"`,
+		warnings = append(warnings, fmt.Sprintf("this job runs %s, but the newer version %s exists; to use that "+
+			`version, set the field "definition"`,
 			published.Record.Ref(), newer))
 	}
 	r.ChangeJob = withFields(r.ChangeJob, again.Fields)

@@ -46,8 +46,8 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 		return err
 	}
 	if stored.SHA256 != c.Params("sha256") {
-		return httperror.BadRequest("the uploaded file has the SHA-256 " + stored.SHA256 + "; did it change during " +
-			"the upload?")
+		return httperror.BadRequest("the uploaded file has the SHA-256 " + stored.SHA256 + ", which is not the one " +
+			"in the URL; did it change during the upload?")
 	}
 	return sendSaved(c, false, h.Sweeps.Hold(request.Context(c), p, name, []content.File{stored}))
 }

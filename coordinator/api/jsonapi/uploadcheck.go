@@ -27,7 +27,7 @@ func (h *Handlers) checkUpload(c *fiber.Ctx) error {
 	}
 	isWrong := func(f userapi.PlannedFile) bool { return f.Size < 0 || f.Size > maxPlannedSize }
 	if len(r.Files) > definition.MaxFiles+1 || slices.ContainsFunc(r.Files, isWrong) {
-		return httperror.BadRequest("there are too many files, or a size is negative or too large")
+		return httperror.BadRequest("the request lists too many files, or a file's size is negative or too large")
 	}
 	p := request.Principal(c)
 	if r.Publish {

@@ -128,7 +128,8 @@ const insteadForCodes = `authors use "consort definition import" and "consort de
 var removedRoutes = []struct{ path, instead string }{
 	{"/scim/*", `operators use "consort user", "consort token" and "consort access"`},
 	{"/handler/*", `the agents of sites report on jobs, and jobs expire by themselves; see "consort site ls"`},
-	{"/maintenance/*", `jobs expire by themselves; "consort job ls" and "consort job why" show those that wait`},
+	{"/maintenance/*", `jobs expire by themselves; "consort job ls" and "consort job why" show the jobs that are ` +
+		"waiting"},
 	{"/log/*", `"consort audit" shows who did what, and "consort job logs" the output of a job`},
 	{"/jdl_admin/*", insteadForCodes},
 	{"/jdl/*", insteadForCodes},

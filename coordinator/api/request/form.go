@@ -286,7 +286,8 @@ func (p *formReader) assignPart(ctx context.Context, input, part string) error {
 			strings.NewReader(values[0]),
 		)
 	}
-	return httperror.BadRequest(fmt.Sprintf("UPLOAD names the part %s, which the request does not have", shorten(part)))
+	return httperror.BadRequest(fmt.Sprintf("UPLOAD names the part %s, but the form has no field or file with "+
+		"that name", shorten(part)))
 }
 
 // ParseValue reads a body of plain text as the value of one parameter.

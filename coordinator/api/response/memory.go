@@ -69,7 +69,8 @@ func (a *memoryLimiter) reserve(conn net.Conn, size int64) (*Reservation, error)
 	for a.used+size > a.limit && len(a.reservations) > 0 { // a single answer can be larger than the limit
 		slow := a.slowest()
 		if slow == nil {
-			return nil, fmt.Errorf("%w: slow clients are using all the memory reserved for such responses", jobs.ErrBusy)
+			return nil, fmt.Errorf("%w: slow clients are using all the memory that the server reserves for large "+
+				"responses; try again later", jobs.ErrBusy)
 		}
 		request.CloseNow(slow.conn)
 		a.remove(slow)

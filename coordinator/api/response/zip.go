@@ -149,7 +149,7 @@ func (a *ResultsZip) addFile(name string, f *jobs.File, err error) error {
 	}
 	n, err := io.Copy(w, f)
 	if err == nil && n != f.Size {
-		err = fmt.Errorf("%s has %d bytes instead of %d", name, n, f.Size)
+		err = fmt.Errorf("the file %s has %d bytes instead of %d", name, n, f.Size)
 	}
 	return err
 }

@@ -72,12 +72,12 @@ func readPoll(c *fiber.Ctx, limit int64, poll any) error {
 		return err
 	}
 	if int64(len(data)) > limit {
-		return httperror.TooLarge(fmt.Sprintf("the poll is too large; the limit is %d MiB", limit>>20))
+		return httperror.TooLarge(fmt.Sprintf("the agent's request for jobs (poll) is too large; the limit is %d MiB", limit>>20))
 	}
 	return request.DecodeJSON(c, data, poll)
 }
 
-var errNoGzip = httperror.BadRequest("the body is not in gzip")
+var errNoGzip = httperror.BadRequest("the body of the request is not valid gzip data")
 
 // unpacked blames the sender for the errors of gzip.
 type unpacked struct{ r io.Reader }

@@ -78,7 +78,8 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 	}
 
 	if d.Size() > maxDefinition {
-		return httperror.TooLarge(fmt.Sprintf("the files of %s have %d bytes; upgrade consort-agent to see them",
+		return httperror.TooLarge(fmt.Sprintf("the files of the code %s have %d bytes, which is too much for this "+
+			"agent; upgrade consort-agent to see them",
 			d.Ref(), d.Size()))
 	}
 	memory, err := response.ReserveZipMemory(c, response.StreamMemory)

@@ -290,7 +290,7 @@ func (h *Handlers) getContent(c *fiber.Ctx) error {
 	}
 	sum := strings.Clone(c.Params("sha256"))
 	if !ids.ValidSHA256(sum) {
-		return httperror.NotFound("no such content")
+		return httperror.NotFound("there is no file with this SHA-256")
 	}
 	f, err := h.Attempts.Content(request.Context(c), a, sum)
 	if err != nil {

@@ -173,7 +173,8 @@ func takeJobRequest(f *request.Form) (jobs.Request, error) {
 	for _, upload := range f.TakeAll("UPLOAD") { // of the query; request.ParseForm has applied those of the body
 		name, from, _ := strings.Cut(upload, ",")
 		if from == "" || strings.HasPrefix(from, "param:") {
-			return r, httperror.BadRequest("UPLOAD in the query must be input,URI; send input,param:part in the body")
+			return r, httperror.BadRequest("in the URL's query, UPLOAD must have the form input,URI; the form " +
+				"input,param:part works only in the body of the request")
 		}
 		f.Add(name, from)
 	}

@@ -38,7 +38,8 @@ func (h *Handlers) getDescriptor(c *fiber.Ctx) error {
 	}
 	for _, id := range slices.Compact(slices.Sorted(maps.Values(columns))) {
 		if id == service.ID {
-			return httperror.BadRequest(id + " is the ID of the descriptor; give the column another ID")
+			return httperror.BadRequest(id + " is the ID of the descriptor itself, so a column cannot have it; " +
+				"give the column another ID")
 		}
 		p := service.Params[slices.IndexFunc(service.Params, func(p votable.Param) bool { return p.Column == id })]
 		field := votable.Field{Name: id, Datatype: p.Datatype, Unit: p.Unit}

@@ -166,7 +166,7 @@ func (h *Handlers) changeableTarget(c *fiber.Ctx) (target, error) {
 	}
 	if uws.Phase(j.Phase) != uws.Pending {
 		return t, fmt.Errorf(
-			"%w: parameters can change only while the job is PENDING; it is %s", command.ErrIllegalPhase, j.Phase,
+			"%w: parameters can change only while the job is PENDING; this job is %s", command.ErrIllegalPhase, j.Phase,
 		)
 	}
 	return t, nil

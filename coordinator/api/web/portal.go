@@ -150,8 +150,8 @@ func (h *Handlers) addPortalCodes(p *portalPage, user auth.Principal, asked []st
 		}
 	}
 	if p.Names = strings.Join(names, ","); names == nil {
-		return httperror.NotFound(fmt.Sprintf("the portal asks for %.300s, which you cannot use as %s, or which does not "+
-			"exist here", strings.Join(p.LeftOut, ", "), user.Name))
+		return httperror.NotFound(fmt.Sprintf("the portal asks for %.300s; these codes do not exist here, or the "+
+			"user %s may not use them", strings.Join(p.LeftOut, ", "), user.Name))
 	}
 	return nil
 }

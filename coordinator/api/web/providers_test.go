@@ -170,5 +170,5 @@ func TestProvidersDoNotMix(t *testing.T) {
 	w := newProviderWorld(t, true)
 	b := w.browser()
 	answer := w.first.LogIn(b.Send(coordtest.Request{Method: "GET", Path: "/login/openid"}).Header.Get("Location"))
-	coordtest.CheckHas(t, b.Open(http.StatusForbidden, "/login/openid/orcid/callback?"+answer.Encode()), "has ended")
+	coordtest.CheckHas(t, b.Open(http.StatusForbidden, "/login/openid/orcid/callback?"+answer.Encode()), "is no longer valid")
 }

@@ -66,7 +66,7 @@ func (s *Store) Release(ctx context.Context, node string) error {
 			return s.carryOut(ctx, p, SafeCopies, r.markChecked)
 		}
 		if err := s.carryOut(ctx, p, 1, r.markChecked); err != nil {
-			return fmt.Errorf("it does not answer, and no other node has an intact copy of some files: %w", err)
+			return fmt.Errorf("the node does not answer, and no other node has an intact copy of some files: %w", err)
 		}
 		return nil
 	})
@@ -75,7 +75,7 @@ func (s *Store) Release(ctx context.Context, node string) error {
 	}
 	s.release.Store(nil)
 	if err == nil && onlyThere > 0 {
-		err = fmt.Errorf("it does not answer, and may have the last copy of %d of the files", onlyThere)
+		err = fmt.Errorf("the node does not answer, and may have the last copy of %d of the files", onlyThere)
 	}
 	return err
 }

@@ -80,7 +80,8 @@ func Open(ctx context.Context, cfg Config) (_ *Store, err error) {
 	return s, nil
 }
 
-var errForeign = errors.New("it belongs to this cluster as it was before or after a restore or recovery")
+var errForeign = errors.New("the bucket is used by another copy of this cluster, from before or after a restore " +
+	"or recovery")
 
 // checkOwner fails if a copy of this cluster uses the bucket. Each would remove the files that only the other one knows.
 func (s *Store) checkOwner(ctx context.Context) error {
@@ -91,7 +92,7 @@ func (s *Store) checkOwner(ctx context.Context) error {
 	if isMissing(err) {
 		err = s.put(ctx, key, strings.NewReader(s.cfg.Owner), int64(len(s.cfg.Owner)))
 	} else if err == nil && string(owner) != s.cfg.Owner {
-		err = fmt.Errorf("%w; if those nodes are permanently shut down, delete the object %s", errForeign, key)
+		err = fmt.Errorf("%w; if the nodes of that copy are permanently shut down, delete the object %s", errForeign, key)
 	}
 	s.owned.Store(err == nil)
 	return err
@@ -104,7 +105,7 @@ func (s *Store) Problem() string {
 	if s.owned.Load() {
 		return ""
 	}
-	return "cannot use the object store; its log has the reason"
+	return "cannot use the object store; the node's log has the reason"
 }
 
 // Release has nothing to do: no safe file depends on a node.

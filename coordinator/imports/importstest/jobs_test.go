@@ -290,7 +290,7 @@ func TestCutMessageSaysSo(t *testing.T) {
 	for _, j := range []userapi.ImportedJob{job("failed", "ERROR"), job("aborted", "ABORTED")} {
 		j.Message = strings.Repeat("é", 2500)
 		outcome := w.importJobs("added", j)[0]
-		w.wantNote(outcome, "of its message")
+		w.wantNote(outcome, "of the job's message")
 		w.WantWords(w.read("/api/v1/jobs/"+outcome.ID), "é… (cut by the import; the whole message had 5000 bytes)")
 	}
 }

@@ -140,7 +140,7 @@ func TestPagesOfASiteInTrouble(t *testing.T) {
 		send(w, http.MethodPost, "/sites/paris/tests", nil, http.StatusNoContent)
 		testenv.WaitFor(t, "the next test", func() bool {
 			time.Sleep(time.Second)
-			return strings.Contains(open("/sites"), "runs again")
+			return strings.Contains(open("/sites"), "running again now")
 		})
 		w.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Tests, r.Problem = "a", siteapi.ProblemDiskFull }
 		w.Site.Poll(0, 0)

@@ -62,8 +62,9 @@ func (f *File) checkPadding() error {
 		}
 	}
 	if width > maxFITSRow || width*f.table.length > max(freeFITS, maxPadding*content) {
-		return meter.Limitf("FITS pads each cell of column %.70s to the longest cell, which has %d bytes; the "+
-			"limit is %s for a row, and for the file %s or %d times its content; choose another format",
+		return meter.Limitf("FITS pads each cell of column %.70s to the longest cell, which has %d bytes, so the "+
+			"table would be too large. A row may have %s, and the file may have %s or %d times the size of its "+
+			"unpadded data; choose another format",
 			widest.name, most, config.Size(maxFITSRow), config.Size(freeFITS), maxPadding)
 	}
 	f.rowMemory = 2 * int(width)

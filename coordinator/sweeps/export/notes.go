@@ -79,7 +79,7 @@ func RowsWith(sheet *sweeps.Sheet, rows []int, result string) (found []int, note
 			notes = append(notes, oneLine(fmt.Sprintf("left out, %s: %s", why, listed("row", names))))
 		}
 	}
-	leftOut("because not completed", unfinished)
+	leftOut("because their jobs have not completed", unfinished)
 	leftOut("because the files have expired", expired)
 	leftOut("because there is no result "+result, without)
 	if len(found) == 0 {

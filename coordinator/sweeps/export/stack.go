@@ -260,8 +260,9 @@ func (s *stack) count(row string, cells []string, need func(int) error) error {
 	}
 	s.length, s.text = s.length+1, s.text+int64(bytes)
 	if s.text+cellSize*s.length*int64(len(s.columns)) > s.maxSize {
-		return meter.Limitf("with row %s, the stacked table exceeds the limit of %s and %d times the size of its "+
-			"files; select fewer rows, or download the files", row, config.Size(freeSize), maxGrowth)
+		return meter.Limitf("with row %s, the stacked table exceeds the limit: it would be larger than %s, and "+
+			"more than %d times the size of its source files; select fewer rows, or download the files",
+			row, config.Size(freeSize), maxGrowth)
 	}
 	return need(3 * (bytes + escapes))
 }
@@ -392,7 +393,7 @@ func (s *stack) addNotes() {
 			s.notes = append(s.notes, fmt.Sprintf(text, listed("column", names)))
 		}
 	}
-	add("only some tables have %s; the other cells are empty", partial)
+	add("only some tables have %s; the cells are empty for the other tables", partial)
 	add("the arrays in %s are written as text, with spaces between the numbers", arrays)
 	add("some cells of %s are not numbers, so all cells are written as text", mixed)
 }

@@ -152,7 +152,7 @@ func (f *federation) addNodes(nodes []userapi.Node) {
 	}
 	f.Reserve = "No node is spare: if one more coordinator fails, the cluster stops."
 	if spare := votes - (voters/2 + 1); spare > 0 {
-		f.Reserve = fmt.Sprintf("The cluster can lose %d of them and keep working.", spare)
+		f.Reserve = fmt.Sprintf("The cluster can lose %d of its nodes and keep working.", spare)
 	}
 }
 

@@ -19,7 +19,8 @@ import (
 )
 
 // errNoLink is the answer to a wrong, changed or old link.
-var errNoLink = httperror.NotFound("this link is not valid any more; open the page of the job and send the file again")
+var errNoLink = httperror.NotFound("this link is not valid any more; open the job's page and send the file to " +
+	"your program again")
 
 // fileLink is the content of a link to one result of a job. The link has the rights of the user who made it, so it ends
 // when the job is no longer shared with this user.

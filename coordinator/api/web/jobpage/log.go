@@ -80,7 +80,8 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	case text.Left > 0:
 		l.Status += fmt.Sprintf(" The log was too long, so %s were removed from its middle.", page.Bytes(text.Left))
 	case text.Start > 0:
-		l.Status += fmt.Sprintf(" The first %s have not arrived yet, so line numbers start after them.", page.Bytes(text.Start))
+		l.Status += fmt.Sprintf(" The first %s of the log have not arrived yet, so line numbers start after them.",
+			page.Bytes(text.Start))
 	}
 	return l, nil
 }

@@ -76,7 +76,8 @@ func (h *Handlers) changeSite(c *fiber.Ctx, f *form) error {
 	}
 	switch f.get("do") {
 	case "revoke":
-		effect := "The site gets no more jobs, and cannot deliver results. To accept it again, invite it again."
+		effect := "The site gets no more jobs, and cannot deliver results. To use the site again later, you must " +
+			"invite it again."
 		if ids.IsPersonal(name) {
 			effect = "The site gets no more jobs, and cannot deliver results. It counts towards its owner's limit " +
 				"on personal sites until you remove it."

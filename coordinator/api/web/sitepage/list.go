@@ -271,7 +271,7 @@ func newCell(code userapi.SiteCode, site *userapi.SiteStatus) cell {
 	case code.Outcome != "":
 		c := cell{Badge: outcomeBadges[code.Outcome], Text: age(code.Tested) + " ago, version " + code.Version}
 		if isRunning {
-			c.Text += "; runs again"
+			c.Text += "; running again now"
 		}
 		return c
 	case isRunning:

@@ -140,7 +140,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 			f.offer(definition.ResourcePrefix+"memory", "Memory", had.String(), max(had, min(2*had, most)).String())
 		}
 	case group.Elsewhere && group.CompletedThere == 0:
-		f.Advice = "No row has completed at that site, so it may lack something that the code needs."
+		f.Advice = "No row has completed at that site, so the site may be missing something that the code needs."
 	case f.Newer != "":
 		f.Advice = "The newer version " + f.Newer + " exists."
 	case class == definition.ClassUser || class == definition.ClassDefinition:

@@ -37,7 +37,8 @@ func (h *Handlers) getLink(c *fiber.Ctx) error {
 
 // openLink answers with the table of a link as a VOTable. The name in the address is only for people.
 func (h *Handlers) openLink(c *fiber.Ctx) error {
-	errNoLink := httperror.NotFound("this link is not valid any more; open the page of the sweep and send the table again")
+	errNoLink := httperror.NotFound("this link is not valid any more; open the sweep's page and send the table to " +
+		"your program again")
 	var link tableLink
 	if text, valid := pki.Verify(h.LinkKey, c.Query("key"), time.Now()); !valid || json.Unmarshal(text, &link) != nil {
 		return errNoLink
