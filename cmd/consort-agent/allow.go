@@ -148,7 +148,8 @@ func (f *allowFlags) allowKeys(cmd *cobra.Command, site agent.Config, ref string
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), "Whoever has one of these keys can run any program under the account of your jobs.")
+	fmt.Fprintln(cmd.OutOrStdout(), "Whoever has one of these keys can run any program at this site, under the "+
+		"account that runs the jobs.")
 	return f.confirmAndAdd(cmd, site, text)
 }
 

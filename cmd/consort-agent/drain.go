@@ -29,8 +29,8 @@ The agent does not have to be running. A running agent reacts within seconds.`,
 			if err := status.Drain(cfg.State, reason); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts no new jobs. Jobs that it has already accepted "+
-				"may still start.\nTo see what is running: consort-agent status\n", cfg.Site)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The site %s accepts no new jobs. Jobs that it has already "+
+				"accepted may still start.\nTo see what is running: consort-agent status\n", cfg.Site)
 			return err
 		},
 	}
@@ -54,18 +54,18 @@ func resumeCommand() *cobra.Command {
 				if err := status.ResumeNode(cfg.State, node); err != nil {
 					return err
 				}
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s gets jobs again.\n", node)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "The compute node %s gets jobs again.\n", node)
 				return err
 			}
 			if err := status.Resume(cfg.State); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts new jobs.\n", cfg.Site)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "The site %s accepts new jobs.\n", cfg.Site)
 			return err
 		},
 	}
 	addConfigFlag(cmd, &configFile)
-	cmd.Flags().StringVar(&node, "node", "", "use the compute node with this `NAME` again, after the agent has "+
-		"suspected that it is broken; this does not end a drain")
+	cmd.Flags().StringVar(&node, "node", "", "give jobs again to the compute node with this `NAME`, which the "+
+		"agent has been avoiding because it seemed broken; this does not end a drain")
 	return cmd
 }

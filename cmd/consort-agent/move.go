@@ -39,7 +39,7 @@ continue.`,
 Without systemd, use "run" in place of "service". If you have written a unit yourself, change its paths.
 `, shellword.Quote(moved.Program), shellword.Quote(moved.ConfigFile))
 			if len(moved.Left) > 0 {
-				return fmt.Errorf("cannot remove the old %s; remove them by hand", strings.Join(moved.Left, ", "))
+				return fmt.Errorf("cannot remove these files from the old location: %s; remove them by hand", strings.Join(moved.Left, ", "))
 			}
 			return nil
 		},

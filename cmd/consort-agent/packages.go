@@ -103,7 +103,7 @@ func printEnvironments(out io.Writer, list []listedEnvironment, dir string, limi
 		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", e.Name, plain(e.State), config.Size(e.Bytes).Decimal(),
 			e.Files, e.Jobs, e.Used.Format("2006-01-02 15:04"), plain(e.Code))
 		if bytes, files = bytes+e.Bytes, files+e.Files; e.Problem != "" {
-			failures += fmt.Sprintf("%s has failed: %s\n", e.Name, plain(e.Problem))
+			failures += fmt.Sprintf("The installation of the environment %s has failed: %s\n", e.Name, plain(e.Problem))
 		}
 	}
 	fmt.Fprintf(table, "\n%s%s of %s, and %d of %d files, in %s\n",
@@ -166,6 +166,7 @@ func warnOfPackages(out io.Writer, site agent.Config, lock *packages.Lock) {
 		return // the rule cannot be added either
 	}
 	if why := environment.Offer(p).Refusal(lock); why != "" {
-		fmt.Fprintf(out, "\nWarning: this site gets no jobs of this version: %s. See docs/sites/packages.md.\n", why)
+		fmt.Fprintf(out, "\nWarning: this site gets no jobs of this version of the code: %s. See "+
+			"docs/sites/packages.md.\n", why)
 	}
 }

@@ -221,7 +221,8 @@ func (f *softwareFlags) write(out io.Writer, path string) error {
 
 	err = f.Add(path)
 	if errors.Is(err, allow.ErrNotOwner) {
-		fmt.Fprintf(out, "The owner of %s can add this table, replacing any older table with the same name.\n", path)
+		fmt.Fprintf(out, "The owner of %s can add this table to that file, replacing any older table with the "+
+			"same name.\n", path)
 	}
 	if err != nil {
 		return err
