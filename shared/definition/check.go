@@ -402,8 +402,8 @@ func (in *Input) referenceProblem(r Reference) string {
 	case r.Kind == FromJob:
 		// It may be an input of the earlier job. Whoever finds the file checks where that came from.
 	case r.Kind == FromID && in.Takes(FromUpload):
-		return fmt.Sprintf("is neither a file nor a reference; supported: %s; to upload a file, write %s=@FILE in "+
-			"consort or curl", strings.Join(texts(in.From), ", "), in.Name)
+		return fmt.Sprintf("is neither a file nor a reference to a file; supported: %s; to upload a file, write "+
+			"%s=@FILE in consort or curl", strings.Join(texts(in.From), ", "), in.Name)
 	default:
 		return fmt.Sprintf("source %q is not supported; supported: %s", r.Kind, strings.Join(texts(in.From), ", "))
 	}

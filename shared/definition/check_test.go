@@ -244,7 +244,7 @@ func TestCheckInputs(t *testing.T) {
 			`image: "consort:j1/x": must be consort:<job>/<result>`},
 		{map[string][]Reference{"image": {ParseReference("HTTPS://x.example/a\tb")}}, true, `must be one URI`},
 		{map[string][]Reference{"image": {ParseReference("M31")}}, true,
-			`image: "M31": is neither a file nor a reference; supported: upload, url, job; to upload a file, write image=@FILE in consort or curl`},
+			`image: "M31": is neither a file nor a reference to a file; supported: upload, url, job; to upload a file, write image=@FILE in consort or curl`},
 		{map[string][]Reference{"extra": {{Kind: FromID}}}, false, `extra: must be an identifier, but is blank`},
 		{map[string][]Reference{"extra": {{Kind: FromID, Ref: "a\x01"}}}, false, `extra: "a\x01": must not contain the control character U+0001`},
 		{map[string][]Reference{"extra": make([]Reference, 3)}, false, `extra: given 3 times; allowed: 0..2`},

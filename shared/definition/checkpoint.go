@@ -82,7 +82,7 @@ func (l *lint) checkCheckpoint(d *Definition) {
 	case c.Exit < 1 || c.Exit > 125:
 		l.add("checkpoint.exit", "must be from 1 to 125; leave it out if the code exits with 0 after saving its state")
 	case slices.Contains(slices.Concat(exit.OK, exit.User, exit.Transient), c.Exit):
-		l.add("checkpoint.exit", "exit code %d has another meaning in run.exit", c.Exit)
+		l.add("checkpoint.exit", "exit code %d has another meaning in run.exit; choose a different code", c.Exit)
 	}
 }
 

@@ -396,7 +396,7 @@ func (d *Definition) FolderProblem(in *Input) string {
 		return "this code accepts only files, because its definition has format 1; pack the folder, for example " +
 			"with tar"
 	case d.Run.Stdin == "{input."+in.Name+"}":
-		return "the code reads this input as its standard input"
+		return "the code reads this input as its standard input, which must be a single file"
 	}
 	return ""
 }

@@ -42,6 +42,7 @@ func (l *lint) countPattern(key string, p *Parameter) bool {
 			return true
 		}
 	}
-	l.add(key, "is longer than %d bytes, or the patterns have too many repetitions; use max_length to limit long texts", maxPattern)
+	l.add(key, "is longer than %d bytes, or the patterns have too many repetitions such as {1000}; to limit the "+
+		"length of a text, use max_length instead", maxPattern)
 	return false
 }

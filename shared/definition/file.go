@@ -51,7 +51,7 @@ func (f File) CopyTo(w io.Writer) error {
 func (f File) Bytes() ([]byte, error) {
 	data, err := f.start(int(max(0, f.Size)) + 1)
 	if err == nil && int64(len(data)) != f.Size {
-		return nil, fmt.Errorf("the file %q does not have %d bytes", clip(f.Path), f.Size)
+		return nil, fmt.Errorf("the file %q does not have %d bytes, which is its expected size", clip(f.Path), f.Size)
 	}
 	return data, err
 }

@@ -14,7 +14,7 @@ func (d *Definition) RaisesMemory(chosen *bool) bool {
 
 func (l *lint) checkMoreMemory(d *Definition) {
 	if d.RaisesMemory(nil) && d.Limits.Memory.Min >= d.Limits.Memory.Max {
-		l.add("retry.more_memory", `has no effect, because the memory is fixed; `+
-			`give it a range in [resources], such as memory = { default = "1 GiB", max = "16 GiB" }`)
+		l.add("retry.more_memory", "has no effect, because the memory is fixed; give the memory a range in "+
+			`[resources], such as memory = { default = "1 GiB", max = "16 GiB" }`)
 	}
 }

@@ -80,7 +80,7 @@ func (l *lint) checkOldNames(key string, old map[string]string, declared []strin
 	for _, name := range sortedKeys(old) {
 		switch {
 		case !isDeclared[name]:
-			l.add(key+"."+name, "is not declared; available: %s", joinNames(declared))
+			l.add(key+"."+name, "is not declared in this definition; available: %s", joinNames(declared))
 		case old[name] == "" || isTaken[old[name]]:
 			l.add(key+"."+name, "must be a name that is not empty and not already in use")
 		}

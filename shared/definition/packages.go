@@ -83,7 +83,7 @@ func (l *lint) warnOfInterpreter(d *Definition) {
 		start = d.Run.Command[0].List
 	}
 	if found := ownInterpreter.FindString(strings.Join(start, " ")); found != "" && d.Packages.Image == "" {
-		l.warnings = append(l.warnings, fmt.Sprintf("run: %q does not use the code's packages; name the "+
-			`interpreter without a directory, as in "#!/usr/bin/env python3"`, found))
+		l.warnings = append(l.warnings, fmt.Sprintf("run: %q does not use the code's packages; to use them, name "+
+			`the interpreter without a directory, as in "#!/usr/bin/env python3"`, found))
 	}
 }

@@ -249,7 +249,7 @@ func TestErrors(t *testing.T) {
 			`retry.on[0]: unknown value "user"; supported: site-transient, site-config, transfer, preempted, quota`},
 		{"retry = { lost = 'ignore' }\n" + with(""), `retry.lost: unknown value "ignore"; supported: hold, requeue, stop`},
 		{"files = ['out.txt']\n" + with(""), `output[0].file: "out.txt" is already the path of the file out.txt`},
-		{"files = ['a', 'a/b']\n" + with(""), `files[1]: "a/b" would be inside the file a`},
+		{"files = ['a', 'a/b']\n" + with(""), `files[1]: "a/b" would be inside the file a, which is not a directory`},
 		{"files = ['.consort/x', '-x', 'a\\b', '/etc/passwd', 'a//b']\n" + with(""), `files[0]: .consort is reserved`},
 		{param("type='int'\nmin=5\nmax=1"), `parameter[0].min: min 5 is above max 1`},
 		{param("min=5"), `parameter[0].min: is only supported for numbers; the type is string`},

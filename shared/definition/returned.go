@@ -68,7 +68,7 @@ func (l *lint) checkReturned(d *Definition) {
 			l.add(path+".stay", "cannot be used with values = true, because the coordinators need the file to "+
 				"read the values")
 		case o.Values && o.Multiplicity.Many():
-			l.add(path+".values", "needs one file, so multiplicity must be 1 or 0..1")
+			l.add(path+".values", "needs one file to read the values from, so multiplicity must be 1 or 0..1")
 		case !o.Values && len(o.Described) > 0:
 			l.add(path+".value", "needs values = true in output %s", clip(o.Name))
 		}

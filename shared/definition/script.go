@@ -82,7 +82,8 @@ func (l *lint) checkScript(d *Definition) {
 	}
 	isUnsigned := func(p Parameter) bool { return p.Secret && s.Secrets[p.Name] == "" || p.Default != nil }
 	if len(d.Aliases)+len(d.Config) > 0 || d.Opus != nil || slices.ContainsFunc(d.Parameters, isUnsigned) {
-		l.add("script", "cannot be used with aliases, config, opus, unlisted secrets or defaults of parameters")
+		l.add("script", "cannot be used with aliases, config, opus, defaults of parameters, or secret parameters "+
+			"that script.secrets does not list")
 	}
 }
 

@@ -43,7 +43,7 @@ func (l *lint) addPrivateFiles(d *Definition, source fileSource) {
 		return
 	}
 	if len(d.Files) > 0 || !ids.ValidSHA256(d.Script.Seal.Files) || !ids.ValidSHA256(d.Script.Seal.Entries) {
-		l.add("script.seal", "must have two SHA-256 hashes, and cannot be used with files")
+		l.add("script.seal", `must have two SHA-256 hashes, and cannot be used with the key "files"`)
 		return
 	}
 
@@ -63,7 +63,7 @@ func (l *lint) digestOf(b *Bundle) (string, error) {
 
 	private, public := SplitPrivate(b.Files)
 	if b.File(FolderFile) == nil || Digest(private) != b.Definition.Script.Seal.Files {
-		l.add("script.seal", "does not match %s and the files in %s", FolderFile, SourceDir)
+		l.add("script.seal", "the checksum does not match %s and the files in %s", FolderFile, SourceDir)
 	}
 	return Digest(public), l.errs.Err()
 }
@@ -75,7 +75,7 @@ func FromPublic(files map[string]File) (*Bundle, error) {
 		return nil, err
 	}
 	if !d.IsSealed() {
-		return nil, errors.New("it is not a sealed script")
+		return nil, errors.New("the definition is not a script with a sealed (hidden) file list")
 	}
 
 	all := slices.SortedFunc(maps.Values(files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })

@@ -195,13 +195,13 @@ func (l *lint) checkTestJob(path string, d *Definition, t *Test, inputs map[stri
 		size += len(name) + len(strings.Join(texts, " "))
 	}
 	if size > maxTestValues {
-		l.add(path+".values", "have more than %d bytes in total", maxTestValues)
+		l.add(path+".values", "the test's values have more than %d bytes in total", maxTestValues)
 	}
 }
 
 func (l *lint) addExpected(path string, d *Definition, t *Test, expect map[string]any) {
 	if len(expect) > 0 && !slices.ContainsFunc(d.Outputs, func(o Output) bool { return o.Values }) {
-		l.add(path, "needs an output with values = true")
+		l.add(path, "needs an output with values = true, because only returned values can be compared")
 	}
 	if len(expect) > MaxReturned {
 		l.add(path, "a code can return at most %d values", MaxReturned)

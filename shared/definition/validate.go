@@ -288,7 +288,7 @@ func (l *lint) checkNameFrom(path string, d *Definition, o *Output) {
 		l.add(path, "parameter %s can be unset, and the output then has no file, so multiplicity must be 0..1", p.Name)
 	}
 	if o.Multiplicity.Many() && d.Format < 2 {
-		l.add(path, "names one file, so multiplicity must be 1 or 0..1")
+		l.add(path, "name_from names one file, so multiplicity must be 1 or 0..1")
 	}
 }
 

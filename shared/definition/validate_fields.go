@@ -55,7 +55,7 @@ func (l *lint) checkParameter(path string, p *Parameter, format int) {
 		return // values of an unknown type cannot be checked
 	}
 	if p.Split && !p.isArray() {
-		l.add(path+".split", "needs an array of numbers or booleans: set type and arraysize")
+		l.add(path+".split", "needs an array of numbers or booleans: set type and arraysize for this parameter")
 	}
 	if p.Verbatim && (format < 2 || p.Type.Textual()) {
 		l.add(path+".verbatim", "needs format = 2 and a numeric or boolean type")

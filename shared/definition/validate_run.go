@@ -96,13 +96,13 @@ func (l *lint) checkPathConflicts(d *Definition) {
 			return
 		}
 		if other, exists := folders[name]; exists {
-			l.add(key, "%q is already a directory that contains %s", clip(name), other)
+			l.add(key, "%q is already a directory that contains %s, so it cannot also be a file", clip(name), other)
 			return
 		}
 		files[name] = description
 		for dir := path.Dir(name); dir != "." && dir != "/"; dir = path.Dir(dir) {
 			if other, exists := files[dir]; exists {
-				l.add(key, "%q would be inside %s", clip(name), other)
+				l.add(key, "%q would be inside %s, which is not a directory", clip(name), other)
 				return
 			}
 			folders[dir] = description
@@ -223,7 +223,7 @@ func (l *lint) checkCondition(key string, d *Definition, name string) {
 	case p == nil || p.Name != name:
 		l.add(key, "unknown parameter %q; available: %s", clip(name), joinNames(parameterNames(d)))
 	case p.Type != Boolean || p.isArray() || p.Multiplicity.Many() || p.Secret:
-		l.add(key, "%s must be a boolean with a single value, and must not be secret", name)
+		l.add(key, "parameter %s must be a boolean with a single value, and must not be secret", name)
 	}
 }
 
@@ -308,7 +308,8 @@ func (l *lint) checkVariable(key string, d *Definition, name, value string) {
 	}
 	l.checkNoNUL(key, value)
 	if part := config.NeedsShell(value); part != "" && d.Script == nil {
-		l.warnings = append(l.warnings, fmt.Sprintf("%s: %s is not expanded; set this variable in a script instead", key, part))
+		l.warnings = append(l.warnings, fmt.Sprintf("%s: %s is not expanded, because no shell reads this value; "+
+			"set this variable in a script instead", key, part))
 	}
 	for _, p := range l.parsePlaceholders(key, d, value) {
 		if p.kind == jobRef {

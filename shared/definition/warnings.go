@@ -39,8 +39,8 @@ func (d *Definition) formatWarnings() []string {
 	}
 	for _, p := range d.Parameters {
 		if _, isKnown := xtypes[p.XType]; isKnown {
-			all = append(all, fmt.Sprintf("format: a value of %s that is not a valid %s only causes a warning; "+
-				"with format = 2, it is refused",
+			all = append(all, fmt.Sprintf("format: a value of parameter %s that is not a valid %s only causes a "+
+				"warning; with format = 2, such a value is refused",
 				p.Name, p.XType))
 		}
 	}

@@ -101,7 +101,7 @@ func (d *Definition) Doubts(values Values) []Problem {
 		p := d.ParameterOfValue(v.Name)
 		for _, text := range v.Values {
 			if err := p.doubt(text); err != nil && text != "" {
-				all = append(all, p.problem(text, fmt.Sprintf("%v; it is passed on unchanged", err)))
+				all = append(all, p.problem(text, fmt.Sprintf("%v; it is passed on to the code unchanged", err)))
 				break
 			}
 		}

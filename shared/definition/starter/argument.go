@@ -142,7 +142,7 @@ func (c *scriptConverter) addFlag(a argument, name string) {
 	case a.style() == "switch":
 		c.writeCount(a, c.writeOwnDefault(a, definition.Boolean))
 	case a.action == "store_true" && code != "" && code != "False":
-		c.notef(a.assignment, "%s=false only omits %s; the script then uses its own default", name, a.option)
+		c.notef(a.assignment, "%s=false only omits %s from the command line; the script then uses its own default", name, a.option)
 		c.set("required", "false")
 	case !a.isRequired():
 		c.set("default", "false")

@@ -49,7 +49,7 @@ func FromNotebook(name string, folder fs.FS, file string) (*Converted, error) {
 	all := readAssignments(string(cell.Source))
 	for i, a := range all {
 		if slices.ContainsFunc(all[i+1:], func(later assignment) bool { return later.name == a.name && a.name != "" }) {
-			c.notef(a, "%s is set again further down, and the later value is used", a.name)
+			c.notef(a, "%s is set again further down in the cell, and the later value is used", a.name)
 		} else {
 			c.add(a)
 		}

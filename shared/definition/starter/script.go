@@ -100,7 +100,8 @@ func (c *scriptConverter) convert(call call) {
 	case "add_subparsers":
 		c.skip(call.assignment, "subcommands and their arguments are not converted")
 	case "parse_known_args":
-		c.skip(call.assignment, "the script accepts additional arguments")
+		c.skip(call.assignment, "the script accepts additional arguments that it does not declare, and these are "+
+			"not converted")
 	case "add_mutually_exclusive_group":
 		c.notef(call.assignment, "only the script checks that the arguments in this group are mutually exclusive; "+
 			"Consort does not refuse a job that sets several of them")
@@ -113,7 +114,8 @@ func (c *scriptConverter) convert(call call) {
 func (c *scriptConverter) addParser(call call) {
 	c.description = cmp.Or(c.prose(call, "description"), c.description)
 	if c.parsers++; c.parsers > 1 || call.keywords["parents"] != "" {
-		c.skip(call.assignment, "there are several parsers; check that the definition has the right arguments")
+		c.skip(call.assignment, "there are several parsers (argparse.ArgumentParser) in the script; check that "+
+			"the definition has the arguments of the right one")
 	}
 	if call.target == "" {
 		return
@@ -184,7 +186,8 @@ func (c *scriptConverter) packages(script string) string {
 	case err != nil:
 		c.Notes = append(c.Notes, strings.ReplaceAll(err.Error(), "\n", "; "))
 	case slices.ContainsFunc(list.Pip, wanted.Requirement.IsLocal):
-		c.Notes = append(c.Notes, from+" names local packages, which were not copied; check their paths")
+		c.Notes = append(c.Notes, from+" names local packages, which were not copied; check that their paths "+
+			"work from the definition's directory")
 		fallthrough
 	case len(list.Conda)+len(list.Pip) > 0:
 		return "packages.from = " + quote(from)
