@@ -30,7 +30,7 @@ func (e *Environment) Summary() string {
 	if e.IsImage() {
 		return fmt.Sprintf("%s: the image %s", e.Platform, Count(e.Packages))
 	}
-	return fmt.Sprintf("%s, glibc %s or newer: %s; installed, about %s in %d files",
+	return fmt.Sprintf("%s, glibc %s or newer: %s; once installed, about %s in %d files",
 		e.Platform, e.Glibc, Count(e.Packages), config.Size(e.Bytes).Decimal(), e.Files)
 }
 

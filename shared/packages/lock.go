@@ -88,11 +88,11 @@ func ParseLock(text []byte) (*Lock, error) {
 	err := config.Decode(LockFile, text, l)
 	switch {
 	case l.Format > LockFormat:
-		return nil, fmt.Errorf("%s has format %d, which needs a newer program", LockFile, l.Format)
+		return nil, fmt.Errorf("%s has format %d, which needs a newer version of Consort", LockFile, l.Format)
 	case err != nil:
 		return nil, err
 	case l.Format != LockFormat || len(l.Environments) == 0 || !word.MatchString(l.Table+l.From):
-		return nil, fmt.Errorf("%s has no environment, or its first lines are malformed", LockFile)
+		return nil, fmt.Errorf("%s has no environment (list of packages), or its first lines are malformed", LockFile)
 	}
 	sizes := map[string]int64{}
 	for i := range l.Environments {
@@ -124,12 +124,12 @@ var (
 // check also compares the sizes with those of earlier packages, by their SHA-256.
 func (e *Environment) check(sizes map[string]int64) error {
 	if len(e.Packages) > MaxPackages {
-		return fmt.Errorf("it has %d packages; the limit is %d", len(e.Packages), MaxPackages)
+		return fmt.Errorf("the environment has %d packages; the limit is %d", len(e.Packages), MaxPackages)
 	}
 	kinds, files := map[string]int{}, map[string]bool{}
 	for _, p := range e.Packages {
 		if !p.isValid() || files[p.File] || cmp.Or(sizes[p.SHA256], p.Size) != p.Size {
-			return fmt.Errorf("the package %.80q is malformed or repeated", p.Name)
+			return fmt.Errorf("the entry for the package %.80q is malformed or repeated", p.Name)
 		}
 		files[p.File], sizes[p.SHA256] = true, p.Size
 		kinds[p.Kind]++
@@ -139,7 +139,8 @@ func (e *Environment) check(sizes map[string]int64) error {
 		return errors.New("installed_bytes or installed_files is out of range")
 	case e.IsImage() && e.Glibc == "":
 	case kinds[Image] > 0 || kinds[Installer] != 1 || kinds[Conda] == 0 || !ValidGlibc(e.Glibc):
-		return errors.New("it needs either one image, or glibc, one installer and conda packages")
+		return errors.New("the environment needs either one image and nothing else, or a glibc version, one " +
+			"installer and conda packages")
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func ValidGlibc(version string) bool { return glibcVersion.MatchString(version) 
 func (t *Table) Check(report func(key, problem string)) {
 	switch lists := len(t.Conda) + len(t.Pip) + len(t.From); {
 	case t.Image == "" && lists == 0:
-		report("", "needs conda, pip, from or image")
+		report("", "needs conda, pip, from or image as a key, to say what to install")
 	case t.Image != "" && lists+len(t.Channels)+len(t.Platforms)+len(t.Glibc)+len(t.CUDA) > 0:
 		report("image", "cannot be used with other keys; install the packages in the image")
 	case strings.Contains(t.Image, "://"):

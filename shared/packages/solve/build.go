@@ -94,9 +94,9 @@ func (p *Project) build(ctx context.Context, e *packages.Environment, source str
 	}
 	built, _ := fs.Glob(os.DirFS(dir), "*-none-any.whl") // the pattern is valid
 	if len(built) != 1 && why == forMetadata {
-		return pkg, fmt.Errorf("%s has compiled extensions, so a job cannot import it from its copy of the project. Build "+
-			"a manylinux wheel with cibuildwheel and list that file in a requirements.txt, or install the package in an "+
-			"image and add --image FILE.sif", name)
+		return pkg, fmt.Errorf("the package %s has compiled extensions, so a job cannot import it from the job's "+
+			"copy of the project. Build a manylinux wheel with cibuildwheel and list that file in a "+
+			"requirements.txt, or install the package in an image and add --image FILE.sif", name)
 	}
 	if len(built) != 1 {
 		return pkg, &buildError{words: fmt.Sprintf("%s has compiled code, so a build on this machine would not "+

@@ -80,7 +80,7 @@ func (p *Project) Keep(pkg *packages.Package, content io.Reader) error {
 	}
 	sum := hex.EncodeToString(h.Sum(nil))
 	if pkg.SHA256 = cmp.Or(pkg.SHA256, sum); pkg.SHA256 != sum {
-		return fmt.Errorf("%s has the SHA-256 %s, not %s", pkg.File, sum, pkg.SHA256)
+		return fmt.Errorf("the package file %s has the SHA-256 %s, not %s as expected", pkg.File, sum, pkg.SHA256)
 	}
 	return os.Rename(path, filepath.Join(p.Cache, "packages", sum))
 }

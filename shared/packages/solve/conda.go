@@ -246,7 +246,7 @@ func (p *Project) downloadConda(ctx context.Context, platform string, all []choi
 		return nil
 	})
 	for file := range remote {
-		return cmp.Or(failed, wrong, fmt.Errorf("%s has not downloaded %s into %s", installer, file, dir))
+		return cmp.Or(failed, wrong, fmt.Errorf("%s has not downloaded %s into the directory %s", installer, file, dir))
 	}
 	return nil
 }

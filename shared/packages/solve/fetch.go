@@ -34,8 +34,8 @@ func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last fun
 	for _, pkg := range needed {
 		if p.has(pkg.SHA256) || last != nil && last(pkg) == nil {
 			if info, err := os.Stat(p.Path(pkg)); err == nil && info.Size() != pkg.Size {
-				return fmt.Errorf("%s has a wrong size for %s; %s", packages.LockFile, pkg.File,
-					p.advice("restore it, or delete it", "add --update-packages"))
+				return fmt.Errorf("%s has a wrong size for the package file %s; %s", packages.LockFile, pkg.File,
+					p.advice("restore the lock file, or delete it", "add --update-packages"))
 			}
 			continue
 		}

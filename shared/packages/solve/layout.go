@@ -163,7 +163,7 @@ func (l *layout) takeOut(top string, files []string) error {
 		l.Imports = append(l.Imports, ".")
 		l.renamed[top] = place
 	default:
-		return obstacle("no file or directory in the project matches the installed " + top)
+		return obstacle("no file or directory in the project matches the installed module " + top)
 	}
 	l.Modules = append(l.Modules, place)
 
@@ -172,7 +172,7 @@ func (l *layout) takeOut(top string, files []string) error {
 		isModule = isModule && path.Base(module) != "__init__"
 		info, err := os.Stat(filepath.Join(l.dir, place+strings.TrimPrefix(name, top)))
 		if err != nil && (!isModule || len(l.originals(name)) > 0) {
-			return obstacle("its build creates or moves " + name)
+			return obstacle("the package's build creates or moves " + name)
 		}
 
 		isGenerated := err != nil || info.ModTime().After(l.start) || versionFile.MatchString(name)

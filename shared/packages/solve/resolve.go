@@ -187,11 +187,11 @@ func (r *resolution) olderPython(ctx context.Context, hasConflict bool) (int, er
 // explain adds to an error the builds that have led to it, and a way out.
 func (r *resolution) explain(err error) error {
 	advice := r.advice(
-		"Set the versions of Python and of all packages that conda installs in the conda list, as in conda = "+
-			`["python=3.12", "numpy<2"].`,
+		"Set the versions of Python, and of the packages that conda installs, in the definition's conda list, as "+
+			`in conda = ["python=3.12", "numpy<2"].`,
 		"Correct the name or allow other versions. To choose the Python version, write it into the file "+
 			".python-version.")
-	err = explain(err, r.list.Pip, fmt.Sprintf("The target was %s. %s", r.target, advice))
+	err = explain(err, r.list.Pip, fmt.Sprintf("The packages were being chosen for %s. %s", r.target, advice))
 	for _, failure := range r.failed {
 		err = errors.Join(failure, err)
 	}

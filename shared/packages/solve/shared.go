@@ -190,7 +190,7 @@ func (p *Project) useShared(ctx context.Context, path string) error {
 	shared := readLock(path)
 	if p.keepsOwnVersions(ctx, readReleased(released[0]), shared) {
 		p.Note("This command keeps its earlier lock file, which differs from the lock file of the project's other " +
-			"steps. To use the same one for all, add --update-packages once.")
+			"steps. To give all steps the same package versions, add --update-packages once.")
 		return nil
 	}
 	if shared == nil && p.update == nil {

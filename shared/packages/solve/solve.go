@@ -205,7 +205,7 @@ func (p *Project) isCurrent(ctx context.Context) (_ bool, err error) {
 }
 
 func (p *Project) noteMissing(name string) {
-	p.notef("Note: %s is not on this machine, so it is not compared with %s.", name, packages.LockFile)
+	p.notef("Note: %s is not on this machine, so Consort cannot check whether it still matches %s.", name, packages.LockFile)
 }
 
 func (p *Project) newLock(ctx context.Context) (*packages.Lock, error) {

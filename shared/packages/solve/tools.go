@@ -82,7 +82,7 @@ func (p *Project) openTools(ctx context.Context, target python) error {
 			return errors.Join(err, os.RemoveAll(dir))
 		}
 		if t = toolsIn(dir); t == nil {
-			return fmt.Errorf("%s has no uv or no Python", dir)
+			return fmt.Errorf("the tools were installed into %s, but uv or Python is missing there", dir)
 		}
 		if err := atomicfile.Write(link, []byte(dir), 0o600); err != nil {
 			return err

@@ -70,7 +70,8 @@ func (r *reader) readCondaExport(file, text string) {
 	for i, line := range strings.Split(text, "\n") {
 		switch line = strings.TrimSpace(line); {
 		case line == "@EXPLICIT":
-			r.refuse(place{file, i + 1}, "a list of URLs cannot be used; write the file with: conda env export")
+			r.refuse(place{file, i + 1}, "a list of URLs cannot be used as a dependency list; write the file "+
+				"with: conda env export")
 			return
 		case line != "" && line[0] != '#':
 			r.addConda(place{file, i + 1}, line, isForeign)
@@ -81,12 +82,13 @@ func (r *reader) readCondaExport(file, text string) {
 // readEnvironment walks the nodes itself, because the library compares each pair of keys when it fills a struct.
 func (r *reader) readEnvironment(file, text string) {
 	var doc yaml.Node
-	err := fmt.Errorf("it is larger than %s", config.Size(maxYAML))
+	err := fmt.Errorf("the file is larger than %s", config.Size(maxYAML))
 	if len(text) <= maxYAML {
 		err = yaml.Unmarshal([]byte(text), &doc)
 	}
 	if err != nil || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
-		r.refuse(place{file: file}, "this is not a conda environment file: %.200s", cmp.Or(err, errors.New("it has no keys")))
+		r.refuse(place{file: file}, "this is not a conda environment file: %.200s", cmp.Or(err, errors.New("it has no keys, such as "+
+			`"dependencies:"`)))
 		return
 	}
 	keys := map[string]yaml.Node{}
@@ -98,7 +100,7 @@ func (r *reader) readEnvironment(file, text string) {
 			keys[key] = *value
 			r.addVariables(at, value)
 		case key == "variables":
-			r.refuse(at, "variables cannot be used; move them to environment in [run] of %s", definition.MainFile)
+			r.refuse(at, `variables cannot be used in this file; move them to the key "environment" in [run] of %s`, definition.MainFile)
 		case key == "channels" || key == "dependencies":
 			if keys[key] = *value; value.Kind != yaml.SequenceNode && value.Tag != "!!null" {
 				r.refuse(at, "%s must be a list", key)

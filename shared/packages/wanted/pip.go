@@ -65,8 +65,8 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 	case flag != nil:
 		r.addOption(at, flag[1], strings.Trim(flag[2], `"'`), into)
 	case source != nil && buildFolder.MatchString(source[2]):
-		r.refuse(at, "%s points to the directory in which conda built it; write the file with: pip list "+
-			"--format=freeze", name)
+		r.refuse(at, "%s points to the temporary directory in which conda built the package; create the "+
+			"requirements file again with: pip list --format=freeze", name)
 	case source != nil && isSource.MatchString(source[2]) && into == &r.Pip:
 		req.Source, req.Text = at.resolve(LocalPath(source[2])), source[1]+source[3]+source[4]
 		*into = append(*into, req)

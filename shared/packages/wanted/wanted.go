@@ -196,7 +196,7 @@ func (r *reader) open(at place, name string) (file, text string, ok bool) {
 	case err != nil:
 		r.refuse(at, "%v", err)
 	case r.bytes > maxBytes:
-		r.refuse(at, "with %s, the dependency list is larger than %s", file, config.Size(maxBytes))
+		r.refuse(at, "together with %s, the dependency list is larger than %s", file, config.Size(maxBytes))
 	default:
 		return file, Text(data), true
 	}
