@@ -38,7 +38,7 @@ func ParseColumns(texts []string) (map[string]string, error) {
 			return nil, fmt.Errorf("%.80q: expected NAME=COLUMN, such as ra=RA_ICRS", text)
 		}
 		if _, isKnown := columns[name]; isKnown {
-			return nil, fmt.Errorf("%.80s is assigned two columns", name)
+			return nil, fmt.Errorf("%.80s is assigned two columns; choose only one", name)
 		}
 		columns[name] = usertext.Trim(column)
 	}
