@@ -101,7 +101,7 @@ func (o Outcome) String() string {
 			"job's versions were saved as",
 		BackedUp:  "the job's outputs replaced existing files; the previous versions were saved as",
 		MovedAway: "outputs of an earlier run that this job did not write again were moved to",
-		Leftover:  "the job neither received nor wrote these older files, which lie next to its outputs",
+		Leftover:  "these older files are next to the job's outputs, but the job neither received nor wrote them",
 		Removed:   "outputs of earlier jobs that the script removed or renamed were moved to",
 	}[o]
 }
@@ -236,7 +236,7 @@ func (r *run) tell(o Outcome, path string) { r.report[o] = append(r.report[o], p
 func isOwn(name string) bool { return strings.HasPrefix(name, definition.ReservedDir+"-") }
 
 // ErrForeign means that the directory for a row is used for something else.
-var ErrForeign = errors.New("it already exists, and contains no results of this sweep; choose another " +
+var ErrForeign = errors.New("the directory already exists, and contains no results of this sweep; choose another " +
 	"directory with -d")
 
 // CheckUnused returns ErrForeign if a directory has files of the user.

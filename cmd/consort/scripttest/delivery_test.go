@@ -83,7 +83,7 @@ func TestDeliveryAtSite(t *testing.T) {
 	u := atOwnDev(t)
 	u.ok("echo '" + store + "; " + frames + "; echo >../up; touch -d 2001-01-01 out/frame2.txt' >job.sh")
 	u.ok("consort run -d local:~/z job.sh 3", `"outside/up"`)
-	u.ok("consort run -d local:~/z job.sh 2", `next to its outputs: "out/frame3.txt"`, ".consort-replaced")
+	u.ok("consort run -d local:~/z job.sh 2", `neither received nor wrote them: "out/frame3.txt"`, ".consort-replaced")
 	u.ok("cd ~/z; [ out/frame2.txt -ot out/frame1.txt ]; ls -A m.zarr | xargs; ls -A .consort-replaced/*/m.zarr | xargs",
 		".zarray 2\n.zarray 3")
 }

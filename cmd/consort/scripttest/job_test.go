@@ -42,7 +42,7 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Downloaded: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
 	u.ok(`touch -d 2001-01-01 out/found; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
-		"reused from the identical job", "which lie next to its outputs: out/found")
+		"reused from the identical job", "but the job neither received nor wrote them: out/found")
 }
 
 func TestRecordOfScript(t *testing.T) {
