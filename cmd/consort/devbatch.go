@@ -100,7 +100,7 @@ func localFolder(given, batch string) (string, error) {
 func checkLocal(dir string) error {
 	var disk unix.Statfs_t
 	if kind := agent.NetworkFileSystem(dir); kind != "" {
-		return fmt.Errorf("%s is on %s", dir, kind)
+		return fmt.Errorf("%s is on the network file system %s", dir, kind)
 	} else if strings.HasPrefix(dir, "/var/tmp/") && unix.Statfs(dir, &disk) == nil && disk.Type == unix.TMPFS_MAGIC {
 		return fmt.Errorf("%s is in memory, as on a node without a disk", dir)
 	}

@@ -43,8 +43,8 @@ func (f *serverFlags) readAccessFlags() (err error) {
 func reserveForOwner(cfg *coordinator.Config) (err error) {
 	owner := new(loopback.Owner)
 	if err := owner.MarkJobs(); err != nil {
-		cfg.Logger.Warn("a job that clears its environment cannot be told apart from your own commands, and can "+
-			"use this server as you; prefer --token-file", "error", err)
+		cfg.Logger.Warn("if a job clears its environment variables, this server mistakes the job's requests for "+
+			"yours, and gives them your rights; prefer --token-file", "error", err)
 	}
 
 	cfg.Owner = &api.Owner{Made: owner.Made, Token: rand.Text()}

@@ -60,7 +60,7 @@ func (s *localSite) start(ctx context.Context) error {
 	}
 
 	if err := linkPersonal(ctx, client, cfg); err != nil {
-		s.logger.Warn("consort sbatch will need --chdir to run in place", "error", err)
+		s.logger.Warn("jobs of consort sbatch will run in a copy of the project, unless you add --chdir", "error", err)
 	}
 
 	// Ports may have changed since the last start. The host key must be the same.
@@ -70,7 +70,7 @@ func (s *localSite) start(ctx context.Context) error {
 	cfg.Logger = s.logger.With("part", "agent")
 	cfg.Hide = []string{s.hiddenDir}
 	if key, file, err := cli.New("").OpenKey(); err != nil {
-		s.logger.Warn("consort run will not work", "error", err)
+		s.logger.Warn("cannot open your key, so consort run will not work", "error", err)
 	} else if err := s.allowOwner(ctx, cfg, key.Public()); err != nil {
 		return fmt.Errorf("write the local site's policy: %w", err)
 	} else {

@@ -43,7 +43,10 @@ func restore(cmd *cobra.Command, r coordinator.Rebuild) error {
 		return err
 	}
 	defer backup.Close()
-	backup.Unreadable = func(err *backupstore.FileError) { r.Logger.Warn("a stored file is not restored", "error", err) }
+	backup.Unreadable = func(err *backupstore.FileError) {
+		r.Logger.Warn("a stored file is not restored, because "+
+			"it is damaged or missing in the backup", "error", err)
+	}
 	endOnDiskFault(r.Dir, "run the command again")
 	s, err := coordinator.Restore(cmd.Context(), backup, r)
 	if err != nil {

@@ -26,7 +26,7 @@ func TestAttentionOnTheCommandLine(t *testing.T) {
 	w.bob.want(0, "Nothing needs your attention.", "cluster attention")
 
 	w.bob.ok("user set-webhook https://example.org/hook")
-	w.bob.want(0, "Your alerts: webhook.", "user set-alerts webhook")
+	w.bob.want(0, "Your setting for alerts is now: webhook.", "user set-alerts webhook")
 	w.bob.want(0, `"alerts": "webhook"`, "cluster attention -o json")
 	w.bob.ok("user set-alerts none")
 }

@@ -126,7 +126,7 @@ func TestPublishedVersionsNeverChange(t *testing.T) {
 	w.alice.want(0, "the same", "definition diff", first)
 	w.alice.want(1, "-echo one\n+echo two", "definition diff", changed)
 	w.alice.want(1, "-echo two\n+echo one", "definition diff", changed, "mine@1")
-	w.alice.want(0, "still get 1", publish, folder(t, source("mine", "0.9", ""), ""))
+	w.alice.want(0, "still get version 1", publish, folder(t, source("mine", "0.9", ""), ""))
 
 	dir := t.TempDir()
 	w.bob.ok("definition show mine --files", dir)

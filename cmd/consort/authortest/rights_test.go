@@ -111,7 +111,7 @@ func TestDeleteDrafts(t *testing.T) {
 		w.alice.ok(publish, folder(t, source("mine", "1", ""), script), "--draft")
 	}
 	job := w.alice.ok("job submit mine@1-draft1")
-	w.alice.want(0, "no job uses it; it expires", "definition show mine")
+	w.alice.want(0, "no job uses this draft; it expires", "definition show mine")
 	w.alice.want(1, "job "+job+" needs mine@1-draft1", "definition rm mine@1-draft1")
 	w.alice.want(1, "name the draft", "definition rm mine")
 	w.bob.want(1, "no such definition", "definition rm mine@1-draft2")

@@ -273,7 +273,7 @@ func TestAbortShareKeepAndDeleteSweep(t *testing.T) {
 	w.alice.want(4, "4 aborted", "sweep wait scan")
 
 	w.bob.want(1, "no sweep", "sweep get alice:scan")
-	w.alice.want(0, "bob can read it, as alice:scan", "sweep share scan --user bob")
+	w.alice.want(0, "bob can read it, under the name alice:scan", "sweep share scan --user bob")
 	w.alice.want(0, "4 that did not complete", submit)
 	w.runRows(4)
 	w.bob.ok("sweep wait alice:scan")

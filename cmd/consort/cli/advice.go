@@ -39,7 +39,7 @@ func (a *App) printAdvice(r *userapi.ResourceAdvice) error {
 		whose = "of all users"
 	}
 	if r.Jobs == 0 {
-		a.notify("No job %s has completed.", whose)
+		a.notify("No job %s has completed with this code, so there is no usage to compare.", whose)
 	} else {
 		a.notify("Based on the last %d completed jobs %s.", r.Jobs, whose)
 	}

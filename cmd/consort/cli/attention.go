@@ -64,7 +64,7 @@ This command is for operators, auditors and site administrators.`,
 				if err := c.SetAlerts(ctx, args[0]); err != nil {
 					return err
 				}
-				a.notify("Your alerts: %s.", args[0])
+				a.notify("Your setting for alerts is now: %s.", args[0])
 				return nil
 			})(cmd, args)
 		})

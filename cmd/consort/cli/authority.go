@@ -120,8 +120,8 @@ func (a *App) updateAuthority(ctx context.Context, server string) error {
 	defer c.Close()
 	_, err = c.Version(ctx)
 	if failure, ok := errors.AsType[*userapi.Unreachable](err); ok && failure.IsUntrusted() {
-		message := fmt.Sprintf("%v\nThe server's certificate is not valid under the authority in %s. "+
-			"Check the server's name, and ask the operator for the right file.", err, a.caFile)
+		message := fmt.Sprintf("%v\nThe server's certificate is not valid according to the certificate authority "+
+			"in the file %s. Check the server's name, and ask the operator for the right file.", err, a.caFile)
 		return &statusError{status: exitUnreachable, message: message}
 	}
 	if err != nil {

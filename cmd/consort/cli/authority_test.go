@@ -68,5 +68,5 @@ func TestLoginRemembersAuthority(t *testing.T) {
 	write(certificate)
 	run("login "+secure.URL+" --ca "+file+" --token "+coordtest.Operator, exitOK, "no login was started")
 	run(login, exitOK, "You are logged in")
-	run("login https://localhost"+secure.URL[len("https://127.0.0.1"):]+" --ca "+file, exitUnreachable, "not valid under")
+	run("login https://localhost"+secure.URL[len("https://127.0.0.1"):]+" --ca "+file, exitUnreachable, "not valid according to")
 }

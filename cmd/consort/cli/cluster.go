@@ -221,7 +221,7 @@ command fails if a node differs or does not respond.`,
 			case !result.Equal:
 				return errors.New("not all nodes have responded; those that responded have the same state")
 			}
-			a.notify("All nodes have the same state after change %d.", result.Index)
+			a.notify("All nodes have the same state after change %d of the Raft log.", result.Index)
 			return nil
 		})
 }

@@ -61,8 +61,8 @@ func (c *crateExport) mostLines() int {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	c.sayList("These files remain in the crate; check the list, because --without can miss a file that has moved "+
-		"or changed",
+	c.sayList("These files remain in the crate; check that none of them should be excluded, because --without can "+
+		"miss a file that has moved or changed",
 		report.Staying, c.mostLines())
 	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
 	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows the names of these empty files", report.Empty, c.mostLines())
@@ -72,7 +72,7 @@ func (c *crateExport) sayDoubts() {
 	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
 		report.OwnPackages, c.mostLines())
 	c.sayList("The crate also shows the names and checksums of these files, because older jobs and reproductions "+
-		"sign a list of all their files, and that signed list cannot be shortened",
+		"sign a list of all their files, and removing a name would make the signature invalid",
 		report.Named, c.mostLines())
 }
 
@@ -137,8 +137,8 @@ func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) err
 	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or confirm with --yes."
 		if len(report.Named) > 0 {
-			text += " To hide the file names that an older job has signed, run that step again after the server " +
-				"and its feature level have been upgraded."
+			text += " An older job has signed the names of all its files. To hide those names, ask the operator " +
+				"to upgrade the server and its feature level, and then run that step again."
 		}
 		return &advice{errors.New("not confirmed, so the crate was not written"), text}
 	}

@@ -97,7 +97,7 @@ With --files, write all its files into a directory.`,
 			switch {
 			case files != "":
 				if present, _ := os.ReadDir(files); len(present) > 0 { // a code could add .profile to a home folder
-					return fmt.Errorf("%s is not empty, so nothing was written; choose a new directory", files)
+					return fmt.Errorf("the directory %s is not empty, so nothing was written; choose a new directory", files)
 				}
 				bundle, err := c.Bundle(cmd.Context(), d)
 				if err != nil {
@@ -201,7 +201,7 @@ func (a *App) printVersions(d *userapi.Definition) error {
 	for _, v := range d.Versions {
 		reason := v.Reason
 		if reason == "" && !v.Expires.IsZero() {
-			reason = "no job uses it; it expires " + timeText(v.Expires)
+			reason = "no job uses this draft; it expires " + timeText(v.Expires)
 		}
 		rows = append(rows, []string{v.Version, v.Status, timeText(v.Published), reason})
 	}

@@ -90,7 +90,7 @@ func (a *App) sendPackages(ctx context.Context, c *userapi.Client, own *solve.Pr
 		return err
 	}
 	if others := len(d.Lock.All()) - len(missing); others > 0 {
-		a.notify("Uploading %s; the server has the other %d.", packages.Count(missing), others)
+		a.notify("Uploading %s; the server already has the other %d.", packages.Count(missing), others)
 	} else {
 		a.notify("Uploading %s.", packages.Count(missing))
 	}

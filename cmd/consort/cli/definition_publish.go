@@ -128,7 +128,7 @@ func (a *App) reportSites(ctx context.Context, c *userapi.Client, p *userapi.Pub
 		a.notify("These sites can run it: %s", strings.Join(p.Sites, ", "))
 	case p.OwnSite != "":
 		a.notify("The site %s will run this code, if its policy and resources permit. That site allows new codes "+
-			"within seconds.", p.OwnSite)
+			"automatically, within seconds.", p.OwnSite)
 	default:
 		a.notify("Jobs of this version wait until a site allows it. A site's administrator does that with: "+
 			"consort-agent allow %s", ref)
@@ -138,11 +138,12 @@ func (a *App) reportSites(ctx context.Context, c *userapi.Client, p *userapi.Pub
 			"asked to allow it. Use --when-allowed to delay publication until they do.", strings.Join(p.SitesBehind, ", "))
 	}
 	if len(p.SitesWithoutGrant) > 0 {
-		a.notify("These sites have no access to this code: %s. Grant it with: consort definition grant %s --site SITE",
+		a.notify("These sites have no access to this code: %s. Grant access with: consort definition grant %s "+
+			"--site SITE",
 			strings.Join(p.SitesWithoutGrant, ", "), p.Name)
 	}
 	if current, err := c.Definition(ctx, p.Name); err == nil && p.Status != "draft" && current.Version != p.Version {
-		a.notify("Users who do not name a version still get %s, because that version is higher.", current.Version)
+		a.notify("Users who do not name a version still get version %s, because its number is higher.", current.Version)
 	}
 }
 

@@ -256,7 +256,7 @@ func triedValues(d *definition.Definition, t *attempt.Tried) []returned.Value {
 
 func readTriedValues(set *returned.Set, d *definition.Definition, o attempt.TriedOutput) error {
 	if filelist.IsFolder(o.Path) {
-		return errors.New("it is a folder")
+		return errors.New("the output is a folder, but values can be read only from a file")
 	}
 	file, err := os.Open(o.Path)
 	if err != nil {

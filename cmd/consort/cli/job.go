@@ -453,7 +453,7 @@ func (a *App) abortJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
 		if err := c.Abort(cmd.Context(), job.Ref()); err != nil {
 			return fmt.Errorf("job %s: %w", job.ID, err)
 		}
-		a.notify("%s has ended.", job.ID)
+		a.notify("Job %s has ended.", job.ID)
 	}
 	return nil
 }
@@ -493,7 +493,7 @@ func (a *App) deleteJobs(cmd *cobra.Command, f *jobFilter, args []string) error 
 			return err
 		}
 		for _, id := range part {
-			a.notify("%s is deleted.", id)
+			a.notify("Job %s is deleted.", id)
 		}
 	}
 	return nil

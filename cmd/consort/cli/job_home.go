@@ -34,7 +34,7 @@ Local files that would be overwritten are moved to .consort-replaced.`,
 				return err
 			}
 			if job.Home == nil {
-				return fmt.Errorf("job %s has no saved home directory that you can read", job.ID)
+				return fmt.Errorf("job %s has no saved home directory, or you are not allowed to read it", job.ID)
 			}
 			id := a.system.possibleName(allowedName(job.ID))
 			to, err := filepath.Abs(cmp.Or(dir, "home-"+id))

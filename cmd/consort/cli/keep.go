@@ -67,9 +67,9 @@ func (a *App) keep(ctx context.Context, c *userapi.Client, text string, until ti
 		}
 	}
 	if job.Destruction.IsZero() {
-		a.notify("%s does not expire.", job.ID)
+		a.notify("Job %s does not expire.", job.ID)
 		return nil
 	}
-	a.notify("%s is kept until %s UTC.", job.ID, timeText(job.Destruction))
+	a.notify("Job %s is kept until %s UTC.", job.ID, timeText(job.Destruction))
 	return nil
 }

@@ -32,10 +32,10 @@ type limitFlags struct{ jobs, size limitFlag }
 func (l *limitFlags) add(flags *pflag.FlagSet) {
 	l.jobs.parse, l.size.parse = userapi.ParseMaxJobs, userapi.ParseMaxBytes
 	flags.Var(&l.jobs, "max-jobs",
-		"maximum `number` of waiting and running jobs; \"none\" means unlimited; 0 removes this setting, so that "+
-			"the limits of the user's (other) groups apply")
-	flags.Var(&l.size, "max-size", "maximum total `size` of input and result files, such as 500GB; \"none\" and 0 "+
-		"mean the same as for --max-jobs")
+		"maximum `number` of waiting and running jobs; \"none\" means unlimited; 0 removes this setting, and a user "+
+			"then gets the highest limit among their groups")
+	flags.Var(&l.size, "max-size", "maximum total `size` of input and result files, such as 500GB; \"none\" means "+
+		"unlimited; 0 removes this setting, as for --max-jobs")
 }
 
 // given returns the limits whose flags were given, nil for the others.

@@ -199,8 +199,8 @@ func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, ep
 	}
 	for _, l := range job.Attempts[i].Logs {
 		if l.Name == stream && l.FullSize > l.Size {
-			a.notify("(this log has %s and was truncated, so lines may be missing above; without -f you get the "+
-				"log's start and its end)",
+			a.notify("(this log has %s and was truncated, so lines may be missing above; to see both the start "+
+				"and the end of the log, run the command without -f)",
 				bytesText(l.FullSize))
 		}
 	}

@@ -169,7 +169,7 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 	fmt.Fprintf(&text, "\nFiles of these jobs: %d with %s; %d missing, %d changed since OPUS stored them.\n", r.Files,
 		bytesText(r.Bytes), r.MissingFiles, r.ChangedFiles)
 	if r.IdleCallers > 0 {
-		fmt.Fprintf(&text, "Callers that get no account, because they have no jobs and no roles: %d.\n", r.IdleCallers)
+		fmt.Fprintf(&text, "OPUS users who get no account, because they have no jobs and no roles: %d.\n", r.IdleCallers)
 	}
 	if r.EndedTokens+r.DisabledUsers > 0 {
 		fmt.Fprintf(&text, "Replaced or deleted in OPUS since an earlier import: %d tokens are revoked, %d users "+
@@ -177,8 +177,8 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 			r.EndedTokens, r.DisabledUsers)
 	}
 	if !s.CheckOwner {
-		text.WriteString("CHECK_OWNER was off, so all callers can read the imported jobs at their old URLs. New " +
-			"jobs are private.\n")
+		text.WriteString("CHECK_OWNER was off in OPUS, so all callers can read the imported jobs at their old " +
+			"URLs. New jobs are private.\n")
 	}
 	text.WriteString("Imported jobs do not expire. The files of new jobs are deleted after 30 days, unless a code " +
 		"sets a longer retention.\n")

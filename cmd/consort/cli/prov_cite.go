@@ -103,7 +103,7 @@ allow. The command prints how much of your quota they use. It never makes files 
 			}
 			text := "Changed " + study.Count(kept.Changed, "job") + "."
 			if k.DryRun {
-				text = "It would change " + study.Count(kept.Changed, "job") + "."
+				text = "Without --dry-run, this would change " + study.Count(kept.Changed, "job") + "."
 			}
 			if !kept.Expires.IsZero() {
 				text += " The first files expire on " + timeText(kept.Expires) + " UTC."

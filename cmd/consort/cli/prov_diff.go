@@ -156,9 +156,9 @@ func (a *App) compareResults(
 ) (samedata.Result, error) {
 	switch {
 	case x.Collection != y.Collection:
-		return samedata.Result{Reason: "only one of them is a collection"}, nil
+		return samedata.Result{Reason: "only one of the two results is a collection"}, nil
 	case x.Folder != y.Folder:
-		return samedata.Result{Reason: "only one of them is a folder"}, nil
+		return samedata.Result{Reason: "only one of the two results is a folder"}, nil
 	case x.SHA256 != "" && x.SHA256 == y.SHA256:
 		return samedata.Result{Verdict: samedata.SameBytes}, nil
 	case x.Collection:
@@ -195,7 +195,7 @@ func (a *App) compareCollections(
 	for _, m := range first {
 		same, ok := second[m.Path]
 		if !ok {
-			return samedata.Result{Reason: m.Path + " is only in one of them"}, nil
+			return samedata.Result{Reason: m.Path + " is only in one of the two results"}, nil
 		}
 		delete(second, m.Path)
 		if m.SHA256 == same.SHA256 {
@@ -216,7 +216,7 @@ func (a *App) compareCollections(
 		}
 	}
 	if len(second) > 0 {
-		return samedata.Result{Reason: fmt.Sprintf("the second has %d more files or folders", len(second))}, nil
+		return samedata.Result{Reason: fmt.Sprintf("the second result has %d more files or folders", len(second))}, nil
 	}
 	if remarks > 0 {
 		worst.Reason += fmt.Sprintf("; further files with such differences: %d", remarks)
@@ -242,7 +242,7 @@ func listMembers(ctx context.Context, c *userapi.Client, job, result string) (ma
 }
 
 func (a *App) provVerifyCommand() *cobra.Command {
-	cmd := command("verify JOB|FILE|sweep:NAME", "Check that the files and the record of a job were not changed",
+	cmd := command("verify JOB|FILE|sweep:NAME", "Check that the files and the provenance of a job were not changed",
 		`Ask the server to check a job. It computes the SHA-256 of the stored results, logs and inputs again, checks the
 signatures of the sites that ran the job, and compares what they signed with the record.
 

@@ -84,7 +84,7 @@ func (a *App) findFile(ctx context.Context, c *userapi.Client, name string) (*na
 		return f, nil
 	case f.results == nil && f.inputs == nil:
 		return nil, &advice{
-			fmt.Errorf("no job that you may read has used or produced a file with the content of %s (SHA-256 %s)", name, sum),
+			fmt.Errorf("no job that you may read has used or produced a file identical to %s (SHA-256 %s)", name, sum),
 			"The file may have changed since it was downloaded. Even a new DATE card in a FITS header changes its " +
 				"SHA-256.",
 		}
@@ -122,7 +122,7 @@ func (a *App) listContent(ctx context.Context, c *userapi.Client, f *namedFile, 
 		}
 		cursor = page.Next
 	}
-	a.notify("Warning: only the first %d files with the content of %s were compared.", len(f.results)+len(f.inputs), f.name)
+	a.notify("Warning: only the first %d files that are identical to %s were compared.", len(f.results)+len(f.inputs), f.name)
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (a *App) chooseResult(ctx context.Context, c *userapi.Client, f *namedFile)
 		return nil
 	}
 
-	doubt := &doubtError{f, "this machine has no record of the file"}
+	doubt := &doubtError{f, "this machine has no record of which job wrote the file"}
 	if !hasName {
 		return withCandidates(ctx, c, doubt, f.results)
 	}
@@ -275,7 +275,7 @@ func withCandidates(ctx context.Context, c *userapi.Client, err error, nodes []u
 	if len(nodes) == 0 {
 		return err
 	}
-	lines := []string{"These files have the same content. Name the one that you mean, or its job:"}
+	lines := []string{"These files have the same content. Name the file that you mean, or its job:"}
 	for _, n := range slices.SortedFunc(slices.Values(nodes), newestFirst)[:min(len(nodes), maxCandidates)] {
 		lines = append(lines, "  "+safeLine(describeCandidate(ctx, c, n)))
 	}
@@ -352,7 +352,8 @@ func (a *App) findRoots(ctx context.Context, c *userapi.Client, text string) ([]
 	for _, n := range all[:min(len(all), maxCandidates)] {
 		roots = append(roots, n.ID)
 	}
-	a.printMessage(safeLine(fmt.Sprintf("Warning: %v. This shows %d of %d candidates.", doubt, len(roots), len(all))))
+	a.printMessage(safeLine(fmt.Sprintf("Warning: %v. This shows %d of %d candidates that your file could be a "+
+		"copy of.", doubt, len(roots), len(all))))
 	return roots, nil
 }
 
@@ -364,7 +365,7 @@ func (a *App) findResult(ctx context.Context, c *userapi.Client, text string) (*
 	}
 	if f.made == nil {
 		return nil, &advice{
-			fmt.Errorf("jobs have used %s, but no job that you may read has produced it", text),
+			fmt.Errorf("jobs have used %s as an input, but no job that you may read has produced it", text),
 			"List these jobs with: consort prov lineage --forth " + a.system.quote(text),
 		}
 	}
@@ -412,6 +413,7 @@ func (a *App) findCertainNode(ctx context.Context, c *userapi.Client, text strin
 	case f.made == nil && len(named) == 1:
 		return named[0].ID, nil
 	}
-	doubt := fmt.Errorf("%s matches several stored files, so nothing was changed", text)
+	doubt := fmt.Errorf("the file %s matches several stored files, and it is not clear which one you mean, so "+
+		"nothing was changed", text)
 	return "", withCandidates(ctx, c, doubt, slices.Concat(f.results, named))
 }

@@ -64,7 +64,7 @@ it. Jobs and files that you may not read are shown without details.`,
 	flags.StringVar(&f.depth, "depth", "all", "number of `steps` to follow, or all; each job and each file is one "+
 		"step, so the previous job is 2 steps back")
 	flags.Var(flagvalue.Whole(&f.limit, maxLineage), "limit", "maximum number of `jobs`")
-	flags.BoolVar(&f.same, "same", false, "also follow other files that have the same content")
+	flags.BoolVar(&f.same, "same", false, "also follow identical copies of a file (other files with the same SHA-256)")
 	flags.BoolVar(&f.ascii, "ascii", false, "draw with ASCII characters (default if the locale is not UTF-8)")
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
@@ -147,7 +147,7 @@ func (a *App) noteOtherMakers(ctx context.Context, c *userapi.Client, l *userapi
 
 	same, err := c.Content(ctx, shown[l.Focus].SHA256, "", maxCandidates)
 	if err == nil && slices.ContainsFunc(same.Entities, func(n userapi.ProvNode) bool { return shown[n.ID] == nil }) {
-		a.notify("Other results have the same content. Add --same to see what was made from them.")
+		a.notify("Other results have the same content as this file. Add --same to see what was made from them.")
 	}
 }
 

@@ -170,8 +170,8 @@ func (a *App) noteUncertain(jobs []userapi.ProvAffected) {
 		}
 	}
 	if uncertain != nil {
-		a.notify("These jobs may be unaffected, because it is not certain that they read the file, or they read "+
-			"an identical copy: %s",
+		a.notify("These jobs may be unaffected, because they may not have read the file, or they read an "+
+			"identical copy: %s",
 			ownscript.Some(uncertain))
 	}
 }

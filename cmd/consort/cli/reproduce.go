@@ -74,8 +74,8 @@ func (a *App) reproduceCommand() *cobra.Command {
 	flags.Var(flagvalue.Whole(&r.run.Rows, 0), "rows", "run only this `number` of rows of each sweep")
 	flags.StringSliceVar(&r.run.Settings.Sites, "site", nil, "trust the crate, and run it at this `site`, even if "+
 		"the site has no sandbox")
-	flags.BoolVar(&r.run.As.Unconfined, "unconfined", false, "with --site: run without isolation, and with "+
-		"network access")
+	flags.BoolVar(&r.run.As.Unconfined, "unconfined", false, "with --site: run the crate's code outside the "+
+		"sandbox, and with network access")
 	flags.StringArrayVar(&r.inputs, "input", nil, "look in this file or `directory` for files that the crate does "+
 		"not contain; repeatable")
 	flags.StringArrayVar(&r.secrets, "secret", nil, "pass your variable `NAME` to the scripts that used this "+
@@ -203,8 +203,8 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
 	r.say("%s is consistent: %s, %s, %s. This does not prove who created it.", name,
 		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
-	r.say("The records were checked, but not the page (%s) or the descriptions in the metadata, so do not rely on "+
-		"those texts.", ownscript.Some(report.Unverified))
+	r.say("The records of the jobs were checked, but not the crate's web page (%s) or the descriptions in the "+
+		"metadata, so do not rely on those texts.", ownscript.Some(report.Unverified))
 	for _, key := range keys {
 		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
 	}
@@ -221,8 +221,8 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 		r.say("Warning: these files are not part of the crate, and are not checked: %s", ownscript.Some(report.Foreign))
 	}
 	if report.ByOld > 0 {
-		r.say("Warning: for %s, an older agent has signed only the values in the command, so a change to the "+
-			"other values cannot be detected.", study.Count(report.ByOld, "job"))
+		r.say("Warning: for %s, an older agent has signed only the values in the command, so the check cannot "+
+			"detect whether somebody has changed the other values.", study.Count(report.ByOld, "job"))
 	}
 	if report.Unsigned > 0 {
 		r.say("Warning: the crate has no signature for %s, so anybody could have changed those values and results.", study.Count(report.Unsigned, "job"))
@@ -259,11 +259,12 @@ func (r *reproduction) agree(ctx context.Context) error {
 		}
 	}
 	if r.lacksIsolation {
-		r.say(`"consort dev" has such a sandbox if bubblewrap is installed. If you trust the crate, name a site with --site.`)
+		r.say(`"consort dev" has the sandbox that a crate needs, if bubblewrap is installed. If you trust the ` +
+			"crate, name a site with --site.")
 	}
 	if r.lacksSoftware {
-		r.say("Sites list their software in their policies. If a site does not list this software, but has it " +
-			"installed for all jobs, try that site with --site NAME.")
+		r.say("Sites list their software in their policies. If a site has the required software installed for all " +
+			"jobs without listing it, try that site with --site NAME.")
 	}
 	if r.lacksKey {
 		r.say("A site's administrator can allow your scripts with: %s", r.allowCommand(ctx))

@@ -43,8 +43,8 @@ func (r *reproduction) plan(ctx context.Context) error {
 		}
 		if unlimited > limited {
 			r.say("Warning: %s needs an upgrade, so your permission to run this crate CANNOT BE LIMITED to %s. "+
-				"Anybody with your token could run its jobs at other sites that allow your scripts, including "+
-				"personal sites with an old agent.", tooOld, names)
+				"Anybody with your token could run the crate's jobs at other sites that allow your scripts, "+
+				"including personal sites with an old agent.", tooOld, names)
 			return nil
 		}
 		if _, err := r.planFor(ctx, sites); err != nil {

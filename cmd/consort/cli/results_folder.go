@@ -151,13 +151,13 @@ func (l *localFolder) compareNames(dir string) (*treeDifference, error) {
 func (d *treeDifference) String() string {
 	switch {
 	case d.notFolder:
-		return "it is a file or a symbolic link"
+		return "the existing path is a file or a symbolic link"
 	case len(d.changed) > 0:
 		return "the content differs in " + somePaths(d.changed)
 	case len(d.extra) > 0:
-		return "it also has " + somePaths(d.extra)
+		return "the existing directory also has " + somePaths(d.extra)
 	case len(d.missing) > 0:
-		return "it is missing " + somePaths(d.missing)
+		return "the existing directory is missing " + somePaths(d.missing)
 	}
 	return ""
 }

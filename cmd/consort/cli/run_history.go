@@ -137,7 +137,7 @@ func (r *scriptRun) recordJob(id string) {
 	origin.Step.Name = id
 	origin.Step.ID = id
 	if origin.HasOtherFiles {
-		origin.Step.Inputs = &history.Inputs{Unobserved: "--key has found a job that received other files"}
+		origin.Step.Inputs = &history.Inputs{Unobserved: "--key matched an earlier job, which received other files"}
 	} else {
 		_, origin.Step.Version, _ = strings.Cut(r.job.Definition, "@")
 	}
@@ -272,7 +272,7 @@ func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *us
 	case isCurrent:
 		step.Inputs.Observe(job)
 	default:
-		step.Inputs.Unobserved = "some rows have run an earlier version"
+		step.Inputs.Unobserved = "some rows have run an earlier version of the script"
 	}
 	return nil
 }

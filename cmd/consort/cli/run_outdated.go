@@ -129,8 +129,8 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 		})
 	}
 	if len(others) > 0 {
-		r.notify("Warning: these rows are not in this command, so their files at the site were not compared with "+
-			"the versions that the rows have used: %s",
+		r.notify("Warning: this command does not include these rows, so their files at the site were not compared "+
+			"with the versions that the rows have used: %s",
 			safeLine(ownscript.Some(others)))
 	}
 	return used, work.Wait()

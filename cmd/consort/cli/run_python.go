@@ -200,7 +200,8 @@ func (r *scriptRun) leaveToPython(id string) error {
 	})
 	r.undelivered().write(id, string(note))
 	if r.undelivered().read(id) == "" {
-		return adviseAttaching(fmt.Errorf("%s has started, but %s cannot be written", id, r.undelivered().dir), id)
+		return adviseAttaching(fmt.Errorf("%s has started, but the directory %s cannot be written, so Python will "+
+			"not download the files automatically", id, r.undelivered().dir), id)
 	}
 	return nil
 }

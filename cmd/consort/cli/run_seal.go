@@ -56,7 +56,8 @@ func (r *scriptRun) isStored(ctx context.Context, b *definition.Bundle) (bool, e
 func (r *scriptRun) unsealFor(what string) {
 	if r.project.Bundle.Definition.IsSealed() {
 		r.staysPlain = true
-		r.asked.Notef("A crate of this job will show the names of all uploaded files, because %s needs an upgrade.", what)
+		r.asked.Notef("A crate of this job will show the names of all uploaded files, even unread ones, because "+
+			"%s needs an upgrade.", what)
 	}
 }
 

@@ -72,7 +72,7 @@ func (r *scriptRun) askSite(ctx context.Context, q siteapi.FileQuestion) (*sitea
 		return nil, r.explainOldSite(ctx)
 	}
 	if err == nil && (answer.Problem != "" || len(answer.Files) != len(q.Paths)) {
-		err = fmt.Errorf("the files at %s: %s", r.account.Name, answer.Problem)
+		err = fmt.Errorf("cannot check the files at %s: %s", r.account.Name, answer.Problem)
 	}
 	return answer, err
 }

@@ -66,8 +66,8 @@ func (r *scriptRun) applySlurmOptions() error {
 	r.job.Settings.After = append(r.job.Settings.After, s.After...)
 	r.staysPlain = s.Account.InPlace != nil // it has no private files, and retryInPlace edits its text
 	if s.Account.InPlace != nil && r.flags.key != "" {
-		return usageError(r.cmd, "--key cannot be used with --chdir, because a job that runs in place is signed "+
-			"for a single start, and cannot be submitted twice")
+		return usageError(r.cmd, "--key cannot be used with --chdir, because a job that runs in place may start "+
+			"only once, and cannot be submitted twice")
 	}
 	if r.job.Settings.After != nil && s.Account.InPlace == nil && len(s.References()) == 0 {
 		r.notify("Warning: the job gets a copy of the project as it is now, without the outputs of the jobs that " +

@@ -247,7 +247,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	} else if r.flags.dryRun {
-		r.notify("The sweep would have %s from this command. Nothing was created.", countRows(r.script.Rows.Len()))
+		r.notify("This command would submit %s to the sweep. Nothing was created.", countRows(r.script.Rows.Len()))
 		return nil
 	}
 	r.tie.set(tied{Sweep: change.Sweep.ID})
@@ -262,7 +262,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	r.warnAll(change.Notes)
 	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))
 	if r.flags.replace && !r.again && change.Jobs() == 0 {
-		r.notify("No change was found. To run the rows anyway, add --again.")
+		r.notify("No change was found, so no row runs again. To run the rows anyway, add --again.")
 	}
 	origin := &r.script.Origin
 	if origin.IsArray {

@@ -13,7 +13,8 @@ func (r *scriptRun) addVariableFlags() {
 	flags := r.cmd.Flags()
 	flags.StringArrayVar(&r.asked.Env, "env", nil, "set an environment variable, `NAME[=VALUE]`; NAME alone "+
 		"passes your current value; repeatable")
-	flags.StringArrayVar(&r.asked.SecretNames, "secret", nil, "pass your variable `NAME`, and keep its value out of all records; repeatable")
+	flags.StringArrayVar(&r.asked.SecretNames, "secret", nil, "pass your variable `NAME` to the job as a secret, "+
+		"whose value is not shown in the job's provenance or on its page; repeatable")
 	r.asked.LookupEnv = os.LookupEnv
 }
 

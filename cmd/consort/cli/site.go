@@ -167,7 +167,7 @@ command.`,
 			if err := c.RevokeSite(cmd.Context(), args[0]); err != nil {
 				return adviseOperator(err)
 			}
-			a.notify("%s is revoked.", args[0])
+			a.notify("The site %s is revoked.", args[0])
 			return nil
 		})
 	cmd.ValidArgsFunction = cobra.NoFileCompletions

@@ -106,7 +106,7 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 	if o.hasAgents && !slices.Contains(o.installed, o.name) && !o.upgrade && o.agentFile == "" { // a server can feign that
 		return &advice{errors.New("this account already has an agent, but for another site, user or server"),
 			"To add another site, use --upgrade, which downloads an agent from the server. " + trustsServer +
-				"; --agent FILE does not, because it installs your own copy."}
+				"; to avoid that, install your own copy with --agent FILE."}
 	}
 	if err := o.checkAgentFlags(); err != nil {
 		return err
@@ -250,8 +250,8 @@ func (o *siteConnect) readAgent(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; give the program with --agent FILE", err)
 	}
-	o.notify("Copying the agent from %s, with the SHA-256 %s.\n"+trustsServer+"; --agent FILE does not, "+
-		"because it installs your own copy.",
+	o.notify("Copying the agent from %s, with the SHA-256 %s.\n"+trustsServer+"; to avoid that, install your "+
+		"own copy with --agent FILE.",
 		o.c.Server(), filelist.Hash(program))
 	return program, nil
 }

@@ -209,7 +209,7 @@ func (o *ownSite) disconnect(ctx context.Context, args []string) (err error) {
 	site := ownscript.FindSite(o.sites, o.name)
 	if site != nil && site.State != "revoked" {
 		if jobs := *cmp.Or(site.Running, new(int)); jobs > 0 {
-			return &advice{fmt.Errorf("%s still has jobs: %d", o.name, jobs),
+			return &advice{fmt.Errorf("the site %s still has jobs: %d", o.name, jobs),
 				"Wait for the jobs or abort them while the agent is still running. To abandon them instead: " +
 					"consort site revoke " + o.name}
 		}
@@ -224,7 +224,7 @@ func (o *ownSite) disconnect(ctx context.Context, args []string) (err error) {
 	if err := o.finish(line, "some of the site's files could not be removed; repeat the command"); err != nil {
 		return err
 	}
-	o.notify("%s is removed.", o.name)
+	o.notify("The site %s is removed.", o.name)
 	return os.RemoveAll(o.noteFile(o.name))
 }
 

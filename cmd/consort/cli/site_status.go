@@ -111,7 +111,7 @@ Operators and the administrators of the site can do this.`,
 			if err := c.RunTests(ctx, args[0]); err != nil {
 				return err
 			}
-			a.notify("%s runs its tests again. See: consort site status %[1]s", args[0])
+			a.notify("The site %s runs its tests again. See: consort site status %[1]s", args[0])
 			return nil
 		}))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions

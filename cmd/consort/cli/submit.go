@@ -330,8 +330,8 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		return errNoAfter
 	case errors.As(err, &p) && refusedInputReference(p, s) != "":
 		return &advice{
-			errors.New("the server is too old to reuse a job's input when that job has a result with the same " +
-				"name as the input"),
+			errors.New("the server is too old to copy an input from an earlier job if that job also has a result " +
+				"with the same name"),
 			fmt.Sprintf("Ask its operator for an upgrade, or upload the file again: consort job submit --like JOB "+
 				"-f %s=@FILE", refusedInputReference(p, s)),
 		}

@@ -365,6 +365,6 @@ func (a *App) shareSweep(ctx context.Context, c *userapi.Client, name string, f 
 		if len(readers) == 0 {
 			return "it is not shared"
 		}
-		return fmt.Sprintf("%s can read it, as %s:%s", strings.Join(readers, ", "), s.Owner, s.Name)
+		return fmt.Sprintf("%s can read it, under the name %s:%s", strings.Join(readers, ", "), s.Owner, s.Name)
 	})
 }

@@ -130,8 +130,8 @@ func newerAdvice(s *userapi.Sweep, name string) string {
 func retryAdvice(s *userapi.Sweep, name string) (lines []string) {
 	for _, f := range s.Failures {
 		if f.Elsewhere {
-			lines = append(lines, fmt.Sprintf("%s failed, all at %s, where %d completed, so the site may be the "+
-				"cause. Try another site with: consort sweep retry %s --where failure=%s --avoid-site %[2]s",
+			lines = append(lines, fmt.Sprintf("%s failed, all at %s, where %d of the rows completed, so the site "+
+				"may be the cause. Try another site with: consort sweep retry %s --where failure=%s --avoid-site %[2]s",
 				countRows(f.Rows), f.Site, f.CompletedThere, name, f.ID))
 		}
 	}

@@ -115,8 +115,8 @@ func (r *scriptRun) checkRestart(stored *definition.Bundle) error {
 		number = stored.Definition.OwnSite().InPlace.Number
 	}
 	if signed := r.sweepNumbers().read(r.numberSubject()); signed != "" && signed != number {
-		return fmt.Errorf("this machine has run a sweep %s in place at %s, but the server no longer has it, so it "+
-			"is not known which rows have already run; to run all rows, add --again",
+		return fmt.Errorf("this machine has run a sweep %s in place at %s, but the server no longer has that "+
+			"sweep, so it is not known which rows have already run; to run all rows, add --again",
 			r.asked.Sweep, r.account.Name)
 	}
 	return nil

@@ -51,7 +51,7 @@ func TestEveryWayRunsAgain(t *testing.T) {
 	}
 	u.ok(export+"$(cat ~/last)", "5 steps with 9 jobs", "!Left out")
 
-	u.ok("consort reproduce --check "+crate, "The records were checked, but not the page", "!Warning")
+	u.ok("consort reproduce --check "+crate, "The records of the jobs were checked, but not the crate's web page", "!Warning")
 
 	again := "consort reproduce --site rome " + crate
 	f.bob.want(1, again, "as your own scripts (your user name on this server is bob) at the site rome", "nothing was started")

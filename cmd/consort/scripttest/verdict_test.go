@@ -32,7 +32,7 @@ func TestVerdictIsAboutTheFigure(t *testing.T) {
 	u.ok(in + "grep 2 new/2-two/note; grep 3 new/3-three/note")
 
 	u.want(3, enter("sample")+`consort run --name s --each n=1,2,3 sh -c 'echo $0 >y' {n}; `+crate+"s/2/y s/3/y; "+runCrate+" --rows 1",
-		"row 2, y: identical", "row 3, y: not run; its row is not in the sample")
+		"row 2, y: identical", "row 3, y: not run; the file's row is not in the sample")
 
 	u.want(3, enter("lacking")+`echo 1 >own.cfg; echo 'cat -n *.cfg >fig' >draw.sh; consort run draw.sh
 		`+crate+"fig --without own.cfg; "+runCrate, "fig: not run", "may have read are missing from the crate (own.cfg)", "consort sweep logs", "!different")

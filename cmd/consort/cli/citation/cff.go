@@ -98,7 +98,7 @@ func readWork(file string) (*work, error) {
 		return nil, errors.Unwrap(err)
 	}
 	if !info.Mode().IsRegular() || info.Size() > config.MaxFile {
-		return nil, fmt.Errorf("it must be a regular file of at most %s", config.Size(config.MaxFile))
+		return nil, fmt.Errorf("the citation file must be a regular file of at most %s", config.Size(config.MaxFile))
 	}
 	data, err := os.ReadFile(file)
 	if err != nil {

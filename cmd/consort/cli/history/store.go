@@ -89,7 +89,7 @@ func readFile(file string, read func(*json.Decoder) error) error {
 	defer f.Close()
 
 	if err := read(json.NewDecoder(f)); err != nil {
-		return fmt.Errorf("the record of an earlier job is damaged; delete %s: %w", file, err)
+		return fmt.Errorf("this machine's record of an earlier job is damaged; delete the file %s: %w", file, err)
 	}
 	return nil
 }

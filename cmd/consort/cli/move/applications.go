@@ -25,21 +25,21 @@ func (m *mover) moveApplications(ctx context.Context) error {
 	for _, a := range m.From.Settings.Applications {
 		names[a.Token] = m.nameOf(a)
 		if names[a.Token] != a.Name {
-			m.note("application", a.Name, "is named %s in Consort", names[a.Token])
+			m.note("application", a.Name, "the application is named %s in Consort", names[a.Token])
 		}
 		isEarlier := func(other installation.Application) bool { return other.Name == a.Name && other.Token < a.Token }
 		if slices.ContainsFunc(m.From.Settings.Applications, isEarlier) {
-			m.note("application", a.Name, "has several tokens, which all act for the same users in Consort, so "+
-				"each token gives access to the same jobs")
+			m.note("application", a.Name, "the application has several tokens, which all act for the same users "+
+				"in Consort, so each token gives access to the same jobs")
 		}
 		codes := m.codesOf(a)
 		switch {
 		case !a.Active:
-			m.note("application", a.Name, "is not active, so its token was not imported")
+			m.note("application", a.Name, "the application is not active, so its token was not imported")
 		case slices.Contains(weakTokens, a.Token):
 			m.note("application", a.Name, "its token %q is publicly known, so it was not imported", a.Token)
 		case len(codes) == 0:
-			m.note("application", a.Name, "none of its codes exists, so its token was not imported")
+			m.note("application", a.Name, "none of the application's codes exists, so its token was not imported")
 		case m.DryRun && m.groups[names[a.Token]].Name != "": // each application has a group
 			m.Applications.Kept++
 		case m.DryRun:

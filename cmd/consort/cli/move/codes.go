@@ -71,7 +71,7 @@ func (m *mover) chooseName(ctx context.Context, c *code, taken map[string]bool) 
 		}
 		_, c.hadRule = m.rules[c.name]
 		if taken[c.name] = true; n > 1 {
-			m.note("code", c.old, "is named %s in Consort, because another code already has the name %s", c.name, base)
+			m.note("code", c.old, "the code is named %s in Consort, because another code already has the name %s", c.name, base)
 		}
 		return have, nil
 	}
@@ -190,13 +190,13 @@ func (m *mover) publish(ctx context.Context, c *code, v *version, have []stored)
 	v.number, v.definition = number, converted.Bundle.Definition
 	switch {
 	case v.Path == placeholderPath:
-		m.note("code", c.old, "has jobs, but no readable description; the jobs are attached to the withdrawn "+
-			"version %s@%s",
+		m.note("code", c.old, "the code has jobs, but no readable description; the jobs are attached to the "+
+			"withdrawn version %s@%s",
 			c.name, number)
 	case v.Kind == installation.Current:
 		if number != own {
-			m.note("code", c.old, "is published as version %s, because %s or a later version already exists with "+
-				"different content", number, own)
+			m.note("code", c.old, "the code is published as version %s, because %s or a later version already "+
+				"exists with different files", number, own)
 		}
 		for _, line := range converted.Report {
 			m.note("code", c.old, "%s", line)

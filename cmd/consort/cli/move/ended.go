@@ -43,7 +43,7 @@ func (m *mover) endAccounts(ctx context.Context) error {
 		case isListed[u.Name]:
 			err = m.endTokens(ctx, "user", u.Name, u.Tokens, "OPUS has replaced or deleted the token of "+u.ID)
 		case u.Operator:
-			err = m.endTokens(ctx, "user", u.Name, u.Tokens, "was deleted in OPUS, but "+u.ID+
+			err = m.endTokens(ctx, "user", u.Name, u.Tokens, "the account was deleted in OPUS, but "+u.ID+
 				" is an operator, and is kept")
 		default:
 			if a != nil {
@@ -100,7 +100,7 @@ func (m *mover) disable(ctx context.Context, u userapi.EarlierUser, account stri
 		}
 	}
 	m.DisabledUsers++
-	m.note("user", u.Name, "was deleted in OPUS, so the user %s is disabled; the user's jobs are kept", u.ID)
+	m.note("user", u.Name, "the account was deleted in OPUS, so the user %s is disabled; the user's jobs are kept", u.ID)
 	return nil
 }
 
@@ -137,8 +137,8 @@ func (m *mover) endApplications(ctx context.Context, tokens []userapi.EarlierTok
 				return fmt.Errorf("revoke a token of the application %s: %w", t.Application, err)
 			}
 		default:
-			m.note("application", t.Application, "is not in APP_TOKENS; to revoke its imported token, run: "+
-				"consort token revoke %s", t.ID)
+			m.note("application", t.Application, "the application is not in APP_TOKENS; to revoke its imported "+
+				"token, run: consort token revoke %s", t.ID)
 		}
 	}
 	return nil

@@ -56,7 +56,7 @@ func (r *jobReader) readFile(ctx context.Context, name, at string, e installatio
 		return userapi.ImportedFile{}, err
 	case e.Hash != "" && len(e.Hash) == len(old) && !strings.EqualFold(e.Hash, old):
 		r.changed++
-		r.note("%s differs from the hash that OPUS stored, %s; it is imported as it is now", at, e.Hash)
+		r.note("%s differs from the hash that OPUS stored, %s; the file is imported as it is now", at, e.Hash)
 	case e.Hash != "" && len(e.Hash) != len(old):
 		r.note("%s was not verified: its hash %s does not match the algorithm in SHA_ALGO", at, e.Hash)
 	}
@@ -135,7 +135,7 @@ func (r *jobReader) noteUnlisted(known map[string]bool) error {
 func (m *mover) noteLooseFiles(ctx context.Context) error {
 	ids, err := m.From.LooseEntities(ctx)
 	if len(ids) > 0 {
-		m.note("file", some(ids), "no job has used or produced it, so it is not imported")
+		m.note("file", some(ids), "no job has used or produced this file, so it is not imported")
 	}
 	return err
 }

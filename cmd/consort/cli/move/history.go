@@ -207,8 +207,8 @@ func (m *mover) versionOf(j *installation.Job, own jobCopy, note func(format str
 		}
 	}
 	if found != nil && found.Path != placeholderPath && (!j.Started.IsZero() || !own.isMissing) {
-		note("its copy of the code is missing or damaged, so it is linked to the version that was current at the "+
-			"time, %s", found.number)
+		note("the job's copy of the code is missing or damaged, so the job is linked to the version that was "+
+			"current at the time, %s", found.number)
 	}
 	return found
 }

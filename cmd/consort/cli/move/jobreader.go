@@ -50,11 +50,11 @@ func (r *jobReader) read(ctx context.Context, own jobCopy) (job userapi.Imported
 	j := r.job
 	owner, hasOwner := r.owners[j.Owner]
 	if !hasOwner {
-		return job, fmt.Errorf("its owner %s was left out", j.Owner.Name)
+		return job, fmt.Errorf("the job's owner %s was left out of the import", j.Owner.Name)
 	}
 	v := r.versionOf(j, own, r.note)
 	if v == nil {
-		return job, fmt.Errorf("its code %s was left out", j.Code)
+		return job, fmt.Errorf("the job's code %s was left out of the import", j.Code)
 	}
 	job = userapi.ImportedJob{FormerID: j.ID, Definition: r.codes[j.Code].name + "@" + v.number, Owner: owner,
 		Label: j.Label, Phase: j.Phase, Public: !r.From.Settings.CheckOwner, Message: j.Message, BatchID: j.BatchID,
@@ -94,7 +94,7 @@ func (r *jobReader) keepArchived(ctx context.Context, job *userapi.ImportedJob) 
 		job.Phase, job.Message, job.Logs = r.job.Phase, r.job.Message, nil
 	} else if missing := len(results) - len(job.Results); missing > 0 {
 		r.missing += missing
-		r.note("is archived, and %d of its %d results are missing", missing, len(results))
+		r.note("the job is archived, and %d of its %d results are missing", missing, len(results))
 	}
 	return err
 }

@@ -54,11 +54,11 @@ func (m *mover) limitJobs(ctx context.Context) error {
 	if limit == 0 || limit == group.MaxJobs {
 		return nil
 	} else if group.MaxJobs != 0 {
-		m.note("group", "users", "keeps its current job limit, although NJOBS_MAX is %d", limit)
+		m.note("group", "users", "the group keeps its current job limit, although NJOBS_MAX is %d in the OPUS settings", limit)
 		return nil
 	}
-	m.note("group", "users", "gets a limit of %d waiting or running jobs per user, from NJOBS_MAX. The limit "+
-		"applies to the jobs of all codes together", limit)
+	m.note("group", "users", "the group gets a limit of %d waiting or running jobs per user, from NJOBS_MAX. The "+
+		"limit applies to the jobs of all codes together", limit)
 	switch {
 	case m.DryRun:
 		return nil
@@ -75,7 +75,8 @@ func (m *mover) restrictAll(ctx context.Context) error {
 			continue
 		}
 		if err := m.restrict(ctx, c); isRefusal(err) {
-			m.leaveOut(&m.Users, "code", old, fmt.Sprintf("its users have no access to it: %v", err))
+			m.leaveOut(&m.Users, "code", old, fmt.Sprintf("the code's users have no access to it, because its "+
+				"access rule could not be set: %v", err))
 		} else if err != nil {
 			return err
 		}
@@ -93,8 +94,8 @@ func (m *mover) closeAhead(ctx context.Context, c *code) error {
 	if c.exists || !errors.As(err, &p) || p.Status >= http.StatusInternalServerError || userapi.IsTemporary(err) {
 		return err
 	}
-	m.note("code", c.old, "gets its access rule only after it is published, so it is briefly open to all users; "+
-		"if this import is interrupted, repeat it immediately (%v)", p)
+	m.note("code", c.old, "the code gets its access rule only after it is published, so it is briefly open to all "+
+		"users; if this import is interrupted, repeat it immediately (%v)", p)
 	return nil
 }
 

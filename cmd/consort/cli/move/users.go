@@ -91,8 +91,8 @@ func (m *mover) findHeirs(ctx context.Context) (map[*installation.Account]*insta
 		a.Disabled = a.Disabled || heir.Disabled
 		if byName && m.hasEnded(a) && !isAnonymous(heir.Login) && !m.isApplication(heir.Token) {
 			heirs[a], heir.Jobs = heir, heir.Jobs+a.Jobs
-			m.note("user", a.Name, "gets %d jobs of an earlier token with the same user name; that token itself "+
-				"was not imported", a.Jobs)
+			m.note("user", a.Name, "the user gets %d jobs that were created with an earlier token under the same "+
+				"user name; that token itself was not imported", a.Jobs)
 		}
 	}
 	return heirs, err
@@ -107,7 +107,7 @@ func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
 		u.Groups = []string{allCodesGroup}
 	}
 	if slices.Contains([]string{m.From.Settings.AdminName, "job_event", "maintenance", "test_"}, a.Name) {
-		m.note("user", a.Name, "had all permissions in OPUS, but is an ordinary user in Consort")
+		m.note("user", a.Name, "the user had all permissions in OPUS, but is an ordinary user in Consort")
 	}
 	if slices.Contains(weakTokens, a.Token) {
 		m.note("user", a.Name, "its token %q is publicly known, so it was not imported", a.Token)
@@ -115,15 +115,16 @@ func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
 	}
 	if m.hasEnded(a) {
 		if !m.imported[a] {
-			m.note("user", a.Name, "is no longer an OPUS user, so the user's jobs are imported into an account "+
-				"without a token")
+			m.note("user", a.Name, "this person is no longer an OPUS user, so the user's jobs are imported into "+
+				"an account without a token")
 		}
 		return u
 	}
 	u.TokenSHA256 = hashOf(a.Token)
 	if computedToken.MatchString(a.Token) {
 		u.TokenExpires = time.Now().AddDate(0, 0, computedTokenDays)
-		m.note("user", a.Name, "others can compute this user's token, so it expires %d days after its first import",
+		m.note("user", a.Name, "others can compute this user's token, so the token is not safe, and expires %d "+
+			"days after its first import",
 			computedTokenDays)
 	}
 	return u

@@ -84,7 +84,8 @@ func (s *Script) bundle(listed table, lock []byte) (*definition.Bundle, error) {
 	files[definition.MainFile] = append([]byte(s.commonText()+s.limits()), text...)
 	b, err := definition.FromFiles(files)
 	if mistakes := config.List(err); len(mistakes) > 0 { // the user has not seen that file
-		return nil, fmt.Errorf("the command cannot run: %s: %s", cmp.Or(mistakes[0].Key, "its text"), mistakes[0].Problem)
+		return nil, fmt.Errorf("the command cannot run: %s: %s", cmp.Or(mistakes[0].Key, "the definition that was "+
+			"generated for it"), mistakes[0].Problem)
 	}
 	return b, err
 }

@@ -64,7 +64,7 @@ func (s *Script) exportOwn(name string) (item string) {
 		s.note("These variables get their values from a login at the site, not from this shell", name)
 	default:
 		s.variables[name] = escape(value)
-		s.note("Your values of these variables are passed to the job and stored in its record", name)
+		s.note("Your values of these variables are passed to the job, and stored unencrypted with the job", name)
 	}
 	return name
 }

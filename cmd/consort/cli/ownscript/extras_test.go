@@ -77,7 +77,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		{
 			name: "only named in a shell's text", command: Command{OnlyNamed: true, Words: []string{"sh", "-c", "python s/a.py <in >o/1; echo 2 * s"}},
 			files: "mkdir s; echo import b >s/a.py; touch in other s/{b,c}.py", sent: "in, o/, s/, s/a.py, s/b.py",
-			note: "write a / after it: s",
+			note: "write a / after its name: s",
 		},
 		{
 			name: "trial of the same program", files: ignoresOut, produced: byPath{"out/a": "1"}, command: Command{Results: "b"},

@@ -152,7 +152,7 @@ func (s *Script) addNamed(ctx context.Context, p string) error {
 	if s.visited[p] {
 		return nil
 	} else if filepath.IsAbs(p) {
-		return fmt.Errorf("%s is on another drive; copy it to this one", p)
+		return fmt.Errorf("%s is on another drive than the working directory; copy it to the same drive", p)
 	}
 	s.visited[p], s.Origin.Named = true, append(s.Origin.Named, p)
 	return s.addWhole(ctx, p)

@@ -131,7 +131,8 @@ func listEdited(ctx context.Context, top string, paths []string) (map[string]boo
 	filters, _ := config.Output() // it fails if there are none
 	for _, key := range splitAtNUL(filters) {
 		if strings.Contains(key, "=") {
-			return nil, errors.New(`the name of a git filter contains "="`)
+			return nil, errors.New(`the name of a filter in your git configuration contains "=", which Consort ` +
+				"does not support")
 		}
 		words = append(words, "-c", key+"=")
 	}

@@ -267,7 +267,7 @@ func (s *Script) beginCommandInPlace() error {
 
 	switch {
 	case s.isFile(typed) && !j.isFromSite:
-		return fmt.Errorf("%s is empty", typed)
+		return fmt.Errorf("the file %s is empty", typed)
 	case s.isFile(typed):
 		return fmt.Errorf("%s has no file %s; upload your local file with --with %[2]s", s.Origin.InPlace, typed)
 	case !programName.MatchString(typed):

@@ -131,7 +131,7 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 			return true, "all rows would write to the same file; put %j (the job id) in the file name"
 		}
 		isWritable := filepath.IsLocal(o.Value) && !isHidden(o.Value) || path.IsAbs(o.Value) && a.Name != "" || o.Value == "/dev/null"
-		return true, cmp.Or(unless(unknown == "", unknown+" is not known"),
+		return true, cmp.Or(unless(unknown == "", unknown+" is not known, so it cannot be used in the file name"),
 			unless(isWritable, "the file must be in the working directory, or have an absolute path at your own site"))
 	case "requeue", "no-requeue":
 		s.runsOnce = o.Name == "no-requeue"

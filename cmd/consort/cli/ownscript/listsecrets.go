@@ -64,7 +64,7 @@ func (s *Script) variablesOf(ctx context.Context, list *lists.List) map[string]s
 			list.VariablesFile, why, all)
 		return nil
 	}
-	s.warnf("These variables from %s are stored in the job's record with their values: %s", list.VariablesFile, all)
+	s.warnf("These variables from %s are stored with the job, and their values are not encrypted: %s", list.VariablesFile, all)
 	return list.Variables
 }
 

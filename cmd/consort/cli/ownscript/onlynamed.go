@@ -32,7 +32,7 @@ func (s *Script) addShellWords(ctx context.Context) error {
 		if !strings.ContainsAny(word[0], "/.") && !s.isFile(p) { // it may be prose, or the * of a product
 			if s.exists(p) {
 				s.note(notSent+", because this word in the shell command may not be a path; if it is a "+
-					"directory that the job needs, write a / after it", p)
+					"directory that the job needs, write a / after its name", p)
 			}
 			continue
 		}

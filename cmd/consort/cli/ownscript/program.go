@@ -94,7 +94,7 @@ func (s *Script) findProgram(ctx context.Context) error {
 		launcher, _ := lists.ParseLauncher(s.Words) // findDependencies reports a failure
 		isExpected := found != nil || launcher.Tool != "" || s.IsJobScript
 		if s.job.name == "" && !isExpected {
-			s.Notef("%s is not a local file; the job will look for it in its PATH.", typed)
+			s.Notef("%s is not a local file; the job will look for this program in the PATH at the site.", typed)
 		}
 		if s.job.name == "" {
 			return nil
@@ -249,8 +249,8 @@ func (s *Script) addSource(p string) (err error) {
 	switch f := s.files[p]; {
 	case f == nil || f.info.IsDir() || f.isOfRow || f.Platform != "" || s.source[p] != nil:
 	case f.info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
-		s.note("These source files exceed the limits of the provenance in size or number; the job gets them, but "+
-			"the provenance keeps only their SHA-256", p)
+		s.note("These source files are too large or too many to be stored in the provenance; the job gets them, "+
+			"but the provenance keeps only their SHA-256", p)
 	default:
 		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.SHA256 {
 			s.ForgetHashes(filelist.List{s.entry(p)})

@@ -13,7 +13,7 @@ import (
 	"consort/shared/uws"
 )
 
-const stillReceived = "later jobs still receive such files until you delete them"
+const stillReceived = "later jobs still receive these files until you delete them on this machine"
 
 // removedBy returns the paths that a single job has received and removed. It returns nil if the job's files go to
 // another directory, or if the job has no such report: it is reused, or its site or the server is older.

@@ -43,8 +43,8 @@ func (s *Script) addRows(ctx context.Context) error {
 	isForAll, isOfRow := maps.Clone(s.visited), map[string]bool{}
 	for cell, p := range s.rowPaths() {
 		if s.isExcluded(p) {
-			return fmt.Errorf("%s is the file of a row, but --without excludes it; remove that row, or change "+
-				"--without", p)
+			return fmt.Errorf("%s is the file of a row, but --without excludes it from the upload; remove that "+
+				"row, or change --without", p)
 		}
 		if err := s.addNamed(ctx, p); err != nil || s.files[p] == nil {
 			return cmp.Or(err, fmt.Errorf("%s: there is no such file or directory; paths are relative to the "+
@@ -112,7 +112,7 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 	}
 	if s.Account.InPlace != nil && len(slices.Compact(slices.Sorted(slices.Values(all)))) < len(all) {
 		return nil, errors.New("several rows have the same arguments, but identical rows run in place only once, " +
-			"because the site takes them for the same job; add a column with a different value in each row")
+			"because the site treats them as the same job; add a column with a different value in each row")
 	}
 	return all, nil
 }

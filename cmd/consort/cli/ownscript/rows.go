@@ -73,9 +73,9 @@ func (r *Rows) addAxis(length int, columns ...*column) error {
 		case !ids.ValidField(c.name):
 			return fmt.Errorf("the name %q must be a letter followed by letters, digits or _", c.name)
 		case r.column(c.name) != nil:
-			return fmt.Errorf("%s is given twice", c.name)
+			return fmt.Errorf("the name %s is given twice", c.name)
 		case slices.Contains(c.cells, ""):
-			return fmt.Errorf("%s has no value in row %d, and an argument needs one", c.name, slices.Index(c.cells, "")+1)
+			return fmt.Errorf("the column %s has no value in row %d, and an argument needs one", c.name, slices.Index(c.cells, "")+1)
 		case c.kind == ofValues && !slices.ContainsFunc(c.cells, func(cell string) bool { return !isFile(cell) }):
 			c.kind = ofFiles
 		}
@@ -195,7 +195,8 @@ func (r *Rows) checkUse(arguments []string, notef func(string, ...any)) error {
 			return nil
 		}
 		if !isUsed(c.name, arguments) {
-			return fmt.Errorf("%s varies, but {%[1]s} appears in no argument of the script and in no --env", c.name)
+			return fmt.Errorf("%s varies, but {%[1]s} appears in no argument of the script and in no --env, so "+
+				"the script would not receive the values", c.name)
 		}
 	}
 	for _, name := range placeholder.FindAllString(strings.Join(arguments, " "), -1) {

@@ -27,7 +27,8 @@ func ReadSecrets(names []string, lookupEnv func(string) (string, bool)) (map[str
 		value, _ := lookupEnv(name)
 		switch {
 		case name == pythonPathName:
-			return nil, fmt.Errorf("--secret: %s cannot be secret, because it is stored in the job's record; use --env", name)
+			return nil, fmt.Errorf("--secret: %s cannot be secret, because its value is always stored with the "+
+				"job; use --env", name)
 		case value == "":
 			return nil, fmt.Errorf("--secret: the variable %s is empty or not set; export it first", name)
 		case len(value) > script.MaxSecret:
@@ -54,7 +55,8 @@ func (s *Script) readSecrets(context.Context) (err error) {
 			continue
 		}
 
-		exposed := "Warning: the job's record will show the secret " + name + ", because its value is also in"
+		exposed := "Warning: the secret " + name + " will be stored unencrypted with the job, because its value " +
+			"is also in"
 		hasValue := func(text string) bool { return strings.Contains(text, escape(value)) }
 		if slices.ContainsFunc(slices.AppendSeq(slices.Clone(s.argv), maps.Values(s.variables)), hasValue) {
 			s.note(exposed, "the command")

@@ -75,7 +75,7 @@ func (a *Account) Path(text string) (string, error) {
 	}
 	name := FindSite(a.Sites, m[1]).Name
 	if !slices.Contains(a.candidates(), name) {
-		return "", fmt.Errorf("%s is at %s, but the command is for another site", text, name)
+		return "", fmt.Errorf("the path %s is at %s, but the command is for another site", text, name)
 	}
 	if a.Name = name; m[2][0] == '~' {
 		return definition.SiteHome(name) + m[2][1:], nil
@@ -131,8 +131,7 @@ func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
 	}
 	file := extension.ReplaceAllString(p, "")
 	if recorded := s.Rows.template(file); strings.Contains(recorded, "{input.") {
-		return nil, fmt.Errorf("%s: a path at a site can contain a {NAME} that stands for a value, but not a "+
-			"{NAME} that stands for a file", text)
+		return nil, fmt.Errorf("%s: in a path at a site, {NAME} can stand for a row's value, but not for a row's file", text)
 	} else if !slices.Contains(s.Account.Paths, recorded) {
 		s.Account.Paths = append(s.Account.Paths, recorded)
 	}
@@ -154,7 +153,8 @@ func (s *Script) readSiteColumns(context.Context) error {
 			if err != nil {
 				return err
 			} else if i > 0 && (p != "") != c.isAtSite {
-				return fmt.Errorf("%s mixes paths at a site with other values, such as %s and %s", c.name, c.cells[0], cell)
+				return fmt.Errorf("%s mixes paths at a site with other values, such as %s and %s; either all of "+
+					"its values must be paths at the site, or none", c.name, c.cells[0], cell)
 			}
 			if c.isAtSite = p != ""; c.isAtSite {
 				c.kind = ofValues

@@ -101,7 +101,7 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 	}
 	if changed != nil {
 		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
-			"with; if the script reads them, add %s: %s", s.RerunFlag(), Some(changed))
+			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), Some(changed))
 	}
 
 	for _, p := range slices.Concat(added, changed) {

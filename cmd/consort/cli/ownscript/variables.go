@@ -81,7 +81,8 @@ func (s *Script) readVariable(text string) error {
 	}
 
 	if p := s.relative(value); filepath.IsAbs(value) && s.isWithinProject(p) {
-		s.Notef("Warning: the value of %s is a path on this machine. In the job's copy of the project, that path is %s", name, p)
+		s.Notef("Warning: the value of %s is a path on this machine, which may not exist at the site. In the "+
+			"job's copy of the project, that path is %s", name, p)
 	}
 	s.variables[name] = template
 	return nil

@@ -111,7 +111,8 @@ func (s *Shell) answer() (string, error) {
 
 func (s *Shell) send(line string) error {
 	if strings.ContainsFunc(line, unicode.IsControl) {
-		return errors.New("a name or an option has a control character")
+		return errors.New("a name or an option has a control character, such as a line break, which cannot be " +
+			"sent to the cluster's shell")
 	}
 	_, err := io.WriteString(s.in, line+"\n")
 	return err

@@ -24,8 +24,8 @@ type absentFiles struct {
 	isWithheld set           // the author has chosen to leave it out
 }
 
-const withoutInputs = "runs without files that are missing from the crate, although the original job read or may " +
-	"have read them (supply them with --input FILE)"
+const withoutInputs = "the step runs without files that are missing from the crate, although the original job " +
+	"read or may have read them (supply them with --input FILE)"
 
 func (r *Run) findAbsent(ref string) absentFiles {
 	source := r.Crate.Source(ref)

@@ -44,7 +44,8 @@ func ownBundle(b *rocrate.Source, r definition.Reproduction, folder script.Folde
 	}
 	inputs, parameters := tables(doc["input"]), tables(doc["parameter"])
 	if len(inputs) != len(d.Inputs) || len(parameters) != len(d.Parameters) {
-		return nil, errors.New("its inputs or parameters are not one list of tables")
+		return nil, errors.New("the definition's inputs or parameters are not written as one list of tables, such " +
+			"as [[input]]")
 	}
 	doc["name"] = script.ReproductionName(d.Name)
 	doc["reproduction"], doc["duration"] = r, table{"default": "1h", "max": "366d"}

@@ -131,7 +131,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 func (e *Export) completeStudy(ctx context.Context) error {
 	s := e.study
 	if len(s.Steps) == 0 || slices.ContainsFunc(s.Steps, func(step userapi.Step) bool { return step.Jobs == 0 }) {
-		return errors.New("none of its jobs has completed")
+		return errors.New("no crate can be written, because a step has no completed job")
 	}
 
 	s.Expires, s.Bytes = time.Time{}, 0 // they are about the server

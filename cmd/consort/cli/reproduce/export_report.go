@@ -54,7 +54,7 @@ func (e *Export) announce() error {
 		return err
 	}
 	if files > rocrate.MaxEntries-2*study.MaxSteps {
-		return fmt.Errorf("it has %d files, which is too many for a crate; leave some out with --without", files)
+		return fmt.Errorf("the steps have %d files, which is too many for a crate; leave some out with --without", files)
 	}
 	if missing := unused(e.patterns.with); missing != nil {
 		return fmt.Errorf("--with %s matches no file that the jobs received or wrote; to include a newer file, "+
@@ -195,7 +195,8 @@ func (e *Export) reportProjects(contents set) {
 
 	signed := e.namesWhere(func(ref string, f *projectFile) bool { return f.whyNot == withheld && e.projects[ref].mustBeListed(f) })
 	maps.Copy(signed, e.withheldOfJobs)
-	sayNames(e.Warnf, "Warning: the records still contain the names and checksums of these excluded files", signed)
+	sayNames(e.Warnf, "Warning: the job records in the crate still contain the names and checksums of these "+
+		"excluded files", signed)
 
 	needed := e.namesWhere(func(_ string, f *projectFile) bool { return f.whyNot == withheld && f.use == script.Read })
 	sayNames(e.Warnf, "Warning: a job has read these excluded files, so their names appear in the crate, and the "+

@@ -151,7 +151,7 @@ func (f *Files) download(ctx context.Context, in *userapi.RecordInput) (*tempora
 	})
 	if err == nil && t.SHA256 != in.SHA256 {
 		t.Close()
-		return nil, fmt.Errorf("the content of %s differs from what the job downloaded", in.URL)
+		return nil, fmt.Errorf("the file at %s now differs from what the job downloaded", in.URL)
 	}
 	return t, err
 }

@@ -122,11 +122,11 @@ func (r *Run) newCode(ref string) *code {
 		return &code{obstacle: "the crate does not contain the source of " + name}
 	}
 	if used := whatOfSite(source.Definition); used != "" {
-		return &code{obstacle: name + " used files or software that only its owner's site has (" + used + ")"}
+		return &code{obstacle: name + " used files or software that exist only at its owner's site (" + used + ")"}
 	}
 	for _, p := range source.Definition.Parameters {
 		if variable := source.Definition.SecretVariable(p.Name); variable != "" && r.Secrets[variable] == "" {
-			return &code{obstacle: fmt.Sprintf("it needs the secret %s; give your own with --secret %[1]s", variable)}
+			return &code{obstacle: fmt.Sprintf("the script needs the secret %s; give your own with --secret %[1]s", variable)}
 		}
 	}
 	b, err := ownBundle(source, r.As, source.Folder)
@@ -160,7 +160,7 @@ func (r *Run) Software(ref string) string {
 		texts = append(texts, strings.TrimSpace("the site must have "+s.Name+" "+s.Version))
 	}
 	if d.Limits.Network && !r.As.Unconfined {
-		texts = append(texts, "it asks for network access, which it gets only with --site and --unconfined")
+		texts = append(texts, "the code asks for network access, which it gets only with --site and --unconfined")
 	}
 	return strings.Join(texts, "; ")
 }
@@ -301,14 +301,14 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 			return in != nil && (!in.IsText(in.ParseReference(text)) || strings.HasPrefix(text, "@"))
 		}
 		if p.Secret && source.Definition.SecretVariable(p.Name) == "" {
-			return "it needs the secret " + p.Name
+			return "the job needs the secret " + p.Name
 		} else if source.Definition.ParameterOfValue(p.Name) == nil || slices.ContainsFunc(p.Values, isFile) {
-			return "its code does not accept the value of " + p.Name
+			return "the job's code does not accept the value of " + p.Name
 		}
 	}
 	for _, in := range j.Inputs {
 		if source.Definition.Input(in.Name) == nil {
-			return "its code has no input " + in.Name
+			return "the job's code has no input " + in.Name
 		} else if in.Sweep == "" && len(in.From) > 0 && r.willRun[in.From[0].Job] {
 			continue
 		}

@@ -115,8 +115,8 @@ func (r *Run) newVersion(f *userapi.GroupFile) (_ filelist.Entry, job, whyNot st
 		return recorded, "", "the earlier step did not write the file this time"
 	}
 	if now.SHA256 != f.SHA256 && r.As.Trusted && ownscript.IsLoadedUnasked(f.Path) { // the server could choose the code
-		return recorded, "", "a changed module or dependency list could run unchecked code, and is passed on only " +
-			"in a sandbox, without --site"
+		return recorded, "", "a changed module or dependency list could run unchecked code, so the new version is " +
+			"used only in a sandbox, without --site"
 	}
 	return filelist.Entry{Path: f.Path, SHA256: now.SHA256, Size: now.Size}, maker.id, ""
 }
@@ -148,8 +148,8 @@ func (r *Run) checkReads(s *submission, j *row) error {
 		for i := range g.Files {
 			f := &g.Files[i]
 			if f.Replaced {
-				s.step.note("runs without an output of an earlier run, which the original job replaced and may "+
-					"have read", r.Crate.NameOf(j.Code, f.Path))
+				s.step.note("the step runs without an output of an earlier run, which the original job replaced "+
+					"and may have read", r.Crate.NameOf(j.Code, f.Path))
 				j.lacksReplaced = true
 				continue
 			}
@@ -163,7 +163,7 @@ func (r *Run) checkReads(s *submission, j *row) error {
 				return fmt.Errorf("the job's input %s is missing from the crate, and %s", r.Crate.NameOf(j.Code, f.Path), whyNot)
 			}
 			if whyNot != "" {
-				s.step.note("uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
+				s.step.note("the step uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
 			}
 			if f.Untraced && r.Crate.Gaps == nil { // an older client has written the crate
 				r.Crate.Gaps = []string{"the step that wrote " + r.Crate.NameOf(j.Code, f.Path)}
@@ -205,8 +205,8 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 			leftOut = append(leftOut, f.Path)
 		case f.Size > 0 && !r.canSend(f.SHA256):
 			if name := r.Crate.NameOf(code, f.Path); !s.step.isNoted[[2]string{withoutInputs, name}] {
-				s.step.note("runs without files that are missing from the crate, and that the original job did "+
-					"not read (supply them with --input)", name)
+				s.step.note("the step runs without files that are missing from the crate, and that the original "+
+					"job did not read (supply them with --input)", name)
 			}
 			leftOut = append(leftOut, f.Path)
 		default:
@@ -215,7 +215,7 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 	}
 
 	for _, f := range s.absent.supplied {
-		s.step.note("uses your file from --input, for which the crate has no checksum", r.Crate.NameOf(code, f.Path))
+		s.step.note("the step uses your file from --input, for which the crate has no checksum", r.Crate.NameOf(code, f.Path))
 		folder = append(folder, f)
 	}
 	return withDirectoriesOf(folder, leftOut)
@@ -269,7 +269,7 @@ func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) (name s
 		for _, f := range read.Files {
 			if g.links.files[f.Path].Job == "" && r.isOutdated[f.SHA256] && !f.Maybe {
 				name = r.Crate.NameOf(first.Code, f.Path)
-				step.note("has read the author's copy of a result that has changed", name)
+				step.note("the step has read the author's copy of a result that has changed in this reproduction", name)
 			}
 		}
 	}

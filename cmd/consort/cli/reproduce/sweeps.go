@@ -150,7 +150,7 @@ func (r *Run) addInput(s *submission, d *definition.Definition, key string, in *
 		files[0], err = r.newTable(in)
 	}
 	if err != nil || len(files) == 0 {
-		return cmp.Or(err, fmt.Errorf("its input %s is empty", in.Name))
+		return cmp.Or(err, fmt.Errorf("the job's input %s is empty", in.Name))
 	}
 	if d.Script != nil && in.IsList && d.Input(in.Name).InWorkFolder() {
 		files = r.renewRow(s, files, s.absent.mayLackMembers(in))
@@ -186,7 +186,7 @@ func (r *Run) newTable(in *userapi.RecordInput) (filelist.Entry, error) {
 		return study.EditTable(to, io.NewSectionReader(old, 0, in.Size), func(row study.Row) error {
 			for _, cell := range r.returned[row.Cell("job")] {
 				if row.ColumnOf(cell) == "" {
-					return fmt.Errorf("the table of its input %s has no column for the new values of %s", in.Name, cell.Name)
+					return fmt.Errorf("the table in the job's input %s has no column for the new values of %s", in.Name, cell.Name)
 				}
 				row.Set(row.ColumnOf(cell), cell.Text)
 			}
@@ -303,11 +303,11 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 
 	change, err := r.Client.SubmitSweep(ctx, s.SubmitSweep)
 	if step.Sweeps = append(step.Sweeps, g.name); err == nil && change.Kept > 0 {
-		r.Notef("%s reuses %s from an earlier command. To start from scratch, give another --name.", g.name, study.Count(change.Kept, "row"))
+		r.Notef("The sweep %s reuses %s from an earlier command. To start from scratch, give another --name.", g.name, study.Count(change.Kept, "row"))
 	}
 	if err == nil && change.Replaced > 0 {
-		r.Notef("%s reruns %s from an earlier command, because that command had different inputs or trusted other "+
-			"sites.", g.name, study.Count(change.Replaced, "row"))
+		r.Notef("The sweep %s reruns %s from an earlier command, because that command had different inputs or "+
+			"trusted other sites.", g.name, study.Count(change.Replaced, "row"))
 	}
 	return err
 }
@@ -323,7 +323,7 @@ func (r *Run) send(ctx context.Context, sweep string, contents map[string]int64)
 	}
 	open := func(e filelist.Entry) (filelist.File, error) {
 		if _, isAsked := contents[e.SHA256]; !isAsked {
-			return nil, errors.New("the server asks for a file that the jobs do not need")
+			return nil, errors.New("the server asks for a file that the jobs do not need, so the file is not uploaded")
 		} else if !r.has(e.SHA256) { // the server can overlook a result that many jobs have
 			return r.fetch(ctx, userapi.StudyFile{Job: r.makers[e.SHA256], SHA256: e.SHA256, Size: e.Size})
 		}

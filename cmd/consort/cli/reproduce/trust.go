@@ -41,7 +41,8 @@ func sitesCalled(word, owner string, sites []userapi.Site) ([]string, error) {
 	case tagged == nil:
 		return []string{name}, nil
 	case name != word:
-		return nil, fmt.Errorf("--site %s can mean your site %s, or a tag of %s; give the site's full name", word, name, tagged[0])
+		return nil, fmt.Errorf("--site %s is ambiguous: it can mean your site %s, or a tag of the site %s; give "+
+			"the site's full name", word, name, tagged[0])
 	}
 	return tagged, nil
 }

@@ -193,7 +193,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 	}
 	r.Steps[step].Obstacles = append(r.Steps[step].Obstacles, obstacles.lines()...)
 	if len(left) > 0 {
-		return fmt.Errorf("rows of the sweep %s were aborted, held or deleted", g.name)
+		return fmt.Errorf("rows of the sweep %s were aborted, held or deleted, so their results cannot be compared", g.name)
 	}
 	return nil
 }

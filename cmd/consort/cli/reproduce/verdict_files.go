@@ -128,16 +128,16 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		case filelist.IsFolder(a.Path) && slices.Contains(source.Folder, script.File{Entry: filelist.Entry{Path: a.Path}}):
 			continue // older agents took some of the received directories for results
 		case a.Path == "" && wasUncollected(b):
-			f = f.with(NotCompared, "the crate has no record of it, and the original job's site may not have "+
-				"collected it")
+			f = f.with(NotCompared, "the crate has no record of this file, and the original job's site may not "+
+				"have collected it")
 		case a.Path == "":
-			f = f.with(Different, "only the new job produced it")
+			f = f.with(Different, "only the new job produced this file")
 		case b.Path == "":
-			f = f.with(Different, "the new job did not produce it")
+			f = f.with(Different, "the new job did not produce this file")
 		case a.SHA256 == b.SHA256 && a.Size == 0:
 			f = f.with(Empty, "both files are empty")
 		case a.SHA256 == "" && b.SHA256 == "":
-			f = f.with(NotCompared, "its checksum is not recorded")
+			f = f.with(NotCompared, "the file's checksum is not recorded")
 		case a.SHA256 == b.SHA256:
 			f.Word = Identical
 		case j.Expired || b.SHA256 == "":
@@ -153,7 +153,7 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		}
 
 		if f.Word == Identical && a.Path != b.Path {
-			f.Reason = fmt.Sprintf("its name is now %s", r.Crate.NameOf(old.Code, b.Path))
+			f.Reason = fmt.Sprintf("the file's name is now %s", r.Crate.NameOf(old.Code, b.Path))
 		}
 		f.AuthorsCopy = cmp.Or(r.copies[old.ID], given[b.SHA256])
 		all = append(all, f)

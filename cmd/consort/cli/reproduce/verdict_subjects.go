@@ -66,9 +66,9 @@ func (r *Run) fileSubject(subject rocrate.Subject) (FileVerdict, error) {
 		}
 		f := r.newFileVerdict(subject.Step, j, userapi.RecordFile{Path: subject.Path})
 		if len(step.Obstacles) == 0 {
-			return f.with(NotRun, "its row is not in the sample chosen by --rows"), nil
+			return f.with(NotRun, "the file's row is not in the sample chosen by --rows"), nil
 		}
-		return f.with(NotRun, fmt.Sprintf("its job did not run; see step %d", subject.Step+1)), nil
+		return f.with(NotRun, fmt.Sprintf("the file's job did not run; see step %d", subject.Step+1)), nil
 	}
 	return FileVerdict{Name: subject.Path, Word: NotCompared, Reason: "the crate has no record of such a file"}, nil
 }
@@ -86,7 +86,7 @@ func (v *Verdict) FiguresFirst() []FileVerdict {
 	return append(figures, others...)
 }
 
-const inputNotMade = "uses the author's copy, because the earlier step did not produce the input this time"
+const inputNotMade = "the step uses the author's copy, because the earlier step did not produce the input this time"
 
 // authorsCopy names an intermediate file that a job, or one before it, has got from the crate and not from a new job.
 func (r *Run) authorsCopy(step *Step, j *row) (name string) {

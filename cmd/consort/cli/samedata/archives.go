@@ -56,7 +56,7 @@ func (c *comparer) compareMembers(a, b []member) (Result, error) {
 	slices.SortStableFunc(a, byName)
 	slices.SortStableFunc(b, byName)
 
-	const lonely = "only one archive has %.200s"
+	const lonely = "only one archive has the file %.200s"
 	result := remarks{"the timestamps or compression of the archived files"}.result()
 	for i := range max(len(a), len(b)) {
 		switch {

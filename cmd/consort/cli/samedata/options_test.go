@@ -167,7 +167,7 @@ func TestArchives(t *testing.T) {
 		for i, c := range [][3]string{
 			{pack(1, "a=1", "b=2"), pack(2, "b=2", "a=1"), "identical data"},
 			{pack(1, "a=1", "b=2"), pack(2, "a=1", "b=3"), "different: b: "},
-			{pack(1, "a=1"), pack(2, "a=1", "b="), "only one archive has b"},
+			{pack(1, "a=1"), pack(2, "a=1", "b="), "only one archive has the file b"},
 			{pack(1, "a=1", "a=2"), pack(2, "a=2", "a=1"), "different: a: "},
 			{pack(1, "a=1") + "1", pack(1, "a=1") + "2", "only the bytes"},
 			{nested(1, maxDepth), nested(2, maxDepth), "identical data"},

@@ -75,7 +75,7 @@ func TestOrphanedRows(t *testing.T) {
 	sweep := w.step(0)
 	sweep.Sweep = "scan"
 	sweep.OtherRows = map[string]bool{w.dir + "/scan/1": false}
-	w.want("lacks outdated rows: scan/1", "")
+	w.want("did not include these outdated rows: scan/1", "")
 	sweep.OtherRows[w.dir+"/scan/1"] = true
 	w.want("[s] up to date", "")
 
@@ -87,5 +87,5 @@ func TestOrphanedRows(t *testing.T) {
 	New(w.record, w.dir, w.dir).Ignore(w.dir)
 	w.want("[s] up to date", "")
 	w.do("edit code")
-	w.want("lacks outdated rows: scan/1", "")
+	w.want("did not include these outdated rows: scan/1", "")
 }

@@ -206,7 +206,7 @@ func (p *Project) breakCycles() {
 			isLater[n.task] = n.rank > t.rank && n.reaches(t, map[*task]bool{})
 			if isLater[n.task] && !n.isDoubt && !n.isOrder {
 				p.notef("%s reads %s, which a later step writes. Changes to that file are ignored, because the "+
-					"steps would otherwise make each other out of date forever.", title(t.last()), p.nameOf(n))
+					"two steps would otherwise keep making each other out of date.", title(t.last()), p.nameOf(n))
 			}
 		}
 		t.needs = slices.DeleteFunc(t.needs, func(n need) bool { return isLater[n.task] })

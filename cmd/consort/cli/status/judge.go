@@ -67,7 +67,7 @@ func (p *Project) judge(ctx context.Context, t *task) {
 		p.judgeDownload(t)
 	default:
 		t.files = slices.DeleteFunc(t.files, func(path string) bool { return !exists(path) })
-		t.find(Unknown, "an older client has not recorded the inputs")
+		t.find(Unknown, "an older client has not recorded the inputs, so they cannot be checked")
 	}
 	p.judgePending(ctx, t)
 
@@ -123,9 +123,9 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 
 	switch {
 	case in.IsOfOtherRow && change == history.Edited:
-		t.block(name + " has changed, and the last command did not have its row")
+		t.block(name + " has changed, and the sweep's last command did not include the row for that file")
 	case in.IsOfOtherRow && p.facts.isRetracted(in.path, in.Job, in.Result, in.Content):
-		t.block(name + " is retracted, and the sweep still has its row")
+		t.block(name + " is retracted, and the sweep still has a row for that file")
 	case in.IsOfOtherRow, in.isLostRow(): // see judgeRows
 	case change == history.Edited:
 		t.outdate(state, name+" has changed")
@@ -141,7 +141,7 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 		t.outdate(state, name+" is missing")
 	case !p.facts.isRetracted(in.path, in.Job, in.Result, in.Content):
 		if p.facts.hasRetractedContent(in.Content) { // a new run has not changed the bytes
-			t.obstacle = name + " has the content of a retracted file"
+			t.obstacle = name + " is identical to a retracted file"
 			t.outdate(state, t.obstacle)
 		}
 	case p.isRenewable(in):

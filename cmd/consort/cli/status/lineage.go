@@ -82,7 +82,7 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 	if source == "" {
 		return false
 	}
-	reason := fmt.Sprintf("%s has content from before %s changed", p.shown(path), p.shown(source))
+	reason := fmt.Sprintf("%s has data from before %s changed", p.shown(path), p.shown(source))
 	if !exists(path) {
 		t.outdate(MaybeOutdated, reason)
 		return false
@@ -95,7 +95,8 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 
 func (p *Project) warnOfStaleFiles() {
 	if len(p.stale) > 0 {
-		p.notef("A new run may keep the outdated content of these files, so delete them before you run their commands again: %s",
+		p.notef("A new run may keep the outdated data in these files, so delete them before you run their "+
+			"commands again: %s",
 			p.some(slices.Sorted(maps.Keys(p.stale))))
 	}
 }
@@ -111,8 +112,8 @@ func (p *Project) judgeOtherMaker(t *task) {
 			continue
 		}
 
-		p.notef(`%s was produced from %s, but %s now comes from %s. To keep the earlier result, run "consort `+
-			`status --forget %s".`,
+		p.notef("%s was produced from %s, but its input %s now comes from %s. To keep the earlier result, run "+
+			`"consort status --forget %s".`,
 			p.some(t.files), title(before.last()), p.shown(in.path), title(in.maker.last()), t.done.ID)
 		if p.hasSuccessor(t, in.maker) {
 			t.block(p.shown(in.path) + " no longer comes from " + title(before.last()))

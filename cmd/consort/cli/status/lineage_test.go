@@ -18,7 +18,7 @@ func TestEarlierRuns(t *testing.T) {
 		nights  = "edit raw/0/a.dat; f <raw/1/a.dat <raw/2/a.dat >out; "
 	)
 	for _, c := range []struct{ events, text, commands string }{
-		{partial + "edit k", "[fo] may be out of date: fo has content from before k changed", ""},
+		{partial + "edit k", "[fo] may be out of date: fo has data from before k changed", ""},
 		{partial + "edit k; rm fo", "fo is missing", "make sim"},
 		{build + "make", "[out] up to date", ""},
 		{build + "make; edit k", "again: exe, fo, mo", ""},
@@ -33,7 +33,7 @@ func TestEarlierRuns(t *testing.T) {
 		{"p:in >db; p:cal <gain <db >db; edit gain", "needs the original db", "p:in p:cal"},
 		{"w <n >z/0 >z/1; edit n; w <n <z/1 >z/0 -z/1", "[z/0] up to date", ""},
 		{"f:1 <p >x; f:2 ?x >x; edit p", "[x] up to date", ""},
-		{fit + "fit:B >chain; plot:B <chain >B", "A was produced from fit:A, but chain now comes from fit:B", ""},
+		{fit + "fit:B >chain; plot:B <chain >B", "A was produced from fit:A, but its input chain now comes from fit:B", ""},
 		{fit + "fit:B >chain", "chain now comes from fit:B", "plot:A"},
 		{fit + "plot:B <chain >B; fit:B >chain; plot:B <chain >B", "chain has changed", "plot:A"},
 		{nights + "edit raw/3/b.dat", "[out] up to date", ""},

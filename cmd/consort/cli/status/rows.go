@@ -27,11 +27,13 @@ func (p *Project) judgeRows(t *task) {
 		"again."
 	if lost != nil {
 		t.block("the sweep has rows for missing files: " + p.some(lost))
-		p.notef(`To keep the rows of %[1]s whose files are missing, run "consort status --ignore FILE". `+toDrop, s.Sweep)
+		p.notef(`To keep the rows of the sweep %[1]s whose files are missing, run "consort status --ignore FILE". `+
+			toDrop, s.Sweep)
 	}
 	if orphans != nil {
-		t.block("the sweep's last command lacks outdated rows: " + p.some(orphans))
-		p.notef("To update the outdated rows of %[1]s, run the sweep with all its values and --again. "+toDrop, s.Sweep)
+		t.block("the sweep's last command did not include these outdated rows: " + p.some(orphans))
+		p.notef("To update the outdated rows of the sweep %[1]s, run the sweep with all its values and --again. "+
+			toDrop, s.Sweep)
 	}
 	if lost != nil || orphans != nil {
 		t.reason = t.obstacle

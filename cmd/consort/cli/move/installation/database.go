@@ -119,7 +119,7 @@ func copySQLite(ctx context.Context, open func(string) (*os.File, error), from, 
 			return ctx.Err()
 		}
 	}
-	return errors.New("it keeps changing while it is read; stop OPUS, or give a copy with --database")
+	return errors.New("the database keeps changing while it is read; stop OPUS, or give a copy with --database")
 }
 
 func copyFile(open func(string) (*os.File, error), from, to string) error {

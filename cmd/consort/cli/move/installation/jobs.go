@@ -82,9 +82,9 @@ func (in *Installation) EachJob(ctx context.Context, use func(*Job) error) error
 			}
 			switch j.Err = cmp.Or(errs[:]...); {
 			case j.ID == "" || j.ID == "." || j.ID == ".." || strings.Contains(j.ID+j.Code, "/"):
-				j.Err = errors.New("its id or its code's name cannot be used as a file name")
+				j.Err = errors.New("the job's id or its code's name cannot be used as a file name")
 			case j.Err == nil && j.Created.IsZero():
-				j.Err = errors.New("it has no creation time")
+				j.Err = errors.New("the job has no creation time")
 			}
 			return use(j)
 		})

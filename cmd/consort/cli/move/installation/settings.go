@@ -175,7 +175,8 @@ func (v setting) applications() ([]Application, error) {
 		codes, hasCodes := entry["jobs"].([]any)
 		active, err := setting{value: entry["active"], python: v.python}.truth()
 		if name == "" || !hasCodes || err != nil {
-			return nil, errors.New(`has an entry without "name", "active" or a list "jobs"`)
+			return nil, errors.New(`has an entry without "name", "active" or a list "jobs"; each application ` +
+				"needs a name and a list of its codes")
 		}
 		_, saysActive := entry["active"]
 		a := Application{Name: name, Token: token, Active: active || !saysActive}

@@ -137,7 +137,7 @@ func (p *Project) installedByPip(prefix string, records []condaRecord) map[strin
 			}
 			m := nameAndVersion.FindStringSubmatch(p.text(info+"/METADATA") + p.text(info+"/PKG-INFO") + p.text(info))
 			if m == nil {
-				p.Notef("Warning: %s is left out, because it has no name and version.", info)
+				p.Notef("Warning: the package in %s is left out, because its metadata has no name and version.", info)
 			} else if m[1] != "pip" {
 				lines[packages.Normal(m[1])] = p.requirementOf(info, m[1], m[2])
 			}

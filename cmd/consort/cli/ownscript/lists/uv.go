@@ -66,7 +66,7 @@ func (p *Project) exportUV(ctx context.Context, source Source) (*environment, er
 		}
 		isLocked := slices.ContainsFunc(lines, func(line string) bool { return packages.NameIn(line) == name })
 		if !isLocked && !strings.Contains(text, ";") {
-			p.Notef("Warning: %s has no version of %s. Update it with: uv lock", source.File, name)
+			p.Notef("Warning: %s has no version of the package %s. Update that file with: uv lock", source.File, name)
 		}
 		lines = append(lines, text)
 	}
