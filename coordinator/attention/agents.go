@@ -26,7 +26,7 @@ var silentFaults = []struct {
 	{definition.LevelSecondRelease, definition.LevelThirdRelease,
 		"a data file that changes during a job goes unnoticed"},
 	{definition.LevelThirdRelease, definition.LevelFourthRelease,
-		"what a script saves above its working directory or in its home directory is deleted"},
+		"files that a script saves above its working directory or in its home directory are deleted"},
 }
 
 // oldAgentLines returns the line of a site whose agent has silent faults. It is never urgent: the site works, and

@@ -69,7 +69,7 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		}
 		for _, line := range over {
-			s.cfg.Logger.Info("needs no attention any more: " + line.Title)
+			s.cfg.Logger.Info("this problem is over: " + line.Title)
 		}
 		users = s.alert(ctx, users, open.lasting())
 		if retry.Sleep(ctx, lookEvery) != nil {
@@ -196,7 +196,7 @@ func (s *Service) alert(ctx context.Context, before map[string]*recipient, lines
 			if err := s.cfg.Notices.SendAlert(ctx, user, alert); err == nil {
 				r.markTold(alert.Open)
 			} else if ctx.Err() == nil {
-				s.cfg.Logger.Warn("an alert is not sent yet; will try again", "user", user.Name, "error", err)
+				s.cfg.Logger.Warn("cannot send an alert; trying again later", "user", user.Name, "error", err)
 			}
 			return nil
 		})

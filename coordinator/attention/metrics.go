@@ -28,7 +28,7 @@ var (
 	waitMetric   = gauge("consort_queue_oldest_seconds", "How long the oldest queued job has been waiting for a site.")
 	sitesMetric  = gauge("consort_sites", "Sites that are enrolled and not revoked.", "state")
 	coresMetric  = gauge("consort_sites_cores", "Total number of cores at the sites that are accepting jobs.")
-	freeMetric   = gauge("consort_sites_free_cores", "Free cores at the sites that take jobs.")
+	freeMetric   = gauge("consort_sites_free_cores", "Free cores at the sites that are accepting jobs.")
 	backupMetric = gauge("consort_backup_timestamp_seconds", "Time when the last backup was completed; 0 if no "+
 		"backup is recorded.")
 	certEndMetric = gauge("consort_certificate_end_timestamp_seconds", "Expiry time of each of this node's "+
