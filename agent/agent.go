@@ -163,7 +163,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	}
 	opened = append(opened, rt.Journal.Close)
 	if a.start, err = countStart(state("starts")); err != nil { // with a full disk, results must still be sent
-		a.logger.Warn("cannot record this start of the agent", "error", err)
+		a.logger.Warn("cannot record this start of the agent in its state directory", "error", err)
 	}
 
 	rt.Audit = audit.Open(state("audit.jsonl"), a.logger)
@@ -309,7 +309,7 @@ func (a *Agent) resumeAttempts(ctx context.Context) error {
 	for _, e := range entries {
 		at, err := attempt.FromEntry(a.rt, e)
 		if err != nil {
-			return fmt.Errorf("continue job %s epoch %d from the journal: %w", e.Job, e.Epoch, err)
+			return fmt.Errorf("continue job %s, attempt %d, from the agent's journal: %w", e.Job, e.Epoch, err)
 		}
 		all = append(all, at)
 	}
@@ -348,7 +348,7 @@ func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 		a.removeAttempt(at)
 		a.updateSlots() // an attempt that was recalled before its submit has kept its slot until now
 		if err != nil { // the journal cannot be written to any more
-			a.stop(fmt.Errorf("stop the agent, so that no result is lost: %w", err))
+			a.stop(fmt.Errorf("the agent is stopping, so that no result is lost: %w", err))
 		}
 	})
 }
@@ -401,7 +401,8 @@ func openWorkFolder(path, idFile string, attempts []journal.Entry) (dir, id stri
 		return dir, id, nil
 	}
 	if len(before) > 0 && len(attempts) > 0 {
-		return "", "", fmt.Errorf("%s: %w If its files are lost for good, delete %s", dir, ErrWrongWorkFolder, idFile)
+		return "", "", fmt.Errorf("%s: %w If the files of these attempts are lost for good, delete the file %s, "+
+			"and the agent gives them up", dir, ErrWrongWorkFolder, idFile)
 	}
 
 	return dir, id, atomicfile.Write(idFile, []byte(id), 0o600)

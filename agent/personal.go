@@ -56,7 +56,7 @@ func (a *Agent) answerQuestion(ctx context.Context, q siteapi.FileQuestion) {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		if err := a.client.Answer(ctx, a.answerTo(ctx, q)); err != nil && ctx.Err() == nil {
-			a.logger.Warn("cannot answer a question about files", "error", err)
+			a.logger.Warn("cannot answer a user's request for information about files at this site", "error", err)
 		}
 	}()
 }

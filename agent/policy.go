@@ -191,7 +191,7 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 	case r.Pinned == "" && !r.Draft && now.Allow[number-1].ByVersion():
 		if err := p.pin(r); err != nil {
 			p.logger.Error("cannot accept a job, because the digest of its definition cannot be pinned (saved in "+
-				"the site's file of first-seen digests)", "error", err)
+				"pins.toml, which records the files that this site accepts for each version)", "error", err)
 			return nil, 0, attempt.ErrUndecided
 		}
 	}

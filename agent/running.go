@@ -27,7 +27,8 @@ func (a *Agent) answerAboutJob(ctx context.Context, q siteapi.JobQuestion) bool 
 		}
 		answer.ID = q.ID
 		if err := a.client.AnswerAboutJob(ctx, answer); err != nil && ctx.Err() == nil {
-			a.logger.Warn("cannot answer a question about a running job", "job", q.Attempt.Job, "error", err)
+			a.logger.Warn("cannot answer a user's request for the files or the resource usage of a running job",
+				"job", q.Attempt.Job, "error", err)
 		}
 	}()
 	return true

@@ -113,15 +113,16 @@ func requests(d *definition.Definition, hidden []string) []string {
 	for _, in := range d.Inputs {
 		for _, source := range in.From {
 			if source == definition.FromURL {
-				all = append(all, fmt.Sprintf("the input %s, from URLs that users choose; fetch.urls restricts "+
-					"these URLs", in.Name))
+				all = append(all, fmt.Sprintf("the input %s, which the site downloads from a URL that the user "+
+					"chooses; fetch.urls in your policy restricts these URLs", in.Name))
 			}
 			if source == definition.FromID && in.AsText {
 				all = append(all, fmt.Sprintf("the input %s, which can be any text; check that the code does not "+
 					"run it as a command",
 					in.Name))
 			} else if source == definition.FromID {
-				all = append(all, fmt.Sprintf("the input %s from %s; fetch.urls must allow it", in.Name, in.URL))
+				all = append(all, fmt.Sprintf("the input %s, which the site downloads from %s; fetch.urls in your "+
+					"policy must allow that URL", in.Name, in.URL))
 			}
 		}
 	}

@@ -68,7 +68,8 @@ func (s Software) insert(path string) ([]byte, error) {
 
 	if s.ModulesInit != "" && s.ModulesInit != before.ModulesInit {
 		if before.ModulesInit != "" {
-			return nil, fmt.Errorf("all modules in %s share modules_init = %q; to use another value, edit that file", path, before.ModulesInit)
+			return nil, fmt.Errorf("all software in the policy %s shares the setting modules_init = %q; to use "+
+				"another value, edit that file", path, before.ModulesInit)
 		}
 		line, _ := toml.Marshal(map[string]string{"modules_init": s.ModulesInit}) // a text has no error
 		text = slices.Insert(text, statements(text)[0].start, line...)

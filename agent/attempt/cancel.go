@@ -69,8 +69,8 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 	if client.IsNotCancelled(err) {
 		_, err = a.rt.Client.Fail(ctx, a.Ref(), siteapi.FailRequest{
 			Class: definition.ClassLost, Parts: message.Parts, Hash: message.Hash, Facts: message.Facts,
-			Message: "site " + a.rt.Site + " stopped the job because the coordinators asked it to, but they no " +
-				"longer have a record of that request",
+			Message: "site " + a.rt.Site + " stopped the job because the coordinators asked it to, but the " +
+				"coordinators no longer have a record of why they asked",
 		})
 	}
 	if err != nil {

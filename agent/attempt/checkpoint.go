@@ -54,7 +54,7 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, left
 		leftOut += fmt.Sprintf("; no file matches %.200q in checkpoint.files", unmatched[0])
 	}
 	if len(all) > definition.MaxCheckpointFiles {
-		return nil, leftOut, fmt.Errorf("it has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)
+		return nil, leftOut, fmt.Errorf("the checkpoint has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)
 	}
 	return all, leftOut, a.checkOutputLimits(all)
 }
@@ -106,7 +106,7 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *Failure) (manifest, 
 	if !stop.HasCheckpoint {
 		return manifest{}, nil
 	}
-	sent, err := manifest{}, errors.New("the coordinators have refused it")
+	sent, err := manifest{}, errors.New("the coordinators have refused the checkpoint")
 	if a.incompleteTries < maxIncompleteTries {
 		sent, err = a.trySendCheckpoint(ctx, stop)
 		if client.IsIncomplete(err) {

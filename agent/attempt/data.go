@@ -123,7 +123,7 @@ func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 			err = errors.Join(a.rt.Cache.Keep(ctx, m.SHA256, m.Size, f), f.Close())
 		}
 		if err != nil {
-			a.logger.Info("cannot keep the outputs in the cache", "error", err)
+			a.logger.Info("cannot keep the outputs in the cache; a later job that needs them must download them", "error", err)
 			return
 		}
 	}

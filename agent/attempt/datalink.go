@@ -129,8 +129,8 @@ func checkLinkedFiles(def *definition.Input, files int) error {
 	}
 	if files > most {
 		return failInputf(definition.ClassUser,
-			"input %s: a DataLink response lists several main files (#this). That makes %d files, but the input "+
-				"accepts at most %d; give the access_url of each file that you want", def.Name, files, most)
+			"input %s: a DataLink response lists several main files (#this). With these, the input would have %d "+
+				"files, but it accepts at most %d; give the access_url of each file that you want", def.Name, files, most)
 	}
 	return nil
 }

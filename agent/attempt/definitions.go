@@ -69,8 +69,8 @@ func (b *Definitions) get(
 	}
 	if bundle.Digest != lease.Definition.Digest || !isNamed {
 		return nil, failf(definition.ClassSiteConfig,
-			"the coordinators sent the definition %s %s with digest %s, but the job was sent to this site with %s "+
-				"%s with digest %s",
+			"the coordinators sent the files of the definition %s %s with digest %s, but the job needs the "+
+				"definition %s %s with digest %s",
 			d.Name, d.Version, bundle.Digest, lease.Definition.Name, lease.Definition.Version, lease.Definition.Digest)
 	}
 

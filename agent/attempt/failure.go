@@ -127,7 +127,8 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteProcessor()
 	a.noteHashSeed()
 	if end.Cause != batch.OutOfMemory && batch.HasNodeRunOut(a.dir.meta()) {
-		a.noteAs(siteapi.NoteDoubt, "the node ran out of memory, and a process of this job or of another one was killed")
+		a.noteAs(siteapi.NoteDoubt, "the node ran out of memory, and a process was killed; it may have belonged "+
+			"to this job or to another job on that node")
 	}
 	end.Reason = a.general(end.Reason)
 	if doubt := batch.DoubtOfFiles(a.dir.meta()); doubt != "" {

@@ -221,7 +221,7 @@ func (a *Attempt) awaitForget(ctx context.Context) error {
 
 // reportEndAgain returns to the stage before the last message.
 func (a *Attempt) reportEndAgain() error {
-	a.logger.Warn("the coordinators have no record that the attempt ended; reporting it again")
+	a.logger.Warn("the coordinators have no record that the attempt ended; the agent reports its end again")
 	stage := journal.Cancelling
 	switch {
 	case a.stage() == journal.Committed:

@@ -42,7 +42,7 @@ func OpenFragmentChain(path string) (*FragmentChain, error) {
 	c := &FragmentChain{}
 	log, _, err := wal.Open(path, func(line []byte) error { return json.Unmarshal(line, &c.last) })
 	if err != nil {
-		return nil, fmt.Errorf("open the log of fragments: %w", err)
+		return nil, fmt.Errorf("open the log of signed provenance records (the file fragments): %w", err)
 	}
 	c.log = log
 	if c.last.Number == 0 {
@@ -64,7 +64,7 @@ func (c *FragmentChain) shorten() error {
 	}
 	one := iter.Seq[[]byte](slices.Values([][]byte{line}))
 	if err := c.log.Compact(one); err != nil {
-		return fmt.Errorf("shorten the log of fragments: %w", err)
+		return fmt.Errorf("shorten the log of signed provenance records (the file fragments): %w", err)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (c *FragmentChain) Sign(key ed25519.PrivateKey, payload siteapi.FragmentPay
 		return nil, err
 	}
 	if err := c.log.Sync(); err != nil {
-		return nil, fmt.Errorf("store the number of a fragment: %w", err)
+		return nil, fmt.Errorf("store the sequence number of a signed provenance record: %w", err)
 	}
 	return f, nil
 }
@@ -98,7 +98,7 @@ func (c *FragmentChain) add(key ed25519.PrivateKey, payload siteapi.FragmentPayl
 		return nil, err
 	}
 	if err := c.log.Append(line); err != nil {
-		return nil, fmt.Errorf("store the number of a fragment: %w", err)
+		return nil, fmt.Errorf("store the sequence number of a signed provenance record: %w", err)
 	}
 	c.last = next
 	return f, nil

@@ -118,7 +118,7 @@ func (a *Attempt) collectValues(d *definition.Definition) {
 		a.notef("%s is not shown in the sweep's table, because all rows share that file; write the values to the "+
 			"file $CONSORT_VALUES", from)
 	case info.Size() > most || info.ModTime().After(a.facts().Ended.Add(writtenGap)):
-		a.notef("%s is not returned, because it is too large or has changed since the job ended", from)
+		a.notef("the values in %s are not returned, because the file is too large or has changed since the job ended", from)
 	default:
 		if err := copyWithTime(from, to, info); err != nil {
 			a.notef("%s is not returned: %v", from, err)

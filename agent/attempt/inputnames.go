@@ -77,8 +77,9 @@ func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput,
 		o := &d.Outputs[i]
 		chosen := d.ChosenName(o, values)
 		if slices.ContainsFunc(named, func(n *namedInput) bool { return n.Path == chosen && n.def.Writable }) {
-			a.noteAs(siteapi.NoteInput, "input %q is also the file of output %s, because parameter %s names it; "+
-				"choose another name unless the code is meant to change the input in place", chosen, o.Name, o.NameFrom)
+			a.noteAs(siteapi.NoteInput, "input %q is also the file of output %s, because the parameter %s gives "+
+				"that output the same file name; choose another name unless the code is meant to change the input "+
+				"in place", chosen, o.Name, o.NameFrom)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (dir folder) openPart(path string, full int64, p logPart) (io.ReadCloser, e
 	}
 	if info.Size() < full {
 		f.Close()
-		return nil, fmt.Errorf("%s has become shorter", path)
+		return nil, fmt.Errorf("the log %s has become shorter while the agent was reading it", path)
 	}
 
 	head, tail := io.NewSectionReader(f, 0, p.head), io.NewSectionReader(f, full-p.tail, p.tail)

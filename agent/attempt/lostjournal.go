@@ -127,7 +127,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	}
 
 	id := cmp.Or(a.batchJob().Ref().ID, entry.BatchID)
-	a.logger.Info("found an attempt that was missing in the journal", "batch", id)
+	a.logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
 	a.setBatchID(id)
 	isHeld := batch.IsHeld(a.dir.meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {

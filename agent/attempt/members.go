@@ -171,7 +171,7 @@ func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
 // bypassCache lets the job continue after the cache's disk has refused a file.
 func (c *folderCopy) bypassCache(cause error, partial ...string) {
 	c.room.Close()
-	c.logger.Warn("cannot keep inputs in the cache", "error", cause)
+	c.logger.Warn("cannot keep inputs in the cache; a later job that needs them must download them again", "error", cause)
 	if isDiskFull(cause) { // the journal may be on that disk
 		c.rt.Cache.GiveWay(partial...)
 	}

@@ -17,7 +17,8 @@ import (
 func (a *Attempt) noteUmask(ctx context.Context, own *definition.ScriptSite, isInJob bool) {
 	e, err := login.Read(ctx, !own.ExportNone)
 	if err != nil {
-		a.notef("the permissions of the outputs follow the agent's umask, because %v", err)
+		a.notef("the permissions of the outputs follow the agent's umask instead of the umask of your login, "+
+			"because %v", err)
 		return
 	}
 

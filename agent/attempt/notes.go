@@ -91,7 +91,7 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 			add("not delivered, because "+l.Why, strconv.Quote(l.Path))
 		}
 		for _, folder := range m.Hidden {
-			add("the pattern ** also matched files in hidden directories", strconv.Quote(folder))
+			add("the output pattern ** also matched files in hidden directories", strconv.Quote(folder))
 		}
 		for _, f := range m.Files {
 			if f.Name != "" {
@@ -105,7 +105,7 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 		complete = a.noteList(topic, things[topic], rest) && complete
 	}
 	if len(topics) > maxOutputNotes {
-		a.notef("more outputs were left out or renamed%s", rest)
+		a.notef("more outputs were left out or renamed than these notes can list%s", rest)
 		complete = false
 	}
 	if complete || len(a.facts().Notes) == before { // the step is repeated

@@ -33,7 +33,7 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 		return "", nil
 	}
 	if d.Lock == nil {
-		return "", failf(definition.ClassDefinition, "the code has no %s", packages.LockFile)
+		return "", failf(definition.ClassDefinition, "the code lists dependencies, but has no lock file %s", packages.LockFile)
 	}
 	if why := site.Offer.Refusal(d.Lock); why != "" { // the policy may have changed since the poll
 		return "", failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", a.rt.Site, why)

@@ -126,8 +126,8 @@ func (a *Attempt) noteSignals() {
 			`them when it preempts a job. To stop a child process, use KILL, or set signal = "TERM" in [checkpoint]`)
 	}
 	if batch.IsUnwatched(a.dir.meta()) {
-		a.notef("srun failed on the node, so if the job is preempted, the code gets its checkpoint signal only " +
-			"after the grace period")
+		a.notef("the srun step that watches for a preemption failed on the node, so if the job is preempted, the " +
+			"code gets its checkpoint signal only after the grace period, and may have no time to save its state")
 	}
 }
 
@@ -218,7 +218,7 @@ func (a *Attempt) doubtEnd(d *definition.Definition) error {
 	if batch.ReadSamples(a.dir.meta()).HasSteps {
 		return failf(definition.ClassSiteTransient, "%s", doubt)
 	}
-	a.noteAs(siteapi.NoteDoubt, "%s; no srun step was seen, so the code is treated as finished", doubt)
+	a.noteAs(siteapi.NoteDoubt, "%s; the code does not seem to use srun steps, so it is treated as finished", doubt)
 	return nil
 }
 

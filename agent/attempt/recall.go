@@ -18,7 +18,7 @@ import (
 // it simply continues if the wrapper has won.
 
 // errRecalled interrupts a step for a recall.
-var errRecalled = errors.New("the coordinators recalled the attempt")
+var errRecalled = errors.New("the coordinators have asked the site to give the attempt back")
 
 // recallState is how far a recall has got. The journal stores it.
 type recallState string
@@ -185,6 +185,6 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return err
 	}
 
-	a.logger.Info("returned a recalled job")
+	a.logger.Info("gave a waiting job back to the coordinators, as they had asked")
 	return a.saveCancelling(true)
 }

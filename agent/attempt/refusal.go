@@ -89,7 +89,7 @@ func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err er
 	case !isRefusal(err):
 		return err
 	case a.reportsBare:
-		a.logger.Error("the coordinators refused the last message about the attempt; trying again", "error", err)
+		a.logger.Error("the coordinators refused the report of how the attempt ended; trying again", "error", err)
 		observe := retry.Observe(ctx)
 		defer observe(nil)
 		observe(retry.Expected("cannot report the end of the job: " + err.Error()))

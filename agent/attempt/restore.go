@@ -59,7 +59,7 @@ func (a *Attempt) checkSaved(d *definition.Definition, endings map[string]string
 	var paths, unmatched []string
 	for _, f := range a.lease.Checkpoint {
 		if err := filelist.CheckPath(strings.TrimSuffix(f.Path, "/")); err != nil {
-			return a.policyFailure(fmt.Errorf("%.200q of the checkpoint: %w", f.Path, err))
+			return a.policyFailure(fmt.Errorf("the file %.200q of the checkpoint: %w", f.Path, err))
 		}
 		paths = append(paths, f.Path)
 	}

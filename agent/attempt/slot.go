@@ -18,7 +18,7 @@ const maxSlotHold = 3 * time.Second
 const maxSlotWait = 2 * time.Minute
 
 // awaitingSlot is the reason for a job that waits for a slot.
-const awaitingSlot = "has prepared the job, and starts it when another job has ended"
+const awaitingSlot = "has prepared the job, and will start it as soon as another job has ended"
 
 // slot is whether an attempt that is not submitted yet has one of the site's slots, with its cores, GPUs and memory.
 type slot int
@@ -211,7 +211,7 @@ func (a *Attempt) recallReason() string {
 	if a.slotWait.isOverdue {
 		return "the job was ready to start, but the jobs ahead of it ran longer than expected"
 	}
-	return "the job was recalled before its code started"
+	return "the coordinators asked the site to give the job back before its code started"
 }
 
 // submitInTurn submits the job within the site's limits. It calls waiting as batch.Job.Submit does.

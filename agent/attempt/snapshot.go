@@ -65,7 +65,7 @@ func (a *Attempt) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (site
 }
 
 var (
-	errOutgrown   = errors.New("the file is larger than the request allows")
+	errOutgrown   = errors.New("the file has grown beyond the size that was allowed for this snapshot")
 	errVanished   = errors.New("the file is gone")
 	errOverPolicy = errors.New("the file is larger than the site's limit for the outputs of this job")
 	errNoRoom     = errors.New("the agent's temporary directory has no space for a copy of the file")

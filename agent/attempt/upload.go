@@ -180,7 +180,8 @@ func (a *Attempt) refusedFiles(bad []siteapi.BadFile, index map[string]int) ([]i
 	for _, b := range bad {
 		i, known := index[b.Path]
 		if !known {
-			return nil, fmt.Errorf("the coordinator reports a problem with %q, which was not sent: %s", b.Path, b.Problem)
+			return nil, fmt.Errorf("the coordinator reports a problem with the file %q, although the agent has "+
+				"not sent such a file: %s", b.Path, b.Problem)
 		}
 		a.logger.Warn("the coordinator refused an output; sending it again", "path", b.Path, "problem", b.Problem)
 		again = append(again, i)

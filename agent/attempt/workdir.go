@@ -129,7 +129,8 @@ func (a *Attempt) collectAbove() {
 
 	if failed != nil {
 		a.leaveBehind()
-		a.noteList("not delivered, because the site cannot move it", failed, "")
+		a.noteList("not delivered, because the site could not move these files from above the working directory "+
+			"into the job's results", failed, "")
 	}
 }
 
@@ -154,8 +155,8 @@ func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
 			named = append(named, strconv.Quote(script.ResultPath("", f.Path)))
 		}
 	}
-	a.noteList("the names of these outputs contain the name of the job's working directory, which differs from "+
-		"the name of your directory on your machine", named, "")
+	a.noteList("these outputs seem to be named after the job's working directory, whose name at the site differs "+
+		"from the name of your directory on your machine", named, "")
 }
 
 // unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there

@@ -29,7 +29,7 @@ const (
 	maxIndex = 256 << 10
 )
 
-var errIndex = errors.New("not the index file of this array")
+var errIndex = errors.New("the file that lists the members of a job array does not belong to this array")
 
 // index is the content of an index file.
 type index struct {

@@ -27,7 +27,7 @@ func HoldStart(dir string) (isStarted bool, err error) {
 		return !IsHeld(dir), nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("keep earlier batch jobs from starting: %w", err)
+		return false, fmt.Errorf("prevent the job's earlier batch jobs from starting: %w", err)
 	}
 	return false, nil
 }

@@ -19,7 +19,7 @@ import (
 
 // ErrMarker means that a file of the wrapper is incomplete or was changed. Even an incomplete file started means that
 // the code may have been started.
-var ErrMarker = errors.New("not a valid file of the wrapper")
+var ErrMarker = errors.New("the file in which the job's start script records the job's start or end is not valid")
 
 // maxMarker is the greatest size in bytes of a file started or exit.
 const maxMarker = 4 << 10

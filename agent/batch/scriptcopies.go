@@ -61,7 +61,8 @@ func (t *Tracker) readCopies(ctx context.Context, lister OtherLister, list []Sta
 		}
 		text, err := lister.ScriptOf(ctx, o.ID)
 		if err != nil {
-			t.cfg.Logger.Warn("cannot check whether a batch job comes from a submission that got no response", "batch", o.ID, "error", err)
+			t.cfg.Logger.Warn("a submission got no response, and the agent cannot check whether this batch job "+
+				"was created by that submission", "batch", o.ID, "error", err)
 			t.copies[o.ID] = scriptCopy{reads: reads + 1}
 			return
 		}

@@ -273,7 +273,7 @@ func (t *Tracker) replaceTicket(j *Job, k *ticket) {
 	if k.deleted = isDeleted; isDeleted {
 		wake(k.news)
 	} else if k.losses++; k.losses >= maxFailedStarts {
-		t.refuse(k.pack, "the pilot jobs have taken "+j.spec.Name+" several times without starting it")
+		t.refuse(k.pack, "pilot jobs have taken the job "+j.spec.Name+" several times without starting it")
 	}
 	t.mu.Unlock()
 	if isDeleted {

@@ -38,7 +38,7 @@ func (c *Client) contentOnce(ctx context.Context, path string, w io.Writer, offs
 
 	if offset > 0 && resp.StatusCode != http.StatusPartialContent {
 		if _, err := io.CopyN(io.Discard, resp.Body, offset); err != nil {
-			return 0, fmt.Errorf("skip the part that was fetched before: %w", err)
+			return 0, fmt.Errorf("skip the part of the file that was already downloaded: %w", err)
 		}
 	}
 

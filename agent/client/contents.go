@@ -44,7 +44,7 @@ func (c *Client) Contents(ctx context.Context, ref Ref, hashes []string, got fun
 				return local.err
 			}
 			if err != nil {
-				c.cfg.Logger.Debug("cannot fetch many files at once", "error", err)
+				c.cfg.Logger.Debug("cannot download several files in one request", "error", err)
 			}
 			return nil
 		})

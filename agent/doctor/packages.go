@@ -37,9 +37,11 @@ func (t *trials) checkPackages(site agent.Config, output string) []Result {
 				offer.Platform, offer.Glibc, node[1], node[2]),
 			"set platform and glibc in the policy's [packages] table")}
 	case !offer.Images:
-		return []Result{ok(check, fmt.Sprintf("for %s with glibc %s; no Apptainer for images", offer.Platform, offer.Glibc))}
+		return []Result{ok(check, fmt.Sprintf("the site installs packages for %s with glibc %s; it cannot run "+
+			"container images, because it has no Apptainer", offer.Platform, offer.Glibc))}
 	}
-	return []Result{ok(check, fmt.Sprintf("for %s with glibc %s, and images", offer.Platform, offer.Glibc))}
+	return []Result{ok(check, fmt.Sprintf("the site installs packages for %s with glibc %s, and can run container "+
+		"images", offer.Platform, offer.Glibc))}
 }
 
 var platformLine = regexp.MustCompile(`(?m)^platform (\w+) (?:glibc )?(2\.\d\d)?`)

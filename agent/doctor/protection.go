@@ -76,8 +76,8 @@ func checkProtection(site agent.Config, reads, writes, home []string) Result {
 		access = append(access, "write "+strings.Join(writes, ", "))
 	}
 	if len(access) > 0 && site.IsPersonal() {
-		return ok(check, "note: your jobs can read the site's key and change its policy, as they can all your "+
-			"other files")
+		return ok(check, "note: your jobs can read the site's key and change its policy, just as they can read "+
+			"and change all your other files")
 	} else if len(access) > 0 {
 		return problem(check, "a job can "+strings.Join(access, " and ")+stored, site.ProtectionAdvice())
 	}

@@ -179,7 +179,7 @@ func (t *trials) forRule() string {
 // problemUnlessWaiting is problem for a check that a busy cluster may prevent. Real jobs would only wait, too.
 func (t *trials) problemUnlessWaiting(check string, err error) Result {
 	if errors.Is(err, attempt.ErrWaiting) {
-		return ok(check, fmt.Sprintf("accepted%s, but not checked: %v; repeat with a larger --wait", t.forRule(), err))
+		return ok(check, fmt.Sprintf("the trial job was accepted%s, but not checked: %v; repeat with a larger --wait", t.forRule(), err))
 	}
 	return t.problem(check, err)
 }

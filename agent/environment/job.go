@@ -65,7 +65,7 @@ func (s *Store) begin(ctx context.Context, r *Request, in *Installation) error {
 // resume waits for the batch job that another attempt or an earlier process has submitted.
 func (s *Store) resume(ctx context.Context, r *Request, in *Installation) error {
 	if !ids.ValidJob(in.Job) {
-		return &Failure{Problem: "it has no batch job", mayPass: true}
+		return &Failure{Problem: "the installation has no batch job", mayPass: true}
 	}
 	return s.follow(ctx, r, in, false)
 }
@@ -110,14 +110,14 @@ func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew 
 	}
 	if !isNew || err != nil {
 		if isFound, findErr := job.Find(ctx); !isFound && ctx.Err() == nil {
-			return &Failure{Problem: cmp.Or(findErr, err, errors.New("its batch job is gone")).Error(), mayPass: true}
+			return &Failure{Problem: cmp.Or(findErr, err, errors.New("the installation's batch job is gone")).Error(), mayPass: true}
 		}
 	}
 
 	if isNew {
 		r.Started(job.Ref().ID)
 	}
-	s.Logger.Info("a batch job installs packages", "code", r.Code, "batch", job.Ref().ID, "folder", r.dir(in.Name))
+	s.Logger.Info("a batch job is installing packages", "code", r.Code, "batch", job.Ref().ID, "folder", r.dir(in.Name))
 	end := r.await(ctx, job, changed)
 	if end.Ended {
 		return r.outcome(in, end)

@@ -167,8 +167,8 @@ func (n *Numbers) Claim(place *definition.InPlace, s Start, mayRun func(siteapi.
 			return fmt.Errorf("%w, and the site has lost its record of such jobs since this job was submitted, "+
 				"for example after a restore or a chmod of its state directory", ErrRefused)
 		case r != nil && !hmac.Equal([]byte(r.Proof), []byte(n.proof(*r))):
-			return fmt.Errorf("%w, and only with the site's own copy of %s, but the client received different "+
-				"content for that file when it submitted the job", ErrRefused, r.Path)
+			return fmt.Errorf("%w, and only with the site's own copy of the script %s; but when consort read that "+
+				"script to submit the job, it received different content", ErrRefused, r.Path)
 		case !isUsed:
 		case earlier.HasCompleted:
 			return fmt.Errorf("%w, and this request has already completed as job %s", ErrRefused, earlier.Attempt.Job)

@@ -40,13 +40,13 @@ func checkFormat(cfg Config) error {
 	}
 	var f format
 	if err := json.Unmarshal(data, &f); err != nil || f.Kind != kind {
-		return fmt.Errorf("%w: FORMAT does not describe a %s", ErrForeign, kind)
+		return fmt.Errorf("%w: the file FORMAT does not describe a %s", ErrForeign, kind)
 	}
 	switch {
 	case f.Version > formatVersion:
-		return fmt.Errorf("%w: version %d instead of %d; install the newer program", ErrNewer, f.Version, formatVersion)
+		return fmt.Errorf("%w: it has format version %d instead of %d; install the newer consort-agent", ErrNewer, f.Version, formatVersion)
 	case f.Version < 1:
-		return fmt.Errorf("%w: FORMAT has no version", ErrForeign)
+		return fmt.Errorf("%w: the file FORMAT has no version", ErrForeign)
 	case f.Version != formatVersion:
 		return fmt.Errorf("%w: version %d instead of %d; run the older agent until its jobs have ended, then "+
 			"remove the state directory", ErrOlder, f.Version, formatVersion)
@@ -59,7 +59,7 @@ func checkFormat(cfg Config) error {
 
 func writeFormat(cfg Config, path string) error {
 	if _, err := os.Stat(filepath.Join(cfg.Dir, "log")); err == nil {
-		return fmt.Errorf("%w: there is a log but no FORMAT", ErrForeign)
+		return fmt.Errorf("%w: the directory has a log, but the file FORMAT is missing", ErrForeign)
 	}
 	data, err := json.Marshal(format{kind, formatVersion, cfg.Cluster, cfg.Site})
 	if err != nil {

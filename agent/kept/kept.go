@@ -92,7 +92,7 @@ func (k *Folders) Run(ctx context.Context, c *client.Client, logger *slog.Logger
 		k.mu.Unlock()
 		for some := range slices.Chunk(dirs, siteapi.MaxKept) {
 			if err := k.removeReleased(ctx, c, some); err != nil && ctx.Err() == nil {
-				logger.Warn("cannot remove the kept files of ended jobs", "error", err)
+				logger.Warn("cannot remove the undelivered files that the site has kept for ended jobs", "error", err)
 			}
 		}
 	}

@@ -21,7 +21,8 @@ import (
 const Life = 90 * 24 * time.Hour
 
 // ErrUnknown means that the agent has no record of a checkpoint.
-var ErrUnknown = errors.New("the agent has not recorded that checkpoint for this job")
+var ErrUnknown = errors.New("the agent has not recorded that checkpoint for this job, so it cannot trust the " +
+	"checkpoint's files")
 
 // Record is the difference between the files that a script has received and those at the end of a part.
 type Record struct {

@@ -37,7 +37,7 @@ func (p *Place) choose(question, flag string, choices []string) (answer string, 
 		fmt.Fprintf(p.Out, "%s (%s) ", question, strings.Join(choices, ", "))
 		if _, err := fmt.Fscan(p.In, &answer); err != nil {
 			fmt.Fprintln(p.Out)
-			return "", fmt.Errorf("the question was not answered; repeat the command with %s", flag)
+			return "", fmt.Errorf("the question was not answered; to answer it in advance, repeat the command with %s", flag)
 		}
 	}
 	return answer, nil

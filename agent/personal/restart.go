@@ -100,7 +100,7 @@ func (f Folder) addService(ctx context.Context) error {
 
 func (f Folder) startService(ctx context.Context) error {
 	if text, err := os.ReadFile(f.unitFile("")); string(text) != f.unit() {
-		return cmp.Or(err, errors.New("the service is for another node"))
+		return cmp.Or(err, errors.New("the agent's systemd service was set up for another login node"))
 	}
 	return systemd.Control(ctx, "restart", filepath.Base(f.unitFile("")))
 }

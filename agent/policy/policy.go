@@ -264,7 +264,7 @@ func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
 		{"max_cores", rule.MaxCores == 0, r.Cores <= rule.MaxCores,
 			fmt.Sprintf("the job needs %d cores; the limit is %d", r.Cores, rule.MaxCores)},
 		{"max_memory", rule.MaxMemory == 0, r.MemoryBytes <= int64(rule.MaxMemory),
-			fmt.Sprintf("the job needs %v; the limit is %v", config.Size(r.MemoryBytes), rule.MaxMemory)},
+			fmt.Sprintf("the job needs %v of memory; the limit is %v", config.Size(r.MemoryBytes), rule.MaxMemory)},
 		// A job without a run limit exceeds every limit.
 		{"max_duration", rule.MaxDuration == 0, r.Duration > 0 && r.Duration <= rule.MaxDuration.Std(),
 			fmt.Sprintf("the job requests %v; the limit is %v", describeDuration(r.Duration), rule.MaxDuration)},

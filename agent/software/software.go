@@ -65,7 +65,8 @@ func checkImage(need definition.Software, has policy.Software) error {
 		return fmt.Errorf("the code needs %s in a container, but the site has no container for it", need.Name)
 	}
 	if wanted := cmp.Or(need.ImageDigest(), has.Image); wanted != has.Image {
-		return fmt.Errorf("the code needs the image %s of %s, and the site has %s", wanted, need.Name, has.Image)
+		return fmt.Errorf("the code needs the container image %s for the software %s, and the site has the image %s",
+			wanted, need.Name, has.Image)
 	}
 	return nil
 }

@@ -296,7 +296,8 @@ func (c *Cache) fetch(ctx context.Context, sha string, size int64, fetch Fetch) 
 
 	if got := w.sha256(); w.n != size || got != sha {
 		os.Remove(f.Name())
-		return resumed, fmt.Errorf("%d bytes with SHA-256 %s, want %d with %s: %w", w.n, got, size, sha, ErrMismatch)
+		return resumed, fmt.Errorf("got %d bytes with SHA-256 %s, but expected %d bytes with SHA-256 %s: %w",
+			w.n, got, size, sha, ErrMismatch)
 	}
 
 	return resumed, f.Close()

@@ -27,7 +27,7 @@ func (c *Cache) added(keep string, bytes int64) {
 		return
 	}
 	if err := c.evict(keep); err != nil {
-		c.cfg.Logger.Warn("cannot evict inputs", "error", err)
+		c.cfg.Logger.Warn("cannot delete old files from the input cache", "error", err)
 	}
 }
 
@@ -64,7 +64,8 @@ func (c *Cache) evict(keep string) error {
 			}
 		})
 	}
-	c.cfg.Logger.Info("evicted inputs", "files", before.files-c.used.files, "bytes", before.bytes-c.used.bytes)
+	c.cfg.Logger.Info("deleted the least recently used files from the input cache",
+		"files", before.files-c.used.files, "bytes", before.bytes-c.used.bytes)
 	return nil
 }
 

@@ -18,7 +18,7 @@ var (
 	// ErrCredential means that a download with a credential was refused. Its user must act. What has arrived is kept.
 	ErrCredential = errors.New("the login has failed")
 	// ErrNotExpired comes with ErrCredential if a new secret would not help.
-	ErrNotExpired = errors.New("a new secret would not help")
+	ErrNotExpired = errors.New("a new secret for the credential would not help")
 )
 
 // setupError is ErrCredential and ErrNotExpired.

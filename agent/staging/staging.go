@@ -16,7 +16,8 @@ var (
 	ErrChanged = errors.New("the file changed while it was being uploaded")
 	// ErrNoLease means that the coordinator accepts no uploads from this site for this attempt, because the attempt has
 	// ended or a newer one has begun. The answer to the next poll shows which.
-	ErrNoLease = errors.New("the coordinator accepts no uploads for this attempt")
+	ErrNoLease = errors.New("the coordinator accepts no uploads for this attempt, because it has ended or a newer " +
+		"attempt has begun")
 	// ErrRefused means that the coordinator refused a request, for example because of a limit, a full disk or a seal.
 	// The error has the coordinator's message. Reconnecting does not help, but the caller can try again later.
 	ErrRefused = errors.New("refused by the coordinator")

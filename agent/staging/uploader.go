@@ -148,7 +148,7 @@ func (u *Uploader) Push(ctx context.Context, up Upload) ([]ManifestFile, error) 
 		u.cfg.Logger.WarnContext(ctx, "upload interrupted; reconnecting",
 			"job", up.Job, "epoch", up.Epoch, "again_in", delay, "error", err)
 		if !waitFor(ctx, delay) {
-			return nil, fmt.Errorf("push outputs: %w; last: %w", ctx.Err(), err)
+			return nil, fmt.Errorf("upload the outputs: %w; the last error was: %w", ctx.Err(), err)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (in instance) longestWall() (longest time.Duration) {
 // tooSmall returns a limit that would give a job less than it asks for, or "".
 func (in instance) tooSmall(spec batch.Spec) string {
 	if longest := in.longestWall(); longest > 0 && longest < spec.WallTime {
-		return fmt.Sprintf("%s allows only %v", in.Name, longest)
+		return fmt.Sprintf("the queue instance %s allows a wall time of only %v", in.Name, longest)
 	}
 	for _, r := range in.Resources {
 		limit := int64(parseAmount(r.Value)) * int64(spec.Resources.TotalCores())

@@ -172,7 +172,7 @@ func CheckPlacement(p batch.Placement) error {
 			return fmt.Errorf("the option %q of oarsub cannot be used; supported: --queue=, --property=, --type=", o)
 		}
 		if wrongType.MatchString(o) {
-			return fmt.Errorf("the agent cannot run jobs of the type %s", strings.TrimPrefix(o, "--type="))
+			return fmt.Errorf("the agent cannot run jobs of the OAR job type %s", strings.TrimPrefix(o, "--type="))
 		}
 	}
 	return nil

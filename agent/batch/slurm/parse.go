@@ -35,7 +35,8 @@ func records(out string, n int) (list [][]string) {
 }
 
 func unreadable(command, out string) error {
-	const supported = "Slurm from version 22.05, and scripts that pass on all options and the output"
+	const supported = "Slurm from version 22.05, and wrappers around its commands that pass on all options and do " +
+		"not change the output"
 	return &batch.UnreadableError{Command: command, Output: out, Supported: supported}
 }
 

@@ -38,7 +38,7 @@ func (s *System) markPreempted(ctx context.Context, list []batch.Status) error {
 			isPreempted = hasPreemptTime(out, job.ID)
 		}
 		if now[job.Ref] = isPreempted; isPreempted {
-			list[i].Cause, list[i].Reason = batch.Preempted, "it ended during the grace period"
+			list[i].Cause, list[i].Reason = batch.Preempted, "it ended during the grace period of a preemption"
 		}
 	}
 	s.failures.preempted = now

@@ -94,7 +94,8 @@ func checkTail(tail []byte, at int64) error {
 				gap = next
 			}
 			if synced > at {
-				return fmt.Errorf("%w: the line at byte %d is not valid, but the first %d bytes had been synced",
+				return fmt.Errorf("%w: the line at byte %d is not valid, although the first %d bytes had been "+
+					"safely written to disk",
 					ErrCorrupt, at, synced)
 			}
 		}
