@@ -261,7 +261,7 @@ func changeText(c *userapi.SweepChange) string {
 		return "its rows will be created when their input files exist"
 	}
 	if c.Jobs() == 0 {
-		return "nothing is missing, so no new job was started"
+		return "nothing is missing, so no new job is needed"
 	}
 	if c.Jobs() == c.New && c.Kept == 0 {
 		return countRows(c.New)
