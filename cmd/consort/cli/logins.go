@@ -68,7 +68,7 @@ func (a *App) readLogins() (*logins, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(text, l); err != nil {
-		return nil, fmt.Errorf("%s is damaged (%w): delete it, and run consort login", path, err)
+		return nil, fmt.Errorf("the file %s is damaged (%w): delete it, and run consort login", path, err)
 	}
 	if l.Servers == nil {
 		l.Servers = map[string]login{}
