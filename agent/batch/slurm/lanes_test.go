@@ -67,6 +67,7 @@ func (s *laneSite) run(scripts ...string) (jobs []batchtest.Tracked, specs []bat
 				"OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1", "TMPDIR=" + spec.WorkDir,
 			},
 			Stdout: filepath.Join(spec.Dir, "stdout"), Stderr: filepath.Join(spec.Dir, "stderr"),
+			Srun: filepath.Join(s.site.Dir, "bin/srun"), // the wrapper calls the scancel next to it
 		}
 		if i == 0 {
 			program.RunLimit = s.limit
