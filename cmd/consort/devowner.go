@@ -43,8 +43,9 @@ func (f *serverFlags) readAccessFlags() (err error) {
 func reserveForOwner(cfg *coordinator.Config) (err error) {
 	owner := new(loopback.Owner)
 	if err := owner.MarkJobs(); err != nil {
-		cfg.Logger.Warn("if a job clears its environment variables, this server mistakes the job's requests for "+
-			"yours, and gives them your rights; prefer --token-file", "error", err)
+		cfg.Logger.Warn("cannot mark the processes of jobs, so a job that clears its environment variables could "+
+			"use this server with your rights; to prevent that, start the server with --token-file, which makes "+
+			"every request need a token", "error", err)
 	}
 
 	cfg.Owner = &api.Owner{Made: owner.Made, Token: rand.Text()}

@@ -243,7 +243,8 @@ func checkDefaults(d *definition.Definition, j *userapi.JobRecord) error {
 		p := d.ParameterOfValue(v.Name)
 		isGiven := slices.ContainsFunc(j.Values, func(given siteapi.Parameter) bool { return given.Name == v.Name })
 		if p == nil || p.Name != v.Name || isGiven || !j.Redacted && !slices.Equal(p.Default, v.Values) {
-			return fmt.Errorf("the value of %s differs from the code's default", v.Name)
+			return fmt.Errorf("the job is said to have used the default of %s, but its recorded value differs from "+
+				"the code's default", v.Name)
 		}
 	}
 	return nil
