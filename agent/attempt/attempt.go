@@ -14,6 +14,7 @@
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job
 //   - slurmjob.go, slurmlogs.go, slurmend.go: a job script that its owner's Slurm runs as sbatch would
+//   - singleton.go: the order in which such job scripts are submitted
 //   - running.go, snapshot.go: the files of a running job, for a user who watches it
 //   - failure.go: whether the attempt failed, and in which class; node.go: what that says about its node
 //   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
@@ -286,9 +287,15 @@ func (a *Attempt) Run(ctx context.Context) error {
 	a.waits.setOutside(retry.Observe(ctx))
 	defer a.waits.setOutside(nil)
 
+	a.rt.order.put(a, "")
+	defer a.rt.order.remove(a)
+
 	var pause retry.Backoff
 	for {
 		stage := a.stage()
+		if stage != journal.Leased && stage != journal.Submitting {
+			a.rt.order.remove(a)
+		}
 		err := a.step(ctx, stage)
 		switch {
 		case ctx.Err() != nil:

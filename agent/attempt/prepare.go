@@ -41,6 +41,9 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		a.auditLease(err)
 		return err
 	}
+	if err := a.awaitEarlierJobs(ctx); err != nil {
+		return err
+	}
 	if err := a.awaitTurnWhenReady(ctx); err != nil {
 		return err
 	}
@@ -143,6 +146,8 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	}
 	if bundle.Definition.IsLeftToSlurm() {
 		a.shrinkSlot()
+	} else {
+		a.rt.order.remove(a)
 	}
 	a.rt.Batch.LearnCapacity(ctx) // after a restart, a lease can be there before the first answer
 	permission, err := a.rt.Allow(bundle.Definition, &a.lease)

@@ -90,6 +90,7 @@ type Runtime struct {
 	SlotFreed func()
 
 	running atomic.Int64 // attempts in Run
+	order   submitOrder
 }
 
 // WrapperOptions are what the wrapper must know about the batch system.

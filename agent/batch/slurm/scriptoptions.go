@@ -70,10 +70,18 @@ func lookup(env []string, name string) (value string, isSet bool) {
 	return "", false
 }
 
+// ScriptName returns the name that a job script will have in Slurm.
+func ScriptName(s *batch.JobScript) string { return valueOf(s, "job-name", "SBATCH_JOB_NAME") }
+
+// IsSingleton reports whether Slurm will let a job script wait for the earlier jobs of its name.
+func IsSingleton(s *batch.JobScript) bool {
+	return strings.Contains(strings.ToLower(valueOf(s, "dependency")), "singleton")
+}
+
 // ScriptFiles returns the patterns of a job script's logs and input, with the names of job and user filled in.
 func ScriptFiles(s *batch.JobScript) (logs []string, input string) {
 	user, _ := lookup(s.Env, "USER")
-	fill := strings.NewReplacer("%%", "%%", "%x", valueOf(s, "job-name", "SBATCH_JOB_NAME"), "%u", user).Replace
+	fill := strings.NewReplacer("%%", "%%", "%x", ScriptName(s), "%u", user).Replace
 
 	logs = []string{fill(cmp.Or(valueOf(s, "output", "SBATCH_OUTPUT"), "slurm-%j.out"))}
 	if pattern := valueOf(s, "error", "SBATCH_ERROR"); pattern != "" {

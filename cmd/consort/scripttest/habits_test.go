@@ -78,6 +78,22 @@ func TestHabits(t *testing.T) {
 	}
 	running.Wait()
 	t.Run("large jobs", c.queuesLargeJobs)
+	t.Run("order of singletons", c.keepsSingletonsInOrder)
+}
+
+// keepsSingletonsInOrder submits a job whose many files take long to prepare, and then a job without such files.
+func (c *cluster) keepsSingletonsInOrder(t *testing.T) {
+	c.laptop.in(t).ok(`for name in first second; do
+			mkdir -p ~/ordered/$name
+			printf '#!/bin/sh\n#SBATCH -J ordered -d singleton --hold --comment=%s\n' $name >~/ordered/$name/job
+		done
+		cd ~/ordered/first; for i in $(seq 3000); do echo $i >$i.txt; done
+		consort run --detach --yes job
+		cd ../second; consort run --detach job`)
+
+	ada := c.ada.in(t)
+	ada.until("[ $(squeue -h -n ordered | wc -l) = 2 ]")
+	ada.ok("squeue -h -n ordered --sort=i -o %k", "first\nsecond")
 }
 
 // queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.

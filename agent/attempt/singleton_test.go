@@ -1,0 +1,36 @@
+package attempt
+
+import (
+	"testing"
+	"time"
+
+	"consort/shared/siteapi"
+)
+
+func TestSubmitOrder(t *testing.T) {
+	created := func(second int64) *Attempt { return &Attempt{lease: siteapi.Lease{Created: time.Unix(second, 0)}} }
+	earlier, job, sameTime, later := created(1), created(2), created(2), created(3)
+	var order submitOrder
+	for _, a := range []*Attempt{job, sameTime, later} {
+		order.put(a, "chain")
+	}
+
+	for name, waits := range map[string]bool{"": true, "chain": true, "other": false} {
+		order.put(earlier, name)
+		if got := order.nextChange(job) != nil; got != waits {
+			t.Errorf("after a job with the name %q: the job waits: %t, want %t", name, got, waits)
+		}
+	}
+
+	order.put(earlier, "chain")
+	changed := order.nextChange(job)
+	order.remove(earlier)
+	select {
+	case <-changed:
+	default:
+		t.Error("want a waiting job to be woken when the earlier job is submitted")
+	}
+	if order.nextChange(job) != nil {
+		t.Error("want no wait for later jobs, or for jobs of the same time")
+	}
+}
