@@ -287,7 +287,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 	a.waits.setOutside(retry.Observe(ctx))
 	defer a.waits.setOutside(nil)
 
-	a.rt.order.put(a, "")
+	a.rt.order.add(a)
 	defer a.rt.order.remove(a)
 
 	var pause retry.Backoff

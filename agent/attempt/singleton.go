@@ -20,15 +20,23 @@ type submitOrder struct {
 	changed chan struct{}       // closed at the next change; nil if nobody waits
 }
 
-// put adds an attempt, or sets its name.
-func (o *submitOrder) put(a *Attempt, name string) {
+func (o *submitOrder) add(a *Attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.names == nil {
 		o.names = map[*Attempt]string{}
 	}
-	o.names[a] = name
-	o.wakeWaiting()
+	o.names[a] = ""
+}
+
+// setName does nothing for an attempt that was not added, such as a trial job.
+func (o *submitOrder) setName(a *Attempt, name string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, isKnown := o.names[a]; isKnown {
+		o.names[a] = name
+		o.wakeWaiting()
+	}
 }
 
 func (o *submitOrder) remove(a *Attempt) {
@@ -68,12 +76,7 @@ func (o *submitOrder) nextChange(a *Attempt) <-chan struct{} {
 // awaitEarlierJobs lets a prepared singleton job wait until the earlier jobs of its name are submitted or have ended.
 // It releases its slot meanwhile, because these jobs may need it.
 func (a *Attempt) awaitEarlierJobs(ctx context.Context) error {
-	job := a.slurmJob().jobScript()
-	if job == nil {
-		return nil
-	}
-	a.rt.order.put(a, slurm.ScriptName(job))
-	if !slurm.IsSingleton(job) || a.rt.order.nextChange(a) == nil {
+	if !a.slurmJob().isSingleton() || a.rt.order.nextChange(a) == nil {
 		return nil
 	}
 
@@ -88,5 +91,12 @@ func (a *Attempt) awaitEarlierJobs(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
+
+	job := *a.slurmJob()
+	job.Script.IsDeferred = a.isDeferred()
+	a.setSlurmJob(&job)
 	return nil
 }
+
+// isSingleton may be called for nil.
+func (s *slurmJob) isSingleton() bool { return s != nil && slurm.IsSingleton(&s.Script) }

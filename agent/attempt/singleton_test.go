@@ -11,18 +11,19 @@ func TestSubmitOrder(t *testing.T) {
 	created := func(second int64) *Attempt { return &Attempt{lease: siteapi.Lease{Created: time.Unix(second, 0)}} }
 	earlier, job, sameTime, later := created(1), created(2), created(2), created(3)
 	var order submitOrder
-	for _, a := range []*Attempt{job, sameTime, later} {
-		order.put(a, "chain")
+	for _, a := range []*Attempt{earlier, job, sameTime, later} {
+		order.add(a)
+		order.setName(a, "chain")
 	}
 
 	for name, waits := range map[string]bool{"": true, "chain": true, "other": false} {
-		order.put(earlier, name)
+		order.setName(earlier, name)
 		if got := order.nextChange(job) != nil; got != waits {
 			t.Errorf("after a job with the name %q: the job waits: %t, want %t", name, got, waits)
 		}
 	}
 
-	order.put(earlier, "chain")
+	order.setName(earlier, "chain")
 	changed := order.nextChange(job)
 	order.remove(earlier)
 	select {

@@ -196,7 +196,8 @@ func (a *Attempt) limitSlotWait() (stop func() bool) {
 	timer := time.AfterFunc(maxSlotWait, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.slotState() == slotAwaited && a.isRecallable() {
+		keepsItsPlace := a.data.Slurm.isSingleton() // a later job of its chain would overtake it
+		if a.slotState() == slotAwaited && a.isRecallable() && !keepsItsPlace {
 			a.slotWait.isOverdue = true
 			a.beginRecall()
 		}

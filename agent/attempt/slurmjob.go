@@ -70,10 +70,11 @@ func (a *Attempt) writeSlurmJob(
 		Arguments: request.Arguments, Overrides: a.slurmOverrides(d),
 		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.lease.Job}),
 		Umask: site.Login.Umask, Limits: site.Login.Limits,
-		IsDeferred: a.lease.Deferred || a.lease.Sweep != "" || time.Since(a.lease.Created) > siteapi.SbatchPatience,
+		IsDeferred: a.isDeferred(),
 	}}
 	job.findFiles()
 	a.setSlurmJob(job)
+	a.rt.order.setName(a, slurm.ScriptName(&job.Script))
 
 	return a.writeWrapper(d, definition.ArgvContext{}, batch.Program{
 		Args: args, Env: onNode, Srun: a.rt.Wrapper.Srun,
@@ -82,6 +83,11 @@ func (a *Attempt) writeSlurmJob(
 			Submitted: slices.DeleteFunc(submitted, isOptionOfSbatch), RerunFiles: a.rerunFiles(d, argv, env),
 		},
 	})
+}
+
+// isDeferred reports whether "consort sbatch" has returned, so that it cannot show a refusal any more.
+func (a *Attempt) isDeferred() bool {
+	return a.lease.Deferred || a.lease.Sweep != "" || time.Since(a.lease.Created) > siteapi.SbatchPatience
 }
 
 func isOptionOfSbatch(variable string) bool { return strings.HasPrefix(variable, "SBATCH_") }
