@@ -173,7 +173,7 @@ func (a *App) siteAuthority(server string) ([]byte, error) {
 
 // linesWithAuthority adds an authority to the lines that set up a site. Their first line enters the agent's directory.
 // A personal agent finds the file by its name.
-func linesWithAuthority(lines string, authority []byte) string {
+func linesWithAuthority(lines string, authority []byte, isPersonal bool) string {
 	if authority == nil {
 		return lines
 	}
@@ -181,8 +181,12 @@ func linesWithAuthority(lines string, authority []byte) string {
 	rest = strings.Replace(rest, "curl -fsS ", "curl -fsS --cacert "+siteCAFile+" ", 1)
 	rest = strings.Replace(rest, " enroll ", " enroll --ca "+siteCAFile+" ", 1)
 
-	// An agent that is already enrolled in this directory depends on its own file.
+	// An agent that is already enrolled in this directory may be for another server, and depends on its own file. The
+	// directory of a personal site is for one server, whose authority may have changed.
 	content := shellword.Quote(strings.TrimSpace(string(authority)))
-	write := fmt.Sprintf("{ [ -e agent.toml ] && [ -e %[1]s ] || echo %[2]s >%[1]s; } &&", siteCAFile, content)
+	write := fmt.Sprintf("{ [ -e agent.toml ] || echo %s >%s; } &&", content, siteCAFile)
+	if isPersonal {
+		write = fmt.Sprintf("echo %s >%s.new && mv %[2]s.new %[2]s &&", content, siteCAFile)
+	}
 	return first + "\n" + write + "\n" + rest
 }

@@ -127,7 +127,7 @@ administrators can use this command.`,
 			if err != nil {
 				return adviseOperator(err)
 			}
-			invitation.Command = linesWithAuthority(invitation.Command, authority)
+			invitation.Command = linesWithAuthority(invitation.Command, authority, false)
 			if a.output == jsonFormat {
 				return a.printJSON(invitation)
 			}

@@ -282,7 +282,7 @@ func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title stri
 		"chmod 700 " + agentName,
 		withToken(i.Token, "./"+agentName+" "+shellword.Join(setup)),
 	}, " &&\n")
-	i.Command = linesWithAuthority(i.Command, authority)
+	i.Command = linesWithAuthority(i.Command, authority, true)
 	if a.output == jsonFormat {
 		return a.printJSON(i)
 	}

@@ -73,13 +73,24 @@ func TestInvitationWithPrivateAuthority(t *testing.T) {
 	launch(t, "", "env", "HOME="+home, "no_proxy=127.0.0.1", "sh", "-c", lines)
 	eventually(t, "the site is online", func() error { return s.siteIsOnline(t, "meudon") })
 
-	// Lines that are pasted over an enrolled agent leave its authority alone.
-	const own = "the authority of another server"
-	file := filepath.Join(home, "consort", "ca.pem")
-	writeFile(t, file, own)
-	launch(t, "", "env", "HOME="+home, "no_proxy=127.0.0.1", "sh", "-c", lines).wait()
-	if got, err := os.ReadFile(file); err != nil || string(got) != own {
-		t.Errorf("ca.pem holds %q (%v), want %q", got, err, own)
+	// Lines that are pasted over an enrolled agent leave its files alone.
+	authority, err := os.ReadFile(ca)
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := map[string]string{"agent.toml": "", "consort-agent": "another version", "ca.pem": string(authority) + "\n\n"}
+	other := t.TempDir()
+	if err := os.Mkdir(filepath.Join(other, "consort"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range own {
+		writeFile(t, filepath.Join(other, "consort", name), text)
+	}
+	launch(t, "", "env", "HOME="+other, "no_proxy=127.0.0.1", "sh", "-c", lines).wait()
+	for name, want := range own {
+		if got, err := os.ReadFile(filepath.Join(other, "consort", name)); err != nil || string(got) != want {
+			t.Errorf("%s holds %.80q (%v), want %.80q", name, got, err, want)
+		}
 	}
 }
 

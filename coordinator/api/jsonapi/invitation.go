@@ -33,10 +33,13 @@ func (h *Handlers) addCommand(c *fiber.Ctx, invitation *userapi.Invitation) erro
 	return nil
 }
 
+// stopIfEnrolled keeps the download from replacing the program of an agent that is already in the directory.
+const stopIfEnrolled = "{ [ ! -e agent.toml ] || ! echo 'A site is already enrolled here; to enrol again, move agent.toml away' >&2; }"
+
 // installCommand returns lines for a POSIX shell. Each runs only if the one before succeeded. The token is an argument
 // of echo, which is a part of the shell, so other users of the machine do not see it in the list of processes.
 func installCommand(server, token string, programs []downloads.Program) string {
-	lines := []string{"mkdir -p -m 700 ~/consort && cd ~/consort"}
+	lines := []string{"mkdir -p -m 700 ~/consort && cd ~/consort", stopIfEnrolled}
 	fetch := "curl -fsS -o " + downloads.AgentName + " " + server + userapi.AgentPath
 	switch {
 	case len(programs) == 1:
