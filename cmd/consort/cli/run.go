@@ -318,7 +318,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
 		return err
 	}
-	if err := r.applySlurmOptions(); err != nil {
+	if err := r.applySlurmOptions(ctx); err != nil {
 		return err
 	}
 	r.applyScript()

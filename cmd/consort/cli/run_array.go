@@ -5,8 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
+	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -20,6 +22,29 @@ var arrayName = lazyregexp.New(`^([a-z0-9-]+-\d{10})(_\d+)?$`)
 // arrayNames has the names of sweeps, by the ids that their tasks see.
 func (a *App) arrayNames() memory {
 	return memory{filepath.Join(a.stateDir(), "array-names"), 400 * 24 * time.Hour}
+}
+
+// awaitArraysOfName lets a job with --dependency=singleton wait for the user's unfinished arrays of the same name. Slurm
+// would wait only for the tasks that are already in its queue.
+func (r *scriptRun) awaitArraysOfName(ctx context.Context) error {
+	s := r.script
+	if s.SingletonName == "" || s.Account.Name == "" {
+		return nil
+	}
+	sweeps, err := allSweeps(ctx, r.c)
+	if err != nil {
+		return err
+	}
+
+	for _, sweep := range sweeps {
+		id, hasName := strings.CutPrefix(sweep.Name, s.SingletonName+"-")
+		isArray := hasName && !strings.Contains(id, "-") && arrayName.MatchString(sweep.Name)
+		isOwn := ids.IsSiteOf(s.Account.Name, sweep.Owner)
+		if isArray && isOwn && !sweep.HasEnded() && sweep.Name != s.Sweep {
+			r.job.Settings.After = append(r.job.Settings.After, "afterany:"+sweep.Name)
+		}
+	}
+	return nil
 }
 
 var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +

@@ -53,14 +53,22 @@ func (a *App) sweepListCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) error {
+func allSweeps(ctx context.Context, c *userapi.Client) ([]userapi.Sweep, error) {
 	all := []userapi.Sweep{}
 	for cursor := "0"; cursor != ""; {
 		page, err := c.Sweeps(ctx, cursor, maxPage)
 		if err != nil {
-			return explainOldServer(err)
+			return nil, explainOldServer(err)
 		}
 		all, cursor = append(all, page.Sweeps...), page.Next
+	}
+	return all, nil
+}
+
+func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) error {
+	all, err := allSweeps(ctx, c)
+	if err != nil {
+		return err
 	}
 	all = slices.DeleteFunc(all, func(s userapi.Sweep) bool { return code != "" && !runsCode(&s, code) })
 	if a.output == jsonFormat {

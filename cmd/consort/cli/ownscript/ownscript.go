@@ -109,6 +109,8 @@ type Script struct {
 	Array    *sbatch.Array
 	After    []string        // see setting.Values
 	Switches map[string]bool // the options that are about the command sbatch, such as "wait"
+	// SingletonName is set for --dependency=singleton. The default names of arrays with the job's name begin with it.
+	SingletonName string
 
 	job            jobScript
 	runsOnce       bool
