@@ -184,9 +184,9 @@ func linesWithAuthority(lines string, authority []byte, isPersonal bool) string 
 	// An agent that is already enrolled in this directory may be for another server, and depends on its own file. The
 	// directory of a personal site is for one server, whose authority may have changed.
 	content := shellword.Quote(strings.TrimSpace(string(authority)))
-	write := fmt.Sprintf("{ [ -e agent.toml ] || echo %s >%s; } &&", content, siteCAFile)
+	write := fmt.Sprintf("{ [ -e agent.toml ] || echo %s >|%s; } &&", content, siteCAFile)
 	if isPersonal {
-		write = fmt.Sprintf("echo %s >%s.new && mv %[2]s.new %[2]s &&", content, siteCAFile)
+		write = fmt.Sprintf("echo %s >|%s.new && command mv -f %[2]s.new %[2]s &&", content, siteCAFile)
 	}
 	return first + "\n" + write + "\n" + rest
 }

@@ -54,7 +54,7 @@ func TestLoginRemembersAuthority(t *testing.T) {
 		write(content)
 		run(login+" --ca "+file, exitOK, "You are logged in")
 		write("")
-		run(addSite, exitOK, "echo '"+strings.TrimSpace(certificate)+"' >ca.pem; } &&")
+		run(addSite, exitOK, "echo '"+strings.TrimSpace(certificate)+"' >|ca.pem; } &&")
 	}
 
 	run(addSite+" --ca none", exitOK, "enroll --server")
