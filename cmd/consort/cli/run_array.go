@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,10 +42,25 @@ func (r *scriptRun) awaitArraysOfName(ctx context.Context) error {
 		isArray := hasName && !strings.Contains(id, "-") && arrayName.MatchString(sweep.Name)
 		isOwn := ids.IsSiteOf(s.Account.Name, sweep.Owner)
 		if isArray && isOwn && !sweep.HasEnded() && sweep.Name != s.Sweep {
-			r.job.Settings.After = append(r.job.Settings.After, "afterany:"+sweep.Name)
+			r.awaitArray(sweep.Name)
 		}
 	}
 	return nil
+}
+
+// awaitArray only warns for a command that can be repeated, because a repetition must have the same settings.
+func (r *scriptRun) awaitArray(name string) {
+	isNamed := slices.ContainsFunc(r.job.Settings.After, func(after string) bool { return strings.Contains(after, name) })
+	switch {
+	case isNamed:
+	case r.script.Sweep != "" || r.asked.IsRepeatable:
+		r.insist("Warning: --dependency=singleton waits only for those tasks of the array %s that are already in "+
+			"Slurm's queue. To wait for the whole array, use --dependency=singleton,afterany:%[1]s", name)
+	default:
+		r.job.Settings.After = append(r.job.Settings.After, "afterany:"+name)
+		r.insist("Because of --dependency=singleton, the job waits for the array %s. If several jobs wait for "+
+			"this array, they can start in any order.", name)
+	}
 }
 
 var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +
