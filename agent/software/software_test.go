@@ -155,12 +155,12 @@ func TestChoose(t *testing.T) {
 		"declared": {Version: "5.2"},
 	}}
 	for want, needed := range map[string][]definition.Software{
-		"<nil>":                       {{Name: "box", Image: "a@sha256:1"}, {Name: "same", Image: "a:latest"}, {Name: "unnamed"}},
-		"needs both box and other":    {{Name: "box"}, {Name: "other"}},
-		"needs both box and host":     {{Name: "host"}, {Name: "box"}},
-		"needs both box and declared": {{Name: "box"}, {Name: "declared"}},
-		"host in a container":         {{Name: "host", Image: "a"}},
-		"the site has sha256:1":       {{Name: "box", Image: "a@sha256:2"}},
+		"<nil>":                           {{Name: "box", Image: "a@sha256:1"}, {Name: "same", Image: "a:latest"}, {Name: "unnamed"}},
+		"needs both box and other":        {{Name: "box"}, {Name: "other"}},
+		"needs both box and host":         {{Name: "host"}, {Name: "box"}},
+		"needs both box and declared":     {{Name: "box"}, {Name: "declared"}},
+		"host in a container":             {{Name: "host", Image: "a"}},
+		"the site has the image sha256:1": {{Name: "box", Image: "a@sha256:2"}},
 	} {
 		if _, err := Choose(p, needed); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)

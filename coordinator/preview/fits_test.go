@@ -129,7 +129,7 @@ func TestDamagedFITS(t *testing.T) {
 		"negative groups":    {imageOf(8, 5, 5, "", "GCOUNT  = -1"), "HDU 0: the size"},
 		"unknown BITPIX":     {imageOf(7, 5, 5, ""), "HDU 0: the size"},
 		"huge image":         {imageOf(8, 1<<30, 1<<29, ""), "HDU 0: the file is truncated"},
-		"column too wide":    {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '5A'"), "HDU 1: column 1 is outside"},
+		"column too wide":    {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '5A'"), "column 1 lies outside"},
 		"unknown column":     {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '5'"), "HDU 1: TFORM1 has"},
 		"huge column":        {binaryTable(4, 1, "1234", "TFIELDS = 1", "TFORM1  = '"+max+"D'"), "HDU 1: TFORM1 has"},
 		"table cut short":    {binaryTable(4000, 3, "1234", "TFIELDS = 1", "TFORM1  = '4A'"), "HDU 1: the file is truncated"},

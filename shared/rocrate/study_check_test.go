@@ -121,7 +121,7 @@ func TestEditedDocuments(t *testing.T) {
 		{name: "other name", edit: metadata(`"name":"k"`, `"name":"q"`), failure: `"name"`},
 		{name: "further result", edit: metadata(`"result":[`, `"result":[{"@id":"x"},`), failure: `"result"`},
 		{name: "error of a completed job", edit: metadata(`"result":[`, `"error":"crash","result":[`), failure: `"error"`},
-		{name: "invented job", edit: metadata(end, `,{"@id":"#j","result":{"@id":"results/2-total/list"}}`+end), failure: "no such job"},
+		{name: "invented job", edit: metadata(end, `,{"@id":"#j","result":{"@id":"results/2-total/list"}}`+end), failure: "no record of such a job"},
 		{name: "entity twice", edit: metadata(end, `,{"@id":"tables/1-s.ecsv","sha256":"0"}`+end), failure: "twice"},
 		{name: "second graph", edit: metadata(end, `],"@graph":[]}`), failure: "one JSON object"},
 		{name: "second document", edit: metadata(end, end+"{}"), failure: "one JSON object"},

@@ -186,7 +186,7 @@ func TestStackOfCompressedFilesIsLimited(t *testing.T) {
 		row{"padded", "3", "{}", packed("a\n" + strings.Repeat("b", 100_000) + strings.Repeat("\nc", 20_000))})
 
 	const limit = http.StatusRequestEntityTooLarge
-	s.WantWords(s.get(limit, "table?stack=catalogue&where=guess<3").Text(), "with row long", "64 MiB and 100 times")
+	s.WantWords(s.get(limit, "table?stack=catalogue&where=guess<3").Text(), "with row long", "64 MiB, and more than 100 times")
 	s.WantWords(s.get(limit, "table?stack=catalogue&where=guess=3&format=fits").Text(), "column a", "100000 bytes")
 	if got := strings.Count(s.get(http.StatusOK, "table?stack=catalogue&where=guess=3").Text(), "\n"); got != 20_002 {
 		t.Errorf("as CSV: got %d lines, want 20002", got)
