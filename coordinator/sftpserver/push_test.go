@@ -362,8 +362,9 @@ func pushAndSeal(b *testing.B, w *world, u *staging.Uploader, files []staging.Fi
 // an upload is cancelled.
 func TestSharedConnection(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
+	const cuts = 2
 	cut := &cutter{after: 100 << 10}
-	cut.times.Store(2)
+	cut.times.Store(cuts)
 	var dials atomic.Int64
 	u := w.uploader("here", w.site("here"), func(c *staging.Config) {
 		c.MinBackoff = time.Millisecond
@@ -384,9 +385,20 @@ func TestSharedConnection(t *testing.T) {
 		}
 		wg.Go(func() {
 			<-begin
-			m, err := u.Push(t.Context(), staging.Upload{Job: job, Epoch: uint64(n + 1), Files: files})
-			if err == nil {
-				err = w.seal(job, uint64(n+1), m)
+			push := func() error {
+				m, err := u.Push(t.Context(), staging.Upload{Job: job, Epoch: uint64(n + 1), Files: files})
+				if err != nil {
+					return err
+				}
+				return w.seal(job, uint64(n+1), m)
+			}
+			// A request of a cut connection can be handled late, and empty a file that was sent again. The seal notices
+			// that, and the agent repeats the push.
+			err := push()
+			for range cuts {
+				if _, differs := errors.AsType[*sftpserver.SealError](err); differs {
+					err = push()
+				}
 			}
 			if err != nil {
 				t.Errorf("push %d: %v", n, err)
