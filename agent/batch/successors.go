@@ -17,7 +17,7 @@ const (
 	// shortAttempt is the run time up to which the gap between two jobs matters.
 	shortAttempt = 30 * time.Second
 	// waitsForPredecessor is the reason for a successor.
-	waitsForPredecessor = "waits in a shared batch job, and starts as soon as an earlier job there has ended"
+	waitsForPredecessor = "is next in line in a shared batch job, and starts as soon as an earlier job there has ended"
 	// successorReportDelay spares the coordinators a report of that reason for each very short job.
 	successorReportDelay = 5 * time.Second
 )
