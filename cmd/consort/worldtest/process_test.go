@@ -16,7 +16,7 @@ import (
 )
 
 // waitLimit is long, because a slow machine is no error. Tests that fill the guest with NFS make it longer.
-var waitLimit = 2 * time.Minute
+var waitLimit = 4 * time.Minute
 
 // stopLimit is promised to users. Only -soak, which needs an idle machine, measures it in real time.
 const stopLimit = 5 * time.Second
