@@ -128,7 +128,15 @@ func (w *moveWorld) killLeaderAtEachStep() {
 	w.free.start("")
 
 	for _, point := range leaderMovePoints {
+		// The site could get its lease between the commit of the return and the kill, and the last point would be past.
+		keepsSiteAway := point == "coordinator-after-return-commit"
+		if keepsSiteAway {
+			w.free.stop()
+		}
 		launch(w.T, point, w.node.coordinator.cmd.Args...).waitKilledAt(point)
+		if keepsSiteAway {
+			w.free.start("")
+		}
 	}
 	w.node.startCoordinator(w.T, "")
 	w.wantMoved(job)
