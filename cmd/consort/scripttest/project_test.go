@@ -27,7 +27,7 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 	u.ok(strings.Replace(scan, "run", "run --replace", 1), "new jobs for 2 rows")
 	u.want(125, "echo more >../data/a; "+scan, "has changed: ../data/a\n")
 	u.ok("echo text >../paper.tex; consort run --without ../data/a --name scan --each n=3 fit.sh {n}; cat scan/3/out",
-		"add --replace: ../data/a, ../paper.tex\n", "3:flux")
+		"add --replace to use the new versions: ../data/a, ../paper.tex\n", "3:flux")
 
 	const keyed = "consort run --key k sh -c 'echo >>../all'"
 	u.ok(keyed+"; "+keyed, "this --key was already used for job")

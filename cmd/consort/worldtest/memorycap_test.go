@@ -303,7 +303,7 @@ func readExpandingResults(u *user) {
 	}
 	u.expect("a stack of 250 million rows", 413, "limit")(
 		stack("long", gzipped("a\n", strings.Repeat("1\n", 1_000_000), 250), "csv"))
-	u.expect("800 GB of padding", 413, "limit")(
+	u.expect("800 GB of padding", 413, "A row may have 16 MiB")(
 		stack("padded", gzipped("a\n"+strings.Repeat("x", 4_000_000)+"\n", strings.Repeat("y\n", 200_000), 1), "fits"))
 
 	cell := `{"cell_type":"markdown","source":"` + strings.Repeat("*a_ ", 15_000) + `"}`
