@@ -115,3 +115,29 @@ func TestOrderWithWrongClocks(t *testing.T) {
 		}
 	}
 }
+
+// TestDirectoryVanishes removes a store at each comparison of a file, as a delivery into a parent directory can.
+func TestDirectoryVanishes(t *testing.T) {
+	for moment, isRemoved := 1, true; isRemoved; moment++ {
+		dir := WithoutLinks(t.TempDir())
+		const before = `cd "$0"; mkdir -p z/s; printf m >z/.zarray; printf 1 | tee z/0 z/1 z/2 z/s/0 >z/s/1`
+		if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+
+		d := newDelivery(dir, "", "z/.zarray=m z/0=1 z/1=2 z/s/0=1 last=3")
+		calls := 0
+		d.Remembered = func(string) string {
+			if calls++; calls == moment {
+				_ = os.RemoveAll(filepath.Join(dir, "z"))
+			}
+			return ""
+		}
+		_, err := d.Run(t.Context())
+		isRemoved = calls >= moment
+
+		if got := filesIn(dir, "."); err != nil || !slices.Contains(got, "last=3") {
+			t.Errorf("removed at comparison %d: got %v and the error %v, want a complete delivery", moment, got, err)
+		}
+	}
+}

@@ -70,16 +70,17 @@ func inOrder(files []*File, started, now time.Time) ([]*File, []time.Time) {
 // errOvertaken means that another program has written a file between the decision and the action.
 var errOvertaken = errors.New("another program keeps changing the file")
 
-func (r *run) put(f *File, modified time.Time) error {
+func (r *run) put(f *File, modified time.Time) (err error) {
 	const tries = 10
-	dir, err := r.makeDir(filepath.Dir(f.Path))
-	if err != nil {
-		return err
-	}
-
 	for range tries {
+		var dir string
+		dir, err = r.makeDir(filepath.Dir(f.Path))
+		if err != nil {
+			return err
+		}
+
 		err = r.putAt(f, filepath.Join(dir, filepath.Base(f.Path)), modified)
-		if !errors.Is(err, errOvertaken) {
+		if !errors.Is(err, errOvertaken) && !r.hasVanished(dir, err) {
 			break
 		}
 	}
