@@ -2,10 +2,12 @@ package batch
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,39 +23,44 @@ func TestPowerCut(t *testing.T) {
 	disk := hosts.Disk(1, 64)
 	const script = `mkdir -p new/sub; echo result >new/sub/answer.txt; echo named >"$1"; ln new/sub/answer.txt hard; ln -s nowhere soft
 head -c 300000 /dev/zero >big; echo out; echo err >&2`
-	for _, c := range []struct {
-		name    string
-		tracer  []string
-		durable bool
-	}{
-		{"synced", nil, true},
-		{"sync does nothing",
-			[]string{"strace", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,syncfs,sync", "-e",
-				"inject=fsync,syncfs,sync:retval=0"}, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			a := newAttempt(t, nil, "sh", "-c", script, "sh", "named by a parameter")
-			a.dir = filepath.Join(disk, c.name)
-			a.WorkDir, a.Stdout, a.Stderr = filepath.Join(a.dir, "work"), filepath.Join(a.dir, "stdout"), filepath.Join(a.dir,
-				"stderr")
-			if err := os.MkdirAll(a.WorkDir, 0o700); err != nil {
-				t.Fatal(err)
-			}
-			path, err := WriteWrapper(a.dir, a.Program)
-			if err != nil {
-				t.Fatal(err)
-			}
-			cmd := hosts.Command(append(append([]string{"exec", "1"}, c.tracer...), "sh", path)...)
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			stopWriting(t, disk, filepath.Join(a.dir, ExitFile), cmd)
-			hosts.Run("disk", "1", "cut")
-			if whole := a.whole(t); whole != c.durable {
-				t.Errorf("all outputs are there after the power cut: %v, want %v", whole, c.durable)
-			}
-		})
+	survives := func(t *testing.T, name string, tracer ...string) bool {
+		a := newAttempt(t, nil, "sh", "-c", script, "sh", "named by a parameter")
+		a.dir = filepath.Join(disk, name)
+		a.WorkDir = filepath.Join(a.dir, "work")
+		a.Stdout, a.Stderr = filepath.Join(a.dir, "stdout"), filepath.Join(a.dir, "stderr")
+		if err := os.MkdirAll(a.WorkDir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		path, err := WriteWrapper(a.dir, a.Program)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cmd := hosts.Command(slices.Concat([]string{"exec", "1"}, tracer, []string{"sh", path})...)
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		stopWriting(t, disk, filepath.Join(a.dir, ExitFile), cmd)
+		hosts.Run("disk", "1", "cut")
+		return a.whole(t)
 	}
+
+	t.Run("synced", func(t *testing.T) {
+		if !survives(t, "synced") {
+			t.Error("outputs are missing after the power cut, want all of them")
+		}
+	})
+
+	// Linux may write files to the disk at any time, for example when any program calls sync. So one loss is enough.
+	t.Run("sync does nothing", func(t *testing.T) {
+		const cuts = 10
+		for n := range cuts {
+			if !survives(t, fmt.Sprint("unsynced-", n), "strace", "-f", "-qq", "-o", "/dev/null",
+				"-e", "trace=fsync,syncfs,sync", "-e", "inject=fsync,syncfs,sync:retval=0") {
+				return
+			}
+		}
+		t.Errorf("all outputs have survived %d power cuts, want a loss", cuts)
+	})
 }
 
 // stopWriting waits for a file and makes the disk lose everything that is not on it in that moment.
