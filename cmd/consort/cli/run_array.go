@@ -5,11 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -23,44 +20,6 @@ var arrayName = lazyregexp.New(`^([a-z0-9-]+-\d{10})(_\d+)?$`)
 // arrayNames has the names of sweeps, by the ids that their tasks see.
 func (a *App) arrayNames() memory {
 	return memory{filepath.Join(a.stateDir(), "array-names"), 400 * 24 * time.Hour}
-}
-
-// awaitArraysOfName lets a job with --dependency=singleton wait for the user's unfinished arrays of the same name. Slurm
-// would wait only for the tasks that are already in its queue.
-func (r *scriptRun) awaitArraysOfName(ctx context.Context) error {
-	s := r.script
-	if s.SingletonName == "" || s.Account.Name == "" {
-		return nil
-	}
-	sweeps, err := allSweeps(ctx, r.c)
-	if err != nil {
-		return err
-	}
-
-	for _, sweep := range sweeps {
-		id, hasName := strings.CutPrefix(sweep.Name, s.SingletonName+"-")
-		isArray := hasName && !strings.Contains(id, "-") && arrayName.MatchString(sweep.Name)
-		isOwn := ids.IsSiteOf(s.Account.Name, sweep.Owner)
-		if isArray && isOwn && !sweep.HasEnded() && sweep.Name != s.Sweep {
-			r.awaitArray(sweep.Name)
-		}
-	}
-	return nil
-}
-
-// awaitArray only warns for a command that can be repeated, because a repetition must have the same settings.
-func (r *scriptRun) awaitArray(name string) {
-	isNamed := slices.ContainsFunc(r.job.Settings.After, func(after string) bool { return strings.Contains(after, name) })
-	switch {
-	case isNamed:
-	case r.script.Sweep != "" || r.asked.IsRepeatable:
-		r.insist("Warning: --dependency=singleton waits only for those tasks of the array %s that are already in "+
-			"Slurm's queue. To wait for the whole array, use --dependency=singleton,afterany:%[1]s", name)
-	default:
-		r.job.Settings.After = append(r.job.Settings.After, "afterany:"+name)
-		r.insist("Because of --dependency=singleton, the job waits for the array %s. If several jobs wait for "+
-			"this array, they can start in any order.", name)
-	}
 }
 
 var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +

@@ -64,7 +64,7 @@ func (r *scriptRun) applySlurmOptions(ctx context.Context) error {
 	s := r.script
 	r.flags.dryRun = r.flags.dryRun || s.Switches["test-only"]
 	r.job.Settings.After = append(r.job.Settings.After, s.After...)
-	if err := r.awaitArraysOfName(ctx); err != nil {
+	if err := r.awaitNamesakes(ctx); err != nil {
 		return err
 	}
 	r.staysPlain = s.Account.InPlace != nil // it has no private files, and retryInPlace edits its text

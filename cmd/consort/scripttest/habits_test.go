@@ -79,6 +79,7 @@ func TestHabits(t *testing.T) {
 	running.Wait()
 	t.Run("large jobs", c.queuesLargeJobs)
 	t.Run("order of singletons", c.keepsSingletonsInOrder)
+	t.Run("singleton after waiting jobs", c.singletonAwaitsNamesakes)
 }
 
 // keepsSingletonsInOrder submits a job whose many files take long to prepare, and then a job without such files.
@@ -94,6 +95,31 @@ func (c *cluster) keepsSingletonsInOrder(t *testing.T) {
 	ada := c.ada.in(t)
 	ada.until("[ $(squeue -h -n ordered | wc -l) = 2 ]")
 	ada.ok("squeue -h -n ordered --sort=i -o %k", "first\nsecond")
+}
+
+// singletonAwaitsNamesakes submits jobs and arrays that Slurm cannot see yet, under the same name and under others.
+func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
+	ada := c.ada.in(t)
+	const submit = "cd ~/turns; consort sbatch --wrap true "
+	ada.ok("mkdir ~/turns")
+	idOf := func(options string) string { return ada.ok(submit + options + " --parsable 2>~/turns.said") }
+	held := idOf("--hold -J held")
+	waiting := idOf("-J fit_z0.5 -d afterok:" + held)
+	other := idOf("-J fit_z0.7 -d afterok:" + held)
+	array := idOf("-J fit_z0.5 --array=1-2 --name nights -d afterok:" + held)
+	otherArray := idOf("-J fit_z0.7 --array=1-2 -d afterok:" + held)
+
+	first := idOf("-J fit_z0.5 -d singleton")
+	ada.ok("cat ~/turns.said", "waits for "+array+", "+waiting+".")
+	second := idOf("-J fit_z0.5 -d singleton")
+	const show = "consort job get -o json "
+	ada.ok(show+second, "afterany:"+first, "afterany:"+waiting, "afterany:s", "!"+other)
+
+	const tryArray = submit + "--test-only -J fit_z0.7 --array=1-2 -d singleton"
+	ada.ok(tryArray, "use --dependency=singleton,afterany:"+otherArray+":"+other)
+	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!singleton")
+	ada.ok("consort job abort " + held)
+	ada.until(show + second + " | grep -q COMPLETED")
 }
 
 // queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.

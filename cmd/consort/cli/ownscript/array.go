@@ -62,7 +62,8 @@ func (s *Script) readArray(context.Context) error {
 
 	id := strconv.Itoa(leastArrayID + rand.IntN(arrayIDs))
 	s.Array = &array
-	s.Sweep = cmp.Or(s.Sweep, s.nameForArrays()+"-"+id)
+	name := cmp.Or(s.job.find("job-name"), new(sbatch.Option)).Value
+	s.Sweep = cmp.Or(s.Sweep, script.Name(cmp.Or(name, s.JobName, s.job.name, s.Words[0]))+"-"+id)
 	s.Origin.IsArray = true
 
 	maps.Copy(s.variables, array.Variables())
@@ -75,12 +76,6 @@ func (s *Script) readArray(context.Context) error {
 	}
 	s.Rows.Each = []userapi.Each{{Name: taskColumn, Values: tasks.cells}}
 	return s.Rows.addAxis(len(tasks.cells), tasks)
-}
-
-// nameForArrays returns the job's name in the form that it has in the default name of an array.
-func (s *Script) nameForArrays() string {
-	name := cmp.Or(s.job.find("job-name"), new(sbatch.Option)).Value
-	return script.Name(cmp.Or(name, s.JobName, s.job.name, s.Words[0]))
 }
 
 // checkArrayID looks for ways in which the id of an array would be taken for one of Slurm.

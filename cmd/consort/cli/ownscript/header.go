@@ -133,9 +133,7 @@ func (s *Script) readOwnOptions(context.Context) error {
 	if err != nil {
 		return j.refuse(*o, err)
 	}
-	if slices.Contains(strings.Split(strings.ToLower(forSlurm), ","), "singleton") {
-		s.SingletonName = s.nameForArrays()
-	}
+	s.IsSingleton = slices.Contains(strings.Split(strings.ToLower(forSlurm), ","), "singleton")
 	if after != nil {
 		s.After = after
 		j.take("dependency")

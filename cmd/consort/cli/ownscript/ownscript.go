@@ -109,8 +109,8 @@ type Script struct {
 	Array    *sbatch.Array
 	After    []string        // see setting.Values
 	Switches map[string]bool // the options that are about the command sbatch, such as "wait"
-	// SingletonName is set for --dependency=singleton. The default names of arrays with the job's name begin with it.
-	SingletonName string
+	// IsSingleton is set for --dependency=singleton.
+	IsSingleton bool
 
 	job            jobScript
 	runsOnce       bool
