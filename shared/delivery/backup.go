@@ -28,7 +28,7 @@ func (r *run) backUp(path string, outcome Outcome) error {
 	if err == nil {
 		err = moveTree(path, to)
 	}
-	if r.hasVanished(path, err) {
+	if hasVanished(path, err) {
 		return nil
 	}
 	if err != nil {
@@ -43,16 +43,10 @@ func (r *run) copyToBackup(path string) error {
 	if err == nil {
 		err = copyFile(path, to, renameIfFree)
 	}
-	if r.hasVanished(path, err) {
+	if hasVanished(path, err) {
 		return nil
 	}
 	return err
-}
-
-// hasVanished reports whether an action has failed because somebody has just removed a path. A delivery into a parent
-// directory can do that, because it has another lock.
-func (r *run) hasVanished(path string, err error) bool {
-	return errors.Is(err, fs.ErrNotExist) && r.look(path) == nil
 }
 
 // backupPath returns a free path in the backup, and creates its directories.

@@ -114,6 +114,7 @@ type run struct {
 	*Delivery
 	ctx    context.Context
 	report Report
+	watch  watch
 
 	ownsDir   bool            // whatever else is in Dir is from an earlier job
 	outputs   map[string]bool // has all paths that are delivered; true for a directory
@@ -148,7 +149,8 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	}
 	defer unlock()
 
-	for _, step := range []func() error{r.begin, r.fetch, r.moveRemoved, r.clear, r.putAll, r.finish} {
+	steps := []func() error{r.begin, r.fetch, r.beginWatch, r.moveRemoved, r.clear, r.putAll, r.checkWatch, r.finish}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return r.report, err
 		}

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -116,28 +117,58 @@ func TestOrderWithWrongClocks(t *testing.T) {
 	}
 }
 
-// TestDirectoryVanishes removes a store at each comparison of a file, as a delivery into a parent directory can.
-func TestDirectoryVanishes(t *testing.T) {
-	for moment, isRemoved := 1, true; isRemoved; moment++ {
-		dir := WithoutLinks(t.TempDir())
-		const before = `cd "$0"; mkdir -p z/s; printf m >z/.zarray; printf 1 | tee z/0 z/1 z/2 z/s/0 >z/s/1`
-		if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+// TestDisturbed lets something else change a store at each comparison of a file. The delivery must fail or leave exactly
+// its own store, and a repetition must succeed.
+func TestDisturbed(t *testing.T) {
+	const store = "mkdir -p sub/z/s; printf g >sub/z/.zgroup; printf 0 | tee sub/z/s/.zarray sub/z/s/0 >sub/z/s/1"
+	const outputs = "z/.zgroup=g z/s/.zarray=i z/s/0=a z/s/1=b"
+	remove := func(top string) error { return os.RemoveAll(filepath.Join(top, "sub/z")) }
+	deliver := func(outputs string) func(string) error {
+		return func(top string) error {
+			outer := newDelivery(top, "", outputs)
+			outer.Job = "outer"
+			_, err := outer.Run(t.Context())
+			return err
 		}
+	}
 
-		d := newDelivery(dir, "", "z/.zarray=m z/0=1 z/1=2 z/s/0=1 last=3")
-		calls := 0
-		d.Remembered = func(string) string {
-			if calls++; calls == moment {
-				_ = os.RemoveAll(filepath.Join(dir, "z"))
+	for name, c := range map[string]struct {
+		before  string
+		disturb func(top string) error
+	}{
+		"removed":      {store, remove},
+		"other array":  {store, deliver("sub/z/.zgroup=g sub/z/t/.zarray=o sub/z/t/0=x")},
+		"same names":   {store, deliver("sub/z/.zgroup=g sub/z/s/.zarray=i sub/z/s/0=x sub/z/s/1=y")},
+		"no store yet": {"mkdir -p sub/z/s; printf 0 | tee sub/z/s/0 >sub/z/s/1", deliver("sub/z/.zgroup=g sub/z/t/0=x")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for moment, isDisturbed := 1, true; isDisturbed; moment++ {
+				top := WithoutLinks(t.TempDir())
+				if out, err := exec.Command("sh", "-ec", `cd "$0"; `+c.before, top).CombinedOutput(); err != nil {
+					t.Fatalf("%v: %s", err, out)
+				}
+
+				inner := newDelivery(filepath.Join(top, "sub"), "", outputs)
+				calls := 0
+				inner.Remembered = func(string) string {
+					if calls++; calls != moment {
+						return ""
+					}
+					if err := c.disturb(top); err != nil {
+						t.Fatal(err)
+					}
+					return ""
+				}
+				_, err := inner.Run(t.Context())
+				isDisturbed = calls >= moment
+				if errors.Is(err, ErrDisturbed) {
+					_, err = inner.Run(t.Context())
+				}
+
+				if got := strings.Join(filesIn(inner.Dir, "z"), " "); err != nil || got != outputs {
+					t.Errorf("disturbed at comparison %d: got %s and the error %v, want %s", moment, got, err, outputs)
+				}
 			}
-			return ""
-		}
-		_, err := d.Run(t.Context())
-		isRemoved = calls >= moment
-
-		if got := filesIn(dir, "."); err != nil || !slices.Contains(got, "last=3") {
-			t.Errorf("removed at comparison %d: got %v and the error %v, want a complete delivery", moment, got, err)
-		}
+		})
 	}
 }

@@ -146,7 +146,7 @@ func (r *run) hasDataset(dir string) bool {
 // open the backup.
 func (r *run) moveOthers(dir string, copiesIdentical bool) error {
 	entries, err := os.ReadDir(dir)
-	if r.hasVanished(dir, err) {
+	if hasVanished(dir, err) {
 		return nil
 	}
 	if err != nil {

@@ -80,7 +80,7 @@ func (r *run) put(f *File, modified time.Time) (err error) {
 		}
 
 		err = r.putAt(f, filepath.Join(dir, filepath.Base(f.Path)), modified)
-		if !errors.Is(err, errOvertaken) && !r.hasVanished(dir, err) {
+		if !errors.Is(err, errOvertaken) && !hasVanished(dir, err) {
 			break
 		}
 	}
@@ -112,6 +112,7 @@ func (r *run) putAt(f *File, path string, modified time.Time) error {
 	}
 	r.precious[path] = true // two paths of a job can be one here
 	r.changed[filepath.Dir(path)] = true
+	r.watch.add(path)
 	r.tell(outcome, path)
 	return nil
 }

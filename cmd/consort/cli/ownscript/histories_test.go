@@ -298,21 +298,28 @@ func (h *scenario) finishTwo() {
 	h.logf("two commands at once:")
 	first, second := h.take(), h.take()
 	var other sync.WaitGroup
+	var reports [2]delivery.Report
+	var errs [2]error
 	begin := sync.OnceFunc(func() {
 		arrived := make(chan struct{})
 		arrive := sync.OnceFunc(func() { close(arrived) })
 		other.Go(func() {
 			defer arrive()
-			report, err := second.deliver(h.Context(), arrive, func() { h.happened["wait"]++; arrive() })
-			h.delivered(second, report, err)
+			reports[1], errs[1] = second.deliver(h.Context(), arrive, func() { h.happened["wait"]++; arrive() })
 		})
 		<-arrived
 	})
 
-	report, err := first.deliver(h.Context(), begin, nil)
+	reports[0], errs[0] = first.deliver(h.Context(), begin, nil)
 	begin()
 	other.Wait()
-	h.delivered(first, report, err)
+	for i, j := range []*playedJob{first, second} {
+		if errors.Is(errs[i], delivery.ErrDisturbed) && first.dir != second.dir {
+			h.logf("%s was disturbed, and is delivered again", j.ID)
+			reports[i], errs[i] = j.deliver(h.Context(), func() {}, nil)
+		}
+		h.delivered(j, reports[i], errs[i])
+	}
 }
 
 // mortal kills a delivery when it has asked some times whether to continue.
