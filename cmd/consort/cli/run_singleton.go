@@ -37,9 +37,11 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	namesakes = slices.DeleteFunc(namesakes, r.awaitsEndOf)
 	switch {
 	case len(namesakes) == 0:
-	case s.Sweep != "" || r.asked.IsRepeatable:
-		r.insist("Warning: --dependency=singleton does not wait for jobs or array tasks that are not yet in Slurm's "+
-			"queue. To wait for them too, use --dependency=singleton,afterany:%s", strings.Join(namesakes, ":"))
+	case s.Sweep != "" || r.asked.IsRepeatable || s.HasAlternatives:
+		const option = " --after " + setting.AfterAny + ":"
+		r.insist("Warning: --dependency=singleton cannot wait for jobs or array tasks that are not yet in Slurm's "+
+			"queue. To wait for them too, abort this submission, and make a new one with%s",
+			option+strings.Join(namesakes, option))
 	default:
 		for _, target := range namesakes {
 			r.job.Settings.After = append(r.job.Settings.After, setting.AfterAny+":"+target)
@@ -53,7 +55,10 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 func (r *scriptRun) awaitsEndOf(target string) bool {
 	return slices.ContainsFunc(r.job.Settings.After, func(text string) bool {
 		either := setting.ParseAfter(text)
-		return len(either) == 1 && either[0].Target == target && either[0].Kind != setting.AfterStart
+		if len(either) != 1 || either[0].Target != target {
+			return false
+		}
+		return either[0].Kind != setting.AfterStart && either[0].Kind != setting.AfterSameRow
 	})
 }
 

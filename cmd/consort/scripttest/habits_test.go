@@ -104,7 +104,7 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	ada.ok("mkdir ~/turns")
 	idOf := func(options string) string { return ada.ok(submit + options + " --parsable 2>~/turns.said") }
 	held := idOf("--hold -J held")
-	waiting := idOf("-J fit_z0.5 -d afterok:" + held)
+	waiting := ada.ok("export SBATCH_JOB_NAME=fit_z0.5; " + submit + "--parsable 2>/dev/null -d afterok:" + held)
 	other := idOf("-J fit_z0.7 -d afterok:" + held)
 	array := idOf("-J fit_z0.5 --array=1-2 --name nights -d afterok:" + held)
 	otherArray := idOf("-J fit_z0.7 --array=1-2 -d afterok:" + held)
@@ -116,7 +116,11 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	ada.ok(show+second, "afterany:"+first, "afterany:"+waiting, "afterany:s", "!"+other)
 
 	const tryArray = submit + "--test-only -J fit_z0.7 --array=1-2 -d singleton"
-	ada.ok(tryArray, "use --dependency=singleton,afterany:"+otherArray+":"+other)
+	advice := "--after afterany:" + otherArray + " --after afterany:" + other
+	ada.ok(tryArray, advice)
+	ada.ok(tryArray+" "+advice, "!singleton")
+	ada.ok(tryArray+",aftercorr:"+otherArray, advice)
+	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterok:1'", advice)
 	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!singleton")
 	ada.ok("consort job abort " + held)
 	ada.until(show + second + " | grep -q COMPLETED")

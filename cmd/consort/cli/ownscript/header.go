@@ -133,7 +133,8 @@ func (s *Script) readOwnOptions(context.Context) error {
 	if err != nil {
 		return j.refuse(*o, err)
 	}
-	s.IsSingleton = slices.Contains(strings.Split(strings.ToLower(forSlurm), ","), "singleton")
+	s.IsSingleton = strings.Contains(strings.ToLower(forSlurm), "singleton")
+	s.HasAlternatives = strings.Contains(forSlurm, "?")
 	if after != nil {
 		s.After = after
 		j.take("dependency")

@@ -49,8 +49,12 @@ func (s *Script) leaveToSlurm() error {
 	a.Options = nil
 	s.runsOnce = true
 
+	var ofShell []sbatch.Option
+	if name := s.variables["SBATCH_JOB_NAME"]; name != "" {
+		ofShell = []sbatch.Option{{Name: "job-name", Value: name}}
+	}
 	first := map[string]sbatch.Option{}
-	for _, o := range slices.Concat(sbatch.FirstComponent(header.Options), sbatch.FirstComponent(arguments)) {
+	for _, o := range slices.Concat(sbatch.FirstComponent(header.Options), ofShell, sbatch.FirstComponent(arguments)) {
 		first[o.Name] = o
 	}
 	s.describeRequest(first)
