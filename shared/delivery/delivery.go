@@ -53,6 +53,9 @@ type Delivery struct {
 	Durable bool
 	// Waiting is called if another delivery uses Dir. It may be nil.
 	Waiting func()
+	// Turns is a directory of the user, or "". Deliveries with the same one change files one after the other, so that
+	// those into nested directories cannot disturb each other.
+	Turns string
 }
 
 // File is an output file.
@@ -89,6 +92,7 @@ const (
 	MovedAway               // the job has not written it, so it has moved to this path in ReplacedDir
 	Leftover                // it stays next to the job's files, but the job has neither received nor written it
 	Removed                 // the job has removed it, so it has moved to this path in ReplacedDir
+	KeptChanged             // this dataset or database of a row has changed since its delivery, and gets no files
 )
 
 // String returns the words that precede the paths with this outcome, in a message for the user.
@@ -103,6 +107,8 @@ func (o Outcome) String() string {
 		MovedAway: "outputs of an earlier run that this job did not write again were moved to",
 		Leftover:  "these older files are next to the job's outputs, but the job neither received nor wrote them",
 		Removed:   "outputs of earlier jobs that the script removed or renamed were moved to",
+		KeptChanged: "these datasets were changed after their download, so their missing files were not restored; to get " +
+			"the job's version, move them away and repeat the command",
 	}[o]
 }
 
@@ -149,13 +155,27 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	}
 	defer unlock()
 
-	steps := []func() error{r.begin, r.fetch, r.beginWatch, r.moveRemoved, r.clear, r.putAll, r.checkWatch, r.finish}
+	return r.report, inSequence(r.begin, r.fetch, r.changeFiles, r.finish)
+}
+
+func inSequence(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
-			return r.report, err
+			return err
 		}
 	}
-	return r.report, nil
+	return nil
+}
+
+func (r *run) changeFiles() error {
+	endTurn, err := takeTurn(r.ctx, r.Turns, r.Waiting)
+	if err != nil {
+		return err
+	}
+	defer endTurn()
+
+	r.beginWatch()
+	return inSequence(r.moveRemoved, r.clear, r.putAll, r.checkWatch)
 }
 
 func (r *run) begin() error {
@@ -166,6 +186,7 @@ func (r *run) begin() error {
 		}
 		r.ownsDir = !isDelivered
 		if isDelivered { // only missing files are added
+			r.skipChangedSets()
 			r.datasets = nil
 			r.databases = nil
 		}

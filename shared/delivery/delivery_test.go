@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -170,5 +172,104 @@ func TestDisturbed(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestTurns starts a delivery into the parent directory while the first one changes its store.
+func TestTurns(t *testing.T) {
+	top := WithoutLinks(t.TempDir())
+	inner := newDelivery(filepath.Join(top, "sub"), "", "z/0=a z/1=a z/zarr.json=m")
+	outer := newDelivery(top, "", "sub/z/0=b sub/z/zarr.json=m")
+	outer.Job = "outer"
+	inner.Turns = t.TempDir()
+	outer.Turns = inner.Turns
+
+	fetched := make(chan struct{})
+	fetch := outer.Fetch
+	outer.Fetch = func(staging string, files []*File) error {
+		defer close(fetched)
+		return fetch(staging, files)
+	}
+	ended := make(chan error)
+	disturb := sync.OnceFunc(func() {
+		go func() {
+			_, err := outer.Run(t.Context())
+			ended <- err
+		}()
+		<-fetched
+		if f, _ := tryLock(openRoot(t, inner.Turns)); f != nil {
+			t.Error("the lock of Turns is free while files are placed, want it taken")
+			f.Close()
+		}
+	})
+	_, err := inner.Run(afterFile{t.Context(), filepath.Join(top, "sub/z/0"), disturb})
+
+	err = errors.Join(err, <-ended)
+	if got, want := strings.Join(filesIn(inner.Dir, "z"), " "), "z/0=b z/zarr.json=m"; err != nil || got != want {
+		t.Errorf("got %s and the error %v, want %s", got, err, want)
+	}
+}
+
+func openRoot(t *testing.T, dir string) *os.Root {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { root.Close() })
+	return root
+}
+
+// afterFile calls a function between the steps of a delivery, as soon as a file exists.
+type afterFile struct {
+	context.Context
+	path string
+	then func()
+}
+
+func (c afterFile) Err() error {
+	if !isGone(c.path) {
+		c.then()
+	}
+	return nil
+}
+
+func TestHarmlessChangesInDataset(t *testing.T) {
+	dir := WithoutLinks(t.TempDir())
+	const before = `cd "$0"; mkdir t; printf 1 >t/table.f0; ln -s t/table.f0 best`
+	if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	d := newDelivery(dir, "", "t/table.dat=1 t/table.info=1 t/table.f0=1 best=1 seen=1 last=1")
+	for i, f := range d.Files {
+		f.Modified = time.Now().Add(time.Duration(i-60) * time.Second)
+	}
+
+	read := func() { _ = os.WriteFile(filepath.Join(dir, "t", TableLock), []byte("reader"), 0o644) }
+	if _, err := d.Run(afterFile{t.Context(), filepath.Join(dir, "seen"), read}); err != nil {
+		t.Errorf("with a reader of the table and a link into it: got %v, want no error", err)
+	}
+}
+
+type deliveredRow struct{}
+
+func (deliveredRow) Begin() (bool, error) { return true, nil }
+func (deliveredRow) Finish() error        { return nil }
+
+func TestSupplementMixesNothing(t *testing.T) {
+	dir := WithoutLinks(t.TempDir())
+	const before = `cd "$0"; mkdir z same; printf m | tee z/.zarray >same/.zarray; printf b | tee z/0 >c.db`
+	if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	d := newDelivery(dir, "", "z/.zarray=m z/0=a z/1=a c.db=a c.db-wal=a same/.zarray=m same/0=a plain=a")
+	d.Row = deliveredRow{}
+	report, err := d.Run(t.Context())
+
+	const want = "c.db=b plain=a same/.zarray=m same/0=a z/.zarray=m z/0=b"
+	if got := strings.Join(filesIn(dir, "."), " "); err != nil || got != want {
+		t.Errorf("got %s and the error %v, want %s", got, err, want)
+	}
+	if got := report[KeptChanged]; !slices.Equal(got, []string{filepath.Join(dir, "z"), filepath.Join(dir, "c.db")}) {
+		t.Errorf("got a warning about %v, want one about z and c.db", got)
 	}
 }

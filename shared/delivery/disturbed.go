@@ -12,7 +12,7 @@ import (
 )
 
 // This file notices that another program has disturbed a delivery. A delivery into a parent or a child of Dir can do
-// that, because it has another lock. Each delivery checks after its last change, so the later one sees any mixture.
+// that, unless both have the same Turns.
 
 // ErrDisturbed means that the files are not as the delivery has left them. It must be repeated.
 var ErrDisturbed = errors.New("another program changed it while the job's files were being written, so they may be " +
@@ -30,7 +30,7 @@ type watch struct {
 	placed   []string
 }
 
-func (r *run) beginWatch() error {
+func (r *run) beginWatch() {
 	r.watch.stamps = map[stamp]bool{}
 	for dir := range r.datasets {
 		if !r.isInDataset(dir) {
@@ -42,7 +42,6 @@ func (r *run) beginWatch() error {
 			r.watch.stamps[s] = true
 		}
 	}
-	return nil
 }
 
 func (w *watch) add(path string) {
@@ -50,7 +49,7 @@ func (w *watch) add(path string) {
 	if len(w.datasets) == 0 {
 		return
 	}
-	if info, err := os.Lstat(path); err == nil {
+	if info, err := os.Stat(path); err == nil { // the target of an identical link has got a new time
 		w.stamps[stampOf(info)] = true
 	}
 }
@@ -77,7 +76,7 @@ func stampsBelow(dir string) (stamps []stamp) {
 		case err != nil:
 		case e.IsDir() && isOwn(e.Name()):
 			return fs.SkipDir
-		case !e.IsDir() && !isOwn(e.Name()) && !filelist.IsDesktopFile(e.Name()):
+		case !e.IsDir() && !isOwn(e.Name()) && e.Name() != TableLock && !filelist.IsDesktopFile(e.Name()):
 			if info, err := e.Info(); err == nil {
 				stamps = append(stamps, stampOf(info))
 			}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"consort/shared/definition"
 	"consort/shared/filelock"
 	"consort/shared/retry"
@@ -47,6 +49,32 @@ func lock(ctx context.Context, dir string, waiting func()) (unlock func(), _ err
 			return nil, fmt.Errorf("write to %s: %w", dir, err)
 		}
 	}
+}
+
+// turn lets only one delivery of this process poll for the lock of Delivery.Turns.
+var turn = semaphore.NewWeighted(1)
+
+// takeTurn waits for the lock of dir. If dir cannot be locked, it continues, and only checkWatch protects the delivery.
+func takeTurn(ctx context.Context, dir string, waiting func()) (end func(), _ error) {
+	if dir == "" || os.MkdirAll(dir, 0o700) != nil {
+		return func() {}, nil
+	}
+	if turn.Acquire(ctx, 1) != nil {
+		return nil, context.Cause(ctx)
+	}
+	if waiting != nil {
+		defer time.AfterFunc(2*time.Second, waiting).Stop() // most turns take milliseconds
+	}
+
+	unlock, err := lock(ctx, dir, nil)
+	if err != nil {
+		turn.Release(1)
+		return func() {}, context.Cause(ctx)
+	}
+	return func() {
+		unlock()
+		turn.Release(1)
+	}, nil
 }
 
 // tryLock returns nil if another delivery has the lock, or has just removed the file.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -73,7 +74,8 @@ func (a *App) insist(format string, args ...any) {
 // topicOf returns the beginning of the line that lists the files with an outcome.
 func topicOf(o delivery.Outcome) fileTopic {
 	text := o.String()
-	if o == delivery.BesideEdited || o == delivery.BesideProtected || o == delivery.Leftover {
+	switch o {
+	case delivery.BesideEdited, delivery.BesideProtected, delivery.Leftover, delivery.KeptChanged:
 		return warningTopic(text)
 	}
 	return fileTopic{text: strings.ToUpper(text[:1]) + text[1:]}
@@ -157,7 +159,10 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 	out.Download = func(staging string, wanted map[int]string) error {
 		return f.download(ctx, &out, members, staging, wanted)
 	}
-	out.Waiting = func() { f.notify("Waiting for another command that is saving files in %s.", dir) }
+	out.Waiting = func() { f.notify("Waiting for another download before saving files in %s.", dir) }
+	if f.stateDir() != "" {
+		out.Turns = filepath.Join(f.stateDir(), "downloads")
+	}
 	return out, nil
 }
 

@@ -22,12 +22,14 @@ type Outputs struct {
 	// Download writes some of Files into a directory. names has their names there, by their positions in Files.
 	Download func(dir string, names map[int]string) error
 	Waiting  func() // see delivery.Delivery
+	Turns    string // likewise
 }
 
 // Deliver puts the outputs of a job into a directory. sweep is the name of a row's sweep, or "".
 func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (delivery.Report, []Withheld, error) {
 	d := o.newDelivery(dir, out.Job)
 	d.Waiting = out.Waiting
+	d.Turns = out.Turns
 	row := &rowMarker{dir: dir, RowFolder: RowFolder{Sweep: sweep, Job: out.Job.ID, Files: map[string]string{}}}
 	if sweep != "" {
 		d.Row = row
