@@ -107,8 +107,8 @@ func (o Outcome) String() string {
 		MovedAway: "outputs of an earlier run that this job did not write again were moved to",
 		Leftover:  "these older files are next to the job's outputs, but the job neither received nor wrote them",
 		Removed:   "outputs of earlier jobs that the script removed or renamed were moved to",
-		KeptChanged: "these datasets were changed after their download, so their missing files were not restored; to get " +
-			"the job's version, move them away and repeat the command",
+		KeptChanged: "these datasets or databases were changed after their download, so their missing files were not " +
+			"restored; to get the job's version, move them away and repeat the command",
 	}[o]
 }
 
@@ -155,7 +155,7 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	}
 	defer unlock()
 
-	return r.report, inSequence(r.begin, r.fetch, r.changeFiles, r.finish)
+	return r.report, inSequence(r.begin, r.skipChangedSets, r.fetch, r.changeFiles, r.finish)
 }
 
 func inSequence(steps ...func() error) error {
@@ -175,7 +175,7 @@ func (r *run) changeFiles() error {
 	defer endTurn()
 
 	r.beginWatch()
-	return inSequence(r.moveRemoved, r.clear, r.putAll, r.checkWatch)
+	return inSequence(r.skipChangedSets, r.moveRemoved, r.clear, r.putAll, r.checkWatch)
 }
 
 func (r *run) begin() error {
@@ -185,11 +185,6 @@ func (r *run) begin() error {
 			return err
 		}
 		r.ownsDir = !isDelivered
-		if isDelivered { // only missing files are added
-			r.skipChangedSets()
-			r.datasets = nil
-			r.databases = nil
-		}
 	}
 
 	for i, f := range r.Files {

@@ -256,20 +256,40 @@ func (deliveredRow) Begin() (bool, error) { return true, nil }
 func (deliveredRow) Finish() error        { return nil }
 
 func TestSupplementMixesNothing(t *testing.T) {
-	dir := WithoutLinks(t.TempDir())
-	const before = `cd "$0"; mkdir z same; printf m | tee z/.zarray >same/.zarray; printf b | tee z/0 >c.db`
-	if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	d := newDelivery(dir, "", "z/.zarray=m z/0=a z/1=a c.db=a c.db-wal=a same/.zarray=m same/0=a plain=a")
-	d.Row = deliveredRow{}
-	report, err := d.Run(t.Context())
+	const store = "z/.zarray=m z/0=a z/1=a"
+	for _, c := range []struct{ name, before, meanwhile, outputs, want, warned string }{
+		{"missing chunk", "printf a >z/0", "", store, store, ""},
+		{"changed chunk", "printf b >z/0", "", store, "z/.zarray=m z/0=b", "z"},
+		{"changed and complete", "printf b | tee z/0 >z/1", "", store + " zz=a", "z/.zarray=m z/0=b z/1=b zz=a", ""},
+		{"new chunk", "printf a | tee z/0 >z/2", "", store, "z/.zarray=m z/0=a z/2=a", "z"},
+		{"changed during the download", "printf a >z/0", "printf bb >z/0", store, "z/.zarray=m z/0=bb", "z"},
+		{"lock of a reader", "printf b >z/table.lock", "", store + " z/table.lock=a", store + " z/table.lock=b", ""},
+		{"changed database", "rm -r z; printf b >c.db", "", "c.db=a c.db-wal=a", "c.db=b", "c.db"},
+		{"other journal", "rm -r z; printf b >c.db-wal", "", "c.db=a", "c.db-wal=b", "c.db-wal"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := WithoutLinks(t.TempDir())
+			shell := func(lines string) {
+				if out, err := exec.Command("sh", "-ec", `cd "$0"; `+lines, dir).CombinedOutput(); err != nil {
+					t.Fatalf("%v: %s", err, out)
+				}
+			}
+			shell("mkdir z; printf m >z/.zarray; " + c.before)
+			d := newDelivery(dir, "", c.outputs)
+			d.Row = deliveredRow{}
+			fetch := d.Fetch
+			d.Fetch = func(staging string, files []*File) error {
+				shell(c.meanwhile)
+				return fetch(staging, files)
+			}
 
-	const want = "c.db=b plain=a same/.zarray=m same/0=a z/.zarray=m z/0=b"
-	if got := strings.Join(filesIn(dir, "."), " "); err != nil || got != want {
-		t.Errorf("got %s and the error %v, want %s", got, err, want)
-	}
-	if got := report[KeptChanged]; !slices.Equal(got, []string{filepath.Join(dir, "z"), filepath.Join(dir, "c.db")}) {
-		t.Errorf("got a warning about %v, want one about z and c.db", got)
+			report, err := d.Run(t.Context())
+			if got := strings.Join(filesIn(dir, "."), " "); err != nil || got != c.want {
+				t.Errorf("got %s and the error %v, want %s", got, err, c.want)
+			}
+			if got := strings.TrimPrefix(strings.Join(report[KeptChanged], " "), dir+"/"); got != c.warned {
+				t.Errorf("got a warning about %q, want one about %q", got, c.warned)
+			}
+		})
 	}
 }

@@ -69,21 +69,27 @@ func (r *run) checkWatch() error {
 	return nil
 }
 
-// stampsBelow leaves out what it cannot read.
 func stampsBelow(dir string) (stamps []stamp) {
-	_ = filepath.WalkDir(dir+string(filepath.Separator), func(_ string, e fs.DirEntry, err error) error {
+	walkDataset(dir, func(_ string, e fs.DirEntry) {
+		if info, err := e.Info(); err == nil {
+			stamps = append(stamps, stampOf(info))
+		}
+	})
+	return stamps
+}
+
+// walkDataset visits the files that make up a dataset. It leaves out what it cannot read.
+func walkDataset(dir string, visit func(path string, e fs.DirEntry)) {
+	_ = filepath.WalkDir(dir+string(filepath.Separator), func(path string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 		case e.IsDir() && isOwn(e.Name()):
 			return fs.SkipDir
 		case !e.IsDir() && !isOwn(e.Name()) && e.Name() != TableLock && !filelist.IsDesktopFile(e.Name()):
-			if info, err := e.Info(); err == nil {
-				stamps = append(stamps, stampOf(info))
-			}
+			visit(path, e)
 		}
 		return nil
 	})
-	return stamps
 }
 
 // hasVanished reports whether an action has failed because somebody has just removed a path.

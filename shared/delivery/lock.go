@@ -59,11 +59,11 @@ func takeTurn(ctx context.Context, dir string, waiting func()) (end func(), _ er
 	if dir == "" || os.MkdirAll(dir, 0o700) != nil {
 		return func() {}, nil
 	}
-	if turn.Acquire(ctx, 1) != nil {
-		return nil, context.Cause(ctx)
-	}
 	if waiting != nil {
 		defer time.AfterFunc(2*time.Second, waiting).Stop() // most turns take milliseconds
+	}
+	if turn.Acquire(ctx, 1) != nil {
+		return nil, context.Cause(ctx)
 	}
 
 	unlock, err := lock(ctx, dir, nil)

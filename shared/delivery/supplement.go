@@ -1,43 +1,87 @@
 package delivery
 
 import (
+	"context"
+	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 )
 
-// skipChangedSets leaves out the datasets and databases of a row that somebody has changed since the row's delivery.
-// Adding their missing files would mix two versions.
-func (r *run) skipChangedSets() {
-	isChanged := map[string]bool{}
+// This file is for a row whose directory has got its job's files before, and now lacks some. A set is a dataset, or a
+// database with its journals.
+
+// skipChangedSets leaves out the sets that somebody has changed since. Adding their missing files would mix two versions.
+func (r *run) skipChangedSets() error {
+	if !r.isSupplement() {
+		return nil
+	}
+	members := map[string][]*File{}
 	for _, f := range r.Files {
-		set := r.setOf(f.Path)
-		if set == "" || isChanged[set] || filepath.Base(f.Path) == TableLock {
-			continue
-		}
-		if old := r.look(f.Path); old != nil && !r.isIdentical(f, old) {
-			isChanged[set] = true
-			r.tell(KeptChanged, set)
+		if set := r.setOf(f.Path); set != "" {
+			members[set] = append(members[set], f)
 		}
 	}
 
-	isSkipped := func(path string) bool { return isChanged[r.setOf(path)] }
+	isChanged := map[string]bool{}
+	for _, set := range slices.Sorted(maps.Keys(members)) {
+		isChanged[set] = slices.ContainsFunc(members[set], r.differs) || r.hasOtherFiles(set)
+		if err := context.Cause(r.ctx); err != nil { // the comparison was interrupted
+			return err
+		}
+		if isChanged[set] && slices.ContainsFunc(members[set], func(f *File) bool { return isGone(f.Path) }) {
+			r.report[KeptChanged] = append(r.report[KeptChanged], r.existingWithJournals(set)...)
+		}
+	}
+
 	rest := *r.Delivery
-	rest.Files = slices.DeleteFunc(slices.Clone(rest.Files), func(f *File) bool { return isSkipped(f.Path) })
-	rest.Folders = slices.DeleteFunc(slices.Clone(rest.Folders), isSkipped)
+	rest.Files = slices.DeleteFunc(slices.Clone(rest.Files), func(f *File) bool {
+		return isChanged[r.setOf(f.Path)] || filepath.Base(f.Path) == TableLock && !isGone(f.Path)
+	})
+	rest.Folders = slices.DeleteFunc(slices.Clone(rest.Folders), func(dir string) bool { return isChanged[r.setOf(dir)] })
 	r.Delivery = &rest
+	return nil
 }
 
 // setOf returns the outermost dataset of a path, or its database if that has a journal, or "".
 func (r *run) setOf(path string) (set string) {
-	if r.databases[path] {
-		set = path
-	} else if r.databases[DatabaseOf(path)] {
-		set = DatabaseOf(path)
-	}
 	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if r.datasets[dir] {
 			set = dir
 		}
 	}
-	return set
+
+	switch {
+	case set != "":
+		return set
+	case r.databases[DatabaseOf(path)]:
+		return DatabaseOf(path)
+	case r.databases[path], isGone(path) && r.existingWithJournals(path) != nil:
+		return path
+	}
+	return ""
+}
+
+func (r *run) differs(f *File) bool {
+	old := r.look(f.Path)
+	return old != nil && filepath.Base(f.Path) != TableLock && !r.isIdentical(f, old)
+}
+
+// hasOtherFiles reports whether a set has a file here that the job has not written.
+func (r *run) hasOtherFiles(set string) bool {
+	paths := r.existingWithJournals(set)
+	if r.datasets[set] {
+		paths = nil
+		walkDataset(set, func(path string, _ fs.DirEntry) { paths = append(paths, path) })
+	}
+	return slices.ContainsFunc(paths, func(path string) bool { return !r.isOutput(path) && !r.others[path] })
+}
+
+func (r *run) existingWithJournals(path string) (existing []string) {
+	for _, suffix := range append([]string{""}, JournalSuffixes...) {
+		if r.look(path+suffix) != nil {
+			existing = append(existing, path+suffix)
+		}
+	}
+	return existing
 }

@@ -161,7 +161,7 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 	}
 	out.Waiting = func() { f.notify("Waiting for another download before saving files in %s.", dir) }
 	if f.stateDir() != "" {
-		out.Turns = filepath.Join(f.stateDir(), "downloads")
+		out.Turns = filepath.Join(f.stateDir(), "download-lock")
 	}
 	return out, nil
 }
