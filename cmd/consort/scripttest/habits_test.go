@@ -106,7 +106,7 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	held := idOf("--hold -J held")
 	waiting := ada.ok("export SBATCH_JOB_NAME=fit_z0.5; " + submit + "--parsable 2>/dev/null -d afterok:" + held)
 	other := idOf("-J fit_z0.7 -d afterok:" + held)
-	array := idOf("-J fit_z0.5 --array=1-2 --name nights -d afterok:" + held)
+	array := idOf("-J fit_z0.5 --array=1-2 --name turns -d afterok:" + held)
 	otherArray := idOf("-J fit_z0.7 --array=1-2 -d afterok:" + held)
 
 	first := idOf("-J fit_z0.5 -d singleton")
