@@ -149,7 +149,7 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 		return r.report, nil
 	}
 
-	unlock, err := lock(ctx, d.Dir, d.Waiting)
+	unlock, err := lock(ctx, d.Dir, lockFile, d.Waiting)
 	if err != nil {
 		return r.report, err
 	}

@@ -197,7 +197,7 @@ func TestTurns(t *testing.T) {
 			ended <- err
 		}()
 		<-fetched
-		if f, _ := tryLock(openRoot(t, inner.Turns)); f != nil {
+		if f, _ := tryLock(openRoot(t, inner.Turns), turnFile); f != nil {
 			t.Error("the lock of Turns is free while files are placed, want it taken")
 			f.Close()
 		}
@@ -207,6 +207,19 @@ func TestTurns(t *testing.T) {
 	err = errors.Join(err, <-ended)
 	if got, want := strings.Join(filesIn(inner.Dir, "z"), " "), "z/0=b z/zarr.json=m"; err != nil || got != want {
 		t.Errorf("got %s and the error %v, want %s", got, err, want)
+	}
+}
+
+func TestDeliveryIntoTurns(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	d := newDelivery(WithoutLinks(t.TempDir()), "", "z/0=a")
+	d.Turns = d.Dir
+	d.Waiting = cancel
+
+	_, err := d.Run(ctx)
+	if got, want := strings.Join(filesIn(d.Dir, "z"), " "), "z/0=a"; err != nil || got != want {
+		t.Errorf("got %s and the error %v, want %s without a wait for the delivery's own lock", got, err, want)
 	}
 }
 

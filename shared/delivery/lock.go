@@ -15,10 +15,14 @@ import (
 	"consort/shared/retry"
 )
 
-const lockFile = definition.ReservedDir + "-lock"
+// The locks of Dir and of Turns have different names, so that a delivery into Turns does not wait for itself.
+const (
+	lockFile = definition.ReservedDir + "-lock"
+	turnFile = definition.ReservedDir + "-turn"
+)
 
-// lock creates a directory, and waits until no other delivery uses it.
-func lock(ctx context.Context, dir string, waiting func()) (unlock func(), _ error) {
+// lock creates a directory, and waits until no other delivery has the lock with this name in it.
+func lock(ctx context.Context, dir, name string, waiting func()) (unlock func(), _ error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, err
 	}
@@ -29,10 +33,10 @@ func lock(ctx context.Context, dir string, waiting func()) (unlock func(), _ err
 
 	pause := retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
-		f, err := tryLock(root)
+		f, err := tryLock(root, name)
 		if f != nil {
 			return func() {
-				_ = root.Remove(lockFile) // or the next delivery uses the file again
+				_ = root.Remove(name) // or the next delivery uses the file again
 				f.Close()
 				root.Close()
 			}, nil
@@ -66,7 +70,7 @@ func takeTurn(ctx context.Context, dir string, waiting func()) (end func(), _ er
 		return nil, context.Cause(ctx)
 	}
 
-	unlock, err := lock(ctx, dir, nil)
+	unlock, err := lock(ctx, dir, turnFile, nil)
 	if err != nil {
 		turn.Release(1)
 		return func() {}, context.Cause(ctx)
@@ -78,10 +82,10 @@ func takeTurn(ctx context.Context, dir string, waiting func()) (end func(), _ er
 }
 
 // tryLock returns nil if another delivery has the lock, or has just removed the file.
-func tryLock(root *os.Root) (*os.File, error) {
-	f, err := root.OpenFile(lockFile, os.O_RDWR|os.O_CREATE, 0o666)
+func tryLock(root *os.Root, name string) (*os.File, error) {
+	f, err := root.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o666)
 	if errors.Is(err, fs.ErrPermission) {
-		f, _ = root.Open(lockFile) // it can belong to a colleague
+		f, _ = root.Open(name) // it can belong to a colleague
 	}
 	if f == nil {
 		return nil, err
@@ -89,7 +93,7 @@ func tryLock(root *os.Root) (*os.File, error) {
 
 	if filelock.Try(f) {
 		opened, _ := f.Stat()
-		current, _ := root.Stat(lockFile)
+		current, _ := root.Stat(name)
 		if os.SameFile(opened, current) {
 			return f, nil
 		}
