@@ -33,6 +33,27 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestJobName(t *testing.T) {
+	for _, c := range []struct{ script, variable, arguments, want string }{
+		{"#SBATCH -t 1", "", "", ""},
+		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -J b", "", "", "a"},
+		{"#BSUB -J b\n#SBATCH -J a", "", "", "b"},
+		{"#PBS -l nodes=1 -N 'p q' # -N r\n#BSUB -J b\n#SBATCH -J a", "", "", "p q"},
+		{"#PBS -Np\n#PBS -J 1-3", "", "", "p"},
+		{"#PBS -N p\n#SBATCH -J a", "", "--ignore-pbs", "a"},
+		{"#PBS -N p\n#SBATCH -J a", "SBATCH_IGNORE_PBS", "", "a"},
+		{"#PBS -N p", "SBATCH_JOB_NAME", "", "v"},
+		{"#PBS -N p", "SBATCH_JOB_NAME", "-J c", "c"},
+	} {
+		header, _ := Parse(c.script)
+		arguments, _, _ := ParseArguments(strings.Fields(c.arguments), nil)
+		getenv := func(name string) string { return map[string]string{c.variable: "v"}[name] }
+		if got := JobName(header, getenv, arguments); got != c.want {
+			t.Errorf("%+v gives the name %q, want %q", c, got, c.want)
+		}
+	}
+}
+
 func TestValues(t *testing.T) {
 	for text, want := range map[string]int64{
 		"5": 300, "5:01": 360, "2:00:00": 7200, "1-2": 93600, "0-1:30": 5400, "1-0:0:60": 86460, "UNLIMITED": 0, "2h": 0,

@@ -42,11 +42,16 @@ func directives(arguments []string) []string {
 	return sbatch.Header{Options: options}.Lines()
 }
 
-// valueOf returns the value of an option that sbatch will use, or "". sbatch itself reports options that cannot be read.
-func valueOf(s *batch.JobScript, name string, variables ...string) (value string) {
-	header, _ := sbatch.Parse(strings.Join(s.Header, "\n"))
-	arguments, _, _ := sbatch.ParseArguments(s.Arguments, nil)
+// optionsOf leaves out the options that cannot be read, because sbatch itself reports them.
+func optionsOf(s *batch.JobScript) (header sbatch.Header, arguments []sbatch.Option) {
+	header, _ = sbatch.Parse(strings.Join(s.Header, "\n"))
+	arguments, _, _ = sbatch.ParseArguments(s.Arguments, nil)
+	return header, arguments
+}
 
+// valueOf returns the value of an option that sbatch will use, or "".
+func valueOf(s *batch.JobScript, name string, variables ...string) (value string) {
+	header, arguments := optionsOf(s)
 	options := header.Options
 	for _, variable := range variables {
 		if given, isSet := lookup(s.Env, variable); isSet {
@@ -71,7 +76,14 @@ func lookup(env []string, name string) (value string, isSet bool) {
 }
 
 // ScriptName returns the name that a job script will have in Slurm.
-func ScriptName(s *batch.JobScript) string { return valueOf(s, "job-name", "SBATCH_JOB_NAME") }
+func ScriptName(s *batch.JobScript) string {
+	header, arguments := optionsOf(s)
+	getenv := func(name string) string {
+		value, _ := lookup(s.Env, name)
+		return value
+	}
+	return sbatch.JobName(header, getenv, arguments)
+}
 
 // IsSingleton reports whether Slurm will let a job script wait for the earlier jobs of its name.
 func IsSingleton(s *batch.JobScript) bool {

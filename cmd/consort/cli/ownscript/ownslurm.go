@@ -49,23 +49,19 @@ func (s *Script) leaveToSlurm() error {
 	a.Options = nil
 	s.runsOnce = true
 
-	var ofShell []sbatch.Option
-	if name := s.variables["SBATCH_JOB_NAME"]; name != "" {
-		ofShell = []sbatch.Option{{Name: "job-name", Value: name}}
-	}
 	first := map[string]sbatch.Option{}
-	for _, o := range slices.Concat(sbatch.FirstComponent(header.Options), ofShell, sbatch.FirstComponent(arguments)) {
+	for _, o := range slices.Concat(sbatch.FirstComponent(header.Options), sbatch.FirstComponent(arguments)) {
 		first[o.Name] = o
 	}
 	s.describeRequest(first)
+	s.Label = sbatch.JobName(header, func(name string) string { return s.variables[name] }, arguments)
+	s.Batch.JobName = cmp.Or(s.Label, s.Batch.JobName)
 	return nil
 }
 
 // describeRequest copies into Consort's own fields what lists, pages and reproductions need to know.
 func (s *Script) describeRequest(options map[string]sbatch.Option) {
 	s.RunLimit = min(sbatch.Seconds(options["time"].Value), LongestRun)
-	s.Label = options["job-name"].Value
-	s.Batch.JobName = cmp.Or(s.Label, s.Batch.JobName)
 
 	if tasks := amount(options["ntasks"]); tasks > 0 && tasks < amount(options["nodes"]) { // Slurm takes fewer nodes
 		options["nodes"] = options["ntasks"]
