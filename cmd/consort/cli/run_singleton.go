@@ -24,6 +24,11 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	if !s.IsSingleton || s.Account.Name == "" || s.Batch == nil {
 		return nil
 	}
+	if s.Array != nil {
+		r.insist("Warning: with --dependency=singleton, the tasks of this array run one at a time, because each " +
+			"task is a Slurm job of its own. To run them together, use --dependency=afterany:JOB instead.")
+	}
+
 	namesakes, err := r.findNamesakes(ctx)
 	if err != nil {
 		return err
@@ -38,10 +43,7 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	switch {
 	case len(namesakes) == 0:
 	case s.Sweep != "" || r.asked.IsRepeatable || s.HasAlternatives:
-		const option = " --after " + setting.AfterAny + ":"
-		r.insist("Warning: --dependency=singleton cannot wait for jobs or array tasks that are not yet in Slurm's "+
-			"queue. To wait for them too, abort this submission, and make a new one with%s",
-			option+strings.Join(namesakes, option))
+		r.warnOfNamesakes(namesakes)
 	default:
 		for _, target := range namesakes {
 			r.job.Settings.After = append(r.job.Settings.After, setting.AfterAny+":"+target)
@@ -49,6 +51,16 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 		r.insist("Because of --dependency=singleton, the job waits for %s.", ownscript.Some(namesakes))
 	}
 	return nil
+}
+
+func (r *scriptRun) warnOfNamesakes(namesakes []string) {
+	const option = " --after " + setting.AfterAny + ":"
+	advice := option + strings.Join(namesakes, option)
+	if r.flags.key != "" {
+		advice = " another --key and" + advice
+	}
+	r.insist("Warning: --dependency=singleton cannot wait for jobs or array tasks that are not yet in Slurm's "+
+		"queue. To wait for them too, abort this submission, and make a new one with%s", advice)
 }
 
 // awaitsEndOf reports whether the user has made the job wait until a job or a whole sweep has ended.
@@ -124,10 +136,18 @@ func (r *scriptRun) isWaitingNamesake(ctx context.Context, id string) (bool, err
 	}
 
 	awaitsInput := slices.ContainsFunc(job.Inputs, func(in userapi.Input) bool { return in.Awaited })
-	if job.Sweep != "" || job.After == nil && !awaitsInput {
+	mayBeOvertaken := job.After != nil || awaitsInput || job.Priority < r.priority()
+	if job.Sweep != "" || !mayBeOvertaken {
 		return false, nil
 	}
 	return r.hasSameName(ctx, job.Definition, job.DefinitionVersion)
+}
+
+func (r *scriptRun) priority() int32 {
+	if given := r.job.Settings.Priority; given != nil {
+		return *given
+	}
+	return 0
 }
 
 // hasSameName reports whether a definition is a job script for the same site, with the same name in Slurm.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"consort/agent/batch/sitetest"
+	"consort/coordinator/coordtest"
 	"consort/shared/testenv"
 )
 
@@ -80,6 +81,7 @@ func TestHabits(t *testing.T) {
 	t.Run("large jobs", c.queuesLargeJobs)
 	t.Run("order of singletons", c.keepsSingletonsInOrder)
 	t.Run("singleton after waiting jobs", c.singletonAwaitsNamesakes)
+	t.Run("singleton with a priority", c.singletonIgnoresPriority)
 }
 
 // keepsSingletonsInOrder submits a job whose many files take long to prepare, and then a job without such files.
@@ -118,12 +120,32 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	const tryArray = submit + "--test-only -J fit_z0.7 --array=1-2 -d singleton"
 	advice := "--after afterany:" + otherArray + " --after afterany:" + other
 	ada.ok(tryArray, advice)
-	ada.ok(tryArray+" "+advice, "!singleton")
+	ada.ok(tryArray+" "+advice, "!cannot wait", "run one at a time")
 	ada.ok(tryArray+",aftercorr:"+otherArray, advice)
 	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterok:1'", advice)
-	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!singleton")
+	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!cannot wait")
+	ada.ok("cd ~/turns; consort run --dry-run --sbatch=-Jfit_z0.7 --sbatch=-dsingleton --key k true", "another --key and "+advice)
+
+	const forPBS = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J other\n#PBS -N chain\n' | tee step1 >step2; consort sbatch `
+	step := ada.ok(forPBS + "--parsable -d afterok:" + held + " step1 2>/dev/null")
+	ada.ok(forPBS+"--test-only -d singleton step2", "waits for "+step+".")
+
 	ada.ok("consort job abort " + held)
 	ada.until(show + second + " | grep -q COMPLETED")
+}
+
+// singletonIgnoresPriority lets jobs wait for their site, where a higher priority would change their order.
+func (c *cluster) singletonIgnoresPriority(t *testing.T) {
+	u := c.laptop.in(t)
+	u.ok(`mkdir ~/urgent; printf '#!/bin/sh\n#SBATCH -J urgent -d singleton\n' >~/urgent/job`)
+	const site = "consort --token " + coordtest.Operator + " site "
+	u.ok(site + "drain tycho.alice")
+	defer u.ok(site + "resume tycho.alice")
+
+	const run = "cd ~/urgent; consort run --detach "
+	first := u.ok(run + "job 2>/dev/null")
+	u.ok(run+"job", "!"+first)
+	u.ok(run+"--priority 5 job", "Because of --dependency=singleton", first)
 }
 
 // queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.
