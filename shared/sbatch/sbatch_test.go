@@ -33,23 +33,49 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func newRequest(script, variable, arguments string) Request {
+	header, _ := Parse(script)
+	options, _, _ := ParseArguments(strings.Fields(arguments), nil)
+	given, value, _ := strings.Cut(variable, "=")
+	getenv := func(name string) string { return map[string]string{given: value}[name] }
+	return Request{Header: header, Getenv: getenv, Arguments: options}
+}
+
 func TestJobName(t *testing.T) {
 	for _, c := range []struct{ script, variable, arguments, want string }{
 		{"#SBATCH -t 1", "", "", ""},
 		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -J b", "", "", "a"},
-		{"#BSUB -J b\n#SBATCH -J a", "", "", "b"},
-		{"#PBS -l nodes=1 -N 'p q' # -N r\n#BSUB -J b\n#SBATCH -J a", "", "", "p q"},
+		{"#BSUB -J b\n#PBS -N p\n#SBATCH -J a", "", "", "b"},
+		{"#BSUB -n 1\n#PBS -N p\n#SBATCH -J a", "", "", "a"},
+		{"#PBS -l nodes=1 -N 'p q' # -N r\n#SBATCH -J a", "", "", "p q"},
 		{"#PBS -Np\n#PBS -J 1-3", "", "", "p"},
+		{"#PBS -VN p", "", "", "p"},
+		{"#PBS --job_name=p", "", "", "p"},
+		{"#PBS -N -Nx", "", "", "-Nx"},
 		{"#PBS -N p\n#SBATCH -J a", "", "--ignore-pbs", "a"},
-		{"#PBS -N p\n#SBATCH -J a", "SBATCH_IGNORE_PBS", "", "a"},
-		{"#PBS -N p", "SBATCH_JOB_NAME", "", "v"},
-		{"#PBS -N p", "SBATCH_JOB_NAME", "-J c", "c"},
+		{"#PBS -N p\n#SBATCH -J a", "SBATCH_IGNORE_PBS=1", "", "a"},
+		{"#PBS -N p\n#SBATCH -J a", "SBATCH_IGNORE_PBS=0", "", "p"},
+		{"#PBS -N p", "SBATCH_JOB_NAME=v", "", "v"},
+		{"#PBS -N p", "SBATCH_JOB_NAME=v", "-J c", "c"},
 	} {
-		header, _ := Parse(c.script)
-		arguments, _, _ := ParseArguments(strings.Fields(c.arguments), nil)
-		getenv := func(name string) string { return map[string]string{c.variable: "v"}[name] }
-		if got := JobName(header, getenv, arguments); got != c.want {
+		if got := newRequest(c.script, c.variable, c.arguments).JobName(); got != c.want {
 			t.Errorf("%+v gives the name %q, want %q", c, got, c.want)
+		}
+	}
+}
+
+func TestSingleton(t *testing.T) {
+	for _, c := range []struct{ script, arguments, want string }{
+		{"#SBATCH -d afterok:1,SINGLETON", "", "true false"},
+		{"#SBATCH -d singleton?afterok:1", "", "true true"},
+		{"#SBATCH -d singleton", "-d afterok:1", "false false"},
+		{"#SBATCH -d singleton\n#SBATCH hetjob\n#SBATCH -d afterany:1", "", "true false"},
+		{"", "-n1 : -d singleton", "true false"},
+		{"#PBS -W depend=singleton", "", "true false"},
+		{"#PBS -W depend=singleton", "--ignore-pbs", "false false"},
+	} {
+		if got := fmt.Sprint(newRequest(c.script, "", c.arguments).Singleton()); got != c.want {
+			t.Errorf("%+v gives %s, want %s", c, got, c.want)
 		}
 	}
 }

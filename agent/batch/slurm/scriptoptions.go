@@ -42,23 +42,27 @@ func directives(arguments []string) []string {
 	return sbatch.Header{Options: options}.Lines()
 }
 
-// optionsOf leaves out the options that cannot be read, because sbatch itself reports them.
-func optionsOf(s *batch.JobScript) (header sbatch.Header, arguments []sbatch.Option) {
-	header, _ = sbatch.Parse(strings.Join(s.Header, "\n"))
-	arguments, _, _ = sbatch.ParseArguments(s.Arguments, nil)
-	return header, arguments
+// requestOf leaves out the options that cannot be read, because sbatch itself reports them.
+func requestOf(s *batch.JobScript) sbatch.Request {
+	header, _ := sbatch.Parse(strings.Join(s.Header, "\n"))
+	arguments, _, _ := sbatch.ParseArguments(s.Arguments, nil)
+	getenv := func(name string) string {
+		value, _ := lookup(s.Env, name)
+		return value
+	}
+	return sbatch.Request{Header: header, Getenv: getenv, Arguments: arguments}
 }
 
 // valueOf returns the value of an option that sbatch will use, or "".
 func valueOf(s *batch.JobScript, name string, variables ...string) (value string) {
-	header, arguments := optionsOf(s)
-	options := header.Options
+	request := requestOf(s)
+	options := request.Header.Options
 	for _, variable := range variables {
 		if given, isSet := lookup(s.Env, variable); isSet {
 			options = append(options, sbatch.Option{Name: name, Value: given})
 		}
 	}
-	for _, o := range slices.Concat(options, arguments) {
+	for _, o := range slices.Concat(options, request.Arguments) {
 		if o.Name == name {
 			value = o.Value
 		}
@@ -76,18 +80,12 @@ func lookup(env []string, name string) (value string, isSet bool) {
 }
 
 // ScriptName returns the name that a job script will have in Slurm.
-func ScriptName(s *batch.JobScript) string {
-	header, arguments := optionsOf(s)
-	getenv := func(name string) string {
-		value, _ := lookup(s.Env, name)
-		return value
-	}
-	return sbatch.JobName(header, getenv, arguments)
-}
+func ScriptName(s *batch.JobScript) string { return requestOf(s).JobName() }
 
 // IsSingleton reports whether Slurm will let a job script wait for the earlier jobs of its name.
 func IsSingleton(s *batch.JobScript) bool {
-	return strings.Contains(strings.ToLower(valueOf(s, "dependency")), "singleton")
+	isSingleton, _ := requestOf(s).Singleton()
+	return isSingleton
 }
 
 // ScriptFiles returns the patterns of a job script's logs and input, with the names of job and user filled in.

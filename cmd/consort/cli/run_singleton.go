@@ -24,7 +24,7 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	if !s.IsSingleton || s.Account.Name == "" || s.Batch == nil {
 		return nil
 	}
-	if s.Array != nil {
+	if s.Array != nil && len(s.Array.Tasks) > 1 && s.Array.Parallel != 1 && !s.HasAlternatives {
 		r.insist("Warning: with --dependency=singleton, the tasks of this array run one at a time, because each " +
 			"task is a Slurm job of its own. To run them together, use --dependency=afterany:JOB instead.")
 	}

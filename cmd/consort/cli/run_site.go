@@ -17,6 +17,7 @@ import (
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/userkey"
+	"consort/shared/usertext"
 )
 
 // This file has what "consort run" does for a personal site.
@@ -131,7 +132,8 @@ func (r *scriptRun) applyScript() {
 		settings.RunLimit = cmp.Or(settings.RunLimit, &s.RunLimit)
 	}
 	if s.Label != "" && r.asked.Sweep == "" {
-		settings.Label = cmp.Or(settings.Label, &s.Label)
+		const maxRunID = 64 // of DALI; a name in Slurm can be longer
+		settings.Label = cmp.Or(settings.Label, new(usertext.ClipLetters(s.Label, maxRunID)))
 	}
 	s.Origin.AsWritten = r.account.AsWritten
 }

@@ -133,8 +133,6 @@ func (s *Script) readOwnOptions(context.Context) error {
 	if err != nil {
 		return j.refuse(*o, err)
 	}
-	s.IsSingleton = strings.Contains(strings.ToLower(forSlurm), "singleton")
-	s.HasAlternatives = strings.Contains(forSlurm, "?")
 	if after != nil {
 		s.After = after
 		j.take("dependency")

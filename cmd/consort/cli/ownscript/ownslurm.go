@@ -54,8 +54,12 @@ func (s *Script) leaveToSlurm() error {
 		first[o.Name] = o
 	}
 	s.describeRequest(first)
-	s.Label = sbatch.JobName(header, func(name string) string { return s.variables[name] }, arguments)
+
+	getenv := func(name string) string { return s.variables[name] }
+	request := sbatch.Request{Header: header, Getenv: getenv, Arguments: arguments}
+	s.Label = request.JobName()
 	s.Batch.JobName = cmp.Or(s.Label, s.Batch.JobName)
+	s.IsSingleton, s.HasAlternatives = request.Singleton()
 	return nil
 }
 

@@ -1,0 +1,128 @@
+package sbatch
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/shared/lazyregexp"
+)
+
+// Request has the sources from which sbatch takes options. Later sources override earlier ones: #SBATCH lines, the lines
+// for another batch system, the environment, and the command line.
+type Request struct {
+	Header    Header
+	Getenv    func(name string) string
+	Arguments []Option
+}
+
+// JobName returns the name of the job's first component, or "".
+func (r Request) JobName() string { return lastValue(r.components()[0], "job-name") }
+
+// Singleton reports whether the job waits for the earlier jobs of its name. isOptional means that another condition can
+// start the job earlier, as in "singleton?afterok:1".
+func (r Request) Singleton() (isSingleton, isOptional bool) {
+	isSeparator := func(c rune) bool { return c == ',' || c == '?' }
+	for _, options := range r.components() {
+		dependency := strings.ToLower(lastValue(options, "dependency"))
+		if slices.Contains(strings.FieldsFunc(dependency, isSeparator), "singleton") {
+			return true, strings.Contains(dependency, "?")
+		}
+	}
+	return false, false
+}
+
+// components returns the options for each component of a heterogeneous job. Any other job has one component.
+func (r Request) components() [][]Option {
+	all := splitComponents(r.Header.Options)
+	if !r.ignoresForeign() {
+		all[0] = append(all[0], r.Header.foreignOptions()...)
+	}
+	if name := r.Getenv("SBATCH_JOB_NAME"); name != "" {
+		all[0] = append(all[0], Option{Name: "job-name", Value: name})
+	}
+
+	for i, options := range splitComponents(r.Arguments) {
+		if i == len(all) {
+			all = append(all, nil)
+		}
+		all[i] = append(all[i], options...)
+	}
+	return all
+}
+
+func (r Request) ignoresForeign() bool {
+	variable := r.Getenv("SBATCH_IGNORE_PBS")
+	number, _ := strconv.Atoi(variable) // sbatch takes other words for "no"
+	if number != 0 || strings.EqualFold(variable, "yes") {
+		return true
+	}
+	isIgnorePBS := func(o Option) bool { return o.Name == "ignore-pbs" }
+	return slices.ContainsFunc(slices.Concat(r.Header.Options, r.Arguments), isIgnorePBS)
+}
+
+func splitComponents(options []Option) [][]Option {
+	all := [][]Option{nil}
+	for _, o := range options {
+		if o.Name == NextComponent {
+			all = append(all, nil)
+		} else {
+			all[len(all)-1] = append(all[len(all)-1], o)
+		}
+	}
+	return all
+}
+
+func lastValue(options []Option, name string) (value string) {
+	for _, o := range options {
+		if o.Name == name {
+			value = o.Value
+		}
+	}
+	return value
+}
+
+// foreignFlag matches a flag that foreignOptions needs, and its attached value. Flags without a value can precede it.
+var foreignFlag = lazyregexp.New(`^(?:--(job_name|attributes)=?|-[hIVxz]*([JNW]))(.*)`)
+
+// foreignOptions translates the job name and the dependency. sbatch reads #PBS lines only if there is no #BSUB line.
+func (h Header) foreignOptions() (options []Option) {
+	words := h.foreignWords("#BSUB")
+	nameFlag := "J"
+	if words == nil {
+		words = h.foreignWords("#PBS")
+		nameFlag = "N"
+	}
+
+	for i := 0; i < len(words); i++ {
+		m := foreignFlag.FindStringSubmatch(words[i])
+		if m == nil {
+			continue
+		}
+		flag := m[1] + m[2]
+		value := m[3]
+		if value == "" && i+1 < len(words) {
+			i++
+			value = words[i]
+		}
+
+		dependency, isDependency := strings.CutPrefix(value, "depend=")
+		switch {
+		case flag == nameFlag || flag == "job_name":
+			options = append(options, Option{Name: "job-name", Value: value})
+		case isDependency && (flag == "W" || flag == "attributes"):
+			options = append(options, Option{Name: "dependency", Value: dependency})
+		}
+	}
+	return options
+}
+
+func (h Header) foreignWords(prefix string) (words []string) {
+	for _, line := range h.Foreign {
+		if rest, isOfSystem := strings.CutPrefix(line, prefix); isOfSystem {
+			more, _ := split(rest) // sbatch reports an open quote
+			words = append(words, more...)
+		}
+	}
+	return words
+}
