@@ -160,9 +160,12 @@ var (
 	startDir    = regexp.MustCompile(`request WorkDir=(\S+)`)
 	moment      = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:]{8}`)
 	otherNumber = regexp.MustCompile(`(RunTime=|_PID=|_PORT=|Sid=[^:]*:)[\d:]+`)
+
+	// Slurm sends SIGCONT after a signal, and complains in the log if the script has exited before that.
+	lateSignal = regexp.MustCompile(`slurmstepd\S*: error: _handle_signal_container: failed signal 18 .*?No such process\\n`)
 )
 
-// normalise replaces ids, times and the job's directory.
+// normalise replaces ids, times and the job's directory, and removes a message that depends on timing.
 func normalise(facts []string) []string {
 	text := strings.Join(facts, "\n")
 	for _, m := range startDir.FindAllStringSubmatch(text, -1) {
@@ -171,6 +174,7 @@ func normalise(facts []string) []string {
 	for _, m := range arrayID.FindAllStringSubmatch(text, -1) {
 		text = strings.ReplaceAll(text, m[1], "ID")
 	}
+	text = lateSignal.ReplaceAllString(text, "")
 	text = jobID.ReplaceAllString(text, "ID")
 	text = moment.ReplaceAllString(text, "TIME")
 	text = otherNumber.ReplaceAllString(text, "${1}N")
