@@ -23,7 +23,7 @@ soak-model:
 soak-kills:
 	$(SOAK) -v=false -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
 soak-race: $(TOOLS)/gotestsum
-	$(TESTRUN) scripts/test-slow system-with-race ./... -vet off -timeout 3h -cpu 1
+	$(TESTRUN) scripts/test-slow system-with-race ./... -vet off -timeout 3h
 soak-race-programs: $(TOOLS)/gotestsum
 	$(TESTRUN) scripts/test-slow race ./cmd/consort/worldtest -vet off -timeout 3h -soak \
 		-skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS'

@@ -7,9 +7,10 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, KnownLeaks()...) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m), KnownLeaks()...) }
 
 // TestOneJob drives a job from its creation to its result over the real interfaces.
 func TestOneJob(t *testing.T) {

@@ -40,7 +40,7 @@ func HasRaceDetector() bool {
 
 // SimulatesTime reports whether a test in a folder uses simulated time.
 func SimulatesTime(dir string) bool {
-	use := regexp.MustCompile(`"testing/synctest"|coordtest\.FakeTime`)
+	use := regexp.MustCompile(`"testing/synctest"|coordtest\.FakeTime|\bFakeTime\(`)
 	files, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))
 	return slices.ContainsFunc(files, func(file string) bool {
 		source, _ := os.ReadFile(file)
