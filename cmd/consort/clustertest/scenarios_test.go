@@ -87,10 +87,12 @@ func TestLeaderChanges(t *testing.T) {
 
 	total := newSummary()
 	kill, transfer := fault{name: "kill of the leader", cause: killOne}, fault{name: "transfer", cause: transferAway}
-	for _, f := range []fault{transfer, kill} {
-		for range times {
-			total.addFault(f, l.suffer(f, l.leader()))
-		}
+	disk := l.watchDisk()
+	for range times {
+		total.addFault(transfer, l.sufferWithoutStall(transfer, disk))
+	}
+	for range times {
+		total.addFault(kill, l.suffer(kill, l.leader()))
 	}
 	l.finish()
 	total.addRun(l)
