@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -41,6 +42,10 @@ func (b Build) Programs(t testing.TB) Programs {
 	return buildOnce(t, filepath.Join(repository, name), b.build)
 }
 
+// raceFlagsVariable holds the compiler flags with which scripts/test-slow keeps the race detector out of libraries that
+// only compute. Without these flags, a coordinator needs about a minute to draw a large PNG picture.
+const raceFlagsVariable = "CONSORT_RACE_FLAGS"
+
 var mainPackages = []string{"consort/cmd/consort", "consort/cmd/consort-agent"}
 
 func (b Build) build(dir string) error {
@@ -62,6 +67,7 @@ func (b Build) build(dir string) error {
 	}
 	if b.Race {
 		cmd.Args, cmd.Env = append(cmd.Args, "-race"), append(cmd.Env, "CGO_ENABLED=1")
+		cmd.Args = append(cmd.Args, strings.Fields(os.Getenv(raceFlagsVariable))...)
 	}
 	if b.MovableClock {
 		cmd.Path, cmd.Env = RepositoryPath("scripts/faults/goclock"), append(cmd.Env, "GOCLOCK_DIR="+dir)
