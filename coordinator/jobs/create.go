@@ -24,7 +24,6 @@ const (
 	MaxParameters    = state.MaxParameters
 	MaxParameterSize = 64 << 10 // bytes, all values of one parameter together
 	MaxUploads       = state.MaxInputs
-	MaxLabel         = 64  // characters (DALI 1.1, RUNID)
 	MaxKey           = 200 // bytes of an Idempotency-Key
 )
 

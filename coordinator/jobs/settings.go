@@ -40,8 +40,8 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 	}
 
 	label := orZero(v.Label)
-	if utf8.RuneCountInString(label) > MaxLabel || !uws.LegalXML(label) || strings.ContainsFunc(label, unicode.IsControl) {
-		add(setting.LabelField, "must be text of at most %d characters, without control characters", MaxLabel)
+	if utf8.RuneCountInString(label) > setting.MaxLabel || !uws.LegalXML(label) || strings.ContainsFunc(label, unicode.IsControl) {
+		add(setting.LabelField, "must be text of at most %d characters, without control characters", setting.MaxLabel)
 	}
 	if v.Destroy != nil && !v.Destroy.After(s.cfg.WallClock()) {
 		add(setting.DestroyField, "%s lies in the past", v.Destroy.UTC().Format(time.RFC3339))

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/setting"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -163,7 +164,7 @@ func label(sweep, row string) string {
 		}
 		return r
 	}, sweep+" "+row)
-	return usertext.Shorten(text, jobs.MaxLabel)
+	return usertext.Shorten(text, setting.MaxLabel)
 }
 
 // addSources adds the results of other rows to a request. If one did not complete, it returns why the job fails.

@@ -29,6 +29,9 @@ type Values struct {
 	After      []string   `json:",omitempty"` // the job starts when all of these hold; see ParseAfter
 }
 
+// MaxLabel is the greatest number of characters in a label (DALI 1.1, RUNID).
+const MaxLabel = 64
+
 // Fields of UWS that other packages treat specially.
 const (
 	LabelField     = "RUNID"

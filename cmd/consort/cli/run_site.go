@@ -14,6 +14,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/retry"
+	"consort/shared/setting"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/userkey"
@@ -132,8 +133,8 @@ func (r *scriptRun) applyScript() {
 		settings.RunLimit = cmp.Or(settings.RunLimit, &s.RunLimit)
 	}
 	if s.Label != "" && r.asked.Sweep == "" {
-		const maxRunID = 64 // of DALI; a name in Slurm can be longer
-		settings.Label = cmp.Or(settings.Label, new(usertext.ClipLetters(s.Label, maxRunID)))
+		label := usertext.Shorten(s.Label, setting.MaxLabel) // a name in Slurm can be longer
+		settings.Label = cmp.Or(settings.Label, &label)
 	}
 	s.Origin.AsWritten = r.account.AsWritten
 }

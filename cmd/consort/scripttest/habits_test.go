@@ -129,7 +129,8 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	const forPBS = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J other\n#PBS -N chain\n' | tee step1 >step2; consort sbatch `
 	step := ada.ok(forPBS + "--parsable -d afterok:" + held + " step1 2>/dev/null")
 	ada.ok(forPBS+"--test-only -d singleton step2", "waits for "+step+".")
-	ada.ok(submit + "-J " + strings.Repeat("é", 70)) // longer than a label
+	long := idOf("-J " + strings.Repeat("é", 70))
+	ada.ok(show+long, `"`+strings.Repeat("é", 63)+`…"`)
 
 	ada.ok("consort job abort " + held)
 	ada.until(show + second + " | grep -q COMPLETED")
