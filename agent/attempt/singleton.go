@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"consort/agent/batch/slurm"
+	"consort/shared/sbatch"
 )
 
 // This file keeps the order of job scripts with --dependency=singleton. Slurm runs such a job after the jobs of the same
@@ -16,25 +17,25 @@ const awaitingEarlier = "the job has --dependency=singleton, and waits until you
 // submitOrder has the attempts that may still enter Slurm as job scripts. The zero value is empty.
 type submitOrder struct {
 	mu      sync.Mutex
-	names   map[*Attempt]string // the job's name in Slurm; empty until the attempt is prepared
-	changed chan struct{}       // closed at the next change; nil if nobody waits
+	names   map[*Attempt][]string // the job's names in Slurm; nil until the attempt is prepared
+	changed chan struct{}         // closed at the next change; nil if nobody waits
 }
 
 func (o *submitOrder) add(a *Attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.names == nil {
-		o.names = map[*Attempt]string{}
+		o.names = map[*Attempt][]string{}
 	}
-	o.names[a] = ""
+	o.names[a] = nil
 }
 
-// setName does nothing for an attempt that was not added, such as a trial job.
-func (o *submitOrder) setName(a *Attempt, name string) {
+// setNames does nothing for an attempt that was not added, such as a trial job.
+func (o *submitOrder) setNames(a *Attempt, names []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if _, isKnown := o.names[a]; isKnown {
-		o.names[a] = name
+		o.names[a] = names
 		o.wakeWaiting()
 	}
 }
@@ -55,14 +56,14 @@ func (o *submitOrder) wakeWaiting() {
 	}
 }
 
-// nextChange returns nil if no earlier job can have the name of a. Otherwise it returns a channel that is closed when
+// nextChange returns nil if no earlier job can have a name of a. Otherwise it returns a channel that is closed when
 // the answer may be different.
 func (o *submitOrder) nextChange(a *Attempt) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for other, name := range o.names {
+	for other, names := range o.names {
 		isEarlier := other.lease.Created.Before(a.lease.Created)
-		if !isEarlier || name != "" && name != o.names[a] {
+		if !isEarlier || names != nil && !sbatch.ShareName(names, o.names[a]) {
 			continue
 		}
 		if o.changed == nil {

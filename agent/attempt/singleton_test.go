@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -13,17 +14,20 @@ func TestSubmitOrder(t *testing.T) {
 	var order submitOrder
 	for _, a := range []*Attempt{earlier, job, sameTime, later} {
 		order.add(a)
-		order.setName(a, "chain")
+		order.setNames(a, []string{"chain"})
 	}
 
-	for name, waits := range map[string]bool{"": true, "chain": true, "other": false} {
-		order.setName(earlier, name)
+	if order.setNames(earlier, nil); order.nextChange(job) == nil {
+		t.Error("want a wait for an earlier job whose name is not known yet")
+	}
+	for name, waits := range map[string]bool{"chain": true, "other": false, "other chain": true} {
+		order.setNames(earlier, strings.Fields(name))
 		if got := order.nextChange(job) != nil; got != waits {
 			t.Errorf("after a job with the name %q: the job waits: %t, want %t", name, got, waits)
 		}
 	}
 
-	order.setName(earlier, "chain")
+	order.setNames(earlier, []string{"chain"})
 	changed := order.nextChange(job)
 	order.remove(earlier)
 	select {

@@ -74,7 +74,7 @@ func (a *Attempt) writeSlurmJob(
 	}}
 	job.findFiles()
 	a.setSlurmJob(job)
-	a.rt.order.setName(a, slurm.ScriptName(&job.Script))
+	a.rt.order.setNames(a, slurm.ScriptNames(&job.Script))
 
 	return a.writeWrapper(d, definition.ArgvContext{}, batch.Program{
 		Args: args, Env: onNode, Srun: a.rt.Wrapper.Srun,

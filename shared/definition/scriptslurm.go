@@ -1,5 +1,7 @@
 package definition
 
+import "consort/shared/sbatch"
+
 // ScriptSlurm is the table [script.site.slurm]. With it, the owner's Slurm runs the script as sbatch would: sbatch judges
 // the options, and Slurm keeps the time limit, sets the variables, opens the logs and requeues the job.
 //
@@ -14,6 +16,11 @@ type ScriptSlurm struct {
 	Arguments []string `toml:"arguments,omitempty" json:"arguments,omitempty"`
 	// Directory is a relative --chdir of a job that runs in a copy.
 	Directory string `toml:"directory,omitempty" json:"directory,omitempty"`
+}
+
+// Request returns what sbatch gets for a definition with these variables in Run.Environment.
+func (s *ScriptSlurm) Request(variables map[string]string) sbatch.Request {
+	return sbatch.ParseRequest(s.Header, s.Arguments, func(name string) string { return variables[name] })
 }
 
 // InPlace is the table [script.site.in_place]: the job runs in an existing directory of its owner's site. The files of

@@ -1,6 +1,7 @@
 package sbatch
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,8 +17,33 @@ type Request struct {
 	Arguments []Option
 }
 
+// ParseRequest reads the lines of a header and the arguments of sbatch. It leaves out the options that cannot be read,
+// because sbatch itself reports them.
+func ParseRequest(lines, arguments []string, getenv func(name string) string) Request {
+	header, _ := Parse(strings.Join(lines, "\n"))
+	options, _, _ := ParseArguments(arguments, nil)
+	return Request{Header: header, Getenv: getenv, Arguments: options}
+}
+
 // JobName returns the name of the job's first component, or "".
 func (r Request) JobName() string { return lastValue(r.components()[0], "job-name") }
+
+// JobNames returns the names of all components. usual is the name of a job whose options give none. A later component
+// without a name of its own inherits one, and so adds no name.
+func (r Request) JobNames(usual string) []string {
+	names := []string{cmp.Or(r.JobName(), usual)}
+	for _, options := range r.components()[1:] {
+		if name := lastValue(options, "job-name"); name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// ShareName reports whether two jobs have a component with the same name. The arguments are results of JobNames.
+func ShareName(names, others []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(others, name) })
+}
 
 // Singleton reports whether the job waits for the earlier jobs of its name. isOptional means that another condition can
 // start the job earlier, as in "singleton?afterok:1".

@@ -64,6 +64,19 @@ func TestJobName(t *testing.T) {
 	}
 }
 
+func TestJobNames(t *testing.T) {
+	for _, c := range []struct{ script, arguments, want string }{
+		{"#SBATCH -t 1", "", "[usual]"},
+		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -n 1", "", "[a]"},
+		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -J b", "", "[usual b]"},
+		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -J b", "-n1 : -J c : -J a", "[a c]"},
+	} {
+		if got := fmt.Sprint(newRequest(c.script, "", c.arguments).JobNames("usual")); got != c.want {
+			t.Errorf("%+v gives the names %s, want %s", c, got, c.want)
+		}
+	}
+}
+
 func TestSingleton(t *testing.T) {
 	for _, c := range []struct{ script, arguments, want string }{
 		{"#SBATCH -d afterok:1,SINGLETON", "", "true false"},

@@ -42,15 +42,11 @@ func directives(arguments []string) []string {
 	return sbatch.Header{Options: options}.Lines()
 }
 
-// requestOf leaves out the options that cannot be read, because sbatch itself reports them.
 func requestOf(s *batch.JobScript) sbatch.Request {
-	header, _ := sbatch.Parse(strings.Join(s.Header, "\n"))
-	arguments, _, _ := sbatch.ParseArguments(s.Arguments, nil)
-	getenv := func(name string) string {
+	return sbatch.ParseRequest(s.Header, s.Arguments, func(name string) string {
 		value, _ := lookup(s.Env, name)
 		return value
-	}
-	return sbatch.Request{Header: header, Getenv: getenv, Arguments: arguments}
+	})
 }
 
 // valueOf returns the value of an option that sbatch will use, or "".
@@ -79,8 +75,8 @@ func lookup(env []string, name string) (value string, isSet bool) {
 	return "", false
 }
 
-// ScriptName returns the name that a job script will have in Slurm.
-func ScriptName(s *batch.JobScript) string { return requestOf(s).JobName() }
+// ScriptNames returns the names that the components of a job script will have in Slurm.
+func ScriptNames(s *batch.JobScript) []string { return requestOf(s).JobNames("") }
 
 // IsSingleton reports whether Slurm will let a job script wait for the earlier jobs of its name.
 func IsSingleton(s *batch.JobScript) bool {
@@ -91,7 +87,7 @@ func IsSingleton(s *batch.JobScript) bool {
 // ScriptFiles returns the patterns of a job script's logs and input, with the names of job and user filled in.
 func ScriptFiles(s *batch.JobScript) (logs []string, input string) {
 	user, _ := lookup(s.Env, "USER")
-	fill := strings.NewReplacer("%%", "%%", "%x", ScriptName(s), "%u", user).Replace
+	fill := strings.NewReplacer("%%", "%%", "%x", requestOf(s).JobName(), "%u", user).Replace
 
 	logs = []string{fill(cmp.Or(valueOf(s, "output", "SBATCH_OUTPUT"), "slurm-%j.out"))}
 	if pattern := valueOf(s, "error", "SBATCH_ERROR"); pattern != "" {

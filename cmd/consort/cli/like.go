@@ -18,13 +18,13 @@ import (
 )
 
 // addEarlierJob adds the values of a job to a submission, except those that the user has given or unset. It is used by
-// --like and by prov rerun.
+// --like and by prov rerun, and returns the definition of the submission.
 func (a *App) addEarlierJob(
 	cmd *cobra.Command, c *userapi.Client, job *userapi.Job, unset []string, s *userapi.Submission,
-) error {
+) (*definition.Definition, error) {
 	r := userapi.Repeat{Job: job, Given: slices.Concat(unset, givenSettings(cmd))}
 	if err := readDefinitions(cmd.Context(), c, &r, s); err != nil {
-		return err
+		return nil, err
 	}
 	if job.NewerVersion != "" && r.New.Version == r.Old.Version && r.New.Name == r.Old.Name {
 		a.notify("Warning: this job runs %s %s, but the newer version %s exists. To use it: consort job submit "+
@@ -35,7 +35,7 @@ func (a *App) addEarlierJob(
 		isResource := func(k definition.ResourceKind) bool { return strings.EqualFold(k.Field(), name) }
 		if !slices.ContainsFunc(definition.ResourceKinds, isResource) &&
 			r.Old.Parameter(name) == nil && r.Old.Input(name) == nil {
-			return usageError(cmd, "--unset %s: %s has no such parameter or input", name, r.Old.Name)
+			return nil, usageError(cmd, "--unset %s: %s has no such parameter or input", name, r.Old.Name)
 		}
 	}
 	for _, f := range s.Fields {
@@ -46,26 +46,26 @@ func (a *App) addEarlierJob(
 	}
 	var err error
 	if r.Foreign, err = hasForeignSettings(cmd.Context(), c, job); err != nil {
-		return err
+		return nil, err
 	}
 
 	again := r.Request()
 	if len(again.Secrets) > 0 {
 		name := again.Secrets[0]
 		if variable := r.Old.SecretVariable(name); variable != "" {
-			return fmt.Errorf("job %s had the secret %s; %s", job.ID, variable, script.SecretAdvice)
+			return nil, fmt.Errorf("job %s had the secret %s; %s", job.ID, variable, script.SecretAdvice)
 		}
 		hint := "Give it with -p " + name + "=VALUE"
 		if cmd.Flags().Lookup("unset") != nil {
 			hint += ", or leave it out with --unset " + name
 		}
-		return &advice{fmt.Errorf("parameter %s is secret, so it cannot be copied from the earlier job", name), hint}
+		return nil, &advice{fmt.Errorf("parameter %s is secret, so it cannot be copied from the earlier job", name), hint}
 	}
 	if len(again.Dropped) > 0 {
 		a.notify("Warning: these values of the earlier job are left out, because %s does not have them: %s", s.Definition, strings.Join(again.Dropped, ", "))
 	}
 	s.Sources = again.Sources
-	return s.AddFields(again.Fields)
+	return r.New, s.AddFields(again.Fields)
 }
 
 // readDefinitions reads the definitions of the earlier job and of the submission. A submission without a definition

@@ -147,7 +147,12 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		if err != nil {
 			return err
 		}
-		if err := a.addEarlierJob(cmd, c, job, f.unset, &s); err != nil {
+		d, err := a.addEarlierJob(cmd, c, job, f.unset, &s)
+		if err != nil {
+			return err
+		}
+		copied := singleton{App: a, c: c, settings: &s.Settings, hasKey: f.key != "", onlyWarns: f.reuse}
+		if err := copied.awaitAsStored(ctx, d); err != nil {
 			return err
 		}
 	}

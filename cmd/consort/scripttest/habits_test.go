@@ -121,6 +121,7 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	advice := "--after afterany:" + otherArray + " --after afterany:" + other
 	ada.ok(tryArray, advice)
 	ada.ok(tryArray+" "+advice, "!cannot wait", "run one at a time")
+	ada.ok(tryArray+" --array=1-2%1", "!run one at a time")
 	ada.ok(tryArray+",aftercorr:"+otherArray, advice)
 	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterok:1'", advice)
 	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!cannot wait")
@@ -129,6 +130,10 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	const forPBS = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J other\n#PBS -N chain\n' | tee step1 >step2; consort sbatch `
 	step := ada.ok(forPBS + "--parsable -d afterok:" + held + " step1 2>/dev/null")
 	ada.ok(forPBS+"--test-only -d singleton step2", "waits for "+step+".")
+	const components = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J ocean\n#SBATCH hetjob\n#SBATCH -J air\n' >coupled; `
+	coupled := ada.ok(components + "consort sbatch --parsable -d afterok:" + held + " coupled 2>/dev/null")
+	ada.ok(submit+"--test-only -J air -d singleton", "waits for "+coupled+".")
+
 	long := idOf("-J " + strings.Repeat("é", 70))
 	ada.ok(show+long, `"`+strings.Repeat("é", 63)+`…"`)
 
@@ -148,6 +153,11 @@ func (c *cluster) singletonIgnoresPriority(t *testing.T) {
 	first := u.ok(run + "job 2>/dev/null")
 	u.ok(run+"job", "!"+first)
 	u.ok(run+"--priority 5 job", "Because of --dependency=singleton", first)
+
+	like := "consort job submit --priority 5 --like " + first
+	u.ok(like+" --key k", "another --key and", "--after afterany:"+first)
+	copied := u.ok(like + " 2>/dev/null")
+	u.ok("consort job get -o json "+copied, "afterany:"+first)
 }
 
 // queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.

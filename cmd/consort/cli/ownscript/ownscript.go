@@ -109,8 +109,6 @@ type Script struct {
 	Array    *sbatch.Array
 	After    []string        // see setting.Values
 	Switches map[string]bool // the options that are about the command sbatch, such as "wait"
-	// IsSingleton is set for --dependency=singleton, and HasAlternatives if one of Slurm's conditions is enough.
-	IsSingleton, HasAlternatives bool
 
 	job            jobScript
 	runsOnce       bool

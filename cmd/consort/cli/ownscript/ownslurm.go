@@ -55,13 +55,13 @@ func (s *Script) leaveToSlurm() error {
 	}
 	s.describeRequest(first)
 
-	getenv := func(name string) string { return s.variables[name] }
-	request := sbatch.Request{Header: header, Getenv: getenv, Arguments: arguments}
-	s.Label = request.JobName()
+	s.Label = s.SlurmRequest().JobName()
 	s.Batch.JobName = cmp.Or(s.Label, s.Batch.JobName)
-	s.IsSingleton, s.HasAlternatives = request.Singleton()
 	return nil
 }
+
+// SlurmRequest returns what the owner's sbatch gets. Account.Slurm must be set.
+func (s *Script) SlurmRequest() sbatch.Request { return s.Account.Slurm.Request(s.variables) }
 
 // describeRequest copies into Consort's own fields what lists, pages and reproductions need to know.
 func (s *Script) describeRequest(options map[string]sbatch.Option) {

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/sbatch"
 	"consort/shared/setting"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -18,17 +21,78 @@ import (
 // maxNamesakes leaves room for the user's own dependencies, because the server accepts 100.
 const maxNamesakes = 80
 
-// awaitNamesakes only warns for a command that can be repeated, because a repetition must have the same settings.
+// singleton is a submission with --dependency=singleton.
+type singleton struct {
+	*App
+	c *userapi.Client
+
+	site     string
+	names    []string // in Slurm; a heterogeneous job can have several
+	settings *setting.Values
+
+	sweep  string // the name of the submitted sweep, or "" for a single job
+	hasKey bool
+	// onlyWarns is set if no dependency can be added. For example, a repeated command must have the same settings.
+	onlyWarns bool
+}
+
+// awaitNamesakes does nothing unless the script has --dependency=singleton.
 func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	s := r.script
-	if !s.IsSingleton || s.Account.Name == "" || s.Batch == nil {
+	if s.Account.Slurm == nil || s.Batch == nil {
 		return nil
 	}
-	if s.Array != nil && len(s.Array.Tasks) > 1 && s.Array.Parallel != 1 && !s.HasAlternatives {
+	request := s.SlurmRequest()
+	isSingleton, isOptional := request.Singleton()
+	if !isSingleton {
+		return nil
+	}
+
+	if s.Array != nil && len(s.Array.Tasks) > 1 && !r.limitsToOneTask() && !isOptional {
 		r.insist("Warning: with --dependency=singleton, the tasks of this array run one at a time, because each " +
 			"task is a Slurm job of its own. To run them together, use --dependency=afterany:JOB instead.")
 	}
+	job := singleton{
+		App: r.App, c: r.c, site: s.Account.Name, names: request.JobNames(s.Batch.JobName), settings: &r.job.Settings,
+		sweep: s.Sweep, hasKey: r.flags.key != "", onlyWarns: s.Sweep != "" || r.asked.IsRepeatable || isOptional,
+	}
+	return job.await(ctx)
+}
 
+func (r *scriptRun) limitsToOneTask() bool {
+	if flag := r.cmd.Flags().Lookup("parallel"); flag.Changed {
+		return flag.Value.String() == "1"
+	}
+	return r.script.Array.Parallel == 1
+}
+
+// awaitAsStored is await for a submission of a stored definition, such as with --like. It takes site and names from
+// the definition, and does nothing unless that is a job script with --dependency=singleton.
+func (r singleton) awaitAsStored(ctx context.Context, d *definition.Definition) error {
+	isSingleton, isOptional := slurmRequestOf(d).Singleton()
+	if !isSingleton || d.OwnSite().InPlace != nil { // the server refuses a copy of a job that runs in place
+		return nil
+	}
+	r.site = d.OwnSite().Name
+	r.names = slurmNamesOf(d)
+	r.onlyWarns = r.onlyWarns || r.hasKey || isOptional
+	return r.await(ctx)
+}
+
+func slurmRequestOf(d *definition.Definition) sbatch.Request {
+	return cmp.Or(d.OwnSite().Slurm, new(definition.ScriptSlurm)).Request(d.Run.Environment)
+}
+
+// slurmNamesOf returns nil unless d is a job script.
+func slurmNamesOf(d *definition.Definition) []string {
+	if d.JobScript() == nil {
+		return nil
+	}
+	return slurmRequestOf(d).JobNames(d.JobScript().JobName)
+}
+
+// await lets the job wait for its namesakes, or warns of them.
+func (r singleton) await(ctx context.Context) error {
 	namesakes, err := r.findNamesakes(ctx)
 	if err != nil {
 		return err
@@ -36,27 +100,27 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	if len(namesakes) > maxNamesakes {
 		namesakes = namesakes[:maxNamesakes]
 		r.insist("Warning: more than %d jobs named %s still wait in Consort, and --dependency=singleton considers "+
-			"only the newest of them.", maxNamesakes, s.Batch.JobName)
+			"only the newest of them.", maxNamesakes, strings.Join(r.names, " or "))
 	}
 
 	namesakes = slices.DeleteFunc(namesakes, r.awaitsEndOf)
 	switch {
 	case len(namesakes) == 0:
-	case s.Sweep != "" || r.asked.IsRepeatable || s.HasAlternatives:
+	case r.onlyWarns:
 		r.warnOfNamesakes(namesakes)
 	default:
 		for _, target := range namesakes {
-			r.job.Settings.After = append(r.job.Settings.After, setting.AfterAny+":"+target)
+			r.settings.After = append(r.settings.After, setting.AfterAny+":"+target)
 		}
 		r.insist("Because of --dependency=singleton, the job waits for %s.", ownscript.Some(namesakes))
 	}
 	return nil
 }
 
-func (r *scriptRun) warnOfNamesakes(namesakes []string) {
+func (r singleton) warnOfNamesakes(namesakes []string) {
 	const option = " --after " + setting.AfterAny + ":"
 	advice := option + strings.Join(namesakes, option)
-	if r.flags.key != "" {
+	if r.hasKey {
 		advice = " another --key and" + advice
 	}
 	r.insist("Warning: --dependency=singleton cannot wait for jobs or array tasks that are not yet in Slurm's "+
@@ -64,8 +128,8 @@ func (r *scriptRun) warnOfNamesakes(namesakes []string) {
 }
 
 // awaitsEndOf reports whether the user has made the job wait until a job or a whole sweep has ended.
-func (r *scriptRun) awaitsEndOf(target string) bool {
-	return slices.ContainsFunc(r.job.Settings.After, func(text string) bool {
+func (r singleton) awaitsEndOf(target string) bool {
+	return slices.ContainsFunc(r.settings.After, func(text string) bool {
 		either := setting.ParseAfter(text)
 		if len(either) != 1 || either[0].Target != target {
 			return false
@@ -75,7 +139,7 @@ func (r *scriptRun) awaitsEndOf(target string) bool {
 }
 
 // findNamesakes returns the names of sweeps, and then the ids of jobs, newest first. It stops above maxNamesakes.
-func (r *scriptRun) findNamesakes(ctx context.Context) (found []string, _ error) {
+func (r singleton) findNamesakes(ctx context.Context) (found []string, _ error) {
 	sweeps, err := allSweeps(ctx, r.c)
 	if err != nil {
 		return nil, err
@@ -88,7 +152,7 @@ func (r *scriptRun) findNamesakes(ctx context.Context) (found []string, _ error)
 		if err != nil {
 			return nil, err
 		}
-		if isNamesake && sweep.Name != r.script.Sweep {
+		if isNamesake && sweep.Name != r.sweep {
 			found = append(found, sweep.Name)
 		}
 	}
@@ -115,8 +179,8 @@ func (r *scriptRun) findNamesakes(ctx context.Context) (found []string, _ error)
 	return found, nil
 }
 
-func (r *scriptRun) isOwnScript(owner, code string) bool {
-	return ids.IsScript(code) && ids.IsSiteOf(r.script.Account.Name, owner)
+func (r singleton) isOwnScript(owner, code string) bool {
+	return ids.IsScript(code) && ids.IsSiteOf(r.site, owner)
 }
 
 // hasLabelOfRow saves a request for each row of a large sweep.
@@ -126,7 +190,7 @@ func hasLabelOfRow(job userapi.Summary, sweeps []userapi.Sweep) bool {
 	})
 }
 
-func (r *scriptRun) isWaitingNamesake(ctx context.Context, id string) (bool, error) {
+func (r singleton) isWaitingNamesake(ctx context.Context, id string) (bool, error) {
 	job, err := r.c.Job(ctx, id)
 	if userapi.IsNotFound(err) { // it was just deleted
 		return false, nil
@@ -143,22 +207,22 @@ func (r *scriptRun) isWaitingNamesake(ctx context.Context, id string) (bool, err
 	return r.hasSameName(ctx, job.Definition, job.DefinitionVersion)
 }
 
-func (r *scriptRun) priority() int32 {
-	if given := r.job.Settings.Priority; given != nil {
+func (r singleton) priority() int32 {
+	if given := r.settings.Priority; given != nil {
 		return *given
 	}
 	return 0
 }
 
-// hasSameName reports whether a definition is a job script for the same site, with the same name in Slurm.
-func (r *scriptRun) hasSameName(ctx context.Context, name, version string) (bool, error) {
+// hasSameName reports whether a definition is a job script for the same site, with one of the names in Slurm.
+func (r singleton) hasSameName(ctx context.Context, name, version string) (bool, error) {
 	stored, err := r.c.Definition(ctx, name+"@"+version)
 	if err != nil {
 		return false, err
 	}
 	d, err := decodeContent(stored)
-	if err != nil || d.JobScript() == nil {
+	if err != nil {
 		return false, err
 	}
-	return d.JobScript().JobName == r.script.Batch.JobName && d.OwnSite().Name == r.script.Account.Name, nil
+	return sbatch.ShareName(slurmNamesOf(d), r.names) && d.OwnSite().Name == r.site, nil
 }
