@@ -15,8 +15,8 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
-	"consort/shared/siteapi"
 	"consort/shared/setting"
+	"consort/shared/siteapi"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
