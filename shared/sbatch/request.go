@@ -64,15 +64,17 @@ func (r Request) components() [][]Option {
 	if !r.ignoresForeign() {
 		all[0] = append(all[0], r.Header.foreignOptions()...)
 	}
-	if name := r.Getenv("SBATCH_JOB_NAME"); name != "" {
-		all[0] = append(all[0], Option{Name: "job-name", Value: name})
-	}
 
-	for i, options := range splitComponents(r.Arguments) {
-		if i == len(all) {
-			all = append(all, nil)
+	arguments := splitComponents(r.Arguments)
+	for len(all) < len(arguments) {
+		all = append(all, nil)
+	}
+	for i := range all {
+		if name := r.Getenv("SBATCH_JOB_NAME"); name != "" {
+			all[i] = append(all[i], Option{Name: "job-name", Value: name})
 		}
-		all[i] = append(all[i], options...)
+		last := min(i, len(arguments)-1) // the last part of the command line also applies to all further components
+		all[i] = append(all[i], arguments[last]...)
 	}
 	return all
 }

@@ -70,6 +70,7 @@ func TestJobNames(t *testing.T) {
 		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -n 1", "", "[a]"},
 		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -J b", "", "[usual b]"},
 		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -J b", "-n1 : -J c : -J a", "[a c]"},
+		{"#SBATCH -J a\n#SBATCH hetjob\n#SBATCH -J b", "-J c", "[c]"},
 	} {
 		if got := fmt.Sprint(newRequest(c.script, "", c.arguments).JobNames("usual")); got != c.want {
 			t.Errorf("%+v gives the names %s, want %s", c, got, c.want)
@@ -83,6 +84,7 @@ func TestSingleton(t *testing.T) {
 		{"#SBATCH -d singleton?afterok:1", "", "true true"},
 		{"#SBATCH -d singleton", "-d afterok:1", "false false"},
 		{"#SBATCH -d singleton\n#SBATCH hetjob\n#SBATCH -d afterany:1", "", "true false"},
+		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -d singleton", "-d afterany:1", "false false"},
 		{"", "-n1 : -d singleton", "true false"},
 		{"#PBS -W depend=singleton", "", "true false"},
 		{"#PBS -W depend=singleton", "--ignore-pbs", "false false"},

@@ -85,6 +85,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 	}
 	made, err := c.Submit(ctx, *s)
 	if err != nil {
+		s.Key = "" // this command has no --key
 		return explainSubmitError(err, s, "")
 	}
 	a.warnAboutJob(&made)

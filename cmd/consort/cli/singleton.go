@@ -117,6 +117,13 @@ func (r singleton) await(ctx context.Context) error {
 	return nil
 }
 
+// mayAwaitNamesakes reports whether await may have added dependencies to a submission. A repetition with --key would
+// lack them, so the server would refuse it as another request.
+func mayAwaitNamesakes(s *userapi.Submission) bool {
+	isAfterAny := func(text string) bool { return strings.HasPrefix(text, setting.AfterAny+":") }
+	return ids.IsScript(s.Definition) && slices.ContainsFunc(s.Settings.After, isAfterAny)
+}
+
 func (r singleton) warnOfNamesakes(namesakes []string) {
 	const option = " --after " + setting.AfterAny + ":"
 	advice := option + strings.Join(namesakes, option)
@@ -157,6 +164,10 @@ func (r singleton) findNamesakes(ctx context.Context) (found []string, _ error) 
 		}
 	}
 
+	isRow, err := r.jobsOf(ctx, sweeps)
+	if err != nil {
+		return nil, err
+	}
 	queued, _, err := readJobs(ctx, r.c, userapi.JobQuery{Phases: []string{string(uws.Queued)}}, 0)
 	if err != nil {
 		return nil, err
@@ -165,7 +176,7 @@ func (r singleton) findNamesakes(ctx context.Context) (found []string, _ error) 
 		if len(found) > maxNamesakes {
 			break
 		}
-		if job.Site != "" || !r.isOwnScript(job.Owner, job.Definition) || hasLabelOfRow(job, sweeps) {
+		if job.Site != "" || !r.isOwnScript(job.Owner, job.Definition) || isRow[job.ID] {
 			continue
 		}
 		isNamesake, err := r.isWaitingNamesake(ctx, job.ID)
@@ -183,11 +194,18 @@ func (r singleton) isOwnScript(owner, code string) bool {
 	return ids.IsScript(code) && ids.IsSiteOf(r.site, owner)
 }
 
-// hasLabelOfRow saves a request for each row of a large sweep.
-func hasLabelOfRow(job userapi.Summary, sweeps []userapi.Sweep) bool {
-	return slices.ContainsFunc(sweeps, func(s userapi.Sweep) bool {
-		return s.Definition == job.Definition && strings.HasPrefix(job.Label, s.Name+" ")
-	})
+// jobsOf returns the ids of the jobs of sweeps. That saves a request for each row of a large sweep.
+func (r singleton) jobsOf(ctx context.Context, sweeps []userapi.Sweep) (map[string]bool, error) {
+	jobs := map[string]bool{}
+	for _, sweep := range sweeps {
+		for row, err := range r.c.SweepRows(ctx, sweep.Name, nil) {
+			if err != nil {
+				return nil, err
+			}
+			jobs[row.Job] = true
+		}
+	}
+	return jobs, nil
 }
 
 func (r singleton) isWaitingNamesake(ctx context.Context, id string) (bool, error) {

@@ -142,19 +142,8 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.like != "" {
-		job, err := a.findJob(ctx, c, f.like)
-		if err != nil {
-			return err
-		}
-		d, err := a.addEarlierJob(cmd, c, job, f.unset, &s)
-		if err != nil {
-			return err
-		}
-		copied := singleton{App: a, c: c, settings: &s.Settings, hasKey: f.key != "", onlyWarns: f.reuse}
-		if err := copied.awaitAsStored(ctx, d); err != nil {
-			return err
-		}
+	if err := a.addStored(cmd, c, f, &s); err != nil {
+		return err
 	}
 
 	if err := checkFolders(ctx, c, &s); err != nil {
@@ -180,6 +169,35 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	a.reportReuse(ctx, c, &made, f.reuse)
 	name, _, _ = strings.Cut(s.Definition, "@")
 	return a.finishSubmit(ctx, c, userapi.Ref{Definition: name, ID: made.ID}, f, timeout)
+}
+
+// addStored adds the values of --like to a submission, and the dependencies that a singleton job script needs.
+func (a *App) addStored(cmd *cobra.Command, c *userapi.Client, f *submitFlags, s *userapi.Submission) error {
+	ctx := cmd.Context()
+	var d *definition.Definition
+	switch {
+	case f.like != "":
+		job, err := a.findJob(ctx, c, f.like)
+		if err != nil {
+			return err
+		}
+		if d, err = a.addEarlierJob(cmd, c, job, f.unset, s); err != nil {
+			return err
+		}
+	case ids.IsScript(s.Definition):
+		stored, err := c.Definition(ctx, s.Definition)
+		if err != nil {
+			return explainSubmitError(err, s, "")
+		}
+		if d, err = decodeContent(stored); err != nil {
+			return err
+		}
+	default:
+		return nil
+	}
+
+	job := singleton{App: a, c: c, settings: &s.Settings, hasKey: f.key != "", onlyWarns: f.reuse}
+	return job.awaitAsStored(ctx, d)
 }
 
 // refusePath explains how to run a script or a folder that was given in place of the name of a code.
@@ -345,6 +363,10 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 	case errors.As(err, &p) && (p.Status == 400 || p.Code == "missing-parameters"):
 		return &advice{err, "See its parameters and inputs with: consort definition show " + s.Definition + hint}
 	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:
+		if s.Key == "" || mayAwaitNamesakes(s) {
+			return &advice{err, "The job may or may not have been created. Before you submit it again, look for it " +
+				"with: consort job ls"}
+		}
 		return &advice{err, "The job may or may not have been created. Run the same command with --key " + s.Key +
 			" to find it or to create it; that never creates a second job."}
 	}

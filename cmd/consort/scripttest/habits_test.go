@@ -133,6 +133,7 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	const components = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J ocean\n#SBATCH hetjob\n#SBATCH -J air\n' >coupled; `
 	coupled := ada.ok(components + "consort sbatch --parsable -d afterok:" + held + " coupled 2>/dev/null")
 	ada.ok(submit+"--test-only -J air -d singleton", "waits for "+coupled+".")
+	ada.ok(components+"consort sbatch --test-only -J renamed -d singleton coupled", "!waits for")
 
 	long := idOf("-J " + strings.Repeat("é", 70))
 	ada.ok(show+long, `"`+strings.Repeat("é", 63)+`…"`)
@@ -158,6 +159,10 @@ func (c *cluster) singletonIgnoresPriority(t *testing.T) {
 	u.ok(like+" --key k", "another --key and", "--after afterany:"+first)
 	copied := u.ok(like + " 2>/dev/null")
 	u.ok("consort job get -o json "+copied, "afterany:"+first)
+
+	u.ok(run + "--array 1-2 --name rows job")
+	labelledAsRow := u.ok("consort job submit --label 'rows 1' --like " + copied + " 2>/dev/null")
+	u.ok("consort job get -o json $("+run+"job 2>/dev/null)", "afterany:"+labelledAsRow)
 }
 
 // queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.
