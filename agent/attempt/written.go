@@ -120,7 +120,7 @@ func (a *Attempt) unchanged(
 	paths = append(paths, unwritten...)
 
 	changed := changedDatasets(work, slices.Concat(folder, inputs), directory, paths, removed)
-	databases := changedDatabases(work, folder, paths)
+	databases := changedDatabases(work, slices.Concat(folder, inputs), paths)
 	isInChanged := func(p string) bool { return changed.Of(p) != "" || databases[p] || databases[delivery.DatabaseOf(p)] }
 	a.reportRemoved(folder, directory, slices.DeleteFunc(slices.Concat(removed, removedDirs), isInChanged))
 	return slices.DeleteFunc(paths, isInChanged)
@@ -179,8 +179,8 @@ func changedDatasets(work fs.FS, folder script.Folder, directory string, unchang
 	return changed
 }
 
-// changedDatabases returns the SQLite databases that still exist, were received with a journal, and of which any
-// file has changed.
+// changedDatabases returns the SQLite databases that were received and still exist, and whose journal has changed.
+// A database that was received with a journal also counts if only the database has changed.
 func changedDatabases(work fs.FS, folder script.Folder, unchanged []string) map[string]bool {
 	isUnchanged := map[string]bool{}
 	for _, p := range unchanged {
@@ -197,7 +197,36 @@ func changedDatabases(work fs.FS, folder script.Folder, unchanged []string) map[
 			changed[database] = true
 		}
 	}
+
+	for _, journal := range journalsWithRows(work, folder) {
+		database := delivery.DatabaseOf(journal)
+		if !isUnchanged[journal] && isUnchanged[database] && delivery.IsDatabase(work, database) {
+			changed[database] = true
+		}
+	}
 	return changed
+}
+
+// journalsWithRows returns the journals next to the files of a folder. It leaves out the files that a program also
+// creates when it only reads a database: the shared memory, and an empty journal.
+func journalsWithRows(work fs.FS, folder script.Folder) (journals []string) {
+	dirs := map[string]bool{}
+	for _, f := range folder {
+		dirs[path.Dir(f.Path)] = true
+	}
+
+	for dir := range dirs {
+		entries, _ := fs.ReadDir(work, dir) // matchOutputs names what is unreadable
+		for _, e := range entries {
+			if delivery.DatabaseOf(e.Name()) == "" || strings.HasSuffix(e.Name(), "-shm") {
+				continue
+			}
+			if info, err := e.Info(); err == nil && info.Size() > 0 {
+				journals = append(journals, path.Join(dir, e.Name()))
+			}
+		}
+	}
+	return journals
 }
 
 // isPartOfDataset reports whether a path is directly in a dataset, like the linked subtables of a measurement set.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"consort/shared/script"
@@ -21,6 +22,44 @@ func (d *Delivery) backupBase() string {
 	}
 	return d.Dir
 }
+
+// Notes in the staging directory, which let a repetition continue the backup of an interrupted delivery.
+const (
+	backupNote  = "backup"  // has the name of backupRoot below BackupDir
+	clearedNote = "cleared" // the old datasets are in the backup, so the datasets here can already have new files
+)
+
+// backupRoot returns the directory for this delivery's backups. If an earlier delivery of the job has left backups, the
+// new ones get a subdirectory. Otherwise, two versions of a dataset or a database could mix there.
+func (r *run) backupRoot() (string, error) {
+	if r.backups != "" {
+		return r.backups, nil
+	}
+	note := filepath.Join(r.staging(), backupNote)
+	if name, _ := os.ReadFile(note); filepath.IsLocal(string(name)) { // most deliveries have no note
+		r.backups = filepath.Join(r.BackupDir(), string(name))
+		return r.backups, nil
+	}
+
+	name := "."
+	for n := 2; r.look(filepath.Join(r.BackupDir(), name)) != nil; n++ {
+		name = "repeat-" + strconv.Itoa(n)
+	}
+	if err := os.WriteFile(note, []byte(name), 0o666); err != nil {
+		return "", err
+	}
+	r.backups = filepath.Join(r.BackupDir(), name)
+	return r.backups, nil
+}
+
+func (r *run) noteCleared() error {
+	if len(r.datasets) == 0 {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(r.staging(), clearedNote), nil, 0o666)
+}
+
+func (r *run) wasCleared() bool { return r.look(filepath.Join(r.staging(), clearedNote)) != nil }
 
 // backUp moves a file, a link or a directory to the backup.
 func (r *run) backUp(path string, outcome Outcome) error {
@@ -55,11 +94,14 @@ func (r *run) backupPath(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	to := r.BackupDir()
+	to, err := r.backupRoot()
+	if err != nil {
+		return "", err
+	}
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return "", err
 	}
-	if ignore := filepath.Join(to, "..", ".gitignore"); r.look(ignore) == nil {
+	if ignore := filepath.Join(r.BackupDir(), "..", ".gitignore"); r.look(ignore) == nil {
 		_ = os.WriteFile(ignore, []byte("*\n"), 0o666) // without it, git only lists more files
 	}
 

@@ -3,7 +3,6 @@ package delivery
 import (
 	"path"
 	"slices"
-	"strings"
 )
 
 // zarrMetadata are the hidden files without which a Zarr store cannot be read.
@@ -18,9 +17,10 @@ const TableLock = "table.lock"
 // IsDataset reports whether the files of a directory make sense only together: it is a Zarr store, or a casacore table
 // such as a measurement set or a CASA image. has reports whether the directory has an entry with a name.
 func IsDataset(has func(name string) bool) bool {
-	if has("table.dat") && has("table.info") {
-		return true
-	}
+	return has("table.dat") && has("table.info") || isStore(has)
+}
+
+func isStore(has func(name string) bool) bool {
 	return slices.ContainsFunc([]string{".zarray", ".zgroup", "zarr.json"}, has)
 }
 
@@ -28,7 +28,12 @@ func IsDataset(has func(name string) bool) bool {
 type Datasets map[string]bool
 
 // FindDatasets returns the datasets in a list of such paths. The working directory and those above it are none.
-func FindDatasets(paths []string) Datasets {
+func FindDatasets(paths []string) Datasets { return findDirs(paths, IsDataset) }
+
+// FindStores is FindDatasets for Zarr stores alone. In these, several programs can each write their own files.
+func FindStores(paths []string) Datasets { return findDirs(paths, isStore) }
+
+func findDirs(paths []string, matches func(has func(name string) bool) bool) Datasets {
 	exists := map[string]bool{}
 	for _, p := range paths {
 		exists[p] = true
@@ -37,7 +42,7 @@ func FindDatasets(paths []string) Datasets {
 	found := Datasets{}
 	for _, p := range paths {
 		dir := path.Dir(p)
-		if dir != "." && path.Base(dir) != ".." && IsDataset(func(name string) bool { return exists[dir+"/"+name] }) {
+		if dir != "." && path.Base(dir) != ".." && matches(func(name string) bool { return exists[dir+"/"+name] }) {
 			found[dir] = true
 		}
 	}
@@ -49,20 +54,6 @@ func (d Datasets) Of(p string) string {
 	for i, c := range p {
 		if c == '/' && d[p[:i]] {
 			return p[:i]
-		}
-	}
-	return ""
-}
-
-// JournalSuffixes end the names of the files that belong to an SQLite database. SQLite applies an old journal to a new
-// database, so these files are replaced together.
-var JournalSuffixes = []string{"-wal", "-shm", "-journal"}
-
-// DatabaseOf returns the path of the database whose journal a file would be, or "".
-func DatabaseOf(p string) string {
-	for _, suffix := range JournalSuffixes {
-		if database, found := strings.CutSuffix(p, suffix); found {
-			return database
 		}
 	}
 	return ""

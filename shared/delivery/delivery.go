@@ -132,6 +132,8 @@ type run struct {
 	changed   map[string]bool      // directories with new names
 	precious  map[string]bool      // files that need a backup, whatever the job has received
 	others    map[string]bool      // Others, and the directories that they are in
+	skipped   map[string]bool      // the datasets and databases of a row that get no files
+	backups   string               // see backupRoot; empty until it is needed
 }
 
 // isSupplement reports whether the directory of a row has got the files of this job before.
@@ -142,6 +144,7 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	r := &run{
 		Delivery: d, ctx: ctx, report: Report{},
 		known: map[string]*existing{}, changed: map[string]bool{}, precious: map[string]bool{},
+		skipped: map[string]bool{},
 	}
 	r.listOutputs()
 	if len(d.Files)+len(d.Folders)+len(d.Removed) == 0 && d.Row == nil { // the directory need not be writable
@@ -175,7 +178,7 @@ func (r *run) changeFiles() error {
 	defer endTurn()
 
 	r.beginWatch()
-	return inSequence(r.skipChangedSets, r.moveRemoved, r.clear, r.putAll, r.checkWatch)
+	return inSequence(r.skipChangedSets, r.moveRemoved, r.clear, r.noteCleared, r.putAll, r.checkWatch)
 }
 
 func (r *run) begin() error {

@@ -27,7 +27,11 @@ func TestDelivery(t *testing.T) {
 	for _, c := range []struct{ name, before, received, outputs, want string }{
 		{"received", "printf 1 >a", "a=1", "a=2", "a=2"},
 		{"identical", "printf 1 >a", "", "a=1", "a=1"},
-		{"earlier backup", "printf 1 >a; mkdir -p $R/j; printf 0 >$R/j/a", "", "a=2", "R/j/a-2=1 R/j/a=0 a=2"},
+		{"earlier backup", "printf 1 >a; mkdir -p $R/j; printf 0 >$R/j/a", "", "a=2", "R/j/a=0 R/j/repeat-2/a=1 a=2"},
+		{
+			"earlier backup of a database", "printf 1 | tee c >c-wal; mkdir -p $R/j; printf 0 >$R/j/c", "", "c=2",
+			"R/j/c=0 R/j/repeat-2/c-wal=1 R/j/repeat-2/c=1 c=2",
+		},
 		{"link", "printf 1 >b; ln -s b a", "a=1", "a=2", "a.j=2 a=1 b=1"},
 		{"broken link", "ln -s b a", "", "a=2", "a.j=2"},
 		{"pipe", "mkfifo a", "", "a=", "a.j="},
@@ -243,7 +247,68 @@ func (c afterFile) Err() error {
 	if !isGone(c.path) {
 		c.then()
 	}
-	return nil
+	return c.Context.Err()
+}
+
+// TestJournalWithoutDatabase has the results of an older agent, for a job that has not closed its database.
+func TestJournalWithoutDatabase(t *testing.T) {
+	const received = "SQLite format 3, old"
+	for _, c := range []struct{ name, database, journal, want string }{
+		{"unchanged", received, "", "c.db-shm c.db-wal"},
+		{"edited", "SQLite format 3, edited", "", "c.j.db-shm c.j.db-wal"},
+		{"edited and still open", received, "mine", "c.j.db-shm c.j.db-wal"},
+		{"no database", "text", "", "c.db-shm c.db-wal"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := WithoutLinks(t.TempDir())
+			const before = `cd "$0"; printf %s "$1" >c.db; [ -z "$2" ] || printf %s "$2" >c.db-wal`
+			if out, err := exec.Command("sh", "-ec", before, dir, c.database, c.journal).CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			d := newDelivery(dir, "", "c.db-shm=job c.db-wal=job")
+			d.Received[filepath.Join(dir, "c.db")] = filelist.Hash([]byte(received))
+
+			report, err := d.Run(t.Context())
+			got := strings.ReplaceAll(strings.Join(slices.Concat(report[Written], report[BesideEdited]), " "), dir+"/", "")
+			if err != nil || got != c.want {
+				t.Errorf("the journals were saved as %s, with the error %v; want %s", got, err, c.want)
+			}
+		})
+	}
+}
+
+func TestBackupOfInterruptedDelivery(t *testing.T) {
+	dir := WithoutLinks(t.TempDir())
+	if _, err := newDelivery(dir, "", "z/.zarray=m z/1=old").Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	d := newDelivery(dir, "", "z/.zarray=m z/0=new z/1=new")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if _, err := d.Run(afterFile{ctx, filepath.Join(dir, "z/0"), cancel}); !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want an interrupted delivery", err)
+	}
+
+	_, err := d.Run(t.Context())
+	const want = "R/j/z/.zarray=m R/j/z/1=old"
+	if got := strings.Join(filesIn(dir, ReplacedDir), " "); err != nil || got != want {
+		t.Errorf("the backup has %s, and the error is %v; want %s", got, err, want)
+	}
+}
+
+func TestSkippedStoreMayChange(t *testing.T) {
+	dir := WithoutLinks(t.TempDir())
+	if _, err := newDelivery(dir, "", "z/.zarray=m z/0=edited").Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	d := newDelivery(dir, "", "z/.zarray=m z/0=a plot=1 log=1")
+	d.Row = deliveredRow{}
+	write := func() { _ = os.WriteFile(filepath.Join(dir, "z/0"), []byte("edited again"), 0o644) }
+	if _, err := d.Run(afterFile{t.Context(), filepath.Join(dir, "plot"), write}); err != nil {
+		t.Errorf("with a writer of a store that gets no files: got %v, want no error", err)
+	}
 }
 
 func TestHarmlessChangesInDataset(t *testing.T) {

@@ -62,7 +62,8 @@ func (r *run) checkWatch() error {
 		}
 	}
 	for _, dir := range r.watch.datasets {
-		if slices.ContainsFunc(stampsBelow(dir), func(s stamp) bool { return !r.watch.stamps[s] }) {
+		isNew := func(s stamp) bool { return !r.watch.stamps[s] }
+		if !r.skipped[dir] && slices.ContainsFunc(stampsBelow(dir), isNew) {
 			return fmt.Errorf("%s: %w", dir, ErrDisturbed)
 		}
 	}

@@ -153,7 +153,7 @@ func (r *run) moveOthers(dir string, copiesIdentical bool) error {
 		return err
 	}
 	if r.datasets[dir] && !r.isInDataset(dir) {
-		copiesIdentical = r.needsBackup(dir)
+		copiesIdentical = !r.wasCleared() && r.needsBackup(dir)
 	}
 
 	for _, e := range entries {
@@ -198,7 +198,8 @@ func (r *run) needsBackup(dir string) bool {
 			return err
 		}
 		old := r.look(path)
-		if old == nil || r.LeftOut[path] || r.isUnaffected(path) || r.isSuperseded(old) {
+		staysForOthers := r.others[path] && !r.isOutput(path) && !r.ownsDir
+		if old == nil || r.LeftOut[path] || staysForOthers || r.isUnaffected(path) || r.isSuperseded(old) {
 			return nil
 		}
 		return errFound

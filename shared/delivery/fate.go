@@ -25,10 +25,12 @@ const (
 // fateOf is the one rule for an output file and whatever has its name now.
 func (r *run) fateOf(f *File, old *existing) fate {
 	switch {
-	case old == nil:
-		return create
 	case r.isIdentical(f, old):
 		return keepIdentical
+	case r.isForOtherDatabase(f.Path):
+		return besideEdited
+	case old == nil:
+		return create
 	case r.ownsDir, r.precious[old.path]:
 		return replace
 	case r.isSuperseded(old):

@@ -23,22 +23,22 @@ func (r *run) skipChangedSets() error {
 		}
 	}
 
-	isChanged := map[string]bool{}
 	for _, set := range slices.Sorted(maps.Keys(members)) {
-		isChanged[set] = slices.ContainsFunc(members[set], r.differs) || r.hasOtherFiles(set)
+		isChanged := slices.ContainsFunc(members[set], r.differs) || r.hasOtherFiles(set)
 		if err := context.Cause(r.ctx); err != nil { // the comparison was interrupted
 			return err
 		}
-		if isChanged[set] && slices.ContainsFunc(members[set], func(f *File) bool { return isGone(f.Path) }) {
+		r.skipped[set] = isChanged
+		if isChanged && slices.ContainsFunc(members[set], func(f *File) bool { return isGone(f.Path) }) {
 			r.report[KeptChanged] = append(r.report[KeptChanged], r.existingWithJournals(set)...)
 		}
 	}
 
 	rest := *r.Delivery
 	rest.Files = slices.DeleteFunc(slices.Clone(rest.Files), func(f *File) bool {
-		return isChanged[r.setOf(f.Path)] || filepath.Base(f.Path) == TableLock && !isGone(f.Path)
+		return r.skipped[r.setOf(f.Path)] || filepath.Base(f.Path) == TableLock && !isGone(f.Path)
 	})
-	rest.Folders = slices.DeleteFunc(slices.Clone(rest.Folders), func(dir string) bool { return isChanged[r.setOf(dir)] })
+	rest.Folders = slices.DeleteFunc(slices.Clone(rest.Folders), func(dir string) bool { return r.skipped[r.setOf(dir)] })
 	r.Delivery = &rest
 	return nil
 }

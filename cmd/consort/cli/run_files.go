@@ -62,7 +62,7 @@ func (f *scriptFiles) finish(ctx context.Context) {
 		if topic.isWarning {
 			show = f.insist
 		}
-		show("%s: %s", topic.text, ownscript.Some(f.said[topic]))
+		show("%s: %s", topic.text, ownscript.Some(slices.Compact(f.said[topic]))) // tasks can share files
 	}
 }
 
@@ -159,7 +159,10 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 	out.Download = func(staging string, wanted map[int]string) error {
 		return f.download(ctx, &out, members, staging, wanted)
 	}
-	out.Waiting = func() { f.notify("Waiting for another download before saving files in %s.", dir) }
+	out.Waiting = func() {
+		f.notify("Waiting for another download before saving files in %s. If you have suspended a consort command "+
+			"in any directory, let it continue.", dir)
+	}
 	if f.stateDir() != "" {
 		out.Turns = filepath.Join(f.stateDir(), "download-lock")
 	}

@@ -92,8 +92,12 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 		maps.Copy(received, earlier)
 		d.Received = received
 	}
+	stores := o.storesOf(out.Task, d)
+	stores.keepOtherTasks(d)
+
 	report, err := d.Run(ctx)
 	if o.IsArray && err == nil {
+		stores.forgetReplaced(d)
 		o.noteTask(out.Task, d)
 	}
 	o.noteProducts(d, report, out.Job.Phase == string(uws.Completed))

@@ -1,6 +1,7 @@
 package ownscript
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -56,6 +57,9 @@ type rowMarker struct {
 func (m *rowMarker) Begin() (isDelivered bool, _ error) {
 	known := ReadRowFolder(m.dir)
 	if known.Job == m.Job {
+		for p, sum := range known.Files { // a file can be withheld this time, such as one behind a new link
+			m.Files[p] = cmp.Or(m.Files[p], sum)
+		}
 		return true, nil
 	}
 	if known.Sweep != m.Sweep {

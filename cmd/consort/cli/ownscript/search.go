@@ -166,7 +166,7 @@ func (w *search) belongs(f *file, resolved string) bool {
 	if w.tracked[gitName(resolved)] {
 		return !isHiddenOutput(w.Origin.Shown(resolved)) // behind a link
 	}
-	if database := delivery.DatabaseOf(resolved); isDatabase(database) { // a journal can have its newest rows
+	if database := delivery.DatabaseOf(resolved); delivery.IsLocalDatabase(database) { // a journal can have its newest rows
 		info, err := os.Stat(database)
 		if err == nil && w.belongs(&file{info: info}, database) {
 			return true
@@ -188,15 +188,6 @@ func (w *search) belongs(f *file, resolved string) bool {
 		w.note(editedProduct, w.Origin.Shown(resolved))
 	}
 	return f.isProduct
-}
-
-func isDatabase(local string) bool {
-	const header = "SQLite format 3"
-	if info, err := os.Stat(local); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	start, _ := readStart(local, int64(len(header)))
-	return string(start) == header
 }
 
 // visitDir adds a directory even without files, because the script may write into it. above ends with the directory.

@@ -1,0 +1,61 @@
+package delivery
+
+import (
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// JournalSuffixes end the names of the files that belong to an SQLite database. SQLite applies an old journal to a new
+// database, so these files are replaced together.
+var JournalSuffixes = []string{"-wal", "-shm", "-journal"}
+
+// DatabaseOf returns the path of the database whose journal a file would be, or "".
+func DatabaseOf(p string) string {
+	for _, suffix := range JournalSuffixes {
+		if database, found := strings.CutSuffix(p, suffix); found {
+			return database
+		}
+	}
+	return ""
+}
+
+// IsDatabase reports whether a file is an SQLite database.
+func IsDatabase(dir fs.FS, name string) bool {
+	const header = "SQLite format 3"
+	if info, err := fs.Stat(dir, name); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	file, err := dir.Open(name)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+
+	start, _ := io.ReadAll(io.LimitReader(file, int64(len(header)))) // a file that cannot be read is no database
+	return string(start) == header
+}
+
+// IsLocalDatabase is IsDatabase for a path of this machine.
+func IsLocalDatabase(path string) bool {
+	return IsDatabase(os.DirFS(filepath.Dir(path)), filepath.Base(path))
+}
+
+// isForOtherDatabase reports whether an output is a journal that comes without its database, while the database here is
+// not the version that the job got. SQLite would apply the journal nevertheless, and so destroy the newer rows.
+func (r *run) isForOtherDatabase(journal string) bool {
+	database := DatabaseOf(journal)
+	if database == "" || r.isOutput(database) || !IsLocalDatabase(database) {
+		return false
+	}
+	return slices.ContainsFunc(r.existingWithJournals(database), func(path string) bool {
+		old := r.look(path)
+		if old == nil || r.isReceived(old) {
+			return false
+		}
+		return r.byPath[path] == nil || !r.isIdentical(r.byPath[path], old)
+	})
+}
