@@ -207,8 +207,8 @@ func changedDatabases(work fs.FS, folder script.Folder, unchanged []string) map[
 	return changed
 }
 
-// journalsWithRows returns the journals next to the files of a folder. It leaves out the files that a program also
-// creates when it only reads a database: the shared memory, and an empty journal.
+// journalsWithRows returns the write-ahead logs next to the files of a folder, unless they are empty. Only these
+// journals can have new rows while their database is unchanged.
 func journalsWithRows(work fs.FS, folder script.Folder) (journals []string) {
 	dirs := map[string]bool{}
 	for _, f := range folder {
@@ -218,7 +218,7 @@ func journalsWithRows(work fs.FS, folder script.Folder) (journals []string) {
 	for dir := range dirs {
 		entries, _ := fs.ReadDir(work, dir) // matchOutputs names what is unreadable
 		for _, e := range entries {
-			if delivery.DatabaseOf(e.Name()) == "" || strings.HasSuffix(e.Name(), "-shm") {
+			if !strings.HasSuffix(e.Name(), "-wal") {
 				continue
 			}
 			if info, err := e.Info(); err == nil && info.Size() > 0 {

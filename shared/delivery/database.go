@@ -59,3 +59,62 @@ func (r *run) isForOtherDatabase(journal string) bool {
 		return r.byPath[path] == nil || !r.isIdentical(r.byPath[path], old)
 	})
 }
+
+// hasRows reports whether a journal can have rows. A program that only reads a database also creates the shared memory
+// and an empty journal.
+func hasRows(journal fs.FileInfo) bool {
+	return journal.Size() > 0 && !strings.HasSuffix(journal.Name(), "-shm")
+}
+
+// isBesideLink reports whether an output is a journal whose database here is a symbolic link that stays. SQLite would
+// look for the journal next to the link's target.
+func (r *run) isBesideLink(journal *File) bool {
+	database := DatabaseOf(journal.Path)
+	if !strings.HasSuffix(journal.Path, "-wal") || journal.Size == 0 {
+		return false
+	}
+	link := r.look(database)
+	if link == nil || link.info.Mode().Type() != fs.ModeSymlink {
+		return false
+	}
+	return r.byPath[database] == nil || r.isIdentical(r.byPath[database], link)
+}
+
+// protectDatabases ensures that a journal never goes to the backup alone, because it is useless without its database.
+func (r *run) protectDatabases() error {
+	if r.isSupplement() {
+		return nil
+	}
+	for dir, isDir := range r.outputs {
+		if !isDir {
+			continue
+		}
+		entries, _ := os.ReadDir(dir) // most directories are new
+		for _, e := range entries {
+			if err := r.protectDatabase(filepath.Join(dir, e.Name())); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *run) protectDatabase(journal string) error {
+	database := r.byPath[DatabaseOf(journal)]
+	if database == nil || r.precious[database.Path] {
+		return nil
+	}
+	old := r.look(journal)
+	if old == nil || !old.info.Mode().IsRegular() || !hasRows(old.info) || r.isReceived(old) {
+		return nil
+	}
+	if f := r.byPath[journal]; f != nil && r.isIdentical(f, old) {
+		return nil
+	}
+
+	r.precious[database.Path] = true
+	if r.isIdentical(database, r.look(database.Path)) { // so it stays, and SQLite will change it
+		return r.copyToBackup(database.Path)
+	}
+	return nil
+}

@@ -40,6 +40,9 @@ type Delivery struct {
 	HasWholeDatasets bool
 	// Others are outputs of the job that are no part of this delivery. They do not count as files of an earlier run.
 	Others []string
+	// Kept are files of datasets that other jobs have filled too. They count as outputs, but stay as they are here. The
+	// backup then has only the replaced files of a dataset.
+	Kept []string
 	// LeftOut are the parts of received datasets that the job did not get. They stay, because it cannot have removed them.
 	LeftOut map[string]bool
 	// Started is when the job got its files. Files that are newer keep their names. Zero: no file counts as newer.
@@ -147,7 +150,7 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 		skipped: map[string]bool{},
 	}
 	r.listOutputs()
-	if len(d.Files)+len(d.Folders)+len(d.Removed) == 0 && d.Row == nil { // the directory need not be writable
+	if len(d.Files)+len(d.Folders)+len(d.Kept)+len(d.Removed) == 0 && d.Row == nil { // the directory need not be writable
 		r.nameLeftovers(d.Dir)
 		return r.report, nil
 	}
@@ -178,7 +181,9 @@ func (r *run) changeFiles() error {
 	defer endTurn()
 
 	r.beginWatch()
-	return inSequence(r.skipChangedSets, r.moveRemoved, r.clear, r.noteCleared, r.putAll, r.checkWatch)
+	return inSequence(
+		r.skipChangedSets, r.moveRemoved, r.protectDatabases, r.clear, r.noteCleared, r.putAll, r.checkWatch,
+	)
 }
 
 func (r *run) begin() error {

@@ -36,6 +36,10 @@ func (r *run) listOutputs() {
 		r.outputs[f.Path] = false
 		addDirs(filepath.Dir(f.Path))
 	}
+	for _, path := range r.Kept {
+		r.outputs[path] = false
+		addDirs(filepath.Dir(path))
+	}
 
 	r.others = map[string]bool{}
 	for _, path := range r.Others {
@@ -121,9 +125,6 @@ func (r *run) moveJournals(dir string) error {
 		}
 
 		r.databases[DatabaseOf(path)] = true
-		if journal := r.look(path); journal != nil && !r.isReceived(journal) { // it is useless without its database
-			r.precious[DatabaseOf(path)] = true
-		}
 		if err := r.backUp(path, MovedAway); err != nil {
 			return err
 		}
@@ -153,7 +154,7 @@ func (r *run) moveOthers(dir string, copiesIdentical bool) error {
 		return err
 	}
 	if r.datasets[dir] && !r.isInDataset(dir) {
-		copiesIdentical = !r.wasCleared() && r.needsBackup(dir)
+		copiesIdentical = len(r.Kept) == 0 && !r.wasCleared() && r.needsBackup(dir)
 	}
 
 	for _, e := range entries {
@@ -198,8 +199,7 @@ func (r *run) needsBackup(dir string) bool {
 			return err
 		}
 		old := r.look(path)
-		staysForOthers := r.others[path] && !r.isOutput(path) && !r.ownsDir
-		if old == nil || r.LeftOut[path] || staysForOthers || r.isUnaffected(path) || r.isSuperseded(old) {
+		if old == nil || r.LeftOut[path] || r.isUnaffected(path) || r.isSuperseded(old) {
 			return nil
 		}
 		return errFound

@@ -29,6 +29,8 @@ func (r *run) fateOf(f *File, old *existing) fate {
 		return keepIdentical
 	case r.isForOtherDatabase(f.Path):
 		return besideEdited
+	case r.isBesideLink(f):
+		return besideProtected
 	case old == nil:
 		return create
 	case r.ownsDir, r.precious[old.path]:

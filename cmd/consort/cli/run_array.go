@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/lazyregexp"
+	"consort/shared/script"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -27,6 +29,9 @@ var contested = warningTopic("several tasks have written different versions of t
 
 // fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {
+	f.array = &ownscript.ArrayRows{Rows: rows}
+	f.array.Folder = func(version string) (script.Folder, error) { return f.storedFolder(ctx, version) }
+
 	for _, row := range rows {
 		job, err := f.fetchTask(ctx, row)
 		if err == nil {
@@ -42,6 +47,20 @@ func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (
 		f.say(contested, local)
 	}
 	return ends, nil
+}
+
+// storedFolder returns the files of the project in one version of the sweep's script.
+func (f *scriptFiles) storedFolder(ctx context.Context, version string) (script.Folder, error) {
+	s, err := f.c.Sweep(ctx, f.asked.Sweep)
+	if err != nil {
+		return nil, err
+	}
+	s.DefinitionVersion = version
+	bundle, err := storedBundle(ctx, f.c, s)
+	if err != nil {
+		return nil, err
+	}
+	return script.FolderOf(bundle)
 }
 
 func (f *scriptFiles) fetchTask(ctx context.Context, row userapi.SweepRow) (*userapi.Job, error) {

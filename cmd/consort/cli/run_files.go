@@ -27,7 +27,8 @@ type scriptFiles struct {
 	said     map[fileTopic][]string // paths by what is said about them
 	withheld []ownscript.Withheld
 
-	ownRows map[string]bool // the jobs of the rows that the command names; nil stands for all
+	ownRows map[string]bool      // the jobs of the rows that the command names; nil stands for all
+	array   *ownscript.ArrayRows // set while the tasks of an array are fetched
 }
 
 // fileTopic is the beginning of a line that lists files.
@@ -98,6 +99,7 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 	if f.origin.IsArray {
 		folderOf = ""
 		outputs.Task = job.Row
+		outputs.Array = f.array
 	}
 	report, withheld, err := f.origin.Deliver(ctx, dir, folderOf, outputs)
 	for outcome, paths := range report {

@@ -6,25 +6,80 @@ import (
 	"consort/shared/testenv"
 )
 
+// writeArray writes the file job: an array of three tasks, each with its number in $i.
+func (u *user) writeArray(commands string) {
+	u.Helper()
+	u.ok("cat >job <<'END'\n#!/bin/sh\n#SBATCH -t 5 --array=0-2\ni=$SLURM_ARRAY_TASK_ID\n" + commands + "\nEND")
+}
+
+// wantStore compares all files below a directory, which are written as PATH:CONTENT.
+func (u *user) wantStore(dir, want string) {
+	u.Helper()
+	if got := u.ok("cd " + dir + "; grep -r '' | LC_ALL=C sort | xargs"); got != want {
+		u.Errorf("%s has %q, want %q", dir, got, want)
+	}
+}
+
 // TestArrayFillsStore lets each task write, change or remove its own chunks of one store.
 func TestArrayFillsStore(t *testing.T) {
 	u := atDev(t)
-	const (
-		list = "grep -r '' . | LC_ALL=C sort | xargs"
-		want = "./.zarray:meta ./0:new ./1:new ./2:new ./kept:old ./new0:1 ./new1:1 ./new2:1"
-	)
-	u.ok(`mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2,gone0,gone1,gone2,kept}
-		printf '#!/bin/sh\n#SBATCH -t 5 --array=0-2\ni=$SLURM_ARRAY_TASK_ID; echo new >z/$i; echo 1 >z/new$i; rm z/gone$i\n' >job`)
+	const want = ".zarray:meta 0:new 1:new 2:new kept:old new0:1 new1:1 new2:1"
+	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2,gone0,gone1,gone2,kept}")
+	u.writeArray("echo new >z/$i; echo 1 >z/new$i; rm z/gone$i")
 	u.ok("consort run --name fill job", "!Warning")
-	u.ok("cd z; "+list, want)
+	u.wantStore("z", want)
 	u.ok("consort run --attach fill", "!Downloaded", "!Warning")
 
 	u.ok("rm -r z; consort run --attach fill", "!Warning")
-	u.ok("cd z; "+list, want)
+	u.wantStore("z", want)
 	u.ok("consort run --attach fill -d ../elsewhere", "!Warning")
-	u.ok("cd ../elsewhere/z; "+list, want)
+	u.wantStore("../elsewhere/z", want)
 
 	u.ok(`consort run --array 0-1 sh -c 'echo task$SLURM_ARRAY_TASK_ID >z/0' z`, "different versions", "z/0")
+}
+
+// TestStoreAfterOnlyFailed repeats one task with a project that already has the chunks of the other tasks.
+func TestStoreAfterOnlyFailed(t *testing.T) {
+	u := atDev(t)
+	const want = ".zarray:meta 0:new 1:new 2:new more0:1 more1:1 more2:1"
+	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2}; echo bad >mode")
+	u.writeArray("echo >log$i; [ $i$(cat mode) != 1bad ] || exit 1; echo new >z/$i; echo 1 >z/more$i")
+	u.want(1, "consort run --name fill job")
+
+	const quiet = "!several tasks"
+	u.ok("rm log?; echo good >mode; consort run --name fill --only-failed job", quiet)
+	u.wantStore("z", want)
+	u.ok("rm log0; consort run --attach fill", quiet)
+	u.wantStore("z", want)
+	u.ok("rm -r z; consort run --attach fill", quiet)
+	u.wantStore("z", want)
+	u.ok("consort run --attach fill -d ../elsewhere", quiet)
+	u.wantStore("../elsewhere/z", want)
+}
+
+func TestStoreAfterAgain(t *testing.T) {
+	u := atDev(t)
+	u.ok("mkdir z; echo int >z/.zarray")
+	u.writeArray("echo first >z/$i")
+	u.ok("consort run --name fill -d ../out job; echo float >z/.zarray")
+
+	u.writeArray("[ $i = 2 ] || echo second >z/$i")
+	u.ok("consort run --name fill --again -d ../out job")
+	u.wantStore("../out/z", ".zarray:float 0:second 1:second")
+}
+
+// TestTaskRemovesChunk has stores above the working directory, in which a task leaves no file of its own.
+func TestTaskRemovesChunk(t *testing.T) {
+	testenv.Need(t, "git")
+	u := atDev(t)
+	u.ok("git init -q ..; cd ..; mkdir -p z y/0; echo meta | tee z/zarr.json y/.zarray; echo old | tee {z,y/0}/{0,1}")
+	u.writeArray("cd ..; case $i in 0) echo new | tee z/zarr.json z/0 y/0/0;; 1) rm z/1 y/0/1;; esac")
+	u.ok("git add ../y ../z; consort run --name fill job; consort run --attach fill -d ~/elsewhere", "!several tasks")
+
+	for _, top := range []string{"..", "~/elsewhere/outside"} {
+		u.wantStore(top+"/z", "0:new zarr.json:new")
+		u.wantStore(top+"/y", ".zarray:meta 0/0:new")
+	}
 }
 
 // TestDatabaseLeftOpen has a job whose rows are only in the journal, while the user adds rows to the database here.
@@ -39,7 +94,7 @@ db.execute("create table if not exists t(name)")
 for name in sys.argv[2:]:
     db.execute("insert into t values(?)", [name])
 print("rows:", *[name for name, in db.execute("select name from t")], "end", flush=True)
-if "job" in sys.argv:
+if "job" in sys.argv or "open" in sys.argv:
     os._exit(0)
 db.close()
 END
@@ -48,6 +103,13 @@ END
 	u.ok("python3 db.py c.db mine; consort run --attach "+job, "previous versions were saved as")
 	u.ok("python3 db.py c.db", "rows: old job end")
 	u.ok("python3 db.py .consort-replaced/"+job+"/c.db", "rows: old mine end")
+
+	job = u.ok("consort run --detach sh -c 'python3 db.py c.db job' 2>/dev/null")
+	u.ok("python3 db.py c.db open; consort run --attach " + job)
+	u.ok("python3 db.py c.db", "rows: old job job end")
+	u.ok("python3 db.py .consort-replaced/"+job+"/c.db", "rows: old job open end")
+
+	u.ok("mv c.db ~; ln -s ~/c.db .; consort run sh -c 'python3 db.py c.db job'", "Warning: symbolic links", ".db-wal")
 }
 
 func TestRowRemembersLinkedStore(t *testing.T) {

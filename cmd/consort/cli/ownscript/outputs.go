@@ -18,7 +18,8 @@ type Outputs struct {
 	Files   []userapi.Member
 	Results map[int]string // ID or ID/PATH at the server, by the positions in Files
 	Folders []string
-	Task    string // the name of its row in an array
+	Task    string     // the name of its row in an array
+	Array   *ArrayRows // set with Task
 	// Download writes some of Files into a directory. names has their names there, by their positions in Files.
 	Download func(dir string, names map[int]string) error
 	Waiting  func() // see delivery.Delivery
@@ -92,12 +93,15 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 		maps.Copy(received, earlier)
 		d.Received = received
 	}
-	stores := o.storesOf(out.Task, d)
+	stores, err := o.storesOf(out, d)
+	if err != nil {
+		return nil, nil, err
+	}
 	stores.keepOtherTasks(d)
 
 	report, err := d.Run(ctx)
 	if o.IsArray && err == nil {
-		stores.forgetReplaced(d)
+		stores.forgetSuperseded()
 		o.noteTask(out.Task, d)
 	}
 	o.noteProducts(d, report, out.Job.Phase == string(uws.Completed))
