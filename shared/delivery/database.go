@@ -101,20 +101,20 @@ func (r *run) protectDatabases() error {
 
 func (r *run) protectDatabase(journal string) error {
 	database := r.byPath[DatabaseOf(journal)]
-	if database == nil || r.precious[database.Path] {
+	if database == nil || r.copied[database.Path] {
 		return nil
 	}
 	old := r.look(journal)
-	if old == nil || !old.info.Mode().IsRegular() || !hasRows(old.info) || r.isReceived(old) {
+	if old == nil || !old.info.Mode().IsRegular() || !hasRows(old.info) || r.isSuperseded(old) {
 		return nil
 	}
 	if f := r.byPath[journal]; f != nil && r.isIdentical(f, old) {
 		return nil
 	}
 
-	r.precious[database.Path] = true
-	if r.isIdentical(database, r.look(database.Path)) { // so it stays, and SQLite will change it
-		return r.copyToBackup(database.Path)
+	if !r.isUnaffected(database.Path) { // it moves to the backup when it is replaced
+		return nil
 	}
-	return nil
+	r.copied[database.Path] = true
+	return r.copyToBackup(database.Path)
 }

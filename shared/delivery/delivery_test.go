@@ -277,6 +277,38 @@ func TestJournalWithoutDatabase(t *testing.T) {
 	}
 }
 
+// TestJournalInBackupHasItsDatabase interrupts a delivery before the database gets its turn.
+func TestJournalInBackupHasItsDatabase(t *testing.T) {
+	for _, c := range []struct {
+		name, received, outputs string
+		ranToEnd                bool
+	}{
+		{"new journal here", "c=old", "a=1 c=job", true},
+		{"failed job", "c=old c-wal=mine", "a=1 c=old c-wal=job", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := WithoutLinks(t.TempDir())
+			if _, err := newDelivery(dir, "", "c=old c-wal=mine").Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			d := newDelivery(dir, c.received, c.outputs)
+			d.RanToEnd = c.ranToEnd
+			d.HasWholeDatasets = true
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if _, err := d.Run(afterFile{ctx, filepath.Join(dir, "a"), cancel}); !errors.Is(err, context.Canceled) {
+				t.Fatalf("got %v, want an interrupted delivery", err)
+			}
+
+			_, err := d.Run(t.Context())
+			got := filesIn(dir, ReplacedDir)
+			if err != nil || !slices.Contains(got, "R/j/c=old") || !slices.Contains(got, "R/j/c-wal=mine") {
+				t.Errorf("the backup has %s, and the error is %v; want the old database with its journal", got, err)
+			}
+		})
+	}
+}
+
 func TestBackupOfInterruptedDelivery(t *testing.T) {
 	dir := WithoutLinks(t.TempDir())
 	if _, err := newDelivery(dir, "", "z/.zarray=m z/1=old").Run(t.Context()); err != nil {

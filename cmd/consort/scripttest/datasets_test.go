@@ -57,6 +57,23 @@ func TestStoreAfterOnlyFailed(t *testing.T) {
 	u.wantStore("../elsewhere/z", want)
 }
 
+// TestChunkWrittenWithSameContent has tasks that write what the store had when they started. That is still a change.
+func TestChunkWrittenWithSameContent(t *testing.T) {
+	u := atDev(t)
+	const want = ".zarray:meta 0:good 1:good 2:good"
+	u.ok("mkdir z; echo meta >z/.zarray; echo good | tee z/{0,1,2} " + u.home + "/outage")
+	u.writeArray("echo broken >z/$i; [ $i = 1 -a -e " + u.home + "/outage ] && exit 1; echo good >z/$i")
+	u.want(1, "consort run --name retried job")
+	u.ok("rm ~/outage; consort sweep retry retried; consort run --attach retried")
+	u.wantStore("z", want)
+
+	u.writeArray("[ $i != 0 ] || { rm z/?; echo meta >z/.zarray; }; echo good >z/$i")
+	u.ok("consort run --name recreated job")
+	u.wantStore("z", want)
+	u.ok("rm -r z; consort run --attach recreated")
+	u.wantStore("z", want)
+}
+
 func TestStoreAfterAgain(t *testing.T) {
 	u := atDev(t)
 	u.ok("mkdir z; echo int >z/.zarray")

@@ -110,6 +110,9 @@ func (s *Script) keepArrayID() {
 type TaskFiles struct {
 	Job   string            `json:"job"`
 	Files map[string]string `json:"files,omitempty"` // SHA-256 by local path
+
+	// Changes has the files in Zarr stores that the task has written, and with the value "" those that it has removed.
+	Changes map[string]string `json:"changes,omitzero"`
 }
 
 // Contested returns the local paths to which several tasks have written different content.
@@ -128,10 +131,11 @@ func (o *Origin) Contested() (locals []string) {
 	return locals
 }
 
-func (o *Origin) noteTask(name string, d *delivery.Delivery) {
-	task := TaskFiles{Job: d.Job, Files: map[string]string{}}
+func (o *Origin) noteTask(name string, d *delivery.Delivery, changes hashes) {
+	task := TaskFiles{Job: d.Job, Files: map[string]string{}, Changes: changes}
 	if o.OnlyAsked {
 		maps.Copy(task.Files, o.Tasks[name].Files)
+		task.Changes = o.Tasks[name].Changes
 	}
 	for _, f := range d.Files {
 		task.Files[f.Path] = f.SHA256()

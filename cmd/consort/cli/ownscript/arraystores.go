@@ -4,8 +4,10 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"consort/shared/delivery"
+	"consort/shared/filelist"
 	"consort/shared/script"
 	"consort/shared/userapi"
 )
@@ -26,52 +28,58 @@ type ArrayRows struct {
 // hashes has the SHA-256 of files by their local paths.
 type hashes = map[string]string
 
-// taskCopy is the project of one task, before and after the task has run.
-type taskCopy struct{ before, after hashes }
-
-func (c taskCopy) hasChanged(local string) bool { return c.before[local] != c.after[local] }
-
 // sharedStores are the stores among the outputs of one task.
 type sharedStores struct {
-	stores delivery.Datasets
-	own    taskCopy
-	others map[string][]taskCopy // for each store, the other tasks that have delivered it
+	stores  delivery.Datasets
+	changes hashes      // see TaskFiles.Changes
+	others  []TaskFiles // of the other tasks of this run
 }
 
-// storesOf compares the delivery of a task with those of the other tasks.
-func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, err error) {
+// storesOf finds the changes of a task in its stores.
+func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, _ error) {
 	if out.Array == nil || o.OnlyAsked {
 		return s, nil
 	}
-	s.own.after = hashes{}
 	var paths []string
 	for _, f := range d.Files {
-		s.own.after[f.Path] = f.SHA256()
 		paths = append(paths, filepath.ToSlash(f.Path))
 	}
 	if s.stores = delivery.FindStores(paths); len(s.stores) == 0 {
 		return s, nil
 	}
 
-	s.others = map[string][]taskCopy{}
 	for _, row := range out.Array.Rows {
 		task := o.Tasks[row.Name]
-		if row.Name == out.Task || task.Job != row.Job { // an earlier job of the row belongs to an earlier run
-			continue
-		}
-		for store := range s.storesIn(task.Files) {
-			before, err := o.receivedStores(out.Array, row.DefinitionVersion, d.Dir)
-			if err != nil {
-				return s, err
-			}
-			s.others[store] = append(s.others[store], taskCopy{before: before, after: task.Files})
+		if row.Name != out.Task && task.Job == row.Job { // an earlier job of the row belongs to an earlier run
+			s.others = append(s.others, task)
 		}
 	}
 
-	if len(s.others) > 0 {
-		s.own.before, err = o.receivedStores(out.Array, out.Job.DefinitionVersion, d.Dir)
+	received, err := o.receivedStores(out.Array, out.Job.DefinitionVersion, d.Dir)
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	s.changes = hashes{}
+	for local := range received {
+		if s.has(local) {
+			s.changes[local] = "" // unless the task has returned the file
+		}
+	}
+	for _, f := range d.Files {
+		delete(s.changes, f.Path)
+		if s.has(f.Path) && (f.SHA256() != received[f.Path] || wasWritten(f, out.Job)) {
+			s.changes[f.Path] = f.SHA256()
+		}
+	}
+	return s, nil
+}
+
+// wasWritten also recognises a file that a job has written with the content that it had received. A site dates the
+// received files at least four seconds before the end of the staging.
+func wasWritten(f *delivery.File, job *userapi.Job) bool {
+	const coarsestTime = 2 * time.Second // of a file system
+	staged := job.ResultsAttempt().Staged
+	return !staged.IsZero() && f.Modified.After(staged.Add(-coarsestTime))
 }
 
 // receivedStores returns the files in stores that a version of the script has, by the paths that they get in dir.
@@ -91,7 +99,7 @@ func (o *Origin) receivedStores(array *ArrayRows, version, dir string) (hashes, 
 	stores := delivery.FindStores(paths)
 	files := hashes{}
 	for _, f := range folder {
-		if stores.Of(f.Path) != "" {
+		if stores.Of(f.Path) != "" && !filelist.IsFolder(f.Path) {
 			local, _ := o.Target(dir, f.Path) // a withheld file is in no delivery
 			files[local] = f.SHA256
 		}
@@ -104,55 +112,45 @@ func (o *Origin) receivedStores(array *ArrayRows, version, dir string) (hashes, 
 	return files, nil
 }
 
-// storeOf returns the store that has a file, or "".
-func (s sharedStores) storeOf(local string) string { return s.stores.Of(filepath.ToSlash(local)) }
+// has reports whether a file is in one of the stores.
+func (s sharedStores) has(local string) bool { return s.stores.Of(filepath.ToSlash(local)) != "" }
 
-func (s sharedStores) storesIn(files hashes) map[string]bool {
-	found := map[string]bool{}
-	for local := range files {
-		if store := s.storeOf(local); store != "" {
-			found[store] = true
-		}
-	}
-	return found
-}
-
-// supersedes reports whether the task has received this content of a file, and has then changed or removed it.
-func (s sharedStores) supersedes(local, sum string) bool {
-	return s.own.before[local] == sum && s.own.hasChanged(local)
-}
-
-// keepOtherTasks changes a delivery so that it undoes nothing that another task has written or removed in a store.
+// keepOtherTasks changes a delivery so that it undoes nothing that another task has written or removed in a store. If
+// one task has removed a file and another task has written it, the file stays.
 func (s sharedStores) keepOtherTasks(d *delivery.Delivery) {
+	if len(s.stores) == 0 {
+		return
+	}
+	returned := hashes{}
+	for _, f := range d.Files {
+		returned[f.Path] = f.SHA256()
+	}
+
 	kept := map[string]bool{}
-	for store, others := range s.others {
-		for _, other := range others {
-			for local, sum := range other.after {
-				if s.own.after[local] == "" && s.storeOf(local) == store && !s.supersedes(local, sum) {
-					kept[local] = true
-				}
+	for _, other := range s.others {
+		for local, sum := range other.Changes {
+			if s.changes[local] == "" && sum != returned[local] && s.has(local) {
+				kept[local] = true
 			}
 		}
-	}
-
-	for _, f := range d.Files {
-		changes := func(other taskCopy) bool { return other.hasChanged(f.Path) && other.after[f.Path] != f.SHA256() }
-		if !s.own.hasChanged(f.Path) && slices.ContainsFunc(s.others[s.storeOf(f.Path)], changes) {
-			kept[f.Path] = true
+		for local := range other.Files {
+			if _, isRemoved := s.changes[local]; returned[local] == "" && !isRemoved && s.has(local) {
+				kept[local] = true
+			}
 		}
 	}
 	d.Files = slices.DeleteFunc(d.Files, func(f *delivery.File) bool { return kept[f.Path] })
 	d.Kept = slices.Collect(maps.Keys(kept))
 }
 
-// forgetSuperseded removes from the records of the other tasks the files that this task has superseded. Such a file is
-// neither contested nor missing.
+// forgetSuperseded removes from the records of the other tasks the files that they have only passed on, and that this
+// task has changed or removed. Such a file is neither contested nor missing.
 func (s sharedStores) forgetSuperseded() {
-	for store, others := range s.others {
-		for _, other := range others {
-			maps.DeleteFunc(other.after, func(local, sum string) bool {
-				return s.supersedes(local, sum) && s.storeOf(local) == store
-			})
+	for _, other := range s.others {
+		for local := range s.changes {
+			if other.Changes != nil && other.Changes[local] == "" { // an older client has recorded no changes
+				delete(other.Files, local)
+			}
 		}
 	}
 }
