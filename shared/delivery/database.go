@@ -80,11 +80,16 @@ func (r *run) isBesideLink(journal *File) bool {
 	return r.byPath[database] == nil || r.isIdentical(r.byPath[database], link)
 }
 
-// protectDatabases ensures that a journal never goes to the backup alone, because it is useless without its database.
+// protectDatabases ensures that a journal with rows of the user never goes to the backup alone, because it is useless
+// without its database.
 func (r *run) protectDatabases() error {
 	if r.isSupplement() {
 		return nil
 	}
+	for database := range r.databases {
+		r.renewed[database] = r.needsNewFile(database)
+	}
+
 	for dir, isDir := range r.outputs {
 		if !isDir {
 			continue
@@ -97,6 +102,18 @@ func (r *run) protectDatabases() error {
 		}
 	}
 	return nil
+}
+
+// needsNewFile reports whether a database must be replaced even if it is identical. A program that still has the old
+// file open would otherwise delete the job's journal, with its rows, when it closes the database.
+func (r *run) needsNewFile(database string) bool {
+	journal := r.byPath[database+"-wal"]
+	old := r.look(database)
+	if journal == nil || journal.Size == 0 || old == nil || old.isProtected() {
+		return false
+	}
+	mayBeOpen := r.look(database+"-shm") != nil
+	return mayBeOpen && !r.isIdentical(journal, r.look(journal.Path))
 }
 
 func (r *run) protectDatabase(journal string) error {

@@ -20,9 +20,13 @@ func IsDataset(has func(name string) bool) bool {
 	return has("table.dat") && has("table.info") || isStore(has)
 }
 
-func isStore(has func(name string) bool) bool {
-	return slices.ContainsFunc([]string{".zarray", ".zgroup", "zarr.json"}, has)
-}
+// storeMarks are the files that make a directory an array or a group of Zarr.
+var storeMarks = []string{".zarray", ".zgroup", "zarr.json"}
+
+// IsStoreMark reports whether a file with this name describes an array or a group of Zarr.
+func IsStoreMark(name string) bool { return slices.Contains(storeMarks, name) }
+
+func isStore(has func(name string) bool) bool { return slices.ContainsFunc(storeMarks, has) }
 
 // Datasets is a set of relative directories, with "/" between their names.
 type Datasets map[string]bool

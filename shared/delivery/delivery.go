@@ -137,6 +137,7 @@ type run struct {
 	others    map[string]bool      // Others, and the directories that they are in
 	skipped   map[string]bool      // the datasets and databases of a row that get no files
 	copied    map[string]bool      // the databases that have a copy in the backup
+	renewed   map[string]bool      // see needsNewFile
 	backups   string               // see backupRoot; empty until it is needed
 }
 
@@ -148,7 +149,7 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	r := &run{
 		Delivery: d, ctx: ctx, report: Report{},
 		known: map[string]*existing{}, changed: map[string]bool{}, precious: map[string]bool{},
-		skipped: map[string]bool{}, copied: map[string]bool{},
+		skipped: map[string]bool{}, copied: map[string]bool{}, renewed: map[string]bool{},
 	}
 	r.listOutputs()
 	if len(d.Files)+len(d.Folders)+len(d.Kept)+len(d.Removed) == 0 && d.Row == nil { // the directory need not be writable

@@ -25,7 +25,7 @@ const (
 // fateOf is the one rule for an output file and whatever has its name now.
 func (r *run) fateOf(f *File, old *existing) fate {
 	switch {
-	case r.isIdentical(f, old):
+	case r.isIdentical(f, old) && !r.renewed[f.Path]:
 		return keepIdentical
 	case r.isForOtherDatabase(f.Path):
 		return besideEdited

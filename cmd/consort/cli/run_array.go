@@ -27,6 +27,9 @@ func (a *App) arrayNames() memory {
 var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +
 	"kept (each task has its own copy of the project; tasks share files only with --chdir)")
 
+var mixedLayouts = warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
+	"different versions of its metadata (create the store before you submit the array, or use --chdir)")
+
 // fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {
 	f.array = &ownscript.ArrayRows{Rows: rows}
@@ -43,8 +46,12 @@ func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (
 		ends = append(ends, endOfScript(job))
 	}
 
-	for _, local := range f.origin.Contested() {
+	locals, layouts := f.origin.Contested()
+	for _, local := range locals {
 		f.say(contested, local)
+	}
+	for _, local := range layouts {
+		f.say(mixedLayouts, local)
 	}
 	return ends, nil
 }

@@ -74,6 +74,30 @@ func TestChunkWrittenWithSameContent(t *testing.T) {
 	u.wantStore("z", want)
 }
 
+// TestTasksDisagreeAboutStore has arrays whose result depends on the order of their tasks.
+func TestTasksDisagreeAboutStore(t *testing.T) {
+	u := atDev(t)
+	u.ok("mkdir z; echo int >z/.zarray; echo old >z/0")
+	u.writeArray("[ $i != 0 ] || echo float >z/.zarray; cp z/.zarray z/$i")
+	u.ok("consort run job", "may have wrong values", "or use --chdir): z/.zarray\n")
+
+	u.writeArray("case $i in 0) rm z/0;; 1) echo half >>z/0;; esac")
+	u.ok("consort run job", "only with --chdir): z/0\n")
+}
+
+func TestFetchStoreOfArray(t *testing.T) {
+	u := atDev(t)
+	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2}")
+	u.writeArray("mkdir ../y; echo meta >../y/.zarray; echo new | tee z/$i >../y/$i")
+	u.ok("consort run --name fill job", "--fetch ../y")
+
+	for _, pattern := range []string{"../y", "z/1", "'*'"} {
+		u.ok("consort run --attach fill --fetch "+pattern, "!several tasks")
+		u.wantStore("../y", ".zarray:meta 0:new 1:new 2:new")
+		u.wantStore("z", ".zarray:meta 0:new 1:new 2:new")
+	}
+}
+
 func TestStoreAfterAgain(t *testing.T) {
 	u := atDev(t)
 	u.ok("mkdir z; echo int >z/.zarray")
@@ -125,6 +149,13 @@ END
 	u.ok("python3 db.py c.db open; consort run --attach " + job)
 	u.ok("python3 db.py c.db", "rows: old job job end")
 	u.ok("python3 db.py .consort-replaced/"+job+"/c.db", "rows: old job open end")
+
+	u.ok(`python3 -c 'import os, sqlite3
+db = sqlite3.connect("c.db")
+db.execute("select * from t").fetchall()
+assert os.system("consort run sh -c \"python3 db.py c.db job\"") == 0
+db.close()'`)
+	u.ok("python3 db.py c.db", "rows: old job job job end")
 
 	u.ok("mv c.db ~; ln -s ~/c.db .; consort run sh -c 'python3 db.py c.db job'", "Warning: symbolic links", ".db-wal")
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/shared/delivery"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 	"consort/shared/script"
@@ -104,44 +103,4 @@ func (s *Script) keepArrayID() {
 	if s.Array != nil && err == nil && id >= leastArrayID {
 		s.variables[sbatch.ArrayIDVariable] = strconv.Itoa(id)
 	}
-}
-
-// TaskFiles is what the task of an array has delivered.
-type TaskFiles struct {
-	Job   string            `json:"job"`
-	Files map[string]string `json:"files,omitempty"` // SHA-256 by local path
-
-	// Changes has the files in Zarr stores that the task has written, and with the value "" those that it has removed.
-	Changes map[string]string `json:"changes,omitzero"`
-}
-
-// Contested returns the local paths to which several tasks have written different content.
-func (o *Origin) Contested() (locals []string) {
-	first := map[string]string{}
-	isNamed := map[string]bool{}
-	for _, task := range o.Tasks {
-		for local, sum := range task.Files {
-			first[local] = cmp.Or(first[local], sum)
-			if first[local] != sum && !isNamed[local] {
-				isNamed[local] = true
-				locals = append(locals, local)
-			}
-		}
-	}
-	return locals
-}
-
-func (o *Origin) noteTask(name string, d *delivery.Delivery, changes hashes) {
-	task := TaskFiles{Job: d.Job, Files: map[string]string{}, Changes: changes}
-	if o.OnlyAsked {
-		maps.Copy(task.Files, o.Tasks[name].Files)
-		task.Changes = o.Tasks[name].Changes
-	}
-	for _, f := range d.Files {
-		task.Files[f.Path] = f.SHA256()
-	}
-	if o.Tasks == nil {
-		o.Tasks = map[string]TaskFiles{}
-	}
-	o.Tasks[name] = task
 }

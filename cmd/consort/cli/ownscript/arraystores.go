@@ -32,19 +32,16 @@ type hashes = map[string]string
 type sharedStores struct {
 	stores  delivery.Datasets
 	changes hashes      // see TaskFiles.Changes
+	layouts hashes      // likewise
 	others  []TaskFiles // of the other tasks of this run
 }
 
 // storesOf finds the changes of a task in its stores.
 func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, _ error) {
-	if out.Array == nil || o.OnlyAsked {
+	if out.Array == nil {
 		return s, nil
 	}
-	var paths []string
-	for _, f := range d.Files {
-		paths = append(paths, filepath.ToSlash(f.Path))
-	}
-	if s.stores = delivery.FindStores(paths); len(s.stores) == 0 {
+	if s.stores = deliveredStores(d); len(s.stores) == 0 {
 		return s, nil
 	}
 
@@ -65,13 +62,59 @@ func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, _ 
 			s.changes[local] = "" // unless the task has returned the file
 		}
 	}
+	for _, local := range d.Others {
+		delete(s.changes, local)
+	}
 	for _, f := range d.Files {
 		delete(s.changes, f.Path)
 		if s.has(f.Path) && (f.SHA256() != received[f.Path] || wasWritten(f, out.Job)) {
 			s.changes[f.Path] = f.SHA256()
 		}
 	}
+	s.layouts = layoutsOf(s.changes, d.Files)
 	return s, nil
+}
+
+// deliveredStores returns the stores of which a delivery has a file. With --fetch, their metadata may be among Others.
+func deliveredStores(d *delivery.Delivery) delivery.Datasets {
+	var paths []string
+	for _, f := range d.Files {
+		paths = append(paths, filepath.ToSlash(f.Path))
+	}
+	for _, local := range d.Others {
+		paths = append(paths, filepath.ToSlash(local))
+	}
+
+	all := delivery.FindStores(paths)
+	delivered := delivery.Datasets{}
+	for _, p := range paths[:len(d.Files)] {
+		if store := all.Of(p); store != "" {
+			delivered[store] = true
+		}
+	}
+	return delivered
+}
+
+// layoutsOf returns the nearest metadata file above each written file.
+func layoutsOf(changes hashes, files []*delivery.File) hashes {
+	marks := map[string]*delivery.File{} // by directory
+	for _, f := range files {
+		if delivery.IsStoreMark(filepath.Base(f.Path)) {
+			marks[filepath.Dir(f.Path)] = f
+		}
+	}
+
+	layouts := hashes{}
+	for local, sum := range changes {
+		dir := filepath.Dir(local)
+		for marks[dir] == nil && dir != filepath.Dir(dir) {
+			dir = filepath.Dir(dir)
+		}
+		if mark := marks[dir]; mark != nil && sum != "" {
+			layouts[mark.Path] = mark.SHA256()
+		}
+	}
+	return layouts
 }
 
 // wasWritten also recognises a file that a job has written with the content that it had received. A site dates the
@@ -144,11 +187,11 @@ func (s sharedStores) keepOtherTasks(d *delivery.Delivery) {
 }
 
 // forgetSuperseded removes from the records of the other tasks the files that they have only passed on, and that this
-// task has changed or removed. Such a file is neither contested nor missing.
+// task has changed or removed. Such a file does not count as missing.
 func (s sharedStores) forgetSuperseded() {
 	for _, other := range s.others {
 		for local := range s.changes {
-			if other.Changes != nil && other.Changes[local] == "" { // an older client has recorded no changes
+			if other.Stores != nil && other.Changes[local] == "" { // an older client has recorded no changes
 				delete(other.Files, local)
 			}
 		}

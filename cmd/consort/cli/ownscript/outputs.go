@@ -102,7 +102,7 @@ func (o *Origin) Deliver(ctx context.Context, dir, sweep string, out Outputs) (d
 	report, err := d.Run(ctx)
 	if o.IsArray && err == nil {
 		stores.forgetSuperseded()
-		o.noteTask(out.Task, d, stores.changes)
+		o.noteTask(out.Task, d, stores)
 	}
 	o.noteProducts(d, report, out.Job.Phase == string(uws.Completed))
 	o.noteOutputs(d, report, results, err == nil)
