@@ -112,7 +112,7 @@ func (r *run) needsNewFile(database string) bool {
 	if journal == nil || journal.Size == 0 || old == nil || old.isProtected() {
 		return false
 	}
-	mayBeOpen := r.look(database+"-shm") != nil
+	mayBeOpen := len(r.existingWithJournals(database)) > 1
 	return mayBeOpen && !r.isIdentical(journal, r.look(journal.Path))
 }
 

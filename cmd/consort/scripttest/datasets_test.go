@@ -85,6 +85,18 @@ func TestTasksDisagreeAboutStore(t *testing.T) {
 	u.ok("consort run job", "only with --chdir): z/0\n")
 }
 
+// TestStoreEditedBeforeOnlyFailed downloads the older tasks again, whose copies have the store from before the edit.
+func TestStoreEditedBeforeOnlyFailed(t *testing.T) {
+	u := atDev(t)
+	u.ok("mkdir z; echo int >z/.zarray; echo bad >z/.zattrs")
+	u.writeArray("echo >log$i; [ $i$(cat z/.zattrs) != 1bad ] && cp z/.zarray z/$i")
+	u.want(1, "consort run --name fill job")
+
+	u.ok("echo float >z/.zarray; echo good >z/.zattrs; rm log?")
+	u.ok("consort run --name fill --only-failed job", "may have wrong values")
+	u.wantStore("z", ".zarray:float .zattrs:good 0:int 1:float 2:int")
+}
+
 func TestFetchStoreOfArray(t *testing.T) {
 	u := atDev(t)
 	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2}")

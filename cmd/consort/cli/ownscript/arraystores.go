@@ -33,6 +33,7 @@ type sharedStores struct {
 	stores  delivery.Datasets
 	changes hashes      // see TaskFiles.Changes
 	layouts hashes      // likewise
+	created time.Time   // of the task's job
 	others  []TaskFiles // of the other tasks of this run
 }
 
@@ -45,6 +46,7 @@ func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, _ 
 		return s, nil
 	}
 
+	s.created = out.Job.Created
 	for _, row := range out.Array.Rows {
 		task := o.Tasks[row.Name]
 		if row.Name != out.Task && task.Job == row.Job { // an earlier job of the row belongs to an earlier run
@@ -176,8 +178,13 @@ func (s sharedStores) keepOtherTasks(d *delivery.Delivery) {
 				kept[local] = true
 			}
 		}
-		for local := range other.Files {
-			if _, isRemoved := s.changes[local]; returned[local] == "" && !isRemoved && s.has(local) {
+		isNewer := other.Created.After(s.created) // after --only-failed, that task has received a newer store
+		for local, sum := range other.Files {
+			own := returned[local]
+			if own == sum || own != "" && !isNewer {
+				continue
+			}
+			if _, isChanged := s.changes[local]; !isChanged && s.has(local) {
 				kept[local] = true
 			}
 		}

@@ -1,9 +1,11 @@
 package ownscript
 
 import (
+	"cmp"
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"consort/shared/delivery"
 )
@@ -19,10 +21,12 @@ type TaskFiles struct {
 	Changes map[string]string `json:"changes,omitempty"`
 	// Layouts has the metadata files that describe the chunks which the task has written.
 	Layouts map[string]string `json:"layouts,omitempty"`
+	// Created is the time of the job, if it has Stores.
+	Created time.Time `json:"created,omitzero"`
 }
 
 // Contested returns the local paths to which several tasks have written different content. layouts are the metadata
-// files that one task has changed, while another task has written chunks for a different version of that file.
+// files of which the tasks have written, or have written chunks for, different versions.
 func (o *Origin) Contested() (locals, layouts []string) {
 	written := hashes{}
 	for _, task := range o.Tasks {
@@ -39,6 +43,7 @@ func (o *Origin) Contested() (locals, layouts []string) {
 			if other, isWritten := written[local]; isWritten && other != sum {
 				layouts = append(layouts, local)
 			}
+			written[local] = sum
 		}
 	}
 	slices.Sort(locals)
@@ -63,7 +68,7 @@ func (t TaskFiles) written() hashes {
 		}
 	}
 	for local, sum := range t.Changes {
-		if sum != "" || recreated.Of(filepath.ToSlash(local)) == "" {
+		if sum != "" || delivery.IsStoreMark(filepath.Base(local)) || recreated.Of(filepath.ToSlash(local)) == "" {
 			written[local] = sum
 		}
 	}
@@ -71,9 +76,13 @@ func (t TaskFiles) written() hashes {
 }
 
 func (o *Origin) noteTask(name string, d *delivery.Delivery, stores sharedStores) {
-	task := TaskFiles{Job: d.Job, Files: hashes{}, Stores: stores.stores, Changes: stores.changes, Layouts: stores.layouts}
+	task := TaskFiles{
+		Job: d.Job, Files: hashes{},
+		Stores: stores.stores, Changes: stores.changes, Layouts: stores.layouts, Created: stores.created,
+	}
 	if earlier := o.Tasks[name]; o.OnlyAsked {
 		task.Files = merged(earlier.Files, task.Files)
+		task.Created = cmp.Or(task.Created, earlier.Created)
 		task.Stores = merged(earlier.Stores, task.Stores)
 		task.Changes = merged(earlier.Changes, task.Changes)
 		task.Layouts = merged(earlier.Layouts, task.Layouts)
