@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -30,6 +31,9 @@ var contested = warningTopic("several tasks have written different versions of t
 var mixedLayouts = warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
 	"different versions of its metadata (create the store before you submit the array, or use --chdir)")
 
+var incompleteStore = warningTopic("a Zarr store is incomplete, because the array received these files but no task " +
+	"returned them (copy them from your project, or run all tasks with --again)")
+
 // fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {
 	f.array = &ownscript.ArrayRows{Rows: rows}
@@ -53,6 +57,9 @@ func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (
 	for _, local := range layouts {
 		f.say(mixedLayouts, local)
 	}
+	for _, local := range f.origin.MissingInStores(f.array) {
+		f.say(incompleteStore, local)
+	}
 	return ends, nil
 }
 
@@ -62,7 +69,7 @@ func (f *scriptFiles) storedFolder(ctx context.Context, version string) (script.
 	if err != nil {
 		return nil, err
 	}
-	s.DefinitionVersion = version
+	s.DefinitionVersion = cmp.Or(version, s.DefinitionVersion)
 	bundle, err := storedBundle(ctx, f.c, s)
 	if err != nil {
 		return nil, err

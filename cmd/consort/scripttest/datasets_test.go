@@ -97,6 +97,21 @@ func TestStoreEditedBeforeOnlyFailed(t *testing.T) {
 	u.wantStore("z", ".zarray:float .zattrs:good 0:int 1:float 2:int")
 }
 
+// TestStoreKeepsWorkOfFailedJob repeats a task that finds its chunk done, and so returns no store.
+func TestStoreKeepsWorkOfFailedJob(t *testing.T) {
+	u := atDev(t)
+	const want = ".zarray:meta 0:new 1:new 2:new"
+	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/gone{0,1,2} z/bad; echo bad >mode")
+	u.writeArray("[ -e z/$i ] || { echo new >z/$i; rm z/gone$i; }; [ $i$(cat mode) != 1bad ] && echo >plot$i")
+	u.want(1, "consort run --name fill job")
+
+	u.ok("rm z/bad; echo good >mode; consort run --name fill --only-failed job", "!incomplete")
+	u.wantStore("z", want)
+	u.ok("rm plot0; consort run --attach fill", "!Warning")
+	u.wantStore("z", want)
+	u.ok("consort run --attach fill -d ../elsewhere", "store is incomplete", "../elsewhere/z/1")
+}
+
 func TestFetchStoreOfArray(t *testing.T) {
 	u := atDev(t)
 	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2}")

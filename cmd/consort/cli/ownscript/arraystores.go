@@ -1,7 +1,9 @@
 package ownscript
 
 import (
+	"errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -19,11 +21,13 @@ import (
 type ArrayRows struct {
 	Rows []userapi.SweepRow
 	// Folder returns the files that the tasks with a version of the script have received. The versions can differ after
-	// --only-failed.
+	// --only-failed. newestVersion stands for the sweep's current one.
 	Folder func(version string) (script.Folder, error)
 
 	received map[string]hashes // the files in stores, by version
 }
+
+const newestVersion = ""
 
 // hashes has the SHA-256 of files by their local paths.
 type hashes = map[string]string
@@ -33,7 +37,7 @@ type sharedStores struct {
 	stores  delivery.Datasets
 	changes hashes      // see TaskFiles.Changes
 	layouts hashes      // likewise
-	created time.Time   // of the task's job
+	newest  hashes      // the stores as the sweep's newest version has received them
 	others  []TaskFiles // of the other tasks of this run
 }
 
@@ -46,7 +50,6 @@ func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, _ 
 		return s, nil
 	}
 
-	s.created = out.Job.Created
 	for _, row := range out.Array.Rows {
 		task := o.Tasks[row.Name]
 		if row.Name != out.Task && task.Job == row.Job { // an earlier job of the row belongs to an earlier run
@@ -58,6 +61,10 @@ func (o *Origin) storesOf(out Outputs, d *delivery.Delivery) (s sharedStores, _ 
 	if err != nil {
 		return s, err
 	}
+	if s.newest, err = o.receivedStores(out.Array, newestVersion, d.Dir); err != nil {
+		return s, err
+	}
+
 	s.changes = hashes{}
 	for local := range received {
 		if s.has(local) {
@@ -144,8 +151,10 @@ func (o *Origin) receivedStores(array *ArrayRows, version, dir string) (hashes, 
 	stores := delivery.FindStores(paths)
 	files := hashes{}
 	for _, f := range folder {
-		if stores.Of(f.Path) != "" && !filelist.IsFolder(f.Path) {
-			local, _ := o.Target(dir, f.Path) // a withheld file is in no delivery
+		if stores.Of(f.Path) == "" || filelist.IsFolder(f.Path) {
+			continue
+		}
+		if local, whyWithheld := o.Target(dir, f.Path); whyWithheld == "" {
 			files[local] = f.SHA256
 		}
 	}
@@ -159,6 +168,53 @@ func (o *Origin) receivedStores(array *ArrayRows, version, dir string) (hashes, 
 
 // has reports whether a file is in one of the stores.
 func (s sharedStores) has(local string) bool { return s.stores.Of(filepath.ToSlash(local)) != "" }
+
+// isUntouched reports whether a path is in a store, and the task has neither written nor removed it.
+func (s sharedStores) isUntouched(local string) bool {
+	_, isChanged := s.changes[local]
+	return !isChanged && s.has(local)
+}
+
+// outdated returns the untouched paths that were different when the user submitted a newer version, as with
+// --only-failed. A failed job or the user has changed them, so the task's copy must not undo that.
+func (s sharedStores) outdated(returned hashes) (locals []string) {
+	isResubmitted := delivery.Datasets{}
+	for local, sum := range s.newest {
+		if s.has(local) {
+			isResubmitted[s.stores.Of(filepath.ToSlash(local))] = true
+		}
+		if returned[local] != sum && s.isUntouched(local) {
+			locals = append(locals, local)
+		}
+	}
+	for local := range returned {
+		if s.newest[local] == "" && s.isUntouched(local) && isResubmitted.Of(filepath.ToSlash(local)) != "" {
+			locals = append(locals, local)
+		}
+	}
+	return locals
+}
+
+// MissingInStores returns the files that the newest version has received in a delivered store, and that the store lacks
+// although no task has removed them. They come from a failed job or from the user, so no task may return them.
+func (o *Origin) MissingInStores(array *ArrayRows) (locals []string) {
+	stores := delivery.Datasets{}
+	changes := hashes{}
+	for _, task := range o.Tasks {
+		maps.Copy(stores, task.Stores)
+		maps.Copy(changes, task.Changes)
+	}
+
+	for local := range array.received[newestVersion] {
+		if _, isChanged := changes[local]; isChanged || stores.Of(filepath.ToSlash(local)) == "" {
+			continue
+		}
+		if _, err := os.Lstat(local); errors.Is(err, os.ErrNotExist) {
+			locals = append(locals, local)
+		}
+	}
+	return locals
+}
 
 // keepOtherTasks changes a delivery so that it undoes nothing that another task has written or removed in a store. If
 // one task has removed a file and another task has written it, the file stays.
@@ -178,17 +234,16 @@ func (s sharedStores) keepOtherTasks(d *delivery.Delivery) {
 				kept[local] = true
 			}
 		}
-		isNewer := other.Created.After(s.created) // after --only-failed, that task has received a newer store
-		for local, sum := range other.Files {
-			own := returned[local]
-			if own == sum || own != "" && !isNewer {
-				continue
-			}
-			if _, isChanged := s.changes[local]; !isChanged && s.has(local) {
+		for local := range other.Files {
+			if returned[local] == "" && s.isUntouched(local) {
 				kept[local] = true
 			}
 		}
 	}
+	for _, local := range s.outdated(returned) {
+		kept[local] = true
+	}
+
 	d.Files = slices.DeleteFunc(d.Files, func(f *delivery.File) bool { return kept[f.Path] })
 	d.Kept = slices.Collect(maps.Keys(kept))
 }

@@ -1,11 +1,9 @@
 package ownscript
 
 import (
-	"cmp"
 	"maps"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"consort/shared/delivery"
 )
@@ -21,8 +19,6 @@ type TaskFiles struct {
 	Changes map[string]string `json:"changes,omitempty"`
 	// Layouts has the metadata files that describe the chunks which the task has written.
 	Layouts map[string]string `json:"layouts,omitempty"`
-	// Created is the time of the job, if it has Stores.
-	Created time.Time `json:"created,omitzero"`
 }
 
 // Contested returns the local paths to which several tasks have written different content. layouts are the metadata
@@ -78,11 +74,10 @@ func (t TaskFiles) written() hashes {
 func (o *Origin) noteTask(name string, d *delivery.Delivery, stores sharedStores) {
 	task := TaskFiles{
 		Job: d.Job, Files: hashes{},
-		Stores: stores.stores, Changes: stores.changes, Layouts: stores.layouts, Created: stores.created,
+		Stores: stores.stores, Changes: stores.changes, Layouts: stores.layouts,
 	}
 	if earlier := o.Tasks[name]; o.OnlyAsked {
 		task.Files = merged(earlier.Files, task.Files)
-		task.Created = cmp.Or(task.Created, earlier.Created)
 		task.Stores = merged(earlier.Stores, task.Stores)
 		task.Changes = merged(earlier.Changes, task.Changes)
 		task.Layouts = merged(earlier.Layouts, task.Layouts)
