@@ -233,7 +233,7 @@ func TestReplacedRowsAreGatheredAgain(t *testing.T) {
 // the results of one job.
 func TestGatherManyRows(t *testing.T) {
 	count := 250
-	if *soak {
+	if testenv.SoakTier() {
 		count = jobs.MaxGathered
 	}
 	withChains(t, func(w *chainWorld) {

@@ -2,7 +2,6 @@ package coordinator_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"net/http"
 	"slices"
@@ -17,8 +16,6 @@ import (
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
-
-var soak = flag.Bool("soak", false, "gather 10,000 rows; remove 100,000 jobs, and check how long other requests take")
 
 // TestMassRemoval deletes many jobs, or lets them expire, while 16 clients create and read others. Only the full test
 // compares their times with those before the removal, because the short one shares the machine with other tests.
@@ -53,7 +50,7 @@ type manyJobs struct {
 
 func newManyJobs(t *testing.T) *manyJobs {
 	m := &manyJobs{ids: make([]string, 1000)}
-	if *soak {
+	if testenv.SoakTier() {
 		m.ids = make([]string, 100_000)
 		coordinator.SetThreads()
 	}
@@ -96,7 +93,7 @@ func (m *manyJobs) checkRemoval(t *testing.T, remove func()) {
 	if commands > len(m.ids)/10 {
 		t.Error("too many commands")
 	}
-	if *soak && p99 > 8*usualP99 {
+	if testenv.SoakTier() && p99 > 8*usualP99 {
 		t.Errorf("99 %% of the other requests took up to %s, want at most eight times the %s before", p99, usualP99)
 	}
 	if kept, want := m.count(t, "bob"), created+len(usual)/2; kept != want {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -48,8 +47,6 @@ func TestGuidesForAuthors(t *testing.T) {
 	})
 }
 
-var soak = flag.Bool("soak", false, "let each recipe install its own Python")
-
 // TestRecipesForAuthors uses the Python of the machine unless -soak is given, because each installation takes a minute.
 func TestRecipesForAuthors(t *testing.T) {
 	t.Parallel()
@@ -61,7 +58,7 @@ func TestRecipesForAuthors(t *testing.T) {
 			if module != "" && exec.Command(python, "-c", "import "+module).Run() != nil {
 				testenv.Skip(t, "needs python3-"+module)
 			}
-			if !*soak {
+			if !testenv.SoakTier() {
 				recipe = regexp.MustCompile(`(?m)^packages.conda = \["python=.*`).ReplaceAllString(recipe, "")
 			}
 			run(t, recipe, "")

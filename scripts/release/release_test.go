@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,8 +11,6 @@ import (
 
 	"consort/shared/testenv"
 )
-
-var soak = flag.Bool("soak", false, "build the whole release twice")
 
 // shell runs a script in a folder, and returns its output.
 func shell(t *testing.T, dir, script string) string {
@@ -145,9 +142,7 @@ func TestLibraryNeedsLicence(t *testing.T) {
 
 // TestWholeRelease builds the last commit from a clone, and from an archive with other surroundings and an empty cache.
 func TestWholeRelease(t *testing.T) {
-	if !*soak {
-		t.Skip("make soak runs it")
-	}
+	testenv.Soak(t)
 	testenv.Need(t, "git", "make", "dpkg-deb", "rpm", "skopeo", "python3", "man")
 	dir := t.TempDir()
 	shell(t, dir, `git clone -q "file://$SOURCE" clone; make -C clone release

@@ -3,10 +3,12 @@
 //
 // "go test" runs the quick tier: it skips every test that calls Need, NeedRoot or Slow, whatever the machine has. With
 // CONSORT_SLOW=1, a test is skipped only if the machine lacks what the test needs. If CONSORT_REQUIRE_ALL is set too, as
-// in continuous integration, that test fails instead, so that no test is skipped by mistake.
+// in continuous integration, that test fails instead, so that no test is skipped by mistake. A test that calls Soak also
+// needs the flag -soak, which "make soak" gives.
 package testenv
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,6 +62,20 @@ func SlowTier() bool {
 	value := os.Getenv("CONSORT_SLOW")
 	return value != "" && value != "0"
 }
+
+var soak = flag.Bool("soak", false, `also run the tests of "make soak", and the full form of each test`)
+
+// Soak leaves a test to "make soak". A cheaper test of the same behaviour should stay in another tier.
+func Soak(t testing.TB) {
+	t.Helper()
+	if !SoakTier() {
+		t.Skip(`is part of "make soak"; set CONSORT_SLOW=1 and add -soak to run this test`)
+	}
+	Slow(t)
+}
+
+// SoakTier reports whether a test should run its full matrix instead of one or two cases.
+func SoakTier() bool { return *soak }
 
 func needSlowTier(t testing.TB, reason string) {
 	t.Helper()

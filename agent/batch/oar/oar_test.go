@@ -1,7 +1,6 @@
 package oar_test
 
 import (
-	"flag"
 	"os"
 	"sync"
 	"testing"
@@ -16,8 +15,6 @@ import (
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 )
-
-var soak = flag.Bool("soak", false, "run all tests with OAR")
 
 // slow is a fixture with time for a hundred jobs.
 type slow struct{ batchtest.Stateless }
@@ -41,7 +38,7 @@ func TestOAR(t *testing.T) {
 		var withAgent sync.WaitGroup
 		withAgent.Go(func() { t.Run("Agent", testAgent) })
 		defer withAgent.Wait()
-		if !*soak {
+		if !testenv.SoakTier() {
 			batchtest.RunShort(t, fixture)
 			return
 		}

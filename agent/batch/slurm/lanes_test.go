@@ -103,7 +103,7 @@ func TestLanes(t *testing.T) {
 		testenv.Skip(t, "needs two cores and control groups of version 1, to confine steps")
 	}
 	suites := map[string]string{"installed": ""}
-	if *soak {
+	if testenv.SoakTier() {
 		suites["24.11"], suites["26.05"] = "trixie", "sid"
 	} else {
 		t.Parallel()
@@ -285,9 +285,7 @@ func stepOverLimit(s *laneSite) {
 
 // TestCgroups2 runs Slurm 26.05 with control groups of version 2, as root and as an ordinary account.
 func TestCgroups2(t *testing.T) {
-	if !*soak {
-		t.Skip("needs -soak")
-	}
+	testenv.Soak(t)
 	isRoot := os.Getuid() == 0
 	if isRoot { // the guest cannot download it
 		install := exec.Command(testenv.RepositoryPath("scripts/sites/slurm-install"), "sid")

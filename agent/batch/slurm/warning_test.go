@@ -1,7 +1,6 @@
 package slurm_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,13 +15,9 @@ import (
 	"consort/shared/testenv"
 )
 
-var soak = flag.Bool("soak", false, "also run the tests that start many clusters")
-
 // TestWarnings repeats a part of TestGraceTime with other versions and settings.
 func TestWarnings(t *testing.T) {
-	if !*soak {
-		t.Skip("needs -soak")
-	}
+	testenv.Soak(t)
 	const all = "ProctrackType=proctrack/linuxproc"
 	for suite, userSignal := range map[string]string{
 		"": "SlurmctldParameters=preempt_send_user_signal", "trixie": "PreemptParameters=send_user_signal",

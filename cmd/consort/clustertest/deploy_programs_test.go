@@ -31,7 +31,7 @@ var (
 // program returns the path of a consort. Only with -soak can its clock be moved, because that compiles all packages
 // again.
 func (r release) program(t *testing.T) string {
-	build := testenv.Build{Version: r.version, PreviousLevel: r.previousLevel, Failpoints: true, MovableClock: *soak}
+	build := testenv.Build{Version: r.version, PreviousLevel: r.previousLevel, Failpoints: true, MovableClock: testenv.SoakTier()}
 	return build.Programs(t).Consort
 }
 
@@ -125,7 +125,7 @@ func (d *programs) cut(from, to []int) {
 func (d *programs) heal() { d.hosts.Run("heal") }
 
 func (d *programs) setClock(node int, offset time.Duration) {
-	if !*soak {
+	if !testenv.SoakTier() {
 		d.t.Fatal("the clock of a program moves only with -soak")
 	}
 	d.hosts.Run("clock", fmt.Sprint(node), fmt.Sprint(offset.Seconds()))

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // fault is a kind of fault. Its function causes it, waits for operations during it, and ends it.
@@ -62,7 +64,7 @@ func (l *load) programs() *programs { return l.deployment.(*programs) }
 func (l *load) holdFault() {
 	l.t.Helper()
 	steps := 1
-	if *soak {
+	if testenv.SoakTier() {
 		steps <<= rand.IntN(6)
 	}
 	for range steps { // each has its own time limit

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // load is a cluster with users and sites that work all the time, and the history of their operations.
@@ -35,7 +36,7 @@ func (l *load) begin(users int) {
 	l.stopSites = l.spawn(len(sites), func(ctx context.Context, i int) { sites[i].work(ctx) })
 
 	gap := time.Duration(users) * 16 * time.Millisecond
-	if *soak {
+	if testenv.SoakTier() {
 		gap /= 8
 	}
 	l.stopUsers = l.spawn(users, func(ctx context.Context, i int) {

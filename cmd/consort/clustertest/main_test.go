@@ -15,7 +15,6 @@ import (
 )
 
 var (
-	soak     = flag.Bool("soak", false, "run the tests in full, and check how long outages are")
 	duration = flag.Duration("duration", 0, "with -soak: how long TestHistories begins new rounds")
 	seed     = flag.Uint64("seed", 1, "with -soak: the number from which faults and their nodes are chosen")
 	only     = flag.String("faults", "", "regular expression: TestHistories causes only these faults")

@@ -37,7 +37,7 @@ func TestHistories(t *testing.T) {
 	end := time.Now().Add(*duration)
 	for round := *seed; !t.Failed(); round++ {
 		for _, s := range setups {
-			if (*soak || s.short != "") && (round == *seed || time.Now().Before(end)) {
+			if (testenv.SoakTier() || s.short != "") && (round == *seed || time.Now().Before(end)) {
 				t.Run(s.name, func(t *testing.T) { s.runFaults(t, round, total) })
 			}
 		}
@@ -56,17 +56,17 @@ func (s setup) runFaults(t *testing.T, seed uint64, total *summary) {
 	_, hasPrograms := l.deployment.(*programs)
 	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
 		return f.onlyPrograms && !hasPrograms || !regexp.MustCompile(*only).MatchString(f.name) ||
-			!*soak && !regexp.MustCompile(s.short).MatchString(f.name)
+			!testenv.SoakTier() && !regexp.MustCompile(s.short).MatchString(f.name)
 	})
 	random := rand.New(rand.NewPCG(seed, uint64(s.size)))
-	if *soak {
+	if testenv.SoakTier() {
 		t.Logf("seed %d", seed)
 		random.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
 	}
 
 	for _, f := range chosen {
 		node := l.leader()
-		if *soak && random.IntN(3) == 0 {
+		if testenv.SoakTier() && random.IntN(3) == 0 {
 			node = l.others(node)[random.IntN(s.size-1)]
 		}
 		total.addFault(f, l.suffer(f, node))
@@ -81,7 +81,7 @@ func TestLeaderChanges(t *testing.T) {
 	l := newLoad(newCluster(t, newPrograms(t, 3), 3))
 	l.begin(16)
 	times := 3
-	if *soak {
+	if testenv.SoakTier() {
 		times = 20
 	}
 
@@ -99,7 +99,7 @@ func TestLeaderChanges(t *testing.T) {
 	t.Log(total)
 
 	limit := func(what string, got, limit time.Duration) {
-		if *soak && got > limit {
+		if testenv.SoakTier() && got > limit {
 			t.Errorf("the %s is %v; the limit is %v", what, got, limit)
 		}
 	}

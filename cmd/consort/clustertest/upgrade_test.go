@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
 // TestUpgrade replaces the program on one node after the other, under load, and then raises the feature level.
@@ -50,7 +51,7 @@ func (l *load) restartAs(node int, r release) {
 	l.t.Helper()
 	l.programs().installed[node] = r.program(l.t)
 	l.programs().signal(node, syscall.SIGTERM)
-	if err := l.waitEnd(l.release(node)); err != nil && *soak { // on a busy machine, a stop can exceed its time limit
+	if err := l.waitEnd(l.release(node)); err != nil && testenv.SoakTier() { // on a busy machine, a stop can exceed its time limit
 		l.t.Errorf("stop node %d: %v", node, err)
 	}
 	l.start(node)

@@ -1,7 +1,6 @@
 package scripttest
 
 import (
-	"flag"
 	"maps"
 	"os"
 	"regexp"
@@ -14,8 +13,6 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/testenv"
 )
-
-var soak = flag.Bool("soak", false, "submit each habit in all ways, wait for time limits, and also use NFS")
 
 const ownSitePage = "docs/users/own-site.md"
 
@@ -70,10 +67,10 @@ func TestHabits(t *testing.T) {
 	running.Go(func() { t.Run("refusals", c.refusesAtOnce) })
 	for i, h := range readHabits(t, "*") {
 		ways := h.ways()
-		if !*soak {
+		if !testenv.SoakTier() {
 			ways = []string{ways[i%len(ways)]}
 		}
-		if *soak || h.comment("slow") == "" {
+		if testenv.SoakTier() || h.comment("slow") == "" {
 			running.Go(func() { c.compareHabit(t, h, ways) })
 		}
 	}
@@ -188,9 +185,7 @@ func (c *cluster) refusesAtOnce(t *testing.T) {
 }
 
 func TestHabitsOnNFS(t *testing.T) {
-	if !*soak {
-		t.Skip("only with -soak")
-	}
+	testenv.Soak(t)
 	needHabitCluster(t)
 	testenv.Build{Failpoints: true}.Programs(t)
 

@@ -427,7 +427,7 @@ func TestRebound(t *testing.T) {
 	prefix := testenv.NeedRebound(t)
 	var cluster *slurmtest.Cluster
 	longest, notice := 8*time.Second, 4*time.Second
-	if *soak {
+	if testenv.SoakTier() {
 		cluster = slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
 		cluster.Run("scontrol", "update", "PartitionName=main", "MaxTime=1", "DefaultTime=1")
 		longest, notice = 0, 25*time.Second

@@ -37,7 +37,7 @@ func TestCutUpload(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "sha256sum")
 	size := int64(96 << 20)
-	if *soak {
+	if testenv.SoakTier() {
 		size = 5 << 30
 	}
 	s := newStandalone(t, "", "")

@@ -17,14 +17,12 @@ import (
 	"time"
 
 	"consort/agent/batch/sitetest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
-var (
-	soak = flag.Bool("soak", false, "run the full test of faults")
-	seed = flag.Uint64("seed", 1, "`NUMBER` from which the tests make their random choices")
-)
+var seed = flag.Uint64("seed", 1, "`NUMBER` from which the tests make their random choices")
 
 // trial is what TestFaults does.
 type trial struct {
@@ -73,7 +71,7 @@ var trialDefinitions = []string{"files", "cores", "upper", "broken"}
 // The test is not parallel, because its faults follow the clock, and a process can have only one set of hosts.
 func TestFaults(t *testing.T) {
 	plain, packed := shortTrial, shortPackedTrial
-	if *soak {
+	if testenv.SoakTier() {
 		plain, packed = fullTrial, fullTrial
 		packed.pack = true
 	}

@@ -67,7 +67,7 @@ const coordinatorHost = 1
 // newFederation starts everything. Agents and jobs run as an ordinary account.
 func newFederation(t *testing.T, tr trial) *federation {
 	t.Helper()
-	sites := batchSites(tr.cores, *soak && tr.fs == nil)
+	sites := batchSites(tr.cores, testenv.SoakTier() && tr.fs == nil)
 	hosts := testenv.NewHosts(t, coordinatorHost+len(sites))
 	address := hosts.Address(coordinatorHost) + ":0"
 	s := &federation{hosts: hosts, sites: sites, standalone: &standalone{

@@ -29,7 +29,7 @@ func TestHistory(t *testing.T) {
 	w.awaitSite("south")
 	faults := []func(site string){w.freezeLeader, w.killLeader, w.killAgent, w.cutLine, w.loseState}
 	random, studies := rand.New(rand.NewPCG(*seed, 3)), len(faults)
-	if *soak {
+	if testenv.SoakTier() {
 		studies *= 6
 	}
 
@@ -145,7 +145,7 @@ func TestManyAgents(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	w, jobs := newClusterWorld(t), make([]userapi.Ref, 4)
-	if *soak {
+	if testenv.SoakTier() {
 		jobs = make([]userapi.Ref, 100)
 	}
 	writeFile(w, w.startLog+".hold", "")
@@ -163,7 +163,7 @@ func TestManyAgents(t *testing.T) {
 	}
 	t.Logf("%d sites: %v, at most %d MiB at the leader", len(jobs), time.Since(begun).Round(time.Second),
 		peakMemory(t, w.nodes[w.leader()].cmd.Process.Pid)>>20)
-	if *soak {
+	if testenv.SoakTier() {
 		w.wantQuietLog()
 	}
 }

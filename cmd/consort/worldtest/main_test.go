@@ -16,7 +16,7 @@ const withDetector = "^Test(InOneProcess|Restart|Checkpoints|InputsAreFetchedOnc
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if chosen := flag.Lookup("test.run").Value; race && !*soak && chosen.String() == "" {
+	if chosen := flag.Lookup("test.run").Value; race && !testenv.SoakTier() && chosen.String() == "" {
 		_ = chosen.Set(withDetector) // it takes any text
 	}
 	goleak.VerifyTestMain(m, coordtest.KnownLeaks()...)
@@ -25,5 +25,5 @@ func TestMain(m *testing.M) {
 // programs returns consort and consort-agent, built with failpoints.
 func programs(t testing.TB) testenv.Programs {
 	t.Helper()
-	return testenv.Build{Failpoints: true, Race: race && *soak}.Programs(t)
+	return testenv.Build{Failpoints: true, Race: race && testenv.SoakTier()}.Programs(t)
 }

@@ -321,7 +321,7 @@ func largeRows() (rows string, count int) {
 		columns = append(columns, fmt.Sprintf(`"p%d"`, i))
 	}
 	count, cell := 100_000, `"1.%015d00000000000"` // longer than its standard spelling, as NumPy writes it
-	if !*soak {
+	if !testenv.SoakTier() {
 		columns, count, cell = []string{`"text"`}, 250, `"%d`+strings.Repeat("x", 60_000)+`"`
 	}
 	cells := make([]string, len(columns))

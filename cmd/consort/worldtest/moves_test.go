@@ -58,7 +58,7 @@ func TestStartDuringMove(t *testing.T) {
 
 // TestMovesWithNewLeader kills the leader of three nodes at one step of a move. The other nodes must finish the move.
 func TestMovesWithNewLeader(t *testing.T) {
-	needSoak(t)
+	testenv.Soak(t)
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1})
 	for _, point := range leaderMovePoints {
 		t.Run(point, func(t *testing.T) { newMoveWorld(t, cluster, "", clusterConfig(t)).loseLeaderAt(point) })
@@ -75,7 +75,7 @@ func (u nfsUser) movesJobs() {
 
 	run("agent", (*moveWorld).killAgentAtEachStep)
 	run("start", (*moveWorld).startBeforeBlock)
-	if *soak {
+	if testenv.SoakTier() {
 		run("leader", (*moveWorld).killLeaderAtEachStep)
 		run("array", (*moveWorld).moveMembers)
 		run("packed", (*moveWorld).movePackedRows)

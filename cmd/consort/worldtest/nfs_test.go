@@ -39,7 +39,7 @@ func TestNFS(t *testing.T) {
 		} {
 			run := func(t *testing.T) {
 				if c.name == "packages" || c.name == "moves" { // other tests have these cases on a local disk
-					needSoak(t)
+					testenv.Soak(t)
 				}
 				c.test(nfsUser{w.userIn(t), w, fs.For(t)})
 			}
@@ -55,7 +55,7 @@ const busyGuestLimit = 7 * time.Minute
 
 // TestFaultsOnNFS is TestFaults with the work folders on NFS 3, whose server also hangs.
 func TestFaultsOnNFS(t *testing.T) {
-	needSoak(t)
+	testenv.Soak(t)
 	programs(t)
 	settings := []string{"OPTIONS=vers=3,actimeo=600", "MEMORY=6000"}
 	sitetest.OnSharedFS(t, settings, func(t *testing.T, fs *sitetest.SharedFS) {
@@ -71,17 +71,11 @@ func TestFaultsOnNFS(t *testing.T) {
 
 // TestWaysAgreeOnNFS is TestWaysAgreeInSlurm with the work folders on NFS.
 func TestWaysAgreeOnNFS(t *testing.T) {
-	needSoak(t)
+	testenv.Soak(t)
 	sitetest.OnSharedFS(t, []string{"MEMORY=6000"}, func(t *testing.T, fs *sitetest.SharedFS) {
 		waitLimit = busyGuestLimit
 		compareWays(t, startWaysCluster(t, fs.Enter(sitetest.Node)), fs.Folder("ways", "nobody"), 1, 1)
 	})
-}
-
-func needSoak(t *testing.T) {
-	if !*soak {
-		t.Skip("only with -soak")
-	}
 }
 
 // nfsWorld is a site whose agent runs as an ordinary account on one client of NFS, and its jobs on another.
@@ -319,7 +313,7 @@ func (u nfsUser) meetsHang() {
 
 // asksDoctor: the doctor names a folder of the agent's own that is on NFS, and checks the clock of the file server.
 func (u nfsUser) asksDoctor() {
-	needSoak(u.T)
+	testenv.Soak(u.T)
 	text, err := os.ReadFile(filepath.Join(u.site.agentDir(), "agent.toml"))
 	if err != nil {
 		u.Fatal(err)

@@ -176,7 +176,7 @@ func (p *process) stop() {
 	if race {
 		limit *= 3
 	}
-	if took := time.Since(start); *soak && took > limit {
+	if took := time.Since(start); testenv.SoakTier() && took > limit {
 		p.t.Errorf("%s took %v to stop", p.name, took)
 	}
 }

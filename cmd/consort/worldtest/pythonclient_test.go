@@ -37,7 +37,7 @@ func TestPythonClient(t *testing.T) {
 		"CONSORT_PROGRAM="+s.programs.Consort, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*",
 		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", "CONSORT_OPERATOR_TOKEN="+operatorToken)
 	cmd.Env = append(cmd.Env, "CONSORT_TEST_CONFIG="+configWithTrustedKey(t, s))
-	if *soak {
+	if testenv.SoakTier() {
 		cmd.Env = append(cmd.Env, "CONSORT_NOTEBOOK_ROWS=200")
 	}
 	out, err := cmd.CombinedOutput()

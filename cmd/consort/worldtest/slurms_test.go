@@ -28,7 +28,7 @@ func TestSlurms(t *testing.T) {
 	testenv.Need(t, sitetest.Slurm.Program)
 	testenv.NeedRoot(t, "to run the agent as another account")
 	setups := slices.Clone(slurmSetups)
-	if !*soak {
+	if !testenv.SoakTier() {
 		setups = slices.DeleteFunc(setups, func(s slurmSetup) bool { return s.downloads })
 		rand.New(rand.NewPCG(*seed, 3)).Shuffle(len(setups), func(i, j int) { setups[i], setups[j] = setups[j], setups[i] })
 		setups = setups[:2]

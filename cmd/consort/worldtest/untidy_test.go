@@ -23,7 +23,7 @@ func TestUntidyCodes(t *testing.T) {
 	t.Parallel()
 	codes := 80
 	switch {
-	case *soak:
+	case testenv.SoakTier():
 		codes = 2000
 	case !testenv.SlowTier():
 		t.Run("more codes", func(t *testing.T) { testenv.Slow(t) }) // so that CI repeats the test in the slow tier

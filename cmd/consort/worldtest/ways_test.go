@@ -41,7 +41,7 @@ func TestWaysAgreeInSlurm(t *testing.T) {
 // waysAtOnce returns how many ways may run at the same time. The coordinator shares this process with an agent for each
 // way. On a busy machine, too many agents make the coordinator's commands time out.
 func waysAtOnce() int {
-	if !*soak {
+	if !testenv.SoakTier() {
 		return 3
 	}
 	return len(otherWays)
@@ -64,7 +64,7 @@ func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
 // Their work folders are below shared. At most atOnce ways run at the same time.
 func compareWays(t *testing.T, cluster *slurmtest.Cluster, shared string, soakRounds uint64, atOnce int) {
 	rounds := uint64(1)
-	if *soak {
+	if testenv.SoakTier() {
 		rounds = soakRounds
 	}
 	for round := range rounds {
