@@ -1,20 +1,30 @@
 package ownscript
 
 import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"consort/shared/definition"
+	"consort/shared/sbatch"
+	"consort/shared/script"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
+	"consort/shared/userkey"
 )
 
-// TestDefinitionsOfRelease compares the definitions of some commands with those that the third release wrote. A stored
-// sweep knows its script by the digest, so with any other text its completed rows would count as outdated.
+// TestDefinitionsOfRelease compares the definitions of some commands with those that the releases wrote, both plain and
+// sealed. Sweeps, --key and --reuse know a script by its digest, so with any other text they would miss their stored jobs.
+// An update of the TOML library can change that text too.
 func TestDefinitionsOfRelease(t *testing.T) {
 	folder := fstest.MapFS{
 		"fit.py":     {Data: []byte("import model\n")},
@@ -38,12 +48,31 @@ func TestDefinitionsOfRelease(t *testing.T) {
 	ownSite.Name = "tycho.ada"
 	ownSite.Conda = "astro"
 
+	fit := []string{"fit.py"}
+	job := []string{"job.sh"}
+	array := sbatch.Option{Name: "array", Value: "1-7:2%2"}
+	inPlace := sbatch.Option{Name: "chdir", Value: "tycho:/data/m31"}
+	inCopy := sbatch.Option{Name: "chdir", Value: "data"}
+	key := fixedKey(t)
+
 	for name, c := range map[string]Command{
 		"single":    {Words: []string{"fit.py", "data/a.txt", "--title", "M 31"}},
-		"jobscript": {Words: []string{"job.sh"}, Software: []string{"casa"}},
-		"own-site":  {Words: []string{"fit.py"}, Account: ownSite},
+		"jobscript": {Words: job, Software: []string{"casa"}},
+		"own-site":  {Words: fit, Account: ownSite},
 		"chain":     {Words: []string{"fit.py", "sweep:earlier/files"}},
 		"sweep":     {Words: []string{"fit.py", "{n}", "{band}", "{f}"}, Sweep: "all", Rows: rows},
+
+		// The third release did not have these options.
+		"env": {
+			Words: []string{"fit.py", "{n}", "{f}"}, Sweep: "all", Rows: rows,
+			Env: []string{"BAND={band}", "TARGET", `NOTE=it's "5 µm"`, "PYTHONPATH=data"},
+		},
+		"secret":         {Words: fit, SecretNames: []string{"TOKEN"}},
+		"checkpoint":     {Words: fit, Parts: Parts{Patterns: []string{"state/*.h5", "chain.txt"}, Most: 10, Limit: 2 * time.Hour}},
+		"chdir":          {Words: job, Account: slurmAccount(), Sbatch: []sbatch.Option{inPlace}},
+		"chdir-in-copy":  {Words: job, Account: slurmAccount(), Sbatch: []sbatch.Option{inCopy}},
+		"array":          {Words: job, Sbatch: []sbatch.Option{array}},
+		"array-in-place": {Words: job, Account: slurmAccount(), Sbatch: []sbatch.Option{array, inPlace}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.Dir = t.TempDir()
@@ -51,20 +80,49 @@ func TestDefinitionsOfRelease(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			want, err := os.ReadFile("testdata/released/" + name + ".txt")
+			plain := repeatableBundle(t, c)
+			compareWithRelease(t, name+".txt", plain)
+
+			sealed, err := script.Seal(plain, key)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(string(want), describeDefinition(t, c)); diff != "" {
-				t.Errorf("stored sweeps would take this for an edit of their script (-release +today):\n%s", diff)
-			}
+			compareWithRelease(t, name+".sealed.txt", sealed)
 		})
 	}
 }
 
-// describeDefinition returns the digest, the definition.toml and the folder.list of a command.
-func describeDefinition(t *testing.T, c Command) string {
-	c.Key = "ed25519:" + strings.Repeat("A", 43)
+// slurmAccount has one personal site with Slurm, at which every directory exists.
+func slurmAccount() *Account {
+	return &Account{
+		Sites: []userapi.Site{{Name: "tycho.ada", Batch: "slurm"}},
+		Ask: func(siteapi.FileQuestion) (*siteapi.FileAnswer, error) {
+			return &siteapi.FileAnswer{Store: strings.Repeat("5", 32)}, nil
+		},
+	}
+}
+
+// fixedKey returns the key whose seed has only zeros.
+func fixedKey(t *testing.T) *userkey.Key {
+	data, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: data}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	key, err := userkey.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+// repeatableBundle returns the plain definition of a command, with fixed values in place of its random numbers.
+func repeatableBundle(t *testing.T, c Command) *definition.Bundle {
+	c = withVariables(c, map[string]string{"TARGET": "M {31}", "TOKEN": "hush"})
 	c.Notef = t.Logf
 	c.Resources = map[string]string{}
 	if c.Account == nil {
@@ -75,13 +133,31 @@ func describeDefinition(t *testing.T, c Command) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if s.Array != nil {
+		s.variables[sbatch.ArrayIDVariable] = "1234567890"
+	}
+	if s.Account.InPlace != nil {
+		s.Account.InPlace.Number = strings.Repeat("7", 32)
+	}
+
 	project, err := s.Project(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := project.Bundle.File(definition.MainFile).Bytes()
+	return project.Bundle
+}
+
+// compareWithRelease compares the digest, the definition.toml and the folder.list with a file of testdata/released.
+func compareWithRelease(t *testing.T, name string, b *definition.Bundle) {
+	t.Helper()
+	files := b.Contents()
+	got := fmt.Sprintf("%s\n\n%s\n%s", b.Digest, files[definition.MainFile], files[definition.FolderFile])
+
+	want, err := os.ReadFile("testdata/released/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("%s\n\n%s\n%s", project.Bundle.Digest, text, s.Folder.Text())
+	if diff := cmp.Diff(string(want), got); diff != "" {
+		t.Errorf("%s: stored sweeps would take this for an edit of their script (-release +today):\n%s", name, diff)
+	}
 }
