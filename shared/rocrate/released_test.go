@@ -13,24 +13,67 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"consort/shared/testenv"
 )
 
-// The programs of the third release made the crates "scripts-1", with and without --data, from a sweep of a script, and
-// a second script that gathers the sweep.
-var storedCrates = []string{firstCrate, "testdata/scripts-1.crate.zip", "testdata/scripts-1-data.crate.zip"}
+// The programs of the fourth release made sealedCrate from three steps in paper/scripts: a sweep of scale.sh, collect.sh
+// and shift.sh. The last one has read ../data/offset.txt, which --without has excluded. No job has read
+// ../reply-to-referee.txt.
+const sealedCrate = "testdata/scripts-2.crate.zip"
 
-// TestCratesOfRelease: published crates pass without a warning for ever.
+// storedCrates has the number of warnings that the release itself gave for each crate. The programs of the third release
+// made the crates "scripts-1", with and without --data, from a sweep of a script, and a second script that gathers the sweep.
+var storedCrates = map[string]int{
+	firstCrate:                          0,
+	"testdata/scripts-1.crate.zip":      0,
+	"testdata/scripts-1-data.crate.zip": 0,
+	sealedCrate:                         1, // about the excluded file
+}
+
+// TestCratesOfRelease: published crates pass without a new warning for ever.
 func TestCratesOfRelease(t *testing.T) {
-	for _, name := range storedCrates {
+	for name, warnings := range storedCrates {
 		a := must(Open(name))
 		defer a.Close()
 
 		report, err := a.Check(t.Context())
-		if err != nil || report.Warnings != nil || report.Foreign != nil {
-			t.Errorf("%s: got %+v and %v, want a consistent crate without warnings", name, report, err)
+		if err != nil || len(report.Warnings) != warnings || report.Foreign != nil {
+			t.Errorf("%s: got %+v and %v, want a consistent crate with %d warnings", name, report, err, warnings)
 		}
 		t.Log("today's title:", a.title())
+	}
+}
+
+// TestSealedCrateOfRelease checks what a reproduction needs: the files that a sealed list proves, and the excluded one.
+func TestSealedCrateOfRelease(t *testing.T) {
+	a := must(Open(sealedCrate))
+	defer a.Close()
+
+	report := must(a.Check(t.Context()))
+	if a.Format != 2 || report.Jobs != 4 || report.Unsigned != 0 {
+		t.Errorf("got format %d and %+v, want format 2 with 4 signed jobs", a.Format, report)
+	}
+
+	last := a.Codes[len(a.Codes)-1].Ref
+	source := a.Source(last)
+	if !source.Definition.IsSealed() || !source.HasHidden() {
+		t.Errorf("%s: got sealed %t and hidden entries %t, want both", last, source.Definition.IsSealed(), source.HasHidden())
+	}
+
+	var shown []string
+	for _, f := range source.Folder {
+		shown = append(shown, f.Path)
+	}
+	want := []string{".consort-above/1/data/", ".consort-above/1/data/factor.txt", "scale.sh", "collect.sh", "shift.sh", "all.txt"}
+	if diff := cmp.Diff(want, shown); diff != "" {
+		t.Errorf("entries that the list of %s shows (-want +got):\n%s", last, diff)
+	}
+
+	excluded := []WithheldFile{{Code: last, Path: ".consort-above/1/data/offset.txt"}}
+	if diff := cmp.Diff(excluded, a.Withheld); diff != "" {
+		t.Errorf("excluded files (-want +got):\n%s", diff)
 	}
 }
 
