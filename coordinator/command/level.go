@@ -22,9 +22,10 @@ const (
 	LevelSecondRelease = 11
 	LevelThirdRelease  = 12
 	LevelFourthRelease = 13
+	LevelFifthRelease  = 14
 
-	lastReleasedLevel = LevelThirdRelease
-	newestLevel       = LevelFourthRelease
+	lastReleasedLevel = LevelFourthRelease
+	newestLevel       = LevelFifthRelease
 )
 
 // previousLevel is set by the linker in the programs for tests of upgrades.

@@ -137,6 +137,7 @@ var clusterLevels = map[int]uint32{
 	definition.LevelSecondRelease: command.LevelSecondRelease,
 	definition.LevelThirdRelease:  command.LevelThirdRelease,
 	definition.LevelFourthRelease: command.LevelFourthRelease,
+	definition.LevelFifthRelease:  command.LevelFifthRelease,
 }
 
 // checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.

@@ -6,15 +6,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/shared/siteapi"
 )
 
 // TestStatesOfReleasedLevels: during a rolling upgrade, old and new nodes apply the same log. The hashes are from the
-// second release, so a failure needs a new feature level, and not a new hash.
+// releases, so a failure needs a new feature level, and not a new hash.
 func TestStatesOfReleasedLevels(t *testing.T) {
 	for level, want := range map[uint32]string{
 		command.LevelFirstRelease:  "41458cc3e99dba077c820e31416185a13c7a06a449f11d20449fbfddf582f463",
 		command.LevelSecondRelease: "4b3fbc7126d4e5a44e41c35c4e8478e97e465e6f50badb020137c27dc000f7db",
 		command.LevelThirdRelease:  "98f6947bad57727f3cc5f63a9fe2184c65128d852b455c4b9693579a06638863",
+		command.LevelFourthRelease: "346d309a42334ab89b32862d79fcc59930840c5f70108eca3629d9764e81b130",
 	} {
 		if got := hashAfterJobs(t, level); got != want {
 			t.Errorf("level %d: the state has the hash %s, and on an older node %s", level, got, want)
@@ -57,6 +59,9 @@ func hashAfterJobs(t *testing.T, level uint32) string {
 	w.ok(createJob(8))
 	w.ok(&command.ReturnLease{Job: jobID(8), Epoch: w.lease(8), Site: "obs"})
 	w.lease(8)
+	if level >= command.LevelFourthRelease {
+		w.moveAndFailWithCodes(9)
+	}
 	w.archive(1)
 	w.purgeAll(0)
 
@@ -65,6 +70,20 @@ func hashAfterJobs(t *testing.T, level uint32) string {
 	w.enrol("lyon")
 	w.ok(&command.RevokeSite{Name: "lyon"})
 	return w.s.mustHash(t)
+}
+
+// moveAndFailWithCodes ends a new job with the fields that agents send from the fourth release on.
+func (w *testStore) moveAndFailWithCodes(n int) {
+	w.ok(createJob(n))
+	w.ok(&command.ReturnLease{Job: jobID(n), Epoch: w.lease(n), Site: "obs", Moved: true})
+
+	facts := &command.Facts{
+		Usage: &command.Usage{WallSeconds: 100, CpuSeconds: 50},
+		Files: &command.AttemptFiles{KeptIn: "/scratch/a", Unobserved: "no access times"},
+	}
+	w.ok(&command.FailAttempt{
+		Job: jobID(n), Epoch: w.lease(n), Site: "obs", Class: "node", Code: siteapi.FailureSoftware, Facts: facts,
+	})
 }
 
 // finishUpgrade converts and counts what was stored before the second release.

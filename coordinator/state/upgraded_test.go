@@ -8,7 +8,7 @@ import (
 
 // TestTimeOfLevel12 checks each way to the newest level, on a node that keeps running and on one that starts anew.
 func TestTimeOfLevel12(t *testing.T) {
-	for _, levels := range [][]uint32{{2, 11, 12, 13}, {11, 13}, {12, 13}, {13}} {
+	for _, levels := range [][]uint32{{2, 11, 12, 13, 14}, {11, 13}, {12, 13}, {13}, {11, 14}, {12, 14}, {13, 14}, {14}} {
 		w := newTestStore(t)
 		wantTransfers := map[*Link]bool{}
 		check := func(level uint32) {
@@ -37,6 +37,6 @@ func TestTimeOfLevel12(t *testing.T) {
 		}
 
 		w.ok(&command.ExpireAudit{BeforeUs: w.time + 1})
-		check(13)
+		check(levels[len(levels)-1])
 	}
 }

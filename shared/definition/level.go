@@ -14,9 +14,10 @@ const (
 	LevelSecondRelease int = 9
 	LevelThirdRelease  int = 10
 	LevelFourthRelease int = 11
+	LevelFifthRelease  int = 12
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelFourthRelease
+	KnownLevel = LevelFifthRelease
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.

@@ -106,7 +106,7 @@ func TestDigestIgnoresValueOfSecret(t *testing.T) {
 	a := p.bundleWith(c, map[string]string{"https_proxy": "a", "HTTPS_PROXY": "a"}, nil)
 	b := p.bundleWith(c, map[string]string{"https_proxy": "b", "HTTPS_PROXY": "c"}, nil)
 	if a.Digest != b.Digest || a.Definition.Level() != definition.LevelFourthRelease {
-		t.Errorf("got %s and %s at level %d, want one digest that no released agent gets", a.Digest, b.Digest, a.Definition.Level())
+		t.Errorf("got %s and %s at level %d, want one digest that no agent of the third release gets", a.Digest, b.Digest, a.Definition.Level())
 	}
 }
 
