@@ -82,7 +82,7 @@ func (a *App) Root() *cobra.Command {
 	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the access token; the file must be readable only "+
 		"by you")
 	flags.VarP(&a.output, "output", "o", "`format` of the output: table or json")
-	flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors on standard error")
+	flags.BoolVarP(&a.quiet, "quiet", "q", false, "print only errors and important warnings on standard error")
 	must(root.RegisterFlagCompletionFunc("output", fixedWords("table", "json")))
 
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
