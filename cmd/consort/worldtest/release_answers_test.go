@@ -31,7 +31,7 @@ const mayFail = "?"
 
 func (s *stored) questions(o *observatory) []string {
 	all := o.questionsAbout(s.draft, s.queued, s.running[0], s.running[1], s.suspended, s.held,
-		s.completed, s.chained, s.many, s.reused, s.failed, s.aborted, s.archived)
+		s.completed, s.chained, s.many, s.reused, s.failed, s.aborted, s.expiring)
 	for _, name := range []string{"gate", "drafted@draft", "deprecated@1.0.0", "withdrawn@1.0.0"} {
 		all = append(all, "/api/v1/definitions/"+name, "ada definition show "+name+" --source")
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
@@ -21,13 +22,14 @@ const (
 	firstArchiving = 3 * time.Minute
 )
 
-// stored are the jobs that a release has left: at least one in each phase.
+// stored are the jobs that a release has left: at least one in each phase, but ARCHIVED only with -soak.
 type stored struct {
-	draft, queued, suspended, held     string
-	running                            [2]string
-	completed, chained, many, reused   string
-	failed, aborted, archived, deleted string
-	link                               string // lets everybody read the completed job
+	draft, queued, suspended, held   string
+	running                          [2]string
+	completed, chained, many, reused string
+	failed, aborted, deleted         string
+	expiring                         string // archived with -soak, and otherwise completed
+	link                             string // lets everybody read the completed job
 }
 
 // fill lets the release store something of every kind.
@@ -45,10 +47,19 @@ func (o *observatory) fill() *stored {
 	s.link = o.field(o.asAda("job", "share", s.completed, "--link", "-o", "json"), "url")
 	o.asAda("prov", "retract", s.chained+"/plot", "--reason", "wrong period", "--yes")
 
-	eventuallyWithin(o, firstArchiving+waitLimit, "the release has archived a job", func() error {
-		return o.checkPhase(s.archived, uws.Archived)
-	})
+	if testenv.SoakTier() {
+		o.expire(s.expiring)
+	}
 	return s
+}
+
+// expire waits until a job of probe is archived, which takes minutes.
+func (o *observatory) expire(job string) {
+	ada := (&world{url: o.url, token: o.adaToken, http: o.world.http}).userIn(o.T)
+	ada.post("/rest/probe/"+job+"/destruction", "DESTRUCTION", time.Now().Add(time.Minute).UTC().Format(time.RFC3339))
+	eventuallyWithin(o, firstArchiving+waitLimit, "the release has archived a job", func() error {
+		return o.checkPhase(job, uws.Archived)
+	})
 }
 
 func (o *observatory) addUsers() {
@@ -92,11 +103,7 @@ func (o *observatory) publish() {
 }
 
 func (o *observatory) addEndedJobs(s *stored) {
-	s.archived = o.submitAt("local", "probe", "--wait")
-	ada := (&world{url: o.url, token: o.adaToken, http: o.world.http}).userIn(o.T)
-	ada.post("/rest/probe/"+s.archived+"/destruction",
-		"DESTRUCTION", time.Now().Add(time.Minute).UTC().Format(time.RFC3339))
-
+	s.expiring = o.submitAt("local", "probe", "--wait")
 	s.completed = o.submitPeriodogram("--wait", "--key", idempotencyKey)
 	s.reused = o.submitPeriodogram("--wait", "--reuse", "--label", "étoile")
 	s.chained = o.submitAt("meudon", "fold", "--wait", "-p", "period=11", "-f", "series=consort:"+s.completed+"/cleaned")

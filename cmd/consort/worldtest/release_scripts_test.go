@@ -22,7 +22,8 @@ const (
 // and at her personal site.
 type scriptWork struct {
 	*study
-	packageVariables []string
+	variables []string // of the shell of ada
+	folder    string   // in which that shell starts, below her home folder
 
 	key, installations string
 	detached           string            // a job that has not ended
@@ -32,13 +33,15 @@ type scriptWork struct {
 
 // upgradeScripts upgrades the coordinator, the client and a personal site in the middle of a sweep of "consort run".
 func upgradeScripts(t *testing.T, release testenv.Release) {
-	w := &scriptWork{packageVariables: testenv.NeedChannel(t)}
+	w := &scriptWork{variables: testenv.NeedChannel(t)}
 	w.study = &study{observatory: newObservatory(t, release)}
 	w.addUsers()
 	w.must(os.CopyFS(w.dir, os.DirFS("testdata/release-scripts")))
-	w.addOwnSite()
+	w.addOwnSite("local")
 	w.usePackages()
-	w.reproduceAtOldSite()
+	if w.isBeforeFourthRelease() {
+		w.reproduceAtOldSite()
+	}
 	w.beginNights()
 
 	backup := filepath.Join(w.dir, "consort.backup")
@@ -47,7 +50,7 @@ func upgradeScripts(t *testing.T, release testenv.Release) {
 	w.upgradeCoordinator(backup, before, before)
 
 	w.client = w.today.Consort
-	w.sh(ownAgent + " personal stop; install $(which consort-agent) " + ownAgent + "; bash ~/site-lines")
+	w.upgradeOwnSite()
 	w.asOperator("cluster", "upgrade")
 
 	w.wantPrinted("consort key", w.key)
@@ -59,7 +62,8 @@ func upgradeScripts(t *testing.T, release testenv.Release) {
 func (w *scriptWork) sh(lines string) string {
 	w.Helper()
 	path := "PATH=" + filepath.Dir(w.client) + ":" + os.Getenv("PATH")
-	out, err := w.execute("", slices.Concat([]string{"env", path}, w.packageVariables, []string{"bash", "-ec", lines})...)
+	shell := []string{"bash", "-ec", "cd ~/" + w.folder + "; " + lines}
+	out, err := w.execute("", slices.Concat([]string{"env", path}, w.variables, shell)...)
 	w.must(err)
 	return out
 }
@@ -71,7 +75,8 @@ func (w *scriptWork) wantPrinted(lines, want string) {
 	}
 }
 
-func (w *scriptWork) addOwnSite() {
+// addOwnSite adds the personal site "desk".
+func (w *scriptWork) addOwnSite(batchSystem string) {
 	w.Cleanup(func() {
 		stop := exec.Command("bash", "-c", "touch ~/dawn; tail ~/.consort/*/*/agent.log; "+ownAgent+" personal stop")
 		stop.Env = append(os.Environ(), "HOME="+w.dir)
@@ -80,10 +85,15 @@ func (w *scriptWork) addOwnSite() {
 	})
 
 	w.key = w.sh("consort key")
-	w.sh(`echo "$(consort site add --personal desk) --batch local --restart none --work $HOME/scratch" >~/site-lines
+	options := "--batch " + batchSystem + " --restart none --work $HOME/scratch"
+	w.sh(`echo "$(consort site add --personal desk) ` + options + `" >~/site-lines
 		mkdir ~/scratch
 		eval "$(head -1 ~/site-lines) cp $(which consort-agent) ."
 		bash ~/site-lines`)
+}
+
+func (w *scriptWork) upgradeOwnSite() {
+	w.sh(ownAgent + " personal stop; install $(which consort-agent) " + ownAgent + "; bash ~/site-lines")
 }
 
 const listInstallations = "ls ~/scratch/*/packages/*/*.json"

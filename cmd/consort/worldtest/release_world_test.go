@@ -150,15 +150,22 @@ func (o *observatory) field(object, name string) string {
 	return text
 }
 
-// addSite enrols and starts an agent of the release.
+// addSite enrols and starts an agent of the release, which runs gate and the examples.
 func (o *observatory) addSite(name, batchSystem string, enter ...string) *releaseSite {
-	site := &releaseSite{dir: filepath.Join(o.dir, name), enter: enter, program: o.old.Agent}
-	o.atSite(site, o.field(o.asOperator("site", "add", name, "-o", "json"), "token"),
-		"enroll", "--server", o.url, "--token-file", "-", "--batch", batchSystem, "--slots", "8", "--dir", site.dir)
+	site := o.enrolSite(name, batchSystem, enter...)
 	if o.release != testenv.Releases(o)[0] { // the first release has no grants
 		o.asOperator("definition", "grant", "gate", "--site", name)
 	}
 	o.allow(site, "gate", "periodogram", "fold", "probe", "many")
+	o.startSite(site, o.old)
+	return site
+}
+
+// enrolSite enrols an agent of the release. Its policy allows nothing yet.
+func (o *observatory) enrolSite(name, batchSystem string, enter ...string) *releaseSite {
+	site := &releaseSite{dir: filepath.Join(o.dir, name), enter: enter, program: o.old.Agent}
+	o.atSite(site, o.field(o.asOperator("site", "add", name, "-o", "json"), "token"),
+		"enroll", "--server", o.url, "--token-file", "-", "--batch", batchSystem, "--slots", "8", "--dir", site.dir)
 	if batchSystem == "local" { // it would offer only as many cores as this machine has
 		text, err := os.ReadFile(site.configFile())
 		o.must(err)
@@ -166,7 +173,6 @@ func (o *observatory) addSite(name, batchSystem string, enter ...string) *releas
 	}
 
 	o.sites = append(o.sites, site)
-	o.startSite(site, o.old)
 	return site
 }
 

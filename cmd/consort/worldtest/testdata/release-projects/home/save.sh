@@ -1,0 +1,3 @@
+#!/bin/sh -e
+mkdir ~/.tool
+echo saved >~/.tool/settings

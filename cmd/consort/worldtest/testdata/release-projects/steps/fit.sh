@@ -1,0 +1,2 @@
+#!/bin/sh -e
+cat flux.out model.par >chain.out

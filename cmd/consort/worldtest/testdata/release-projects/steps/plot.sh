@@ -1,0 +1,2 @@
+#!/bin/sh -e
+sed 's/^/plot of /' chain.out >figure.out

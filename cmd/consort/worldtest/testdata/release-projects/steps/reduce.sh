@@ -1,0 +1,2 @@
+#!/bin/sh -e
+sed 's/^/flux of /' raw.dat >flux.out

@@ -1,0 +1,2 @@
+#!/bin/sh -e
+seq 3 >count.out
