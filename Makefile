@@ -17,20 +17,25 @@ TARGET   = $(if $(DESTDIR),$(call absolute,DESTDIR))$(BINDIR)
 PKG     ?= ./...
 JOBS    ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 GOTEST   = -vet off -p $(JOBS)
+# Unless PKG names them, "make test" does not compile the packages that have no tests, or only slow tests.
+WITH_TESTS = $(shell go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...)
+SLOW_FILES = $(shell find agent cmd coordinator scripts shared -name '*_test.go' | xargs grep -l '^[[:space:]]testenv.SlowPackage()')
+SLOW_PKG   = $(patsubst %/,consort/%,$(dir $(SLOW_FILES)))
+QUICK_PKG  = $(patsubst ./...,$(filter-out $(SLOW_PKG),$(WITH_TESTS)),$(PKG))
 # testrun removes the processes, mounts and files that tests leave behind, also after Ctrl-C.
 TESTRUN := $(TOOLS)/testrun
-# Compiling takes half of the time of the tests. So this module ("work") is not inlined, SQLite is not optimized, and the
-# compiler does not collect its garbage.
-TEST_GOFLAGS := $(shell go env GOFLAGS) -trimpath "-gcflags=work=-l -dwarf=false" "-gcflags=modernc.org/...=-N -l"
-TEST_GOFLAGS += "-toolexec=env GOGC=off GOMEMLIMIT=900MiB"
-test test-race test-system compile-tests mutants vet lint s3-server: export GOFLAGS = $(TEST_GOFLAGS)
+# Compiling takes longer than the quick tests. So nothing has data for debuggers, this module ("work") is not inlined,
+# SQLite is not optimized, and the compiler does not collect its garbage.
+TEST_GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false "-gcflags=work=-l -dwarf=false"
+TEST_GOFLAGS += "-gcflags=modernc.org/...=-N -l -dwarf=false" "-toolexec=env GOGC=off GOMEMLIMIT=900MiB"
+test test-race test-system compile-tests mutants vet lint: export GOFLAGS = $(TEST_GOFLAGS)
 
 export CGO_ENABLED ?= 0
 export CONSORT_CONDA_PREFIX ?= $(wildcard $(HOME)/.cache/consort/erfa)
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 unexport MAKEFLAGS PKG JOBS ARGS # some tests start make
 
-.PHONY: run build install uninstall release test test-all test-race test-system compile-tests s3-server mutants
+.PHONY: run build install uninstall release test test-all test-race test-system compile-tests mutants
 .PHONY: vet lint vuln generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
@@ -52,21 +57,18 @@ release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms
 	PATH="$(CURDIR)/$(TOOLS):$$PATH" GOFLAGS=-mod=readonly GOEXPERIMENT= go run ./scripts/release
 
 test: $(TESTRUN) ## the quick tests, which need only Go, git and a shell
-	$(TESTRUN) go test $(GOTEST) -timeout 30m $(PKG) $(ARGS)
+	@$(TESTRUN) go test $(GOTEST) -timeout 30m $(QUICK_PKG) $(ARGS)
 
 test-all: test-race test-system ## the quick and the slow tests; a skipped test says what it needs
 
-test-race: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests of most packages, with the race detector
+test-race: $(TESTRUN) $(TOOLS)/gotestsum ## all tests of the packages whose goroutines share state, with the race detector
 	$(TESTRUN) scripts/test-slow race '$(PKG)' $(GOTEST) $(ARGS)
 
 test-system: $(TESTRUN) $(TOOLS)/gotestsum ## all tests of the other packages, without the race detector
 	$(TESTRUN) scripts/test-slow system '$(PKG)' $(GOTEST) $(ARGS)
 
-compile-tests: $(TESTRUN) $(TOOLS)/nfpm $(TOOLS)/gotestsum ## compile once what several stages of .ci/run need
+compile-tests: $(TESTRUN) $(TOOLS)/gotestsum ## compile once what several stages of .ci/run need
 	go list -export -test -deps ./... >/dev/null
-
-s3-server: ## versitygw, which the tests of the object store need
-	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 include scripts/soak.mk
 

@@ -482,6 +482,7 @@ func TestAgentStartedTwice(t *testing.T) {
 
 // TestCancelIsCheap: a job that ignores TERM is killed after the grace, and the agent uses little CPU time for that.
 func TestCancelIsCheap(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t)
 	w.start()
 	lease, started := w.c.CountingLease("trap '' TERM; while :; do sleep 0.2; done")

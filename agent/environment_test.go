@@ -96,6 +96,7 @@ data.import_file_to_cache("https://a.example/table", "run.sh")'`))); got != want
 
 // TestLeftoversAtRunLimit: the script has ended in time, so the job completes, and says what was ended.
 func TestLeftoversAtRunLimit(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.start()

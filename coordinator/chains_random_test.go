@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -26,6 +27,7 @@ var (
 
 // TestRandomChains checks the invariants of sweeps/DESIGN.md after random actions of a user and a site.
 func TestRandomChains(t *testing.T) {
+	testenv.Slow(t)
 	seen := map[string]bool{}
 	missing := func() []string {
 		return slices.DeleteFunc([]string{

@@ -1,59 +1,88 @@
-# "make soak": the long tests in full. The Makefile includes this file.
+# "make soak": the long tests in full. The Makefile includes this file. ".ci/install soak" installs what they need.
 
 # From this number, the tests with faults make their random choices.
 SEED     ?= $(shell date +%s)
 # How long clusters are tested under faults.
 SOAKTIME ?= 30m
 
-# Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated.
-SOAKS := $(addprefix soak-,cluster model kills race race-programs mass release recipes oar lanes warnings faults)
-SOAKS += $(addprefix soak-,history memory ways moves nfs reads habits sites)
-SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -trimpath -vet off -v -timeout 3h
+# Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated. ARGS are
+# further flags of go test.
+SOAKS := $(addprefix soak-,cluster model kills race race-programs mass coordinator release manual batch faults)
+SOAKS += $(addprefix soak-,history memory ways moves nfs sites browser upgrades world reads habits scripts)
+SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -vet off -v -timeout 3h
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
-.PHONY: soak $(SOAKS)
+.PHONY: soak soak-changed $(SOAKS)
 $(SOAKS): $(TESTRUN)
+$(SOAKS): export GOFLAGS := $(shell go env GOFLAGS) -trimpath
+
+# The tests of worldtest that have a part of their own. soak-world runs all the others.
+WORLD_KILLS    := Kill
+WORLD_FAULTS   := TestFaults$$|TestUntidyCodes
+WORLD_HISTORY  := TestHistory|TestManyAgents
+WORLD_MEMORY   := TestMemoryCap
+WORLD_WAYS     := TestWaysAgree
+WORLD_MOVES    := TestMoves|TestStartDuringMove
+WORLD_NFS      := NFS
+WORLD_SITES    := TestSlurms|TestCutUpload|TestRebound
+WORLD_BROWSER  := TestBrowser|TestPortalOfOpus
+WORLD_UPGRADES := TestReleases|TestStudyOfTwoDays
+WORLD_LARGE    := $(WORLD_FAULTS)|$(WORLD_HISTORY)|$(WORLD_MEMORY)|$(WORLD_WAYS)|$(WORLD_NFS)|$(WORLD_SITES)
 
 soak: $(SOAKS) ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
 
+soak-changed: ## the parts of the soak that cover the files changed since the commit SINCE
+	@parts=$$(scripts/soak-parts '$(SINCE)') && echo "Parts of the soak:" $${parts:-none} && \
+		{ [ -z "$$parts" ] || $(MAKE) -k SEED=$(SEED) SOAKTIME=$(SOAKTIME) $$parts; }
+
 soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
-	CONSORT_REQUIRE_ALL=1 $(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
+	CONSORT_REQUIRE_ALL=1 $(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED) $(ARGS)
 soak-model:
-	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300
-	$(SOAK) -v=false -run TestNoContentIsLost ./cmd/consort/cli/ownscript -seed $(SEED) -histories 3000
+	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300 $(ARGS)
+	$(SOAK) -v=false -run TestNoContentIsLost ./cmd/consort/cli/ownscript -seed $(SEED) -histories 3000 $(ARGS)
 soak-kills:
-	$(SOAK) -v=false -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
+	$(SOAK) -v=false -count 3 -run '$(WORLD_KILLS)|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator \
+		-soak $(ARGS)
 soak-race: $(TOOLS)/gotestsum
-	$(TESTRUN) scripts/test-slow system-with-race ./... -vet off -timeout 3h
+	$(TESTRUN) scripts/test-slow all-race ./... -vet off -timeout 3h $(ARGS)
 soak-race-programs: $(TOOLS)/gotestsum
-	$(TESTRUN) scripts/test-slow race ./cmd/consort/worldtest -vet off -timeout 3h -soak \
-		-skip 'TestFaults|TestUntidyCodes|TestSlurms|TestCutUpload|TestRebound|TestWaysAgree|TestMemoryCap|TestHistory|TestManyAgents|NFS'
+	$(TESTRUN) scripts/test-slow race ./cmd/consort/worldtest -vet off -timeout 3h -soak -skip '$(WORLD_LARGE)' $(ARGS)
 soak-mass:
-	$(SOAK) -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
+	$(SOAK) -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak $(ARGS)
+soak-coordinator: $(TOOLS)/versitygw
+	$(SOAK) ./coordinator/filestore ./coordinator/attention/attentiontest ./coordinator/shape -soak $(ARGS)
 soak-release: $(TOOLS)/nfpm
-	$(SOAK) ./scripts/release -soak
-soak-recipes:
-	$(SOAK) -run TestRecipesForAuthors ./cmd/consort -soak
-soak-oar:
-	$(SOAK) -run TestOAR ./agent/batch/oar -soak
-soak-lanes:
-	$(SOAK) -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
-soak-warnings:
-	$(SOAK) -run TestWarnings ./agent/batch/slurm -soak
+	$(SOAK) ./scripts/release -soak $(ARGS)
+soak-manual: $(TOOLS)/nfpm
+	$(SOAK) ./cmd/consort -soak $(ARGS)
+soak-batch:
+	$(SOAK) -p 1 ./agent/batch/slurm ./agent/batch/oar ./cmd/consort-agent -soak $(ARGS)
 soak-faults:
-	$(SOAKWORLD) -run 'TestFaults$$|TestUntidyCodes'
+	$(SOAKWORLD) -run '$(WORLD_FAULTS)' $(ARGS)
 soak-history:
-	$(SOAKWORLD) -run 'TestHistory|TestManyAgents' -parallel 1
+	$(SOAKWORLD) -run '$(WORLD_HISTORY)' -parallel 1 $(ARGS)
 soak-memory:
-	$(SOAKWORLD) -run TestMemoryCap
+	$(SOAKWORLD) -run '$(WORLD_MEMORY)' $(ARGS)
 soak-ways:
-	$(SOAKWORLD) -run TestWaysAgree -skip NFS
+	$(SOAKWORLD) -run '$(WORLD_WAYS)' -skip '$(WORLD_NFS)' $(ARGS)
 soak-moves:
-	$(SOAKWORLD) -run 'TestMoves|TestStartDuringMove'
+	$(SOAKWORLD) -run '$(WORLD_MOVES)' $(ARGS)
 soak-nfs:
-	$(SOAKWORLD) -run NFS
-soak-reads:
-	$(SOAK) -run TestReads ./cmd/consort/scripttest -reads-seed $(SEED) -reads-projects 10
-soak-habits:
-	$(SOAK) -run TestHabits ./cmd/consort/scripttest -soak
+	$(SOAKWORLD) -run '$(WORLD_NFS)' $(ARGS)
 soak-sites:
-	$(SOAKWORLD) -run 'TestSlurms|TestCutUpload|TestRebound'
+	$(SOAKWORLD) -run '$(WORLD_SITES)' $(ARGS)
+soak-browser:
+	$(SOAKWORLD) -run '$(WORLD_BROWSER)' $(ARGS)
+soak-upgrades:
+	$(SOAKWORLD) -run '$(WORLD_UPGRADES)' -parallel 4 $(ARGS)
+soak-world:
+	$(SOAKWORLD) -skip '$(WORLD_LARGE)|$(WORLD_KILLS)|$(WORLD_MOVES)|$(WORLD_BROWSER)|$(WORLD_UPGRADES)' -parallel 4 $(ARGS)
+soak-reads:
+	$(SOAK) -run TestReads ./cmd/consort/scripttest -soak -reads-seed $(SEED) -reads-projects 10 $(ARGS)
+soak-habits:
+	$(SOAK) -run TestHabits ./cmd/consort/scripttest -soak $(ARGS)
+soak-scripts:
+	$(SOAK) -skip 'TestReads|TestHabits' ./cmd/consort/scripttest -soak -parallel 4 $(ARGS)
+
+# Neither Debian nor conda-forge has this S3 server.
+$(TOOLS)/versitygw:
+	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0

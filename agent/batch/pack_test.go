@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 func packTracker(work string, p Partition) *Tracker {
@@ -151,6 +152,7 @@ func TestRunnerSelectsTickets(t *testing.T) {
 
 // TestLaneVariables runs two lanes of two cores and one GPU, with the variables of a batch system for the whole runner.
 func TestLaneVariables(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ hosts, given, script, want string }{
 		{"n1 4 all.q@n1 UNDEFINED\n", "PE_HOSTFILE=hosts NSLOTS=4", "echo $NSLOTS; cat $PE_HOSTFILE",
 			"2\nn1 2 all.q@n1 UNDEFINED\n"},

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // oneAfterAnother is a launcher of two tasks. Like srun, it reports the highest status.
@@ -114,6 +116,7 @@ func TestSharedControlGroup(t *testing.T) {
 
 // TestKillOnAnotherNode has an invented control group, which only the task sees.
 func TestKillOnAnotherNode(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	a := newAttempt(t, []string{"/bin/sh"})
 	task := Task{Dir: a.dir}.Command()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -133,10 +132,10 @@ func TestDownloadContinuesWithNewSecret(t *testing.T) {
 }
 
 func TestDownloadFromS3(t *testing.T) {
-	server := testenv.NewS3Server(t)
+	server := testenv.NewMinIO(t)
 	key, err := os.ReadFile(server.SecretFile)
 	check(t, err)
-	check(t, writeFile(filepath.Join(server.Folder, "J12+34 ä=(1).fits"), "an object"))
+	server.Put("J12%2B34%20%C3%A4%3D%281%29.fits", "an object")
 	address := siteapi.FetchURL("s3://files/J12+34%20ä=(1).fits", server.URL, "")
 	keys := siteapi.Credential{
 		Kind: "s3", User: testenv.S3AccessKey, Secret: strings.TrimSpace(string(key)), Prefixes: []string{server.URL},

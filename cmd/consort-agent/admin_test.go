@@ -36,6 +36,7 @@ func runCommandLine(t *testing.T, program string, args ...string) (output string
 
 // TestAdministrator uses the commands of an administrator next to a running agent.
 func TestAdministrator(t *testing.T) {
+	testenv.Slow(t)
 	program := testenv.Build{}.Programs(t).Agent
 	c := agenttest.New(t)
 	config := enrolSite(t, program, c.URL)

@@ -43,6 +43,7 @@ var ownMounts = []string{"unshare", "--mount", "--propagation=private", "sh", "-
 //
 // The test is not parallel, because some jobs must be ready before their run limit.
 func TestRealSoftware(t *testing.T) {
+	testenv.Soak(t)
 	if account, err := user.Current(); err != nil || account.Username != sitetest.Account { // AsAccount runs this again
 		testenv.NeedRoot(t, "to give Podman a mount namespace")
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -43,23 +42,22 @@ func TestGuidesForAuthors(t *testing.T) {
 	run := asAuthor(t)
 	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/authors/publishing.md"), "") })
 	t.Run("Checkpoints", func(t *testing.T) {
+		testenv.Soak(t)
 		run(t, readPage(t, "docs/authors/checkpoints.md"), testenv.NeedRebound(t)+"/bin:")
 	})
 }
 
-// TestRecipesForAuthors uses the Python of the machine unless -soak is given, because each installation takes a minute.
+// TestRecipesForAuthors installs the packages of each recipe, which takes a minute each time.
 func TestRecipesForAuthors(t *testing.T) {
+	testenv.Soak(t)
 	t.Parallel()
 	run := asAuthor(t)
 	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
 		title, _, _ := strings.Cut(recipe, "\n")
 		t.Run(title, func(t *testing.T) {
-			module := map[string]string{"A Measurement Set": "casacore", "A notebook": "nbclient", "Gammapy": "gammapy"}[title]
+			module := map[string]string{"A Measurement Set": "casacore", "A notebook": "nbclient"}[title]
 			if module != "" && exec.Command(python, "-c", "import "+module).Run() != nil {
 				testenv.Skip(t, "needs python3-"+module)
-			}
-			if !testenv.SoakTier() {
-				recipe = regexp.MustCompile(`(?m)^packages.conda = \["python=.*`).ReplaceAllString(recipe, "")
 			}
 			run(t, recipe, "")
 		})

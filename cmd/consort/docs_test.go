@@ -146,6 +146,7 @@ func startDev(t *testing.T, flags ...string) *devServer {
 	d.cmd = exec.Command(program, "dev", "--data", filepath.Join(d.dir, "data"),
 		"--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
 	d.cmd.Args = append(d.cmd.Args, flags...)
+	d.cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(d.dir, ".config")) // it creates the key for scripts
 	d.cmd.Stderr = t.Output()
 	stdout, err := d.cmd.StdoutPipe()
 	if err != nil {

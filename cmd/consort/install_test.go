@@ -48,11 +48,12 @@ func TestInstall(t *testing.T) {
 	})
 }
 
-// install installs to the default place in a home folder, and to another folder there.
+// install installs to the default place in a home folder, and to another folder there. It keeps GOFLAGS, so that Go
+// finds the compiled packages of the tests in its cache.
 func install(t *testing.T, home, other string) {
 	const script = `
 		eval "$(go env | grep -E '^(GOCACHE|GOMODCACHE|GOENV)=' | sed 's/^/export /')"
-		unset MAKEFLAGS GOFLAGS CGO_ENABLED PREFIX DESTDIR
+		unset MAKEFLAGS CGO_ENABLED PREFIX DESTDIR
 		git clone -q "file://$1" "the source"
 		HOME=$2 make -C "the source" install
 		HOME=$2 make -C "the source" install PREFIX="~/$3"

@@ -22,6 +22,7 @@ var operatingPages = []string{
 //
 // The test is not parallel, because a busy machine causes elections, and not every step can be repeated.
 func TestOperatingPageWorks(t *testing.T) {
+	testenv.Soak(t)
 	o := newOperator(t)
 	o.setUpCluster()
 	o.run("you", enrolSite)

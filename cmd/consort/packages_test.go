@@ -36,6 +36,7 @@ cd /run/dist`
 // TestPackages builds the .deb files for this machine and installs them, as the manual says. Only systemd is replaced,
 // by testdata/systemctl. The test is not parallel, so that TestInstall finds the same programs in Go's cache.
 func TestPackages(t *testing.T) {
+	testenv.Soak(t)
 	testenv.Need(t, "apt", "dpkg", nfpm, "ip", "unshare", "runuser", "setpriv", "systemd-analyze", "bwrap")
 	testenv.NeedRoot(t, "to install packages into a scratch root")
 	needReadmeClients(t)
@@ -83,14 +84,13 @@ func TestPackages(t *testing.T) {
 
 const localServer = "http://127.0.0.1:8080"
 
-// nfpm is built by "make test-all".
+// nfpm is built by "make soak".
 var nfpm = testenv.RepositoryPath(".cache/bin/nfpm")
 
 func buildPackages(t *testing.T, out string) {
 	cmd := exec.Command("go", "run", "./scripts/release", "-only-deb", "-clients", "linux-"+runtime.GOARCH, "-out", out)
 	cmd.Dir = repository
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "PATH="+filepath.Dir(nfpm)+":"+os.Getenv("PATH"))
-	cmd.Env = append(cmd.Env, testenv.ReleaseFlags)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the packages: %v\n%s", err, out)
 	}

@@ -82,7 +82,7 @@ func TestObjectIsLostAfterItsUpload(t *testing.T) {
 
 // TestMoveToObjectStore also shows what happens after a restore: the files are on the disk, and the owner is another.
 func TestMoveToObjectStore(t *testing.T) {
-	server, w := testenv.NewS3Server(t), newWorld(t, 1)
+	server, w := testenv.NewVersityGateway(t), newWorld(t, 1)
 	f, owner := w.upload(0, random(100)), filepath.Join(server.Folder, w.nodes[0].Cluster().ID, "owner")
 	w.stop(0)
 	w.start(0, inBucket(server))
@@ -101,7 +101,7 @@ func TestMoveToObjectStore(t *testing.T) {
 
 // TestStatusDuringMove counts before the nodes begin to upload. Only a real lack of copies is a problem.
 func TestStatusDuringMove(t *testing.T) {
-	server, w := testenv.NewS3Server(t), newWorld(t, 3, withoutPasses)
+	server, w := testenv.NewMinIO(t), newWorld(t, 3, withoutPasses)
 	elsewhere, single, lost := w.upload(0, random(100)), w.upload(0, random(100)), w.upload(0, random(100))
 	w.waitHolders(3, elsewhere, single, lost)
 	for node := range w.nodes {
@@ -120,7 +120,7 @@ func TestStatusDuringMove(t *testing.T) {
 }
 
 func TestWrongBucket(t *testing.T) {
-	server := testenv.NewS3Server(t)
+	server := testenv.NewMinIO(t)
 	for want, mistake := range map[string]option{
 		"bucket does not exist": func(c *coordinator.Config) { c.Files.S3.Name = "other" },
 		"signature":             func(c *coordinator.Config) { c.Files.S3.SecretKeyFile = "testdata/trial/definition.toml" },

@@ -70,7 +70,7 @@ func withLocal(t *testing.T, size int, test func(*world), options ...option) {
 
 // withS3 runs a test with a real object store, and so in real time. A slow machine must not cause elections.
 func withS3(t *testing.T, size int, test func(*world), options ...option) {
-	test(newBucketWorld(t, testenv.NewS3Server(t), size, options...))
+	test(newBucketWorld(t, testenv.NewVersityGateway(t), size, options...))
 }
 
 func newBucketWorld(t *testing.T, server *testenv.S3Server, size int, options ...option) *world {

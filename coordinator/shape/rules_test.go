@@ -2,8 +2,6 @@ package shape
 
 import (
 	"math/rand/v2"
-	"os/exec"
-	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -224,23 +222,8 @@ func typical() (*Needs, *Site) {
 	return needs, &Site{Name: "paris", Poll: poll}
 }
 
-// hasCompilerFlags reports whether this program was compiled otherwise than a release, as it is by "make test".
-func hasCompilerFlags() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "-gcflags" })
-}
-
 func TestAcceptAllocatesNothing(t *testing.T) {
-	if hasCompilerFlags() { // without inlining, iterators allocate
-		testenv.Slow(t)
-		again := exec.Command("go", "test", "-count=1", "-vet=off", "-run", t.Name())
-		again.Env = append(again.Environ(), testenv.ReleaseFlags, "CGO_ENABLED=0", "CONSORT_SLOW=")
-		if out, err := again.CombinedOutput(); err != nil {
-			t.Errorf("compiled as a release: %v\n%s", err, out)
-		}
-		return
-	}
-
+	testenv.Soak(t) // the other tiers compile without inlining, and iterators then allocate
 	needs, site := typical()
 	var rules Rules
 	rules.Add(site.Poll)

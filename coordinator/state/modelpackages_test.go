@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"consort/coordinator/command"
+	"consort/shared/testenv"
 )
 
 // packagesModel has the locks of two authors, and one code for each lock. The locks overlap, and the last needs two
@@ -85,6 +86,7 @@ func (m packagesModel) bytesOf(owner string) int64 {
 }
 
 func TestModelOfPackages(t *testing.T) {
+	testenv.Slow(t)
 	setChecks(t, 5)
 	rapid.Check(t, func(rt *rapid.T) {
 		w, batched, m := newTestStore(t).setUp(), newTestStore(t).setUp(), packagesModel{}

@@ -11,10 +11,12 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/testenv"
 )
 
 // TestModelOfPersonalSites begins with a cluster that was upgraded, in which they are off.
 func TestModelOfPersonalSites(t *testing.T) {
+	testenv.Slow(t)
 	setChecks(t, 5)
 	rapid.Check(t, func(rt *rapid.T) {
 		w, batched := newTestStore(t).setUp(), newTestStore(t).setUp()

@@ -11,6 +11,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/ids"
+	"consort/shared/testenv"
 	"consort/shared/userkey"
 )
 
@@ -132,6 +133,7 @@ func (m *scriptsModel) bytes() (sum int64) {
 }
 
 func TestModelOfScripts(t *testing.T) {
+	testenv.Slow(t)
 	setChecks(t, 5)
 	rapid.Check(t, func(rt *rapid.T) {
 		m, batched := &scriptsModel{T: rt, w: newTestStore(t).setUp()}, newTestStore(t).setUp()

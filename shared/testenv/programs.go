@@ -15,9 +15,6 @@ import (
 // Version is the version of the programs of a Build that names none.
 const Version = "test"
 
-// ReleaseFlags is a variable for a go command that must compile as for a release, and not with the flags of "make test".
-const ReleaseFlags = "GOFLAGS=-trimpath -buildvcs=false"
-
 // Build is a way to build consort and consort-agent. The zero value builds them as users get them. Each further Build
 // costs time, so use one that other tests have.
 type Build struct {
@@ -36,8 +33,8 @@ type Programs struct{ Consort, Agent string }
 func (b Build) Programs(t testing.TB) Programs {
 	t.Helper()
 	b.Version = cmp.Or(b.Version, Version)
-	name := fmt.Sprintf("%s-previous-%t-failpoints-%t-race-%t-clock-%t-slow-%t",
-		b.Version, b.PreviousLevel, b.Failpoints, b.Race, b.MovableClock, SlowTier())
+	name := fmt.Sprintf("%s-previous-%t-failpoints-%t-race-%t-clock-%t-soak-%t",
+		b.Version, b.PreviousLevel, b.Failpoints, b.Race, b.MovableClock, SoakTier())
 
 	return buildOnce(t, filepath.Join(repository, name), b.build)
 }
@@ -62,9 +59,6 @@ func (b Build) build(dir string) error {
 	}
 	cmd := exec.Command("go", "build", "-o", dir+"/", "-ldflags", linker)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if SlowTier() { // here the programs run for longer than they take to compile
-		cmd.Env = append(cmd.Env, ReleaseFlags)
-	}
 	if b.Race {
 		cmd.Args, cmd.Env = append(cmd.Args, "-race"), append(cmd.Env, "CGO_ENABLED=1")
 		cmd.Args = append(cmd.Args, strings.Fields(os.Getenv(raceFlagsVariable))...)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// NeedRebound returns the conda environment of the recipe for checkpoints, which .ci/run creates.
+// NeedRebound returns the conda environment of the recipe for checkpoints, which ".ci/install soak" creates.
 func NeedRebound(t testing.TB) string {
 	t.Helper()
 	prefix := cmp.Or(os.Getenv("CONSORT_REBOUND_PREFIX"), filepath.Join(os.Getenv("HOME"), ".cache/consort/rebound"))

@@ -30,11 +30,19 @@ type S3Server struct {
 	cmd     *exec.Cmd // nil while it is stopped
 }
 
-// NewS3Server starts versitygw.
-func NewS3Server(t testing.TB) *S3Server { return newS3Server(t, false) }
-
 // NewMinIO starts MinIO, from the conda environment that .ci/run creates.
-func NewMinIO(t testing.TB) *S3Server { return newS3Server(t, true) }
+func NewMinIO(t testing.TB) *S3Server {
+	t.Helper()
+	return newS3Server(t, true)
+}
+
+// NewVersityGateway starts versitygw, whose objects are plain files that a test can damage. It leaves the test to
+// "make soak", because versitygw has to be compiled.
+func NewVersityGateway(t testing.TB) *S3Server {
+	t.Helper()
+	Soak(t)
+	return newS3Server(t, false)
+}
 
 func newS3Server(t testing.TB, isMinIO bool) *S3Server {
 	t.Helper()
@@ -93,6 +101,18 @@ func (s *S3Server) Start() {
 	var err error
 	if !Poll(time.Minute, func() bool { err = s.answers(); return err == nil }) {
 		s.t.Fatalf("the S3 server did not start: %v", err)
+	}
+}
+
+// Put stores an object. The key must be percent-encoded, because curl signs the URL as it is given.
+func (s *S3Server) Put(key, content string) {
+	s.t.Helper()
+	curl := exec.Command(Need(s.t, "curl")[0], "--silent", "--show-error", "--fail-with-body", "--noproxy", "*",
+		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", S3AccessKey+":"+s3Secret,
+		"--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "--request", "PUT", "--data-raw", content,
+		s.URL+"/"+S3Bucket+"/"+key)
+	if err := run(curl); err != nil {
+		s.t.Fatalf("store an object: %v", err)
 	}
 }
 

@@ -9,6 +9,7 @@ package testenv
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -56,6 +57,15 @@ func Slow(t testing.TB) {
 	needSlowTier(t, "is slow")
 }
 
+// SlowPackage leaves all tests of a package to the slow tier. TestMain calls it first. "make test" looks for this call,
+// and does not compile the package.
+func SlowPackage() {
+	if !SlowTier() {
+		fmt.Println("all tests of this package are slow; set CONSORT_SLOW=1 to run them")
+		os.Exit(0)
+	}
+}
+
 // SlowTier reports whether the slow tests were asked for. A test that checks less without them should skip a subtest,
 // because the stage "system" of .ci/run does not repeat a quick test that has passed completely.
 func SlowTier() bool {
@@ -72,6 +82,14 @@ func Soak(t testing.TB) {
 		t.Skip(`is part of "make soak"; set CONSORT_SLOW=1 and add -soak to run this test`)
 	}
 	Slow(t)
+}
+
+// SoakExcept leaves the current case of a matrix to "make soak", unless the case is one of the few that show the wiring.
+func SoakExcept(t testing.TB, current string, few ...string) {
+	t.Helper()
+	if !slices.Contains(few, current) {
+		Soak(t)
+	}
 }
 
 // SoakTier reports whether a test should run its full matrix instead of one or two cases.

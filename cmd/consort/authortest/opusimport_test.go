@@ -28,7 +28,6 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/opus/opustest"
-	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -182,7 +181,6 @@ func TestOpusImport(t *testing.T) {
 }
 
 func TestOpusImportOfSeveralBatches(t *testing.T) {
-	testenv.Slow(t)
 	w := newOpusWorld(t, "")
 	w.change(func(in *opustest.Installation) {
 		for i := range 520 {
@@ -403,7 +401,6 @@ func TestOpusReportQuotesNames(t *testing.T) {
 
 // TestOpusImportCanBeInterrupted stops each run after one more change, whose answer the command does not get.
 func TestOpusImportCanBeInterrupted(t *testing.T) {
-	testenv.Slow(t)
 	w := newOpusWorld(t, "")
 	target, _ := url.Parse(w.URL)
 	var done sync.Map // requests that have stopped a run

@@ -11,7 +11,6 @@ import (
 	"consort/agent/allow"
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
-	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -23,7 +22,6 @@ func withData(t *testing.T, script, data string) string {
 }
 
 func TestAdministratorSeesLargeDefinition(t *testing.T) {
-	testenv.Slow(t)
 	w, data := newWorld(t), make([]byte, 33<<20)
 	w.alice.ok(publish, withData(t, "echo the script", string(data)))
 	c, err := userapi.New(userapi.Config{Server: w.URL, Token: coordtest.Operator})

@@ -260,7 +260,6 @@ func TestRowByRow(t *testing.T) {
 }
 
 func TestAbortShareKeepAndDeleteSweep(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.operator.ok("user set alice --max-jobs 2")

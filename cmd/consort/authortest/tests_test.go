@@ -57,7 +57,6 @@ func TestTryTests(t *testing.T) {
 
 // TestSiteRunsTests has a real agent, whose policy changes.
 func TestSiteRunsTests(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.alice.ok(publish, tested(t, "42"))

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 )
 
 var (
@@ -24,6 +25,7 @@ var (
 const waitLimit = 2 * time.Minute
 
 func TestMain(m *testing.M) {
+	testenv.SlowPackage()
 	raisePriority()
 	goleak.VerifyTestMain(m, coordtest.KnownLeaks()...)
 }

@@ -19,9 +19,9 @@ type setup struct {
 }
 
 var setups = []setup{
-	{"process3", newInProcess, 3, "."},
-	{"process5", newInProcess, 5, "partition"},
-	{"programs3", newPrograms, 3, "kill of one|pause|fsync|power cut"},
+	{"process3", newInProcess, 3, "kill of one|membership|partition|snapshot|lost disk"},
+	{"process5", newInProcess, 5, ""},
+	{"programs3", newPrograms, 3, "power cut (of all$|in a commit)"},
 	{"programs5", newPrograms, 5, ""},
 }
 
@@ -29,10 +29,9 @@ func (s setup) newLoad(t *testing.T) *load {
 	return newLoad(newCluster(t, s.deploy(t, s.size), s.size))
 }
 
-// TestHistories causes each kind of fault at the leader. With -soak, order and nodes are random, and it begins new
-// rounds until the time is over.
+// TestHistories causes a few faults at the leader. With -soak, it causes each kind of fault, in a random order and at
+// random nodes, and begins new rounds until the time is over.
 func TestHistories(t *testing.T) {
-	testenv.Slow(t)
 	total := newSummary()
 	end := time.Now().Add(*duration)
 	for round := *seed; !t.Failed(); round++ {
@@ -75,15 +74,12 @@ func (s setup) runFaults(t *testing.T, seed uint64, total *summary) {
 	total.addRun(l)
 }
 
-// TestLeaderChanges kills the leader 20 times while 16 users work, and transfers the lead as often. Without -soak, it
-// does each three times.
+// TestLeaderChanges kills the leader 20 times while 16 users work, and transfers the lead as often.
 func TestLeaderChanges(t *testing.T) {
+	testenv.Soak(t)
 	l := newLoad(newCluster(t, newPrograms(t, 3), 3))
 	l.begin(16)
-	times := 3
-	if testenv.SoakTier() {
-		times = 20
-	}
+	const times = 20
 
 	total := newSummary()
 	kill, transfer := fault{name: "kill of the leader", cause: killOne}, fault{name: "transfer", cause: transferAway}
@@ -99,7 +95,7 @@ func TestLeaderChanges(t *testing.T) {
 	t.Log(total)
 
 	limit := func(what string, got, limit time.Duration) {
-		if testenv.SoakTier() && got > limit {
+		if got > limit {
 			t.Errorf("the %s is %v; the limit is %v", what, got, limit)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 // TestUpgrade replaces the program on one node after the other, under load, and then raises the feature level.
 func TestUpgrade(t *testing.T) {
+	testenv.Soak(t)
 	d := newProgramsOf(t, 3, previous)
 	current.program(t) // is built before the load begins
 	l := newLoad(newCluster(t, d, 3))
@@ -51,7 +52,7 @@ func (l *load) restartAs(node int, r release) {
 	l.t.Helper()
 	l.programs().installed[node] = r.program(l.t)
 	l.programs().signal(node, syscall.SIGTERM)
-	if err := l.waitEnd(l.release(node)); err != nil && testenv.SoakTier() { // on a busy machine, a stop can exceed its time limit
+	if err := l.waitEnd(l.release(node)); err != nil {
 		l.t.Errorf("stop node %d: %v", node, err)
 	}
 	l.start(node)

@@ -20,7 +20,7 @@ type cluster struct {
 const connect = "consort site connect --ssh=-F$HOME/ssh_config "
 
 func newCluster(t *testing.T) *cluster {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	testenv.NeedRoot(t, "for sshd and two accounts")
 	testenv.Need(t, "sshd", "tcsh", "mpirun", "patchelf", "/opt/consort-tests/scrontab/bin/scrontab")
 	testenv.NeedChannel(t)

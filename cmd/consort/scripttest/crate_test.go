@@ -112,7 +112,6 @@ func TestCrateHasNothingPrivate(t *testing.T) {
 	})
 
 	t.Run("at Slurm", func(t *testing.T) {
-		testenv.Slow(t)
 		slurm := slurmtest.Start(t, slurmtest.Options{Nodes: 1, NoAccounting: true})
 		reader := newUser(t, "CONSORT_SERVER="+coordtest.New(t).URL, "CONSORT_TOKEN="+coordtest.Operator,
 			"SLURM_CONF="+slurm.ConfFile, "CONSORT_SPEED=10")
@@ -271,7 +270,7 @@ func TestCrateOfUnobservedJobs(t *testing.T) {
 }
 
 func TestSealCostsNoSite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	f := newFederation(t)
 	f.addOslo(testenv.Releases(t)[2].Programs(t).Agent, "#")
 
@@ -282,7 +281,7 @@ func TestSealCostsNoSite(t *testing.T) {
 
 // TestCrateAndTheLastRelease has jobs that the released client has submitted, and the released server.
 func TestCrateAndTheLastRelease(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	released := testenv.Releases(t)[2].Programs(t)
 	u := atDev(t)
 	const plot = " -d ~/out plot.sh"

@@ -24,6 +24,7 @@ func firstBlock(t *testing.T, language string) string {
 
 // TestDependenciesOfProject states the same packages in several ways, so that the site installs them once.
 func TestDependenciesOfProject(t *testing.T) {
+	testenv.Soak(t)
 	uv := testenv.NeedProjectTools(t) + "/uv -q --offline "
 	wheels := " --no-index --find-links " + testenv.Channels + "/wheels"
 	u := atDev(t, testenv.NeedChannel(t)...)

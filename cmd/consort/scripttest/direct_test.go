@@ -106,7 +106,7 @@ func TestSameTreeAsDirectly(t *testing.T) {
 
 // TestSameDatasetsAsDirectly has the real libraries write and read their formats.
 func TestSameDatasetsAsDirectly(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	testenv.Need(t, "git")
 	if exec.Command("/usr/bin/python3", "-c", "import zarr, casacore.images as i; i.image('', shape=[2, 2])").Run() != nil {
 		testenv.Skip(t, "needs python3-zarr, python3-casacore and casacore-data-observatories")

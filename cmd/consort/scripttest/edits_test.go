@@ -131,6 +131,7 @@ func mapFirstByte(t *testing.T, path string) []byte {
 
 // TestEditsOnNFS has the cache on NFS too, as a personal site has. The jobs run on another client.
 func TestEditsOnNFS(t *testing.T) {
+	testenv.Soak(t)
 	needTracing(t)
 	t.Parallel()
 	testenv.Build{Failpoints: true}.Programs(t)

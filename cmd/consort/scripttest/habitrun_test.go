@@ -24,7 +24,6 @@ import (
 //	# submit: COMMANDS     replace "submit --wait job"; submit stands for sbatch or consort sbatch
 //	# meanwhile: COMMANDS  are repeated at the cluster, until they succeed after the end of submit
 //	# in place: REASON     the script cannot run in a copy
-//	# slow: REASON         the script runs only with -soak
 type habit struct{ name, text string }
 
 func readHabits(t *testing.T, pattern string) (all []habit) {

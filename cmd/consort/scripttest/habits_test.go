@@ -49,12 +49,11 @@ func TestDifferencesAreInManual(t *testing.T) {
 }
 
 func needHabitCluster(t *testing.T) {
-	testenv.Slow(t)
 	testenv.NeedRoot(t, "for sshd and two accounts")
 	testenv.Need(t, "sshd", "tcsh", "modulecmd", "/usr/bin/python3")
 }
 
-// TestHabits runs job scripts with sbatch and with Consort. Without -soak, the scripts take turns in the ways.
+// TestHabits runs job scripts with sbatch and with Consort. Without -soak, it runs a few scripts, each in one way.
 func TestHabits(t *testing.T) {
 	needHabitCluster(t)
 	t.Parallel()
@@ -65,14 +64,17 @@ func TestHabits(t *testing.T) {
 		t.Run("manual", func(t *testing.T) { c.laptop.in(t).followPage(ownSitePage) })
 	})
 	running.Go(func() { t.Run("refusals", c.refusesAtOnce) })
-	for i, h := range readHabits(t, "*") {
-		ways := h.ways()
-		if !testenv.SoakTier() {
-			ways = []string{ways[i%len(ways)]}
+	if !testenv.SoakTier() {
+		for name, way := range map[string]string{"plain": onCluster, "afterok": withChdir, "array-range": inCopy} {
+			running.Go(func() { c.compareHabit(t, readHabits(t, name)[0], []string{way}) })
 		}
-		if testenv.SoakTier() || h.comment("slow") == "" {
-			running.Go(func() { c.compareHabit(t, h, ways) })
-		}
+		running.Wait()
+		t.Run("singleton with a priority", c.singletonIgnoresPriority)
+		return
+	}
+
+	for _, h := range readHabits(t, "*") {
+		running.Go(func() { c.compareHabit(t, h, h.ways()) })
 	}
 	running.Wait()
 	t.Run("large jobs", c.queuesLargeJobs)

@@ -107,7 +107,7 @@ func TestLiveLogAndCtrlC(t *testing.T) {
 
 // TestSameFolderAsHere runs the scripts of testdata twice at a site, and twice on this machine.
 func TestSameFolderAsHere(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	testenv.Need(t, "cc")
 	u := atDev(t, testenv.NeedChannel(t)...)
 	u.ok(`cp -r ` + testenv.DependOn(testenv.RepositoryPath("cmd/consort/scripttest/testdata")) + `/* .

@@ -48,19 +48,16 @@ func (u *user) followPage(page string) {
 }
 
 func TestPageAboutScripts(t *testing.T) {
-	testenv.Slow(t)
 	testenv.Need(t, "git", "/usr/bin/python3")
 	atDev(t).followPage("docs/users/scripts.md")
 }
 
 func TestTutorial(t *testing.T) {
-	testenv.Slow(t)
 	testenv.Need(t, "git", "/usr/bin/python3", "bwrap")
 	atDev(t).followPage("docs/tutorial.md")
 }
 
 func TestPageAboutPipelines(t *testing.T) {
-	testenv.Slow(t)
 	testenv.Need(t, "make", "/usr/bin/python3")
 	modules := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages")
 	if _, err := os.Stat(modules); err != nil {

@@ -139,7 +139,7 @@ func TestPreemptedScriptContinues(t *testing.T) {
 
 // TestSlowSaving pauses for longer than nbclient waits for a kernel, and than an idle process may usually stay.
 func TestSlowSaving(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	testenv.Need(t, "/usr/bin/python3")
 	f := newFederation(t)
 	u := f.alice

@@ -5,7 +5,6 @@ import (
 
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/coordinator/coordtest"
-	"consort/shared/testenv"
 )
 
 // publishCounter publishes a code that appends its parameter to ~/starts.
@@ -25,7 +24,6 @@ consort definition publish counter`
 
 // TestPausedRowsRunOnce pauses a sweep twice: while its rows wait in Slurm, and after they have run without an agent.
 func TestPausedRowsRunOnce(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	slurm := slurmtest.Start(t, slurmtest.Options{Nodes: 3, NoAccounting: true})
 	u := newUser(t, "CONSORT_SERVER="+coordtest.New(t).URL, "CONSORT_TOKEN="+coordtest.Operator,

@@ -37,7 +37,7 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 
 // TestProjectAndTheLastRelease has a command of the released client continued by this one, and the reverse for servers.
 func TestProjectAndTheLastRelease(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	released := testenv.Releases(t)[2].Programs(t).Consort
 	const scan, keyed = " run --name scan --each n=1,2 ", " run --key k -d ~/o fit.sh 3"
 

@@ -11,7 +11,6 @@ import (
 )
 
 func TestPageAboutReadFiles(t *testing.T) {
-	testenv.Slow(t)
 	atDev(t).followPage("docs/users/script-provenance.md")
 }
 
@@ -30,7 +29,6 @@ type twoSteps struct {
 }
 
 func TestReadFilesAreInputs(t *testing.T) {
-	testenv.Slow(t)
 	testenv.Need(t, "git")
 	p := twoSteps{federation: newFederation(t)}
 	p.allow("--scripts --key " + p.alice.ok("consort key") + " --key " + p.bob.ok("consort key"))
@@ -256,7 +254,7 @@ func (p twoSteps) checkOtherMakers() {
 }
 
 func TestRowsOfReleasedClientAreInputs(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	u := atDev(t)
 	released := testenv.Releases(t)[2].Programs(t).Consort
 	u.ok("mkdir d; echo 1 >d/a.dat; echo 2 >d/b.dat; " + released + " run -q --name old --each 'f=@d/*.dat' wc {f}")
@@ -264,7 +262,6 @@ func TestRowsOfReleasedClientAreInputs(t *testing.T) {
 }
 
 func TestDamagedListStopsNoSearch(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	u := newUser(t)
 	u.startDev("--data ~/server")

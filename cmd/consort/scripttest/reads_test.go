@@ -81,6 +81,7 @@ func TestReadsInContainer(t *testing.T) {
 }
 
 func TestReadsInSlurm(t *testing.T) {
+	testenv.Soak(t)
 	needTracing(t)
 	t.Parallel()
 	c := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
@@ -159,7 +160,6 @@ func (u *user) wantAccess(job string, want map[string]string) {
 }
 
 func TestReadsAtEachEnd(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	u := newSiteOwner(t)
 	u.enrolOwnSite("--batch local")

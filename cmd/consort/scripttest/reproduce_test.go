@@ -135,6 +135,7 @@ func atEmptyDev(t *testing.T, lines string, words ...string) {
 
 // TestFigureRunsAgain takes a study from two sites to a machine without a network and without its software.
 func TestFigureRunsAgain(t *testing.T) {
+	testenv.Soak(t)
 	testenv.Need(t, "bwrap", "unshare", "ip")
 	channel := testenv.NeedChannel(t)
 	f := newFederation(t)

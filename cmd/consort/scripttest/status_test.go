@@ -26,7 +26,6 @@ func (u *user) update(before string, words ...string) {
 }
 
 func TestStatus(t *testing.T) {
-	testenv.Slow(t)
 	u := atDev(t)
 	u.followPage("docs/users/status.md")
 	for name, test := range map[string]func(*user){
@@ -34,7 +33,10 @@ func TestStatus(t *testing.T) {
 		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
 		"branches": statusOnBranches,
 	} {
-		t.Run(name, func(t *testing.T) { test(inProject(t, *u)) })
+		t.Run(name, func(t *testing.T) {
+			testenv.SoakExcept(t, name, "sweep", "references")
+			test(inProject(t, *u))
+		})
 	}
 }
 

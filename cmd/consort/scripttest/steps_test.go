@@ -124,7 +124,7 @@ func TestDownloadedResultIsAStep(t *testing.T) {
 }
 
 func TestCratesOfProjectsForOthers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	testenv.Need(t, "python3")
 	released := testenv.Releases(t)[2].Programs(t).Consort
 	u := atDev(t)

@@ -47,7 +47,6 @@ func TestRowsOfScript(t *testing.T) {
 }
 
 func TestRefinedSweepInPython(t *testing.T) {
-	testenv.Slow(t)
 	u := atDev(t, "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH="+testenv.RepositoryPath("shared/python/src"))
 	u.ok(`echo 'echo "{\"chi2\": $1}" >values.json' >fit.sh; consort run --name scan --each phase=1,2 fit.sh {phase}`)
 	u.ok("consort run --name scan --each phase=1,2,2.5 fit.sh {phase}", "new jobs for 1 row")

@@ -52,7 +52,6 @@ func TestSecretOfScript(t *testing.T) {
 }
 
 func TestNotebookRuns(t *testing.T) {
-	testenv.Slow(t)
 	testenv.Need(t, "/usr/bin/python3")
 	u := atDev(t)
 	u.ok(`mkdir nb; echo 'slope = 42' >nb/model.py; cp ` + testdata("analysis.ipynb") + ` nb`)

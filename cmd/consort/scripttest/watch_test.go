@@ -90,6 +90,7 @@ func TestSiteHidesRunningFiles(t *testing.T) {
 
 // TestWatchLongFit has the user and the site at different followers, so that all questions and bytes are passed on.
 func TestWatchLongFit(t *testing.T) {
+	testenv.Soak(t)
 	node := testenv.Need(t, "node", "chromium-headless-shell")[0]
 	if exec.Command("/usr/bin/python3", "-c", "import emcee, h5py, matplotlib").Run() != nil {
 		testenv.Skip(t, "needs python3-emcee, python3-h5py and python3-matplotlib")

@@ -15,6 +15,11 @@ import (
 	"consort/shared/testenv"
 )
 
+func TestMain(m *testing.M) {
+	testenv.SlowPackage()
+	m.Run()
+}
+
 // user has a home folder, and a shell in its folder "study/work".
 type user struct {
 	*testing.T

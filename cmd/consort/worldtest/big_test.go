@@ -9,13 +9,11 @@ import (
 	"strconv"
 	"testing"
 
-	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
 // TestBigOutput checks that the programs need little memory for a big result. With CONSORT_BIG set, it has 2 GiB.
 func TestBigOutput(t *testing.T) {
-	testenv.Slow(t)
 	size := int64(256 << 20)
 	switch {
 	case os.Getenv("CONSORT_BIG") != "":

@@ -16,10 +16,12 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
+	"consort/shared/testenv"
 )
 
 // TestPortalOfOpus runs an imported code from a page of another origin, through a proxy that has the old address.
 func TestPortalOfOpus(t *testing.T) {
+	testenv.Soak(t)
 	t.Parallel()
 	node, folder := needBrowser(t)
 	dir, consort := t.TempDir(), programs(t).Consort

@@ -63,7 +63,9 @@ func TestBrowser(t *testing.T) {
 		"CONSORT_PORTAL="+listed.URL, "CONSORT_UNLISTED="+unlisted.URL, "CONSORT_PROGRAM="+programs(t).Consort,
 		"CONSORT_TOKENS="+string(tokens), "CONSORT_RESTART="+restarts.url, "NO_COLOR=1", "NO_PROXY=*", "no_proxy=*")
 	for _, path := range plays {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".test.mjs"), func(t *testing.T) {
+		name := strings.TrimSuffix(filepath.Base(path), ".test.mjs")
+		t.Run(name, func(t *testing.T) {
+			testenv.SoakExcept(t, name, "run", "users")
 			ctx, cancel := context.WithTimeout(t.Context(), browserLimit)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, node, "--test-reporter=spec", path)

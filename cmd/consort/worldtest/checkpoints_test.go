@@ -91,7 +91,6 @@ func (w *stayWorld) stopPart(job userapi.Ref, epoch int) {
 }
 
 func TestCheckpoints(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	all := newPartsWorld(t, os.DirFS("testdata/checkpoints"), "count")
 	all.addSite("short", allowFor("count", 4*time.Second), nil)
@@ -217,7 +216,6 @@ func TestCheckpoints(t *testing.T) {
 
 // TestUntidyCheckpoint: the first part saves a link to a folder. The second one saves, but forgets its exit code.
 func TestUntidyCheckpoint(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	const source = `format = 2
 name = "untidy"
@@ -363,6 +361,7 @@ func backupHas(t *testing.T, path, content string) (found bool) {
 // TestCheckpointAtPreemption: Slurm sends TERM to all processes, and the code must get USR1. With a grace time, Slurm
 // signals only the steps: the idle one of the wrapper, and that of a script, which then ends with success.
 func TestCheckpointAtPreemption(t *testing.T) {
+	testenv.Soak(t)
 	t.Parallel()
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Lines: []string{
 		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100",
@@ -419,21 +418,17 @@ const awaitsSignal = `    while not asked and (sim.steps_done <= 3000 or "/first
         __import__("time").sleep(0.1)
 `
 
-// TestRebound stops a real integration at least three times by wall time, and moves it once. The sites limit the time
-// by their policy; with -soak, a partition of Slurm does.
+// TestRebound stops a real integration at least three times by wall time, and moves it once. A partition of Slurm
+// limits the time.
 func TestRebound(t *testing.T) {
+	testenv.Soak(t)
 	t.Parallel()
 	const steps = "100"
 	prefix := testenv.NeedRebound(t)
-	var cluster *slurmtest.Cluster
-	longest, notice := 8*time.Second, 4*time.Second
-	if testenv.SoakTier() {
-		cluster = slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
-		cluster.Run("scontrol", "update", "PartitionName=main", "MaxTime=1", "DefaultTime=1")
-		longest, notice = 0, 25*time.Second
-	}
+	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
+	cluster.Run("scontrol", "update", "PartitionName=main", "MaxTime=1", "DefaultTime=1")
 
-	files := readRecipe(t, notice)
+	files := readRecipe(t, 25*time.Second)
 	code := files["planets/planets.py"]
 	alone := exec.CommandContext(t.Context(), prefix+"/bin/python", "-c", string(code.Data), steps)
 	alone.Dir = t.TempDir()
@@ -446,7 +441,7 @@ func TestRebound(t *testing.T) {
 
 	code.Data = bytes.Replace(code.Data, []byte("    if asked:"), []byte(awaitsSignal+"    if asked:"), 1)
 	w := newPartsWorld(t, files, "planets")
-	p := allowFor("planets", longest)
+	p := allowFor("planets", 0)
 	p.Software = map[string]policy.Software{"rebound": {Conda: prefix}}
 	w.addSite("first", p, cluster)
 	job := w.run("planets", "steps", steps)

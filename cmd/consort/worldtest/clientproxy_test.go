@@ -137,7 +137,6 @@ func TestClientBehindStrictProxy(t *testing.T) {
 }
 
 func TestFolderOfOneJobIsResumed(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	w := newUploadWorld(t)
 	target, err := url.Parse(w.url)

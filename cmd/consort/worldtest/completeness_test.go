@@ -15,6 +15,7 @@ import (
 //
 // The test is not parallel, because the site must install packages within waitLimit.
 func TestCompleteness(t *testing.T) {
+	testenv.Soak(t)
 	testenv.Need(t, "astmkprof", "astarithmetic", "asttable")
 	const example = "../../../examples/completeness"
 	u := newDev(t, "", pipeline, example).userIn(t)

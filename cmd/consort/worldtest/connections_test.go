@@ -13,7 +13,6 @@ import (
 
 // TestConnectionsAndHangup runs a job after SIGHUP, while each port has more connections than the coordinator has files.
 func TestConnectionsAndHangup(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	const files = 512
 

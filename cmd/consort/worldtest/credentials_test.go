@@ -117,14 +117,14 @@ command = ["sh", "-c", "env; grep -rh --exclude='*std*' '' ..; echo searched; sl
 func TestDataBehindLogin(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "bwrap") // without a sandbox, the site is unprotected
-	objects, a, s := testenv.NewS3Server(t), newClosedArchive(t), newStandalone(t, "", "")
+	objects, a, s := testenv.NewMinIO(t), newClosedArchive(t), newStandalone(t, "", "")
 	u := s.userIn(t)
 	key, err := os.ReadFile(objects.SecretFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s3Key := strings.TrimSpace(string(key))
-	writeFile(t, filepath.Join(objects.Folder, "J12+34.fits"), "content of an object")
+	objects.Put("J12%2B34.fits", "content of an object")
 	s.publishText(t, spyDefinition)
 	allowed := allowAll()
 	allowed.Allow = append(allowed.Allow, policy.Rule{Definition: "spy", Versions: []string{policy.AnyVersion}})

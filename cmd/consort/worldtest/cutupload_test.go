@@ -33,7 +33,6 @@ output = [{ name = "sum", main = true, file = "sum.txt" }]
 // TestCutUpload cuts an upload three times: its connection breaks, its client is killed, and its coordinator is killed.
 // The file has 96 MiB, and with -soak 5 GiB.
 func TestCutUpload(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	testenv.Need(t, "sha256sum")
 	size := int64(96 << 20)

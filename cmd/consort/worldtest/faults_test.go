@@ -42,13 +42,8 @@ type trial struct {
 
 var (
 	shortTrial = trial{
-		jobs: 48, time: 20 * time.Second, work: 5 * time.Second,
+		jobs: 24, time: 20 * time.Second, work: 5 * time.Second,
 		kills: 1, outages: 1, outage: 15 * time.Second, cut: 15 * time.Second, cores: 16,
-	}
-	// With so few cores, jobs must follow each other in a batch job.
-	shortPackedTrial = trial{
-		jobs: 48, time: 10 * time.Second, work: time.Second,
-		kills: 1, outages: 1, outage: 5 * time.Second, cut: 5 * time.Second, cores: 4, pack: true,
 	}
 	// The guest with NFS has one slow CPU.
 	nfsTrial = trial{
@@ -70,12 +65,14 @@ var trialDefinitions = []string{"files", "cores", "upper", "broken"}
 //
 // The test is not parallel, because its faults follow the clock, and a process can have only one set of hosts.
 func TestFaults(t *testing.T) {
-	plain, packed := shortTrial, shortPackedTrial
-	if testenv.SoakTier() {
-		plain, packed = fullTrial, fullTrial
-		packed.pack = true
+	if !testenv.SoakTier() {
+		t.Run("arrays", shortTrial.run)
+		return
 	}
-	t.Run("arrays", plain.run)
+
+	packed := fullTrial
+	packed.pack = true
+	t.Run("arrays", fullTrial.run)
 	t.Run("packing", packed.run)
 }
 

@@ -222,6 +222,7 @@ func foldersAreRefused(u *user) {
 
 // TestMeasurementSet: one job writes a Measurement Set with casacore, and a second one changes it.
 func TestMeasurementSet(t *testing.T) {
+	testenv.Soak(t)
 	python := testenv.Need(t, "/usr/bin/python3")[0]
 	if exec.Command(python, "-c", "import casacore.tables").Run() != nil {
 		testenv.Skip(t, "needs python3-casacore")

@@ -20,17 +20,16 @@ import (
 // TestHistory runs studies with uploads, sweeps, chains, checkpoints and results that stay, on three coordinators and
 // two real agents. Each study meets a fault, and the last one a restore. All sums and all records must be right.
 func TestHistory(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	w := newClusterWorld(t)
 	w.addAgent("north", 0)
 	w.addAgent("south", 1)
 	w.awaitSite("north")
 	w.awaitSite("south")
-	faults := []func(site string){w.freezeLeader, w.killLeader, w.killAgent, w.cutLine, w.loseState}
-	random, studies := rand.New(rand.NewPCG(*seed, 3)), len(faults)
+	faults := []func(site string){w.killLeader, w.freezeLeader, w.killAgent, w.cutLine, w.loseState}
+	random, studies := rand.New(rand.NewPCG(*seed, 3)), 1
 	if testenv.SoakTier() {
-		studies *= 6
+		studies = 6 * len(faults)
 	}
 
 	for n, fault := range random.Perm(studies) {
@@ -142,12 +141,9 @@ func (w *clusterWorld) restoreDuringStudy(n int) {
 
 // TestManyAgents: all sites send a checkpoint and a result at the same time. Idle, they write nothing to the log.
 func TestManyAgents(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	t.Parallel()
-	w, jobs := newClusterWorld(t), make([]userapi.Ref, 4)
-	if testenv.SoakTier() {
-		jobs = make([]userapi.Ref, 100)
-	}
+	w, jobs := newClusterWorld(t), make([]userapi.Ref, 100)
 	writeFile(w, w.startLog+".hold", "")
 	for i := range jobs {
 		w.addAgent(fmt.Sprint("site", i), i%len(w.nodes))
@@ -163,9 +159,7 @@ func TestManyAgents(t *testing.T) {
 	}
 	t.Logf("%d sites: %v, at most %d MiB at the leader", len(jobs), time.Since(begun).Round(time.Second),
 		peakMemory(t, w.nodes[w.leader()].cmd.Process.Pid)>>20)
-	if testenv.SoakTier() {
-		w.wantQuietLog()
-	}
+	w.wantQuietLog()
 }
 
 // wantQuietLog waits for a time without a new entry in which each site has polled.

@@ -24,6 +24,7 @@ import (
 	"consort/agent"
 	"consort/agent/policy"
 	"consort/shared/prov"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -122,6 +123,7 @@ func (u *user) runWithUpload(input, content string) userapi.Ref {
 
 // TestDataAtTheSite: jobs go to the site with the data, although another one has more room and may fetch the file.
 func TestDataAtTheSite(t *testing.T) {
+	testenv.Need(t, "bwrap") // only in a sandbox does a job get a link
 	u := newInProcess(t).userIn(t)
 	var requests output
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

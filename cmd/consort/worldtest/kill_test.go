@@ -60,10 +60,10 @@ const (
 // TestKillMatrix kills a program at each failpoint and starts it again. No acknowledged change may be lost. The job
 // must complete with correct outputs, and its code must be started only once.
 func TestKillMatrix(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	for _, point := range agentPoints {
 		t.Run("agent/"+point, func(t *testing.T) {
+			testenv.SoakExcept(t, point, "agent-after-submit-before-record", "agent-before-commit")
 			t.Parallel()
 			s := newStandalone(t, "", point)
 			checkSurvivesKill(s.userIn(t), func() {
@@ -74,6 +74,7 @@ func TestKillMatrix(t *testing.T) {
 	}
 	for _, point := range coordinatorPoints {
 		t.Run("coordinator/"+point, func(t *testing.T) {
+			testenv.SoakExcept(t, point, "content-mid-move:100", "coordinator-after-commit-before-answer")
 			t.Parallel()
 			s := newStandalone(t, point, "")
 			checkSurvivesKill(s.userIn(t), func() {
@@ -88,6 +89,7 @@ func TestKillMatrix(t *testing.T) {
 			continue // for "consort dev", one test for each failpoint is enough
 		}
 		t.Run("dev/"+point, func(t *testing.T) {
+			testenv.SoakExcept(t, point, "agent-after-started")
 			t.Parallel()
 			d := newDev(t, point)
 			checkSurvivesKill(d.userIn(t), func() {

@@ -3,14 +3,12 @@ package worldtest
 import (
 	"testing"
 
-	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
 // TestKillWhileSweepIsCreated kills the server just before and after the command that creates a sweep. It must have
 // none of the rows, or run all of them without being asked again.
 func TestKillWhileSweepIsCreated(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	for point, wantRows := range map[string]int{"coordinator-before-sweep": 0, "coordinator-after-sweep": 3} {
 		d := newDev(t, point)

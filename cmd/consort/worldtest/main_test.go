@@ -15,6 +15,7 @@ import (
 const withDetector = "^Test(InOneProcess|Restart|Checkpoints|InputsAreFetchedOnce|ResultsThatStay)$"
 
 func TestMain(m *testing.M) {
+	testenv.SlowPackage()
 	flag.Parse()
 	if chosen := flag.Lookup("test.run").Value; race && !testenv.SoakTier() && chosen.String() == "" {
 		_ = chosen.Set(withDetector) // it takes any text

@@ -160,22 +160,23 @@ func gzipped(head, text string, times int) []byte {
 // repeated returns a text so many times, with commas between them.
 func repeated(text string, times int) string { return strings.Repeat(text+",", times-1) + text }
 
-// TestMemoryCap sends small requests that can expand without end, and many large ones at once.
+// TestMemoryCap sends small requests that can expand without end, and with -soak many large ones at once.
 //
 // The test is not parallel, because it keeps all cores busy by itself.
 func TestMemoryCap(t *testing.T) {
-	testenv.Slow(t)
 	metrics := testenv.ReserveAddress(t)
 	s := newCappedWorld(t, fmt.Sprintf("metrics = %q", metrics))
 	t.Run("requests", func(t *testing.T) { sendExpandingRequests(s.userIn(t), s) })
 	t.Run("client leaves", func(t *testing.T) { leaveDuringSubmit(s.userIn(t), s) })
-	t.Run("answers", func(t *testing.T) { readLargeAnswers(s.userIn(t)) })
 	t.Run("unfinished", func(t *testing.T) { leaveHeadersUnfinished(s.userIn(t), s) })
-	t.Run("results", func(t *testing.T) { readExpandingResults(s.userIn(t)) })
-	t.Run("at once", func(t *testing.T) { submitLargeSweeps(s.userIn(t), s) })
-	t.Run("packages", func(t *testing.T) { sendLargePackageLists(s.userIn(t)) })
-	t.Run("study", func(t *testing.T) { readLargeStudy(bobIn(t, s), s) }) // alice has reached her limit of jobs
-	t.Run("routes", func(t *testing.T) { checkCoveredRoutes(s.userIn(t), metrics) })
+	if testenv.SoakTier() {
+		t.Run("answers", func(t *testing.T) { readLargeAnswers(s.userIn(t)) })
+		t.Run("results", func(t *testing.T) { readExpandingResults(s.userIn(t)) })
+		t.Run("at once", func(t *testing.T) { submitLargeSweeps(s.userIn(t), s) })
+		t.Run("packages", func(t *testing.T) { sendLargePackageLists(s.userIn(t)) })
+		t.Run("study", func(t *testing.T) { readLargeStudy(bobIn(t, s), s) }) // alice has reached her limit of jobs
+		t.Run("routes", func(t *testing.T) { checkCoveredRoutes(s.userIn(t), metrics) })
+	}
 	if s.coordinator.hasEnded() {
 		t.Fatalf("the coordinator has ended: %v", s.coordinator.err)
 	}
@@ -314,16 +315,13 @@ func readExpandingResults(u *user) {
 	u.expect("a notebook with open emphasis", 200, "*a_")(u.send("GET", "/jobs/"+job.ID+"/view?result=report", "", nil))
 }
 
-// largeRows returns the rows of a large sweep as JSON: with -soak the largest that is allowed, else one that is quick to check.
+// largeRows returns the rows of the largest sweep that is allowed, as JSON.
 func largeRows() (rows string, count int) {
 	var columns, lines []string
 	for i := range wideColumns {
 		columns = append(columns, fmt.Sprintf(`"p%d"`, i))
 	}
 	count, cell := 100_000, `"1.%015d00000000000"` // longer than its standard spelling, as NumPy writes it
-	if !testenv.SoakTier() {
-		columns, count, cell = []string{`"text"`}, 250, `"%d`+strings.Repeat("x", 60_000)+`"`
-	}
 	cells := make([]string, len(columns))
 	for row := range count {
 		for i := range cells {

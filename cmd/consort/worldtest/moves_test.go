@@ -43,7 +43,10 @@ func TestMoves(t *testing.T) {
 		"older agent":   (*moveWorld).stayWithOlderAgent,
 	} {
 		running.Go(func() {
-			t.Run(name, func(t *testing.T) { test(newMoveWorld(t, cluster, "")) })
+			t.Run(name, func(t *testing.T) {
+				testenv.SoakExcept(t, name, "killed agent")
+				test(newMoveWorld(t, cluster, ""))
+			})
 		})
 	}
 	running.Wait()
@@ -75,11 +78,9 @@ func (u nfsUser) movesJobs() {
 
 	run("agent", (*moveWorld).killAgentAtEachStep)
 	run("start", (*moveWorld).startBeforeBlock)
-	if testenv.SoakTier() {
-		run("leader", (*moveWorld).killLeaderAtEachStep)
-		run("array", (*moveWorld).moveMembers)
-		run("packed", (*moveWorld).movePackedRows)
-	}
+	run("leader", (*moveWorld).killLeaderAtEachStep)
+	run("array", (*moveWorld).moveMembers)
+	run("packed", (*moveWorld).movePackedRows)
 }
 
 // killAgentAtEachStep also starts the batch job just after the recall has won the race.
@@ -279,8 +280,8 @@ func (w *moveWorld) leavePersonalSite() {
 
 // stayWithOlderAgent: a job stays with a released agent, while a job that has waited for less time moves.
 func (w *moveWorld) stayWithOlderAgent() {
-	releases := testenv.Releases(w.T)
-	released := releases[len(releases)-1].Programs(w.T).CopyTo(w.T, w.shell("mkdir released; echo ~/released"))
+	lastWithoutMoves := testenv.Releases(w.T)[2]
+	released := lastWithoutMoves.Programs(w.T).CopyTo(w.T, w.shell("mkdir released; echo ~/released"))
 	w.addSite("old", released.Agent, startsLate).start("")
 	kept := w.run("work")
 	batchID := w.awaitQueue(kept, "old")

@@ -38,9 +38,7 @@ func TestNFS(t *testing.T) {
 			{"moves", nfsUser.movesJobs},
 		} {
 			run := func(t *testing.T) {
-				if c.name == "packages" || c.name == "moves" { // other tests have these cases on a local disk
-					testenv.Soak(t)
-				}
+				testenv.SoakExcept(t, c.name, "news", "quota")
 				c.test(nfsUser{w.userIn(t), w, fs.For(t)})
 			}
 			if !t.Run(c.name, run) {
@@ -313,7 +311,6 @@ func (u nfsUser) meetsHang() {
 
 // asksDoctor: the doctor names a folder of the agent's own that is on NFS, and checks the clock of the file server.
 func (u nfsUser) asksDoctor() {
-	testenv.Soak(u.T)
 	text, err := os.ReadFile(filepath.Join(u.site.agentDir(), "agent.toml"))
 	if err != nil {
 		u.Fatal(err)

@@ -13,7 +13,6 @@ import (
 // TestGeneratedClient validates the OpenAPI document, makes a client from it, and runs a job with that client. The
 // validator and the generator are programs of others.
 func TestGeneratedClient(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	testenv.Need(t, "node", "curl")
 	tools := testenv.RepositoryPath("scripts/validate/node_modules/.bin")

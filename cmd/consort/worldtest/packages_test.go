@@ -27,7 +27,6 @@ const withoutPython = `for p in /usr/bin/python3* /usr/local/bin/python* $(comma
 done; mount -t tmpfs none ` + testenv.Channels + `; exec "$@"`
 
 func newIsland(t *testing.T) *island {
-	testenv.Slow(t)
 	author := testenv.NeedChannel(t)
 	t.Parallel()
 	testenv.NeedRoot(t, "for a network of its own")
@@ -138,6 +137,7 @@ func TestImageTravels(t *testing.T) {
 }
 
 func TestInstallationIsInterrupted(t *testing.T) {
+	testenv.Soak(t)
 	o := newIsland(t)
 	o.publish("square")
 	for name, failpoint := range map[string]string{

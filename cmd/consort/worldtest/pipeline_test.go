@@ -28,6 +28,7 @@ const pipeline = "../../../examples/pipeline"
 //
 // The test is not parallel, because the site must install packages within waitLimit.
 func TestPipeline(t *testing.T) {
+	testenv.Soak(t)
 	testenv.Need(t, "astmkprof", "astarithmetic", "astmatch")
 	d := newDev(t, "", pipeline)
 	faint, bright := d.userIn(t).runPipeline("-t", "2"), d.userIn(t).runPipeline("-t", "5")

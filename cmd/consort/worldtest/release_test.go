@@ -15,33 +15,58 @@ import (
 	"consort/shared/uws"
 )
 
-// TestReleases lets the programs of each released commit do real work, and replaces them by those of today.
+// TestReleases lets the programs of each released commit do real work, and replaces them by those of today. Without
+// -soak, it builds only the oldest and the newest release.
 func TestReleases(t *testing.T) {
 	t.Parallel()
-	releases := testenv.Releases(t)
-	for _, scenario := range []struct {
-		name     string
-		releases []testenv.Release
-		run      func(*testing.T, testenv.Release)
-		early    bool // it waits for minutes, so it must not queue behind all other tests
+	all := testenv.Releases(t)
+	oldest := all[0]
+	newest := all[len(all)-1]
+
+	scenarios := []struct {
+		name       string
+		slow, soak []testenv.Release // the releases in each tier
+		upgrade    func(*testing.T, testenv.Release)
+		early      bool // with -soak it waits for minutes, so it must not queue behind all other tests
 	}{
-		{"one node", releases, upgradeOneNode, true},
-		{"three nodes", releases, upgradeThreeNodes, false},
-		{"study", releases[1:], upgradeStudy, false},
-		{"scripts", releases[2:], upgradeScripts, false},
-	} {
-		t.Run(scenario.name, func(t *testing.T) {
-			if !scenario.early {
-				t.Parallel()
-			}
-			// The releases mostly wait, so they share one of the places of -parallel.
-			var all sync.WaitGroup
-			for _, release := range scenario.releases {
-				all.Go(func() { t.Run(release.Version(), func(t *testing.T) { scenario.run(t, release) }) })
-			}
-			all.Wait()
+		{"one node", []testenv.Release{oldest, newest}, all, upgradeOneNode, true},
+		{"three nodes", []testenv.Release{newest}, all, upgradeThreeNodes, false},
+		{"study", nil, all[1:], upgradeStudy, false},
+		{"scripts", []testenv.Release{newest}, all[2:], upgradeScripts, false},
+		{"projects", []testenv.Release{newest}, all[3:], upgradeProjects, false},
+	}
+
+	if testenv.SoakTier() {
+		for _, s := range scenarios {
+			t.Run(s.name, func(t *testing.T) {
+				if !s.early {
+					t.Parallel()
+				}
+				upgradeEach(t, s.soak, s.upgrade)
+			})
+		}
+		return
+	}
+
+	// These few upgrades mostly wait, so they share one of the places of -parallel.
+	var running sync.WaitGroup
+	for _, s := range scenarios {
+		running.Go(func() {
+			t.Run(s.name, func(t *testing.T) { upgradeEach(t, s.slow, s.upgrade) })
 		})
 	}
+	running.Wait()
+}
+
+// upgradeEach upgrades from all given releases at the same time.
+func upgradeEach(t *testing.T, releases []testenv.Release, upgrade func(*testing.T, testenv.Release)) {
+	var running sync.WaitGroup
+	for _, release := range releases {
+		running.Go(func() {
+			t.Run(release.Version(), func(t *testing.T) { upgrade(t, release) })
+		})
+	}
+	running.Wait()
 }
 
 func upgradeOneNode(t *testing.T, release testenv.Release) {
@@ -58,7 +83,7 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	o.raiseLevel()
 	o.wantExamples()
 	o.wantCounted(s.completed)
-	o.wantAnswers(before.about(s.completed, s.chained, s.failed, s.aborted, s.archived))
+	o.wantAnswers(before.about(s.completed, s.chained, s.failed, s.aborted, s.expiring))
 
 	if changed := o.differences(before.about(s.draft)); !strings.Contains(strings.Join(changed, ""), "PENDING") {
 		t.Errorf("the comparison must find that the draft has run, but it found only %q", changed)
@@ -123,6 +148,11 @@ func (o *observatory) wantOutput(want string, args ...string) {
 // isBeforeThirdRelease reports whether the release has older examples, agents with silent faults, and wider rights.
 func (o *observatory) isBeforeThirdRelease() bool {
 	return slices.Index(testenv.Releases(o), o.release) < 2
+}
+
+// isBeforeFourthRelease reports whether the release cannot limit the trust in a crate to some sites.
+func (o *observatory) isBeforeFourthRelease() bool {
+	return slices.Index(testenv.Releases(o), o.release) < 3
 }
 
 // wantExamples checks that the site "local" still runs the examples. Its policy allows only those of the release.

@@ -16,6 +16,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/prov"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -327,12 +328,15 @@ func secret(u *user) {
 }
 
 func manySmall(u *user) {
-	const n = 5000
+	n := 700 // the manifest has three parts
+	if testenv.SoakTier() {
+		n = 5000
+	}
 	ref := u.run("many", "n", strconv.Itoa(n), "size", "100")
 	u.wait(ref, uws.Completed)
 	r := u.job(ref).Results[0]
 	members := u.members(ref, r.ID)
-	if !r.Collection || r.Files != n || r.Size != n*100 || len(members) != n {
+	if !r.Collection || int(r.Files) != n || r.Size != int64(n)*100 || len(members) != n {
 		u.Errorf("the result is %+v with %d members", r, len(members))
 	}
 	for _, i := range []int{0, 299, 300, n - 1} {

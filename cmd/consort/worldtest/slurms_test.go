@@ -22,7 +22,7 @@ import (
 )
 
 // TestSlurms follows an administrator at Slurms that differ: enrol, run doctor, add the lines that it prints, and run
-// the same jobs. All that happens as an ordinary account. Without -soak, -seed chooses two of the set-ups.
+// the same jobs. All that happens as an ordinary account. Without -soak, -seed chooses one of the set-ups.
 func TestSlurms(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, sitetest.Slurm.Program)
@@ -31,7 +31,7 @@ func TestSlurms(t *testing.T) {
 	if !testenv.SoakTier() {
 		setups = slices.DeleteFunc(setups, func(s slurmSetup) bool { return s.downloads })
 		rand.New(rand.NewPCG(*seed, 3)).Shuffle(len(setups), func(i, j int) { setups[i], setups[j] = setups[j], setups[i] })
-		setups = setups[:2]
+		setups = setups[:1]
 	}
 
 	for _, setup := range setups {

@@ -70,7 +70,7 @@ cd "$XDG_CACHE_HOME/astropy" && : >a && echo "cache in $PWD"
 // TestSoftware runs one definition in a real Slurm, while the site provides its software in different ways.
 func TestSoftware(t *testing.T) {
 	t.Parallel()
-	testenv.Need(t, "modulecmd", "ch-run", "umoci", "busybox")
+	testenv.Need(t, "modulecmd")
 	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 2, NoAccounting: true})
 	w := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: slurmBatch(cluster)})
 	w.userIn(t).publishSky("sky", "", "", "")
@@ -90,7 +90,11 @@ func TestSoftware(t *testing.T) {
 	})
 	t.Run("modules", func(t *testing.T) { w.userIn(t).checkModules(dir) })
 	t.Run("conda", func(t *testing.T) { w.userIn(t).checkConda(dir) })
-	t.Run("container", func(t *testing.T) { w.userIn(t).checkContainer(dir) })
+	t.Run("container", func(t *testing.T) {
+		testenv.Soak(t)
+		testenv.Need(t, "ch-run", "umoci", "busybox")
+		w.userIn(t).checkContainer(dir)
+	})
 }
 
 func (u *user) checkModules(dir string) {

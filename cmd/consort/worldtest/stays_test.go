@@ -17,7 +17,6 @@ import (
 	"consort/agent"
 	"consort/agent/policy"
 	"consort/shared/config"
-	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -164,7 +163,6 @@ func (u *user) wantIn(got, want string) {
 }
 
 func TestResultsThatStay(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
 	all := newStayWorld(t)
 

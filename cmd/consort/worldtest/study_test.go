@@ -29,7 +29,7 @@ func (o *observatory) says(command string, words ...string) {
 
 // TestStudyOfTwoDays has REBOUND at the site old, whose agent is that of the last release. The site bare lacks it.
 func TestStudyOfTwoDays(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	testenv.Need(t, "script")
 	prefix, released := testenv.NeedRebound(t), testenv.Releases(t)[1].Programs(t)
 	t.Parallel()

@@ -21,13 +21,9 @@ import (
 // arrives unchanged or is named. Another -seed gives other codes.
 func TestUntidyCodes(t *testing.T) {
 	t.Parallel()
-	codes := 80
-	switch {
-	case testenv.SoakTier():
+	codes := 16
+	if testenv.SoakTier() {
 		codes = 2000
-	case !testenv.SlowTier():
-		t.Run("more codes", func(t *testing.T) { testenv.Slow(t) }) // so that CI repeats the test in the slow tier
-		codes = 16
 	}
 	w := newOrdinaryDev(t, "testdata/untidy")
 	for n := range codes {

@@ -206,7 +206,7 @@ func TestNodeDiesDuringUpload(t *testing.T) {
 // TestNodeWithoutObjectStore: the node that gets the upload is the only one that cannot reach the bucket.
 func TestNodeWithoutObjectStore(t *testing.T) {
 	t.Parallel()
-	f, server := &federation{t: t}, testenv.NewS3Server(t)
+	f, server := &federation{t: t}, testenv.NewMinIO(t)
 	bucketAt := func(url string) func(*coordinator.Config) {
 		return func(c *coordinator.Config) {
 			c.Files.S3 = &s3.Bucket{

@@ -16,6 +16,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testenv.SlowPackage()
+
 	// Raft does not answer calls after its stop.
 	goleak.VerifyTestMain(testenv.MainInMemory(m), append(coordtest.KnownLeaks(),
 		goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))...)

@@ -13,7 +13,6 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/backupfile"
 	"consort/shared/siteapi"
-	"consort/shared/testenv"
 )
 
 func takeBackup(t *testing.T, n *coordtest.Node) ([]byte, backupfile.Summary) {
@@ -52,7 +51,6 @@ func wantMainResult(t *testing.T, n *coordtest.Node, job, want string) {
 // TestRestoreBackup: one job has ended before the backup, and one begins after it. That one must not run twice,
 // although its site needs minutes to find the restored cluster, and the leader changes meanwhile.
 func TestRestoreBackup(t *testing.T) {
-	testenv.Slow(t)
 	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
 		brest, rome := c.AddSite("brest"), c.AddSite("rome")
 		ended := c.Create("trial", "PHASE", "RUN")
@@ -152,7 +150,6 @@ func TestMistakesWhenRestoring(t *testing.T) {
 }
 
 func TestRecover(t *testing.T) {
-	testenv.Slow(t)
 	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
 		ctx, site := t.Context(), c.AddSite("brest")
 		job := c.Create("trial", "PHASE", "RUN")

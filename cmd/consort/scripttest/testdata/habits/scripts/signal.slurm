@@ -1,6 +1,5 @@
 #!/bin/bash
 #SBATCH -t 3 --signal=B:USR1@120
-# slow: Slurm looks at time limits twice a minute
 # want: "saved\n"
 trap 'echo saved; exit' USR1
 record

@@ -1,7 +1,6 @@
 #!/bin/bash
 # shellcheck disable=SC2016 # the tasks expand it
 #SBATCH -t 1 -n 2
-# slow: the shortest limit is a minute
 # want: ck1: "saved\n"
 record
 trap : TERM
