@@ -7,7 +7,7 @@ SOAKTIME ?= 30m
 
 # Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated. ARGS are
 # further flags of go test.
-SOAKS := $(addprefix soak-,cluster model kills race race-programs mass coordinator release manual batch faults)
+SOAKS := $(addprefix soak-,cluster model kills race race-programs mass coordinator release manual packages batch faults)
 SOAKS += $(addprefix soak-,history memory ways moves nfs sites browser upgrades world reads habits scripts)
 SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -vet off -v -timeout 3h
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
@@ -54,6 +54,8 @@ soak-release: $(TOOLS)/nfpm
 	$(SOAK) ./scripts/release -soak $(ARGS)
 soak-manual: $(TOOLS)/nfpm
 	$(SOAK) ./cmd/consort -soak $(ARGS)
+soak-packages:
+	$(SOAK) -run TestProjects ./shared/packages/solve -soak $(ARGS)
 soak-batch:
 	$(SOAK) -p 1 ./agent/batch/slurm ./agent/batch/oar ./cmd/consort-agent -soak $(ARGS)
 soak-faults:

@@ -55,7 +55,7 @@ func TestRecipesForAuthors(t *testing.T) {
 	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
 		title, _, _ := strings.Cut(recipe, "\n")
 		t.Run(title, func(t *testing.T) {
-			module := map[string]string{"A Measurement Set": "casacore", "A notebook": "nbclient"}[title]
+			module := map[string]string{"A Measurement Set": "casacore", "A notebook": "nbclient", "Gammapy": "gammapy"}[title]
 			if module != "" && exec.Command(python, "-c", "import "+module).Run() != nil {
 				testenv.Skip(t, "needs python3-"+module)
 			}

@@ -31,6 +31,7 @@ func TestInstall(t *testing.T) {
 	}
 	inPath := []string{"HOME=" + home, "PATH=" + bin + ":/usr/bin:/bin", "PIP_NO_INDEX=1"}
 	t.Run("README", func(t *testing.T) {
+		testenv.Soak(t) // TestReadmeWorks runs the same commands with the programs of the tests
 		url, _ := startInstalled(t, filepath.Join(bin, "consort"), inPath)
 		steps := snippets(t, readPage(t, "README.md"))
 		var blocks []string

@@ -10,8 +10,8 @@ import (
 	"consort/shared/testenv"
 )
 
-// TestGeneratedClient validates the OpenAPI document, makes a client from it, and runs a job with that client. The
-// validator and the generator are programs of others.
+// TestGeneratedClient validates the OpenAPI document. With -soak, it also makes a client from the document, and runs a
+// job with that client. The validator and the generator are programs of others.
 func TestGeneratedClient(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "node", "curl")
@@ -35,6 +35,10 @@ func TestGeneratedClient(t *testing.T) {
 	if out := run(filepath.Join(tools, "validate-api"), "openapi.json"); !strings.Contains(out, `"valid": true`) {
 		t.Errorf("the validator does not accept the document:\n%s", out)
 	}
+	if !testenv.SoakTier() {
+		return
+	}
+
 	run(filepath.Join(tools, "openapi-ts"), "--input", "./openapi.json", "--output", "client")
 	script, err := os.ReadFile("testdata/generated-client.ts")
 	if err != nil {

@@ -162,6 +162,7 @@ func TestInstallationIsInterrupted(t *testing.T) {
 }
 
 func TestInstallationFails(t *testing.T) {
+	testenv.Soak(t)
 	o := newIsland(t)
 	o.publish("square")
 

@@ -23,13 +23,16 @@ import (
 )
 
 // TestProvenanceFormats checks the provenance of jobs that ended in different ways, in every format, with validators of
-// others. It checks the record of each job and the answers of ProvSAP.
+// others. It checks the record of each job and the answers of ProvSAP. Without -soak, it checks two of the jobs.
 func TestProvenanceFormats(t *testing.T) {
 	t.Parallel()
 	needValidators(t)
 	u := newDev(t, "").userIn(t)
 	j := &validation{user: u, dir: t.TempDir()}
 	for name, ref := range u.makeJobsOfAllKinds() {
+		if !testenv.SoakTier() && name != "completed" && name != "secret" {
+			continue
+		}
 		j.fetchAll(name, func(form string) string { return jobPath(ref, "/"+form) })
 		j.fetchAll(name+" by ProvSAP", func(form string) string {
 			return "/provsap?" + url.Values{"ID": {prov.JobID(ref.ID).String()}, "RESPONSEFORMAT": {provsapNames[form]}}.Encode()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"consort/shared/prov"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -112,6 +113,7 @@ func TestInputsByURL(t *testing.T) {
 		t.Error("the key of the URL is in the logs")
 	}
 	t.Run("formats", func(t *testing.T) {
+		testenv.Soak(t)
 		needValidators(t)
 		j := &validation{user: s.userIn(t), dir: t.TempDir()}
 		for name, ref := range map[string]userapi.Ref{"first": waiting, "later": later, "refused": refused} {
