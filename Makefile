@@ -82,7 +82,7 @@ lint: vet $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is o
 	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	scripts/lint/client darwin arm64
 	scripts/lint/client windows amd64
-	$(TOOLS)/staticcheck ./...
+	GOGC=400 $(TOOLS)/staticcheck ./...
 	@dead=$$($(TOOLS)/deadcode ./cmd/...); [ -z "$$dead" ] || { echo "no program reaches:"; echo "$$dead"; exit 1; }
 	scripts/generate --check
 	scripts/lint/install
