@@ -168,7 +168,8 @@ func (s *Store) recheck(ref siteapi.StayRef) {
 func (s *Store) setLocked(ref siteapi.StayRef, r *result) {
 	switch old := s.results[ref]; {
 	case r == nil && old != nil && !old.storing:
-		s.logger.Info("deleted a result kept at the site", "job", ref.Job, "result", ref.Output, "bytes", old.bytes)
+		s.logger.Info("deleted a result kept at the site", "job", ref.Job, "epoch", ref.Epoch, "result", ref.Output,
+			"bytes", old.bytes)
 	case r != nil && r.damaged && (old == nil || !old.damaged):
 		s.logger.Warn("a result kept at the site is lost", "job", ref.Job, "result", ref.Output, "reason", r.cause)
 	}

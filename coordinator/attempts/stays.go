@@ -194,10 +194,28 @@ func (c *stayComparison) compare(v *state.View, jobs []string) error {
 		if err := c.compareRecords(v, id); err != nil {
 			return err
 		}
-		for _, ref := range c.byJob[id] {
-			if !c.recorded[ref] && !c.listed[ref].Open {
-				c.answer.Remove = append(c.answer.Remove, ref)
-			}
+		if err := c.removeUnrecorded(v, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeUnrecorded has the site delete the results of a job that no attempt has committed or can still commit. Site
+// and state must agree that the attempt is over, because the site can lose its journal, and the state can be restored
+// from a backup.
+func (c *stayComparison) removeUnrecorded(v *state.View, id string) error {
+	for _, ref := range c.byJob[id] {
+		if c.recorded[ref] || c.listed[ref].Open {
+			continue
+		}
+		j, err := v.Job(id)
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		}
+		isOpen := j.GetAttemptOpen() && j.GetEpoch() == ref.Epoch
+		if !isOpen {
+			c.answer.Remove = append(c.answer.Remove, ref)
 		}
 	}
 	return nil

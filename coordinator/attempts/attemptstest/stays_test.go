@@ -124,6 +124,26 @@ func TestOldListOfStaysLosesNothing(t *testing.T) {
 	})
 }
 
+// TestResultOfOpenAttemptIsNotDeleted: an agent that has lost its journal does not know that the attempt is open, until
+// it gets the lease again.
+func TestResultOfOpenAttemptIsNotDeleted(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory, withStayingCode)
+		attempt := w.TakeLeaseOf(w.Run("keeper"))
+		open := siteapi.StayRef{Job: attempt.Job, Epoch: attempt.Epoch, Output: "answer"}
+		other := siteapi.StayRef{Job: attempt.Job, Epoch: attempt.Epoch + 1, Output: "answer"}
+
+		var answer siteapi.StaysResponse
+		list := siteapi.StaysRequest{Stays: []siteapi.StayInfo{{StayRef: open}, {StayRef: other}}}
+		if _, err := w.Site.Call(siteapi.StaysPath, list, &answer); err != nil {
+			t.Fatal(err)
+		}
+		if len(answer.Remove) != 1 || answer.Remove[0] != other {
+			t.Errorf("the site is to delete %v, want only %v", answer.Remove, other)
+		}
+	})
+}
+
 // TestUnlistedResultIsLostOnlyWhenConfirmed: the agent may have made its list before it stored the result.
 func TestUnlistedResultIsLostOnlyWhenConfirmed(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
