@@ -83,7 +83,7 @@ lint: vet $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is o
 	scripts/lint/client darwin arm64
 	scripts/lint/client windows amd64
 	GOGC=400 $(TOOLS)/staticcheck ./...
-	@dead=$$($(TOOLS)/deadcode ./cmd/...); [ -z "$$dead" ] || { echo "no program reaches:"; echo "$$dead"; exit 1; }
+	@dead=$$(GOGC=400 $(TOOLS)/deadcode ./cmd/...); [ -z "$$dead" ] || { echo "no program reaches:"; echo "$$dead"; exit 1; }
 	scripts/generate --check
 	scripts/lint/install
 	scripts/lint/run
