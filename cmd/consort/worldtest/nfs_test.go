@@ -176,9 +176,16 @@ func (j gatedJob) describe() error {
 	return fmt.Errorf("it is %s, with the reason %q", job.Phase, job.Reason)
 }
 
+// open lets the script pass its gate. The wrapper may have ended the script there, because of a refused write. So the
+// pipe is also opened for reading: otherwise opening it would wait forever.
 func (j gatedJob) open() {
 	j.u.Helper()
-	if err := os.WriteFile(j.pipe, []byte("\n"), 0); err != nil {
+	pipe, err := os.OpenFile(j.pipe, os.O_RDWR, 0)
+	if err != nil {
+		j.u.Fatal(err)
+	}
+	defer pipe.Close()
+	if _, err := pipe.WriteString("\n"); err != nil {
 		j.u.Fatal(err)
 	}
 }
