@@ -41,6 +41,9 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		a.auditLease(err)
 		return err
 	}
+	if err := a.rt.Stays.Discard(a.Ref()); err != nil {
+		return err
+	}
 	if err := a.awaitEarlierJobs(ctx); err != nil {
 		return err
 	}

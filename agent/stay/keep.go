@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -76,6 +77,23 @@ func (s *Store) Keep(ctx context.Context, ref siteapi.StayRef, files []File, roo
 	defer s.mu.Unlock()
 	s.setLocked(ref, r)
 	return r.Hashes, nil
+}
+
+// Discard deletes what is kept for an attempt whose code has not run yet. After the coordinators were restored from a
+// backup, they can give a job an epoch that it has had before, and Keep would take the old results for its own.
+func (s *Store) Discard(attempt siteapi.AttemptRef) error {
+	for _, info := range s.listOf(slices.Values([]string{attempt.Job})) {
+		if info.Epoch != attempt.Epoch {
+			continue
+		}
+		if err := s.remove(info.StayRef); err != nil {
+			return err
+		}
+		if err := atomicfile.SyncDir(filepath.Join(s.work, folderName)); err != nil {
+			return fmt.Errorf("delete a result kept at the site: %w", err)
+		}
+	}
+	return nil
 }
 
 // reserve takes the room for a result.

@@ -201,9 +201,9 @@ func (c *stayComparison) compare(v *state.View, jobs []string) error {
 	return nil
 }
 
-// removeUnrecorded has the site delete the results of a job that no attempt has committed or can still commit. Site
-// and state must agree that the attempt is over, because the site can lose its journal, and the state can be restored
-// from a backup.
+// removeUnrecorded has the site delete the results of a job whose attempt is over without having committed them.
+// Site and state must agree that the attempt is over, because the site can lose its journal, and the state can be
+// restored from a backup.
 func (c *stayComparison) removeUnrecorded(v *state.View, id string) error {
 	for _, ref := range c.byJob[id] {
 		if c.recorded[ref] || c.listed[ref].Open {

@@ -116,7 +116,7 @@ func (w *clusterWorld) cli(format string, args ...any) string {
 	return strings.TrimSpace(string(out))
 }
 
-func (w *clusterWorld) addAgent(name string, node int) {
+func (w *clusterWorld) addAgent(name string, node int, moreCodes ...string) {
 	invitation, err := w.client.AddSite(w.Context(), userapi.AddSite{Name: name})
 	if err != nil {
 		w.Fatal(err)
@@ -129,6 +129,9 @@ func (w *clusterWorld) addAgent(name string, node int) {
 		w.Fatal(err)
 	}
 	p := allowFor("add", 0)
+	for _, code := range moreCodes {
+		p.Allow = append(p.Allow, allowFor(code, 0).Allow...)
+	}
 	p.Stay = &policy.Stay{MaxSize: config.GiB}
 	writePolicy(w, done.PolicyFile, &p)
 	w.startAgent(name)
