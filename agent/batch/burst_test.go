@@ -41,7 +41,7 @@ func TestJobsWithoutPartnersDoNotWait(t *testing.T) {
 			others.Go(func() { w.stream(equal, 100*time.Millisecond) })
 			i := 0
 			for n, wait := range w.stream(w.prepare(9, func(s *Spec) { differ(s, i); i++ }), time.Second/3) {
-				if wait > 0 {
+				if wait > time.Microsecond { // each submit takes a nanosecond
 					w.Errorf("with another %s, job %d has waited %v, want no wait", name, n, wait)
 				}
 			}

@@ -71,6 +71,7 @@ func (s *slowSystem) Submit(ctx context.Context, specs []Spec) []Result {
 		}
 		s.mu.Unlock()
 	}
+	time.Sleep(time.Nanosecond) // a query that has missed the jobs must have begun before the answer, as in real time
 	return results
 }
 

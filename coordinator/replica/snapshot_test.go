@@ -158,6 +158,9 @@ func TestSlowRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the restore begins", began.Load)
+	first.machine.mu.Lock()
+	first.machine.copies = 0 // Raft discards a copy that is made before it has applied the new configuration
+	first.machine.mu.Unlock()
 	proposeMany(t, leader, "meanwhile")
 	snapshot(t, leader)
 	finish()
@@ -168,8 +171,8 @@ func TestSlowRestore(t *testing.T) {
 	added.machine.state = machineState{}
 	added.start(t)
 	eventually(t, "the same state again", isEqual)
-	if first.stop(t); first.machine.copies != 1 {
-		t.Errorf("%d copies", first.machine.copies)
+	if first.stop(t); first.machine.copies != 0 {
+		t.Errorf("the leader has made %d further copies, want none", first.machine.copies)
 	}
 }
 
