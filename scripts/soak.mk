@@ -14,6 +14,9 @@ SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
 .PHONY: soak soak-changed $(SOAKS)
 $(SOAKS): $(TESTRUN)
 $(SOAKS): export GOFLAGS := $(shell go env GOFLAGS) -trimpath
+# Many of these tests run nowhere else, so a missing program is a failure. The schemas have the default of .ci/run.
+$(SOAKS): export CONSORT_REQUIRE_ALL ?= 1
+$(SOAKS): export CONSORT_SCHEMAS ?= $(wildcard ../shared/spec/schemas)
 
 # The tests of worldtest that have a part of their own. soak-world runs all the others.
 WORLD_KILLS    := Kill
@@ -30,12 +33,16 @@ WORLD_LARGE    := $(WORLD_FAULTS)|$(WORLD_HISTORY)|$(WORLD_MEMORY)|$(WORLD_WAYS)
 
 soak: $(SOAKS) ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
 
-soak-changed: ## the parts of the soak that cover the files changed since the commit SINCE
-	@parts=$$(scripts/soak-parts '$(SINCE)') && echo "Parts of the soak:" $${parts:-none} && \
-		{ [ -z "$$parts" ] || $(MAKE) -k SEED=$(SEED) SOAKTIME=$(SOAKTIME) $$parts; }
+ifneq ($(filter soak-changed,$(MAKECMDGOALS)),)
+CHANGED_PARTS := $(shell scripts/soak-parts '$(SINCE)' || echo failed)
+$(if $(filter failed,$(CHANGED_PARTS)),$(error the changed files are not known))
+endif
+
+soak-changed: $(CHANGED_PARTS) ## the parts of the soak that cover the files changed since the commit SINCE
+	@echo "These parts of the soak have passed: $(or $(CHANGED_PARTS),none was needed)"
 
 soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
-	CONSORT_REQUIRE_ALL=1 $(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED) $(ARGS)
+	$(SOAK) -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED) $(ARGS)
 soak-model:
 	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300 $(ARGS)
 	$(SOAK) -v=false -run TestNoContentIsLost ./cmd/consort/cli/ownscript -seed $(SEED) -histories 3000 $(ARGS)

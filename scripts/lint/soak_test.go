@@ -51,7 +51,7 @@ func TestSoakRunsEveryPackage(t *testing.T) {
 
 func TestSoakPartsExist(t *testing.T) {
 	rules := readRepositoryFile(t, "scripts/soak.mk")
-	lines := regexp.MustCompile(`\) echo ([a-z -]+) ;;`).FindAllStringSubmatch(readRepositoryFile(t, "scripts/soak-parts"), -1)
+	lines := regexp.MustCompile(`\)\s+echo ([a-z -]+) ;;`).FindAllStringSubmatch(readRepositoryFile(t, "scripts/soak-parts"), -1)
 	if len(lines) == 0 {
 		t.Fatal("found no parts in scripts/soak-parts, want many")
 	}
