@@ -22,6 +22,7 @@ WITH_TESTS = $(shell go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Im
 SLOW_FILES = $(shell find agent cmd coordinator scripts shared -name '*_test.go' | xargs grep -l '^[[:space:]]testenv.SlowPackage()')
 SLOW_PKG   = $(patsubst %/,consort/%,$(dir $(SLOW_FILES)))
 QUICK_PKG  = $(patsubst ./...,$(filter-out $(SLOW_PKG),$(WITH_TESTS)),$(PKG))
+LEFT_OUT   = $(if $(filter-out 0,$(CONSORT_SLOW)),,$(filter $(SLOW_PKG),$(shell go list -find $(QUICK_PKG))))
 # testrun removes the processes, mounts and files that tests leave behind, also after Ctrl-C.
 TESTRUN := $(TOOLS)/testrun
 # Compiling takes longer than the quick tests. So nothing has data for debuggers, this module ("work") is not inlined,
@@ -58,6 +59,7 @@ release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms
 
 test: $(TESTRUN) ## the quick tests, which need only Go, git and a shell
 	@$(TESTRUN) go test $(GOTEST) -timeout 30m $(QUICK_PKG) $(ARGS)
+	@$(if $(LEFT_OUT),echo 'No test has run in $(LEFT_OUT). All tests there are slow; use "make test-all".')
 
 test-all: test-race test-system ## the quick and the slow tests; a skipped test says what it needs
 

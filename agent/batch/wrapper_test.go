@@ -193,6 +193,7 @@ func TestTextIsNotInterpreted(t *testing.T) {
 func isMark(variable string) bool { return strings.HasPrefix(variable, "CONSORT_MARK=") }
 
 func TestRapidArguments(t *testing.T) {
+	testenv.Slow(t)
 	shell := testenv.Need(t, "sh")
 	rapid.Check(t, func(rt *rapid.T) {
 		a := newAttempt(t, shell, "printf", `%s\000`)

@@ -111,6 +111,7 @@ func enrolSite(t *testing.T, program, server string) (config string) {
 // TestKillMatrix kills the agent at each failpoint and starts it again. Every job must complete, and its code must be
 // started only once.
 func TestKillMatrix(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	program := testenv.Build{Failpoints: true}.Programs(t).Agent
 	for _, point := range []string{

@@ -14,6 +14,7 @@ import (
 // TestFewLinesAreCompiledAgain: if a package has internal tests, and its other tests start a coordinator, Go compiles
 // all packages between the two once more.
 func TestFewLinesAreCompiledAgain(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const limit = 5000
 	const format = `{{$p := .}}{{if .ForTest}}{{range .GoFiles}}{{$p.ForTest}}|{{$p.ImportPath}}|{{$p.Dir}}/{{.}}

@@ -24,6 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testenv.SlowPackage()
 	goleak.VerifyTestMain(testenv.MainInMemory(m), coordtest.KnownLeaks()...)
 }
 

@@ -6,4 +6,7 @@ import (
 	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { testenv.MainInMemory(m).Run() }
+func TestMain(m *testing.M) {
+	testenv.SlowPackage()
+	testenv.MainInMemory(m).Run()
+}
