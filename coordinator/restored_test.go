@@ -3,6 +3,7 @@ package coordinator_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -151,4 +152,52 @@ func TestRestoredQueue(t *testing.T) {
 			phase(t, n, job, "COMPLETED", "at the end")
 		}
 	})
+}
+
+// TestRestoredUnsettledJobRunsAgain: a job that was a draft in the backup, or waited for another job, may get other
+// values or inputs than its running attempt has. That holds also if the site reports only after the job has got them.
+func TestRestoredUnsettledJobRunsAgain(t *testing.T) {
+	for _, name := range []string{"draft", "late draft", "chain", "late chain"} {
+		t.Run(name, func(t *testing.T) {
+			coordtest.FakeTime(t, func(t *testing.T) {
+				dir, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+				n := startSimulated(t, dir)
+				paris, rome := n.AddSite("paris"), n.AddSite("rome")
+				first := n.Create("trial")
+				job := first
+				if strings.HasSuffix(name, "chain") {
+					job = n.Create("trial", "data", "consort:"+coordtest.JobID(first)+"/answer", "PHASE", "RUN")
+				}
+				settle := func(n *coordtest.Node, site *coordtest.Site, answer string) {
+					time.Sleep(time.Second)
+					site.UseNode(n)
+					n.Do(coordtest.Form("/rest/trial/"+coordtest.JobID(first)+"/phase", "PHASE", "RUN"))
+					if job != first {
+						site.TakeLease().Commit(siteapi.Facts{}, coordtest.MainOutput(answer))
+					}
+					time.Sleep(time.Second)
+				}
+				halt(t, n.Server)
+				if err := os.CopyFS(backup, os.DirFS(dir)); err != nil {
+					t.Fatal(err)
+				}
+
+				n = startSimulated(t, dir)
+				settle(n, paris, "old")
+				a := paris.TakeLease()
+				a.Report("running")
+				halt(t, n.Server)
+
+				n = startSimulated(t, backup)
+				if strings.HasPrefix(name, "late") {
+					time.Sleep(time.Hour)
+					settle(n, rome, "new")
+				}
+				paris.UseNode(n)
+				if r := paris.Poll(0, 0, at(a)); len(r.Forget) != 1 || a.Job != coordtest.JobID(job) {
+					t.Errorf("the answer to the attempt of %s is %+v, want that the site forgets it", a.Job, r)
+				}
+			})
+		})
+	}
 }

@@ -50,11 +50,21 @@ func (s *Service) resumeUnknown(
 	if j.Deleted || uws.Phase(j.Phase).Final() || ref.Epoch > j.Epoch+state.MaxSkippedEpochs {
 		return false
 	}
+	mayDiffer, err := s.wasUnsettled(j)
+	if err != nil {
+		s.warn("cannot check whether an attempt that a site reports may continue", ref, err)
+		return true
+	}
+	if mayDiffer {
+		s.cfg.Logger.Warn("a site runs an attempt whose values or inputs are not in the restored backup; the site "+
+			"stops it, and the job must run again", "job", ref.Job, "epoch", ref.Epoch, "site", site)
+		return false
+	}
 	if j.AttemptOpen || j.Phase != string(uws.Queued) {
 		return true
 	}
 	var needs *shape.Needs
-	err := s.cfg.State.View(func(v *state.View) (err error) {
+	err = s.cfg.State.View(func(v *state.View) (err error) {
 		needs, err = shape.Of(v, ref.Job)
 		return err
 	})
@@ -69,6 +79,18 @@ func (s *Service) resumeUnknown(
 	}
 	s.warn("cannot continue an attempt that a site reports, but that is not in the restored backup", ref, err)
 	return true
+}
+
+// wasUnsettled reports whether a job was a draft, or waited for other jobs, in the restored state. An attempt that began
+// after the backup may then have other values or inputs than the job gets now.
+func (s *Service) wasUnsettled(j *state.Job) (bool, error) {
+	nodes, err := s.cfg.State.Nodes()
+	if err != nil {
+		return false, err
+	}
+	restoredUs := max(nodes.ResumedUs, s.stateAtStart.UnixMicro()) // a restored snapshot leaves no record
+	settledUs := max(j.PlaceUs, j.SourcesReadUs)
+	return j.Phase == string(uws.Pending) || j.Waiting || settledUs > restoredUs, nil
 }
 
 // reportFor records a state of an attempt that the site's poll has shown.
