@@ -340,6 +340,11 @@ func (a *Agent) acceptLease(ctx context.Context, lease siteapi.Lease) *attempt.A
 		return nil
 	}
 
+	if !lease.Adopt && attempt.HasRunBefore(a.rt, ref) {
+		a.returnUsedEpoch(ctx, ref)
+		return nil
+	}
+
 	at, err := attempt.Accept(a.rt, lease)
 	if err != nil {
 		a.logger.Error("cannot accept a job that the coordinators sent", "job", lease.Job, "epoch", lease.Epoch, "error", err)
@@ -349,4 +354,15 @@ func (a *Agent) acceptLease(ctx context.Context, lease siteapi.Lease) *attempt.A
 		"definition", lease.Definition.Name, "version", lease.Definition.Version, "owner", lease.Owner)
 	a.startAttempt(ctx, at)
 	return at
+}
+
+// returnUsedEpoch gives back a lease whose directory belongs to an earlier run. The coordinators have been restored from
+// a backup without that run. The job comes again with the next epoch, so the old files are neither used nor deleted.
+func (a *Agent) returnUsedEpoch(ctx context.Context, ref siteapi.AttemptRef) {
+	const reason = "the directory of this attempt has the files of an earlier run"
+	a.logger.Info("giving a job back, because "+reason, "job", ref.Job, "epoch", ref.Epoch)
+	_, err := a.client.Return(ctx, ref, siteapi.ReturnRequest{Reason: reason})
+	if err != nil && ctx.Err() == nil {
+		a.logger.Error("cannot give a job back", "job", ref.Job, "epoch", ref.Epoch, "error", err)
+	}
 }

@@ -205,6 +205,12 @@ func (dir folder) readEntry(ref siteapi.AttemptRef) (entry journal.Entry, submit
 	return entry, submitted
 }
 
+// HasRunBefore reports whether the work folder shows that an attempt may have been submitted.
+func HasRunBefore(rt *Runtime, ref siteapi.AttemptRef) bool {
+	_, submitted := folder(filepath.Join(rt.Dir, dirName(ref))).readEntry(ref)
+	return submitted
+}
+
 // fromFolder returns an attempt that has no journal entry, with the data in its folder. The batch system may have its
 // job.
 func fromFolder(rt *Runtime, ref siteapi.AttemptRef, stage journal.Stage) (*Attempt, error) {

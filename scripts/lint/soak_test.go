@@ -31,7 +31,7 @@ func TestSoakRunsEveryPackage(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if entry.Name() == "node_modules" || entry.Name() == ".cache" || entry.Name() == ".git" {
+		if entry.IsDir() && slices.Contains([]string{"node_modules", ".cache", ".git"}, entry.Name()) {
 			return filepath.SkipDir
 		}
 
