@@ -340,7 +340,7 @@ func (a *Agent) acceptLease(ctx context.Context, lease siteapi.Lease) *attempt.A
 		return nil
 	}
 
-	if !lease.Adopt && attempt.HasRunBefore(a.rt, ref) {
+	if attempt.HasOtherRun(a.rt, lease) {
 		a.returnUsedEpoch(ctx, ref)
 		return nil
 	}

@@ -155,7 +155,8 @@ func TestRestoredQueue(t *testing.T) {
 }
 
 // TestRestoredUnsettledJobRunsAgain: a job that was a draft in the backup, or waited for another job, may get other
-// values or inputs than its running attempt has. That holds also if the site reports only after the job has got them.
+// values or inputs than its running attempt has. That holds also if the site reports only after the job has got them,
+// and after a further restart.
 func TestRestoredUnsettledJobRunsAgain(t *testing.T) {
 	for _, name := range []string{"draft", "late draft", "chain", "late chain"} {
 		t.Run(name, func(t *testing.T) {
@@ -192,6 +193,8 @@ func TestRestoredUnsettledJobRunsAgain(t *testing.T) {
 				if strings.HasPrefix(name, "late") {
 					time.Sleep(time.Hour)
 					settle(n, rome, "new")
+					halt(t, n.Server)
+					n = startSimulated(t, backup)
 				}
 				paris.UseNode(n)
 				if r := paris.Poll(0, 0, at(a)); len(r.Forget) != 1 || a.Job != coordtest.JobID(job) {

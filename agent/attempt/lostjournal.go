@@ -205,10 +205,21 @@ func (dir folder) readEntry(ref siteapi.AttemptRef) (entry journal.Entry, submit
 	return entry, submitted
 }
 
-// HasRunBefore reports whether the work folder shows that an attempt may have been submitted.
-func HasRunBefore(rt *Runtime, ref siteapi.AttemptRef) bool {
-	_, submitted := folder(filepath.Join(rt.Dir, dirName(ref))).readEntry(ref)
-	return submitted
+// HasOtherRun reports whether the folder of a lease belongs to another run with the same epoch. A lease that is to be
+// adopted should find a folder, but only one with its own values and inputs.
+func HasOtherRun(rt *Runtime, lease siteapi.Lease) bool {
+	ref := siteapi.AttemptRef{Job: lease.Job, Epoch: lease.Epoch}
+	entry, _ := folder(filepath.Join(rt.Dir, dirName(ref))).readEntry(ref)
+	var found siteapi.Lease
+	if json.Unmarshal(entry.Lease, &found) != nil {
+		return false
+	}
+
+	sameValues := func(a, b siteapi.Parameter) bool { return a.Name == b.Name && slices.Equal(a.Values, b.Values) }
+	sameFile := func(a, b siteapi.Input) bool { return a.Name == b.Name && a.SHA256 == b.SHA256 }
+	isSame := slices.EqualFunc(found.Parameters, lease.Parameters, sameValues) &&
+		slices.EqualFunc(found.Inputs, lease.Inputs, sameFile)
+	return !lease.Adopt || !isSame
 }
 
 // fromFolder returns an attempt that has no journal entry, with the data in its folder. The batch system may have its

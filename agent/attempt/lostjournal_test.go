@@ -94,6 +94,25 @@ func TestReplacedWorkFolderID(t *testing.T) {
 	}
 }
 
+func TestOtherRun(t *testing.T) {
+	a := newAttempt(t)
+	fresh, adopted := a.lease, a.lease
+	adopted.Adopt = true
+	changed := adopted
+	changed.Parameters = []siteapi.Parameter{{Name: "n", Values: []string{"another value"}}}
+
+	unreadable := &Runtime{Dir: os.DevNull}
+	if HasOtherRun(a.rt, fresh) || HasOtherRun(unreadable, fresh) {
+		t.Error("a folder that was only staged, or that cannot be read, counts as that of another run")
+	}
+	if err := a.copyEntry(); err != nil {
+		t.Fatal(err)
+	}
+	if got := [3]bool{HasOtherRun(a.rt, fresh), HasOtherRun(a.rt, adopted), HasOtherRun(a.rt, changed)}; got != [3]bool{true, false, true} {
+		t.Errorf("for a new, an adopted and a changed lease: got %v, want true, false and true", got)
+	}
+}
+
 // TestReadEntry: a code can replace the copy of the entry with anything.
 func TestReadEntry(t *testing.T) {
 	a := newAttempt(t)

@@ -36,7 +36,6 @@ import (
 
 // State reads the replicated state.
 type State interface {
-	LastTime() time.Time
 	Level() uint32
 	Nodes() (*state.Nodes, error)
 	Accounts() *state.Accounts
@@ -123,8 +122,6 @@ type Service struct {
 	sent     sentInputs
 	arrivals sync.Map // *arrivals by owner
 
-	stateAtStart time.Time // of the last command when this node started
-
 	cfg     Config
 	poll    func(context.Context, sitePoll) (*siteapi.PollResponse, error)
 	confirm func(context.Context, confirmation) (*siteapi.ConfirmResponse, error)
@@ -146,7 +143,7 @@ func New(cfg Config) *Service {
 		cfg.Overrun = 5 * time.Minute
 	}
 	cfg.SilenceLimits = cfg.SilenceLimits.WithDefaults()
-	s := &Service{cfg: cfg, unconfirmed: map[siteapi.AttemptRef]*unconfirmed{}, stateAtStart: cfg.State.LastTime()}
+	s := &Service{cfg: cfg, unconfirmed: map[siteapi.AttemptRef]*unconfirmed{}}
 	s.poll = replica.AtLeader(cfg.Replica, "attempts/poll", s.pollAsLeader)
 	s.confirm = replica.AtLeader(cfg.Replica, "attempts/confirm", s.confirmAsLeader)
 	s.offsets = newUploadCall(&s.cfg, "consort-offsets/1", s.offsetsHere)

@@ -81,16 +81,23 @@ func (s *Service) resumeUnknown(
 	return true
 }
 
-// wasUnsettled reports whether a job was a draft, or waited for other jobs, in the restored state. An attempt that began
-// after the backup may then have other values or inputs than the job gets now.
+// wasUnsettled reports whether a job may have been a draft, or waited for other jobs, in the restored state. An attempt
+// that began after the backup may then have other values or inputs than the job gets now. A restored snapshot of the
+// data folder has no time of the restore, so there every former draft and every job of a chain counts.
 func (s *Service) wasUnsettled(j *state.Job) (bool, error) {
+	if j.Phase == string(uws.Pending) || j.Waiting {
+		return true, nil
+	}
+	settledUs := max(j.PlaceUs, j.SourcesReadUs)
+	if settledUs == j.CreatedUs && len(j.Awaits) == 0 {
+		return false, nil
+	}
+
 	nodes, err := s.cfg.State.Nodes()
 	if err != nil {
 		return false, err
 	}
-	restoredUs := max(nodes.ResumedUs, s.stateAtStart.UnixMicro()) // a restored snapshot leaves no record
-	settledUs := max(j.PlaceUs, j.SourcesReadUs)
-	return j.Phase == string(uws.Pending) || j.Waiting || settledUs > restoredUs, nil
+	return settledUs >= nodes.ResumedUs, nil
 }
 
 // reportFor records a state of an attempt that the site's poll has shown.
