@@ -117,6 +117,8 @@ func (c *Client) Server() string { return c.base }
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
+// newTransport returns a transport without HTTP/2, which would send a retry over the connection that has just been
+// silent. With HTTP/1.1, giving up a request closes its connection.
 func newTransport(roots *x509.CertPool) *http.Transport {
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
@@ -124,7 +126,6 @@ func newTransport(roots *x509.CertPool) *http.Transport {
 		TLSClientConfig:       &tls.Config{RootCAs: roots},
 		TLSHandshakeTimeout:   10 * time.Second,
 		ExpectContinueTimeout: 2 * time.Second,
-		ForceAttemptHTTP2:     true,
 		MaxIdleConnsPerHost:   16,
 		IdleConnTimeout:       90 * time.Second,
 	}
@@ -219,7 +220,10 @@ func (c *Client) do(ctx context.Context, r *request) error {
 func (c *Client) sendOnce(ctx context.Context, server string, r *request) error {
 	err := c.exchange(ctx, server, r)
 	if c.proxy.learn(r, err) {
-		return c.exchange(ctx, server, r)
+		err = c.exchange(ctx, server, r)
+	}
+	if _, isSilent := errors.AsType[*Unreachable](err); isSilent {
+		c.http.CloseIdleConnections() // after a change of the network, each of them would cost another timeout
 	}
 	return err
 }
