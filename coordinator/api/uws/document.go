@@ -1,6 +1,7 @@
 package uws
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,10 +33,8 @@ func (h *Handlers) document(c *fiber.Ctx, j *jobs.Job, url string) (*uws.Job, er
 		Destruction:       state.Time(j.DestructionUs),
 		Parameters:        parameters(j, url),
 		Results:           results(j, url),
+		Error:             errorSummary(j.Job),
 		Info:              h.jobInfo(j),
-	}
-	if d.Phase == uws.Error {
-		d.Error = errorSummary(j.Failure)
 	}
 	d.ID, d.OwnerID = h.Dialect.Names(j.Job)
 	return d, h.Dialect.Translate(c, j, url, d)
@@ -50,10 +49,20 @@ func (h *Handlers) ReadDocument(c *fiber.Ctx) (*uws.Job, error) {
 	return h.document(c, j, t.url)
 }
 
-func errorSummary(f *state.Failure) *uws.ErrorSummary {
-	e := &uws.ErrorSummary{Type: uws.Fatal, HasDetail: true, Message: errorText(f)}
-	if slices.Contains(definition.RetryClasses, definition.Class(f.GetClass())) {
-		e.Type = uws.Transient
+// errorSummary returns why a job has failed, or why the service has stopped it. It is nil for all other jobs, also for
+// a job that a person has aborted.
+func errorSummary(j *state.Job) *uws.ErrorSummary {
+	e := &uws.ErrorSummary{Type: uws.Fatal, HasDetail: true}
+	switch phase := uws.Phase(j.Phase); {
+	case phase == uws.Aborted && j.OverRunLimit:
+		e.Message = cmp.Or(j.Reason, "the job has reached its time limit")
+	case phase == uws.Error:
+		e.Message = errorText(j.Failure)
+		if slices.Contains(definition.RetryClasses, definition.Class(j.Failure.GetClass())) {
+			e.Type = uws.Transient
+		}
+	default:
+		return nil
 	}
 	return e
 }
@@ -150,7 +159,7 @@ func parseInputID(id string) (name string, n int, ok bool) {
 }
 
 // results returns the results of a job: its outputs (the main one first), its complete logs and, when it has ended, its
-// provenance. An archived job has only provenance.
+// provenance. A main output that is a VOTable is listed again at the end. An archived job has only provenance.
 func results(j *jobs.Job, url string) []uws.Result {
 	var list []uws.Result
 	archived := uws.Phase(j.Phase) == uws.Archived
@@ -184,5 +193,24 @@ func results(j *jobs.Job, url string) []uws.Result {
 			})
 		}
 	}
+
+	if hasMainTable(j, list) {
+		table := list[0]
+		table.ID, table.Href = tapResult, url+request.EscapePath("results", tapResult)
+		list = append(list, table)
+	}
 	return list
+}
+
+// tapResult is the result that clients of TAP look for. They read it as a VOTable.
+const tapResult = "result"
+
+// hasMainTable reports whether the first of a job's results is its complete main output, and a VOTable.
+func hasMainTable(j *jobs.Job, list []uws.Result) bool {
+	main, first := j.Definition.Main(), j.Output(tapResult)
+	if uws.Phase(j.Phase) != uws.Completed || main == nil || first.GetId() != main.Name {
+		return false
+	}
+	return definition.BareType(list[0].MimeType) == votable.ContentType ||
+		definition.TypeByEnding(first.FileName) == votable.ContentType
 }

@@ -50,8 +50,9 @@ func (h *Handlers) getError(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if uws.Phase(j.Phase) != uws.Error {
+	summary := errorSummary(j)
+	if summary == nil {
 		return httperror.NotFound("the job has no error")
 	}
-	return SendText(c, errorText(j.Failure)+"\n")
+	return SendText(c, summary.Message+"\n")
 }
