@@ -1,14 +1,18 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"consort/coordinator/api/jsonapi"
 	"consort/coordinator/api/route"
+	"consort/shared/definition"
 	"consort/shared/userapi"
 )
 
@@ -193,10 +197,48 @@ func response(a route.Answer, t *types) object {
 		headers[h.Name] = described(h)
 	}
 	if len(content) > 0 {
-		all["content"] = content
+		all["content"] = withAnyFile(content)
 	}
 	if len(headers) > 0 {
 		all["headers"] = headers
 	}
 	return all
+}
+
+// withAnyFile lists application/octet-stream first if an answer can be a binary file. A generator such as
+// openapi-python-client knows no other type of file, and reads every answer as the first type that it knows.
+func withAnyFile(content object) any {
+	isBinary := func(kind string) bool { return !strings.HasPrefix(kind, "text/") && !strings.HasSuffix(kind, "json") }
+	kinds := slices.Sorted(maps.Keys(content))
+	if !slices.ContainsFunc(kinds, isBinary) {
+		return content
+	}
+
+	all := orderedObject{{definition.AnyType, object{"schema": file}}}
+	for _, kind := range kinds {
+		if kind != definition.AnyType {
+			all = append(all, member{kind, content[kind]})
+		}
+	}
+	return all
+}
+
+// orderedObject is a JSON object whose members keep their order.
+type orderedObject []member
+
+type member struct {
+	name  string
+	value any
+}
+
+func (o orderedObject) MarshalJSON() ([]byte, error) {
+	var members []string
+	for _, m := range o {
+		value, err := json.Marshal(m.value)
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, strconv.Quote(m.name)+":"+string(value))
+	}
+	return []byte("{" + strings.Join(members, ",") + "}"), nil
 }
