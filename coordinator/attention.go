@@ -67,6 +67,9 @@ func (s *Server) ownLines() []userapi.Attention {
 		lines = append(lines, s.diskTrend.Lines(s.identity.Node, free, time.Now())...)
 	}
 	for _, provider := range s.providers {
+		if provider.Attention() != nil { // a login at another node may have settled it
+			provider.NoteLogin(s.accounts.LastOpenIDLogin(provider.Issuer()))
+		}
 		lines = append(lines, provider.Attention()...)
 	}
 	return append(lines, s.notices.Attention()...)

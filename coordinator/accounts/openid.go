@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -31,6 +32,13 @@ var (
 		"login first, or ask the operator")
 )
 
+// UnconfirmedError is returned instead of connecting an identity that the person at the browser has not confirmed.
+type UnconfirmedError struct {
+	User string // who would be connected
+}
+
+func (e *UnconfirmedError) Error() string { return "the login must be confirmed for " + e.User }
+
 // FindOpenID returns the name of the user who logged in at an OpenID Connect provider. It is the user who is connected
 // with the identity. The first login connects it with the user who has its verified e-mail address, which only
 // operators can set. If there is none, it creates a user, or fails with ErrNoAccount.
@@ -51,7 +59,7 @@ func (s *Service) FindOpenID(ctx context.Context, id openid.Identity) (string, e
 	case user != nil:
 		return user.Name, s.connect(ctx, auth.Principal{Name: user.Name}, id, nil)
 	case !id.CreateUser:
-		return "", fmt.Errorf("%w: %.300q", ErrNoAccount, id.Subject)
+		return "", ErrNoAccount
 	}
 
 	name, err := s.newUserName(id)
@@ -65,6 +73,34 @@ func (s *Service) FindOpenID(ctx context.Context, id openid.Identity) (string, e
 		return "", fmt.Errorf("create the user %s: %w", name, err)
 	}
 	return name, s.cfg.Log.WaitRead(ctx)
+}
+
+// ConnectByEmail is FindOpenID for an identity that is not connected yet. So a confirmation works only once.
+func (s *Service) ConnectByEmail(ctx context.Context, id openid.Identity) (string, error) {
+	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+		return "", err
+	}
+	if s.connectedUser(id.Subject) != nil {
+		return "", fmt.Errorf("%w: the identity is connected already", openid.ErrEnded)
+	}
+	return s.FindOpenID(ctx, id)
+}
+
+// LastOpenIDLogin returns when the newest session began of a user with an identity at a provider. It is zero if there
+// is no such session.
+func (s *Service) LastOpenIDLogin(issuer string) time.Time {
+	var lastUs int64
+	for _, u := range s.cfg.Accounts.Users() {
+		if u.OpenIDSubjectAt(issuer) == "" {
+			continue
+		}
+		for _, t := range s.cfg.Accounts.Tokens(u.Name) {
+			if t.GetSession().GetMethod() == state.LoginByOpenID {
+				lastUs = max(lastUs, t.CreatedUs)
+			}
+		}
+	}
+	return state.Time(lastUs)
 }
 
 // connectedUser returns the user who is connected with an identity, or nil.
@@ -96,7 +132,8 @@ func (s *Service) usersWithEmail(address string) (users []*state.User) {
 	return users
 }
 
-// connect connects p with an identity. The caller has proof that both are the same person.
+// connect connects p with an identity. The caller has proof that the person at the browser may use p's account. Unless
+// that person has confirmed the identity, it fails with UnconfirmedError.
 func (s *Service) connect(ctx context.Context, p auth.Principal, id openid.Identity, invitation []byte) error {
 	user := s.cfg.Accounts.User(p.Name)
 	if holder := s.connectedUser(id.Subject); holder != nil && holder.Name != p.Name {
@@ -104,6 +141,9 @@ func (s *Service) connect(ctx context.Context, p auth.Principal, id openid.Ident
 	}
 	if old := user.OpenIDSubjectAt(state.IssuerOf(id.Subject)); old != "" && old != id.Subject {
 		return fmt.Errorf("%w: %s", ErrOtherIdentity, p.Name)
+	}
+	if !id.IsConfirmed {
+		return &UnconfirmedError{User: p.Name}
 	}
 	err := s.propose(ctx, p, &command.ConnectOpenID{
 		User: p.Name, Subject: id.Subject, Add: user.GetOidcSubject() != "", InvitationSha256: invitation,

@@ -11,26 +11,35 @@ import (
 type Browser struct {
 	*Node
 	t       *testing.T
-	Session string // value of its cookie; "" without a login
-	cookies string // others, as a header
+	Session string            // value of its cookie; "" without a login
+	cookies map[string]string // the others
 }
 
 // NewBrowser returns a browser without a login.
-func NewBrowser(t *testing.T, n *Node) *Browser { return &Browser{Node: n, t: t} }
+func NewBrowser(t *testing.T, n *Node) *Browser {
+	return &Browser{Node: n, t: t, cookies: map[string]string{}}
+}
 
 // Send sends a request as a browser does, and keeps the session of the answer.
 func (b *Browser) Send(r Request) *Answer {
 	b.t.Helper()
+	cookies := "consort-session=" + b.Session
+	for name, value := range b.cookies {
+		cookies += "; " + name + "=" + value
+	}
 	r.Header = http.Header{
-		"Accept": {"text/html,application/xhtml+xml,*/*;q=0.8"}, "Cookie": {"consort-session=" + b.Session + b.cookies},
+		"Accept": {"text/html,application/xhtml+xml,*/*;q=0.8"}, "Cookie": {cookies},
 		"Sec-Fetch-Site": {"same-origin"},
 	}
 	a := b.Do(r)
 	for _, c := range (&http.Response{Header: a.Header}).Cookies() {
-		if c.Name == "consort-session" {
+		switch {
+		case c.Name == "consort-session":
 			b.Session = c.Value
-		} else {
-			b.cookies = "; " + c.Name + "=" + c.Value
+		case c.Value == "":
+			delete(b.cookies, c.Name)
+		default:
+			b.cookies[c.Name] = c.Value
 		}
 	}
 	return a

@@ -9,9 +9,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"consort/shared/usertext"
 )
 
 // Identity is who a user is at the provider.
@@ -26,119 +29,146 @@ type Identity struct {
 	ClaimedEmail string
 	// CreateUser means that the configuration gives a new user an account.
 	CreateUser bool
+	// IsConfirmed means that the person at the browser has just logged in at the provider, or has seen the identity and
+	// agreed. Otherwise the identity may come from a session that somebody else has left open at the provider.
+	IsConfirmed bool
+	// LacksUserInfo means that the provider has refused to give more than the claims of the ID token.
+	LacksUserInfo bool
+}
+
+// ID returns the provider's id of the user.
+func (id Identity) ID() string {
+	_, own, _ := strings.Cut(id.Subject, " ")
+	return own
+}
+
+// Describe tells an operator what the provider has sent.
+func (id Identity) Describe() string {
+	text := fmt.Sprintf("the id %.255q, the name %.100q and ", id.ID(), id.Name)
+	switch {
+	case id.Email != "":
+		return text + fmt.Sprintf("the verified address %.150q", id.Email)
+	case id.ClaimedEmail != "":
+		return text + fmt.Sprintf("the address %.150q, which it has not verified", id.ClaimedEmail)
+	}
+	return text + "no email address"
 }
 
 // ErrNotMember is returned for a user without the claim that the configuration requires.
 var ErrNotMember = errors.New("your account at the login server does not give access to this server; " +
 	"ask the operator of this server")
 
-// identify verifies the ID token and returns the user.
-func (p *Provider) identify(
-	ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, nonce string,
-) (*Identity, error) {
-	raw, _ := tokens.Extra("id_token").(string)
-	token, err := found.Verifier(&oidc.Config{ClientID: p.cfg.ClientID, Now: p.now}).Verify(ctx, raw)
-	if err != nil {
-		return nil, p.tokenError(raw, err)
-	}
-
-	claims := claims{}
-	if err := token.Claims(&claims); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
-	switch azp := claims.text("azp"); {
-	case token.Nonce != nonce:
-		return nil, fmt.Errorf("%w: the ID token has the nonce of another login", ErrInvalid)
-	case azp != "" && azp != p.cfg.ClientID, azp == "" && len(token.Audience) > 1:
-		return nil, fmt.Errorf("%w: the ID token was issued for the client %.100q, not for this server", ErrInvalid, azp)
-	case token.Subject == "":
-		return nil, fmt.Errorf("%w: the ID token has no subject", ErrInvalid)
-	}
-
-	info, err := p.userInfo(ctx, found, tokens, token.Subject)
+// identify returns the user of the tokens that the provider has given for an attempt.
+func (p *Provider) identify(ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, a attempt) (*Identity, error) {
+	token, claims, err := p.verify(ctx, found, tokens, p.nonce(a))
 	if err != nil {
 		return nil, err
 	}
-	email := cmp.Or(claims.verifiedEmail(), info.verifiedEmail())
+	info, isRefused, err := p.userInfo(ctx, found, tokens, token.Subject)
+	if err != nil {
+		return nil, err
+	}
+
+	id := &Identity{
+		Subject:       p.cfg.Issuer + " " + token.Subject,
+		Email:         cmp.Or(claims.verifiedEmail(), info.verifiedEmail()),
+		IsConfirmed:   hasLoggedInWithin(token, claims, p.now().Sub(a.Begun)),
+		LacksUserInfo: isRefused,
+	}
 	maps.DeleteFunc(info, func(name string, _ json.RawMessage) bool { return claims[name] != nil })
 	maps.Copy(claims, info)
-	if !p.isMember(claims) {
-		return nil, fmt.Errorf("%w: the claim %s has none of the required values %q",
-			ErrNotMember, p.cfg.RequireClaim, p.cfg.RequireValues)
-	}
-	id := &Identity{
-		Subject:    p.cfg.Issuer + " " + token.Subject,
-		Name:       claims.text(p.cfg.NameClaim),
-		FullName:   cmp.Or(claims.text("name"), strings.TrimSpace(claims.text("given_name")+" "+claims.text("family_name"))),
-		Email:      email,
-		CreateUser: p.cfg.CreateUsers,
-	}
-	if email == "" {
+	id.Name = claims.text(p.cfg.NameClaim)
+	id.FullName = cmp.Or(claims.text("name"), strings.TrimSpace(claims.text("given_name")+" "+claims.text("family_name")))
+	if id.Email == "" {
 		id.ClaimedEmail = claims.text("email")
+	}
+
+	// The refused user info may have had the address of an existing account.
+	mayHaveAccount := id.LacksUserInfo && id.Email == ""
+	id.CreateUser = p.cfg.CreateUsers && !mayHaveAccount
+
+	if advice := p.checkRequiredClaim(claims); advice != "" {
+		return nil, p.Refuse(*id, ErrNotMember, advice)
 	}
 	return id, nil
 }
 
-// userInfo returns claims that may not be in the ID token. Many providers have name and e-mail address only there.
+// verify returns the ID token and its claims.
+func (p *Provider) verify(
+	ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, nonce string,
+) (*oidc.IDToken, claims, error) {
+	raw, _ := tokens.Extra("id_token").(string)
+	token, err := found.Verifier(&oidc.Config{ClientID: p.cfg.ClientID, Now: p.now}).Verify(ctx, raw)
+	if err != nil {
+		return nil, nil, p.tokenError(raw, err)
+	}
+
+	all := claims{}
+	if err := token.Claims(&all); err != nil {
+		return nil, nil, p.invalidError(err)
+	}
+	switch azp := all.text("azp"); {
+	case token.Nonce != nonce:
+		return nil, nil, p.invalidError(errors.New("the ID token has the nonce of another login"))
+	case azp != "" && azp != p.cfg.ClientID, azp == "" && len(token.Audience) > 1:
+		return nil, nil, p.invalidError(fmt.Errorf("the ID token was issued for the client %.100q, not for this server", azp))
+	case token.Subject == "":
+		return nil, nil, p.invalidError(errors.New("the ID token has no subject"))
+	}
+	return token, all, nil
+}
+
+// hasLoggedInWithin reports whether the user has logged in at the provider at most that long before the token was
+// issued. Both times are from the provider's clock, in whole seconds.
+func hasLoggedInWithin(token *oidc.IDToken, all claims, limit time.Duration) bool {
+	var loggedIn int64
+	if json.Unmarshal(all["auth_time"], &loggedIn) != nil || token.IssuedAt.IsZero() {
+		return false
+	}
+	return token.IssuedAt.Sub(time.Unix(loggedIn, 0)) <= limit+time.Second
+}
+
+// userInfo returns claims that may not be in the ID token. Many providers have name and e-mail address only there. A
+// refusal is no error, because the ID token may have all that is needed.
 func (p *Provider) userInfo(
 	ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, subject string,
-) (claims, error) {
+) (all claims, isRefused bool, err error) {
 	if found.UserInfoEndpoint() == "" {
-		return nil, nil
+		return nil, false, nil
 	}
 	info, err := found.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
+	if isOutage(err) {
+		return nil, false, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return nil, true, nil
 	}
+
 	if info.Subject != subject {
-		return nil, fmt.Errorf("%w: the provider's user info is about another user (%.100q) than the ID token",
-			ErrInvalid, info.Subject)
+		err = fmt.Errorf("the provider's user info is about another user (%.100q) than the ID token", info.Subject)
+		return nil, false, p.invalidError(err)
 	}
-	all := claims{}
 	if err := info.Claims(&all); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, false, p.invalidError(err)
 	}
-	return all, nil
+	return all, false, nil
 }
 
-func (p *Provider) isMember(all claims) bool {
-	return p.cfg.RequireClaim == "" || slices.ContainsFunc(all.list(p.cfg.RequireClaim), func(value string) bool {
-		return slices.Contains(p.cfg.RequireValues, value)
-	})
-}
+// maxQuoted is how many letters of a claim, or of a list of claims, an operator is shown.
+const maxQuoted = 600
 
-// claims are what a provider says about a user. The values can have any type.
-type claims map[string]json.RawMessage
-
-// text returns a claim that is a string, else "".
-func (c claims) text(name string) string {
-	var text string
-	if json.Unmarshal(c[name], &text) != nil {
+// checkRequiredClaim returns advice for the operator if a user lacks the required claim, and else "".
+func (p *Provider) checkRequiredClaim(all claims) string {
+	name := p.cfg.RequireClaim
+	isRequired := func(value string) bool { return slices.Contains(p.cfg.RequireValues, value) }
+	if name == "" || slices.ContainsFunc(all.list(name), isRequired) {
 		return ""
 	}
-	return text
-}
 
-// isTrue reports whether a claim is true. Some providers send "true" as a string.
-func (c claims) isTrue(name string) bool { return string(c[name]) == "true" || c.text(name) == "true" }
-
-// verifiedEmail returns the e-mail address if the provider has verified it. Entra ID has no email_verified. Its
-// optional claim xms_edov means that the owner of the address's domain is verified.
-func (c claims) verifiedEmail() string {
-	if c.isTrue("email_verified") || c["email_verified"] == nil && c.isTrue("xms_edov") {
-		return c.text("email")
+	if value := all.find(name); value != nil {
+		return fmt.Sprintf("The claim %q is %s, but require_values is %q. Change one of them: a value must be a string "+
+			"that matches exactly.", name, usertext.Shorten(string(value), maxQuoted), p.cfg.RequireValues)
 	}
-	return ""
-}
-
-// list returns a claim that is a list of strings, or one string.
-func (c claims) list(name string) []string {
-	var list []string
-	if json.Unmarshal(c[name], &list) == nil {
-		return list
-	}
-	if text := c.text(name); text != "" {
-		return []string{text}
-	}
-	return nil
+	return fmt.Sprintf("The claim %q is missing. Let the provider add it for this client, or set require_claim to a "+
+		"claim that it sends: %s.", name, usertext.Shorten(strings.Join(all.names(2), ", "), maxQuoted))
 }

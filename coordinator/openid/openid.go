@@ -2,24 +2,20 @@
 // user is at the provider; package accounts decides which account that is.
 //
 // A login has two requests. Begin sends the browser to the provider, and Finish handles its return. What both must know
-// is in a signed cookie, so that any coordinator can answer the second request.
+// is in a signed cookie, so that any coordinator can answer the second request. If the user must confirm the identity,
+// Postpone and Confirm add a third request.
 package openid
 
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -68,18 +64,16 @@ type Provider struct {
 	failure  error
 	failedAt time.Time
 
-	advice atomic.Pointer[string] // after ErrSetup, until a login works
+	health health
 }
 
 // New returns a provider. All coordinators of a cluster have the same secret. now is the wall clock.
 func New(cfg Config, secret pki.Secret, now func() time.Time) *Provider {
 	cfg.Title = cmp.Or(cfg.Title, "Log in with "+cmp.Or(cfg.Name, "OpenID Connect"))
 	cfg.NameClaim = cmp.Or(cfg.NameClaim, "preferred_username")
-	return &Provider{cfg: cfg, secret: secret, now: now, client: &http.Client{
-		Timeout: timeout,
-		// Logins are rare, so no connection is kept.
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
-	}}
+	direct := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true} // logins are rare
+	client := &http.Client{Timeout: timeout, Transport: transport{direct}}
+	return &Provider{cfg: cfg, secret: secret, now: now, client: client, health: health{started: now()}}
 }
 
 // Title returns the text of the button for the login.
@@ -133,33 +127,9 @@ func (p *Provider) oauth(found *oidc.Provider, redirect string) *oauth2.Config {
 	}
 }
 
-// attempt is one login. Its secrets are derived from a random seed, so that the cookie does not reveal them.
-type attempt struct {
-	seed []byte
-	next string
-}
-
-const seedSize = 16
-
-func (p *Provider) derive(a attempt, purpose string) string {
-	mac := hmac.New(sha256.New, p.key(purpose))
-	mac.Write(a.seed)
-	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
-}
-
-func (p *Provider) state(a attempt) string    { return p.derive(a, "state") }
-func (p *Provider) nonce(a attempt) string    { return p.derive(a, "nonce") }
-func (p *Provider) verifier(a attempt) string { return p.derive(a, "verifier") }
-func (p *Provider) cookieKey() []byte         { return p.key("cookie") }
-
-// key returns a key of this provider alone, so that a login cannot begin at one provider and end at another.
-func (p *Provider) key(purpose string) []byte {
-	return p.secret.Key(strings.TrimSpace("openid " + purpose + " " + p.cfg.Name))
-}
-
 // Begin returns the address to which the browser goes, and a cookie that it must send to Finish. The provider sends it
-// back to redirect. Finish returns next.
-func (p *Provider) Begin(ctx context.Context, redirect, next string) (address, cookie string, err error) {
+// back to redirect. Finish returns next. With askAgain, the provider asks for a login even if it remembers one.
+func (p *Provider) Begin(ctx context.Context, redirect, next string, askAgain bool) (address, cookie string, err error) {
 	found, err := p.discover(ctx)
 	if err != nil {
 		return "", "", err
@@ -167,12 +137,14 @@ func (p *Provider) Begin(ctx context.Context, redirect, next string) (address, c
 	if len(next) > maxNext {
 		next = ""
 	}
-	a := attempt{seed: make([]byte, seedSize), next: next}
-	rand.Read(a.seed) // never fails
-	address = p.oauth(found, redirect).AuthCodeURL(
-		p.state(a), oidc.Nonce(p.nonce(a)), oauth2.S256ChallengeOption(p.verifier(a)),
-	)
-	return address, pki.Sign(p.cookieKey(), append(a.seed, next...), p.now().Add(CookieLife)), nil
+
+	a := attempt{Seed: rand.Text(), Begun: p.now(), Next: next}
+	options := []oauth2.AuthCodeOption{oidc.Nonce(p.nonce(a)), oauth2.S256ChallengeOption(p.verifier(a))}
+	if askAgain {
+		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
+	}
+	address = p.oauth(found, redirect).AuthCodeURL(p.derive(a, statePurpose), options...)
+	return address, p.cookie(a, statePurpose), nil
 }
 
 // Login is a successful login.
@@ -181,29 +153,15 @@ type Login struct {
 	Next     string // as given to Begin
 }
 
-// findAttempt returns the attempt with a state from the cookies of a browser.
-func (p *Provider) findAttempt(state string, cookies []string) (attempt, error) {
-	for _, cookie := range cookies {
-		data, valid := pki.Verify(p.cookieKey(), cookie, p.now())
-		if !valid || len(data) < seedSize {
-			continue
-		}
-		a := attempt{seed: data[:seedSize], next: string(data[seedSize:])}
-		if hmac.Equal([]byte(state), []byte(p.state(a))) {
-			return a, nil
-		}
-	}
-	return attempt{}, fmt.Errorf("%w: the browser sent no cookie for this login", ErrEnded)
-}
-
-// Finish returns who has logged in. query is that of the request to redirect. Its errors are those of this package.
+// Finish returns who has logged in. query is that of the request to redirect. Its errors are those of this package, and
+// quote no secret.
 func (p *Provider) Finish(ctx context.Context, redirect string, query url.Values, cookies []string) (*Login, error) {
-	a, err := p.findAttempt(query.Get("state"), cookies)
+	a, err := p.findAttempt(statePurpose, query.Get("state"), cookies)
 	if err != nil {
 		return nil, err
 	}
-	if code := query.Get("error"); code != "" {
-		return nil, fmt.Errorf("%w: %.100q: %.300q", ErrCancelled, code, query.Get("error_description"))
+	if query.Get("error") != "" {
+		return nil, p.answerError(query)
 	}
 	if issuer := query.Get("iss"); issuer != "" && issuer != p.cfg.Issuer { // RFC 9207
 		return nil, fmt.Errorf("%w: the response is from %.300q, which is not the configured issuer", ErrInvalid, issuer)
@@ -214,14 +172,16 @@ func (p *Provider) Finish(ctx context.Context, redirect string, query url.Values
 		return nil, err
 	}
 	ctx = oidc.ClientContext(ctx, p.client)
-	tokens, err := p.oauth(found, redirect).Exchange(ctx, query.Get("code"), oauth2.VerifierOption(p.verifier(a)))
+	code := query.Get("code")
+	tokens, err := p.oauth(found, redirect).Exchange(ctx, code, oauth2.VerifierOption(p.verifier(a)))
 	if err != nil {
-		return nil, p.exchangeError(err)
+		return nil, hideSecrets(p.exchangeError(err), code, p.verifier(a), p.cfg.ClientSecret)
 	}
-	identity, err := p.identify(ctx, found, tokens, p.nonce(a))
+	p.setSetupAdvice("")
+
+	identity, err := p.identify(ctx, found, tokens, a)
 	if err != nil {
 		return nil, err
 	}
-	p.advice.Store(nil)
-	return &Login{Identity: *identity, Next: a.next}, nil
+	return &Login{Identity: *identity, Next: a.Next}, nil
 }

@@ -27,7 +27,7 @@ const redirect = "https://consort.example.org/login/openid/callback"
 // login logs in at the provider. change can change what the browser sends back.
 func login(t *testing.T, p *openidtest.Provider, at *openid.Provider, change func(url.Values)) (*openid.Login, error) {
 	t.Helper()
-	address, cookie, err := at.Begin(t.Context(), redirect, "/jobs")
+	address, cookie, err := at.Begin(t.Context(), redirect, "/jobs", false)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func TestLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := &openid.Login{Next: "/jobs", Identity: openid.Identity{
-		Subject: p.URL + " 17", Name: "ada", FullName: "Ada", Email: "a@x",
+		Subject: p.URL + " 17", Name: "ada", FullName: "Ada", Email: "a@x", IsConfirmed: true,
 	}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
@@ -138,7 +138,7 @@ func TestCookie(t *testing.T) {
 	p := openidtest.New(t)
 	now := time.Now()
 	at := openid.New(config(p), secret, func() time.Time { return now })
-	address, cookie, err := at.Begin(t.Context(), redirect, "")
+	address, cookie, err := at.Begin(t.Context(), redirect, "", false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,8 +35,13 @@ func (h *Handlers) sendLogin(c *fiber.Ctx, p loginPage) error {
 		p.Logout = page.Path(c, "logout")
 	}
 	return h.pages.Send(c, "login", page.Page{
-		Title: "Log in", Section: "login", Content: p, KeepsOpener: strings.HasPrefix(p.Next, page.Root(c)+portalLoginPath),
+		Title: "Log in", Section: "login", Content: p, KeepsOpener: isPortalLogin(c, p.Next),
 	})
+}
+
+// isPortalLogin reports whether the page after a login answers a portal, which has opened this window.
+func isPortalLogin(c *fiber.Ctx, next string) bool {
+	return strings.HasPrefix(next, page.Root(c)+portalLoginPath)
 }
 
 // loginFields are the fields of a login.
@@ -128,5 +133,8 @@ func (h *Handlers) postLogout(c *fiber.Ctx) error {
 		}
 	}
 	page.SetSession(c, "")
+	for _, p := range h.OpenID {
+		setAskAgain(c, p, true)
+	}
 	return page.SeeOther(c, page.Path(c, "login"))
 }

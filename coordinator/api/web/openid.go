@@ -1,11 +1,14 @@
 package web
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -14,11 +17,30 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/openid"
 	"consort/coordinator/state"
-	"consort/shared/telemetry"
+	"consort/shared/usertext"
 )
 
 // openIDCookie is the name of the cookie between the two requests of a login by OpenID Connect.
 const openIDCookie = "consort-openid"
+
+// askAgainCookie begins the name of a cookie that makes a provider ask for a login, even if it remembers one. The
+// provider's session is still open after a logout here, or after a refusal, and the next person must not get it.
+const askAgainCookie = "consort-ask-again"
+
+// askAgainLife is as long as browsers keep a cookie.
+const askAgainLife = 400 * 24 * time.Hour
+
+func askAgainName(p *openid.Provider) string {
+	return strings.TrimSuffix(askAgainCookie+"-"+p.Name(), "-")
+}
+
+func setAskAgain(c *fiber.Ctx, p *openid.Provider, ask bool) {
+	value := ""
+	if ask {
+		value = "1"
+	}
+	page.SetCookie(c, askAgainName(p), value, askAgainLife)
+}
 
 // openIDButton leads to an OpenID Connect provider.
 type openIDButton struct{ Title, Address string }
@@ -57,7 +79,9 @@ func (h *Handlers) beginOpenID(c *fiber.Ctx, p *openid.Provider) error {
 	if site := c.Get("Sec-Fetch-Site"); purpose.Has("invitation") && (site == "cross-site" || site == "same-site") {
 		return page.SeeOther(c, page.Path(c, "password")+"?key="+url.QueryEscape(purpose.Get("invitation")))
 	}
-	address, cookie, err := p.Begin(request.Context(c), openIDCallback(c, p), purpose.Encode())
+	isConnection := purpose.Has("invitation") || purpose.Has("connect")
+	askAgain := isConnection || len(page.Cookies(c, askAgainName(p))) > 0
+	address, cookie, err := p.Begin(request.Context(c), openIDCallback(c, p), purpose.Encode(), askAgain)
 	if err != nil {
 		return h.sendOpenIDProblem(c, purpose.Get("next"), err)
 	}
@@ -73,36 +97,93 @@ func (h *Handlers) finishOpenID(c *fiber.Ctx, p *openid.Provider) error {
 	}
 	login, err := p.Finish(request.Context(c), openIDCallback(c, p), query, page.Cookies(c, openIDCookie))
 	if err != nil {
+		setAskAgain(c, p, true)
 		return h.sendOpenIDProblem(c, "", err)
 	}
+	return h.useOpenID(c, p, login, h.Accounts.FindOpenID)
+}
 
+// confirmOpenID handles the form of sendConfirmation.
+func (h *Handlers) confirmOpenID(c *fiber.Ctx, p *openid.Provider) error {
+	var ticket string
+	if err := takeFields(c, map[string]*string{"ticket": &ticket}); err != nil {
+		return err
+	}
+	login, err := p.Confirm(ticket, page.Cookies(c, openIDCookie))
+	if err != nil {
+		return h.sendOpenIDProblem(c, "", err)
+	}
+	return h.useOpenID(c, p, login, h.Accounts.ConnectByEmail)
+}
+
+// findUser returns the user with an identity, for a login that began without an account.
+type findUser func(context.Context, openid.Identity) (string, error)
+
+// useOpenID does with an identity what the login began for.
+func (h *Handlers) useOpenID(c *fiber.Ctx, p *openid.Provider, login *openid.Login, find findUser) (err error) {
 	purpose, _ := url.ParseQuery(login.Next) // made by beginOpenID, and signed
 	next := localAddress(c, purpose.Get("next"))
 	if purpose.Has("connect") {
 		next = page.Path(c, "account") + "#providers"
 		err = h.Accounts.ConnectOwn(request.Context(c), request.Principal(c), purpose.Get("connect"), login.Identity)
 	} else {
-		err = h.logInByOpenID(c, login.Identity, purpose.Get("invitation"))
+		err = h.logInByOpenID(c, login.Identity, purpose.Get("invitation"), find)
+	}
+
+	setAskAgain(c, p, err != nil)
+	if unconfirmed, ok := errors.AsType[*accounts.UnconfirmedError](err); ok {
+		return h.sendConfirmation(c, p, login, unconfirmed.User)
+	}
+	if errors.Is(err, accounts.ErrNoAccount) {
+		err = p.Refuse(login.Identity, err, `Send the user a link from "consort user invite", give the account an `+
+			"address that the provider has verified, or let create_users make new accounts.")
+	} else if err != nil {
+		err = fmt.Errorf("%w. The provider has sent %s", err, login.Identity.Describe())
 	}
 	if err != nil {
 		return h.sendOpenIDProblem(c, next, err)
 	}
+
+	p.NoteLoginNow()
 	page.SetCookie(c, openIDCookie, "", 0)
 	return page.SeeOther(c, next)
 }
 
 // logInByOpenID starts a session of the user with an identity, or of the user with an invitation if there is one.
-func (h *Handlers) logInByOpenID(c *fiber.Ctx, id openid.Identity, invitation string) (err error) {
+func (h *Handlers) logInByOpenID(c *fiber.Ctx, id openid.Identity, invitation string, find findUser) (err error) {
 	var user string
 	if invitation != "" {
 		user, err = h.Accounts.ConnectInvited(request.Context(c), invitation, id, request.Client(c))
 	} else {
-		user, err = h.Accounts.FindOpenID(request.Context(c), id)
+		user, err = find(request.Context(c), id)
 	}
 	if err != nil {
 		return err
 	}
 	return h.startSession(c, user, state.LoginByOpenID)
+}
+
+// confirmationPage asks whether an identity belongs to the owner of an account.
+type confirmationPage struct {
+	openid.Identity
+	Issuer, User   string
+	Action, Ticket string
+	Again          string // address that begins the login again, with another identity
+}
+
+func (h *Handlers) sendConfirmation(c *fiber.Ctx, p *openid.Provider, login *openid.Login, user string) error {
+	ticket, cookie := p.Postpone(login)
+	page.SetCookie(c, openIDCookie, cookie, openid.CookieLife)
+
+	begin := page.Root(c) + openIDPath(p)
+	content := confirmationPage{
+		Identity: login.Identity, Issuer: p.Issuer(), User: user, Action: begin + "/callback", Ticket: ticket,
+		Again: begin + "?" + login.Next,
+	}
+	purpose, _ := url.ParseQuery(login.Next)
+	return h.pages.Send(c, "identity", page.Page{
+		Title: "Is this you?", Section: "login", Content: content, KeepsOpener: isPortalLogin(c, purpose.Get("next")),
+	})
 }
 
 // providerTable shows a user's identities on the page of the account.
@@ -145,13 +226,17 @@ var openIDProblems = []error{
 	accounts.ErrOtherIdentity,
 }
 
+// maxLoggedProblem is how many letters of such an error are logged. It has room for what the provider has sent.
+const maxLoggedProblem = 2000
+
 // sendOpenIDProblem sends the login page with the reason why a login failed.
 func (h *Handlers) sendOpenIDProblem(c *fiber.Ctx, next string, err error) error {
 	for _, problem := range openIDProblems {
 		if !errors.Is(err, problem) {
 			continue
 		}
-		h.Logger.WarnContext(request.Context(c), "login by OpenID Connect failed", "error", telemetry.Safe(err.Error()))
+		h.Logger.WarnContext(request.Context(c), "login by OpenID Connect failed",
+			"error", usertext.Shorten(err.Error(), maxLoggedProblem))
 		c.Status(http.StatusForbidden)
 		if problem == openid.ErrUnavailable || problem == openid.ErrSetup {
 			c.Status(http.StatusServiceUnavailable)

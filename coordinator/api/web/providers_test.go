@@ -69,6 +69,9 @@ func (w *providerWorld) follow(b *coordtest.Browser, address string, claims map[
 		p = w.second
 	}
 	p.UserInfo, p.Claims = claims, map[string]any{"sub": claims["sub"]}
+	if earlier, isRemembered := claims["auth_time"]; isRemembered {
+		p.Claims["auth_time"] = earlier
+	}
 	there := b.Send(coordtest.Request{Method: "GET", Path: address}).Header.Get("Location")
 	answer := p.LogIn(there)
 	sent, _ := url.Parse(there)

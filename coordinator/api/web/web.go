@@ -90,6 +90,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	for _, p := range h.OpenID {
 		r.Get(openIDPath(p), func(c *fiber.Ctx) error { return h.beginOpenID(c, p) })
 		r.Get(openIDPath(p)+"/callback", func(c *fiber.Ctx) error { return h.finishOpenID(c, p) })
+		r.Post(openIDPath(p)+"/callback", func(c *fiber.Ctx) error { return h.confirmOpenID(c, p) })
 	}
 
 	r.Get("/password", h.getPassword)

@@ -22,13 +22,14 @@ import (
 // Provider is an OpenID Connect provider. Tests set its fields to change its answers.
 type Provider struct {
 	*httptest.Server
-	Down     bool              // answer every request with an error
-	Refusal  string            // the error code for each request for tokens
-	UserInfo map[string]any    // claims of the user; the subject is "17"
-	Claims   map[string]any    // of the ID token, in addition to the necessary ones; nil removes one
-	Metadata map[string]any    // of the provider, in addition to the necessary ones
-	Method   jwt.SigningMethod // of the ID token
-	Key      crypto.PrivateKey // signs the ID token
+	Down       bool              // answer every request with an error
+	Refusal    string            // the error code for each request for tokens
+	InfoStatus int               // of an error from the userinfo endpoint
+	UserInfo   map[string]any    // claims of the user; the subject is "17"
+	Claims     map[string]any    // of the ID token, in addition to the necessary ones; nil removes one
+	Metadata   map[string]any    // of the provider, in addition to the necessary ones
+	Method     jwt.SigningMethod // of the ID token
+	Key        crypto.PrivateKey // signs the ID token
 
 	t     testing.TB
 	key   ed25519.PrivateKey
@@ -43,7 +44,7 @@ func New(t testing.TB) *Provider {
 	mux.HandleFunc("GET /.well-known/openid-configuration", p.configuration)
 	mux.HandleFunc("GET /keys", p.keys)
 	mux.HandleFunc("POST /token", p.token)
-	mux.HandleFunc("GET /userinfo", func(w http.ResponseWriter, _ *http.Request) { p.reply(w, p.UserInfo) })
+	mux.HandleFunc("GET /userinfo", p.userInfo)
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p.Down {
 			w.WriteHeader(http.StatusBadGateway)
@@ -72,6 +73,14 @@ func (p *Provider) configuration(w http.ResponseWriter, _ *http.Request) {
 	p.reply(w, metadata)
 }
 
+func (p *Provider) userInfo(w http.ResponseWriter, r *http.Request) {
+	if p.InfoStatus != 0 {
+		http.Error(w, "invalid token: "+r.Header.Get("Authorization"), p.InfoStatus)
+		return
+	}
+	p.reply(w, p.UserInfo)
+}
+
 func (p *Provider) keys(w http.ResponseWriter, _ *http.Request) {
 	public := base64.RawURLEncoding.EncodeToString(p.key.Public().(ed25519.PublicKey))
 	p.reply(w, map[string]any{"keys": []any{
@@ -83,12 +92,15 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if p.Refusal != "" || r.FormValue("code") != "good" || r.FormValue("code_verifier") == "" {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)
-		p.reply(w, map[string]string{"error": cmp.Or(p.Refusal, "invalid_grant")})
+		p.reply(w, map[string]string{
+			"error": cmp.Or(p.Refusal, "invalid_grant"), "error_description": "cannot use " + r.FormValue("code"),
+		})
 		return
 	}
 	now := time.Now()
 	claims := jwt.MapClaims{
 		"iss": p.URL, "aud": "consort", "sub": "17", "nonce": p.nonce, "iat": now.Unix(), "exp": now.Add(time.Minute).Unix(),
+		"auth_time": now.Unix(),
 	}
 	maps.Copy(claims, p.Claims)
 	maps.DeleteFunc(claims, func(_ string, value any) bool { return value == nil })
@@ -98,7 +110,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		p.t.Error(err)
 	}
-	p.reply(w, map[string]any{"access_token": "a", "token_type": "Bearer", "id_token": signed})
+	p.reply(w, map[string]any{"access_token": "the-access-token", "token_type": "Bearer", "id_token": signed})
 }
 
 // LogIn does what a browser and its user do at the provider. address is where the browser was sent. It returns the query
