@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"io"
+	"strings"
 )
 
 // maxWaiting limits the memory for entities that were read before their turn.
@@ -130,6 +131,10 @@ func (r *graphReader) decode(into any) error {
 	return nil
 }
 
+// plainID returns an id in the form in which ids are compared. RO-Crate recommends a final slash for a dataset, and
+// libraries add one when they save a crate.
+func plainID(id string) string { return strings.TrimRight(id, "/") }
+
 // next returns the next entity of the file, or nil at its end.
 func (r *graphReader) next() (entity, error) {
 	if r.isAtEnd {
@@ -144,14 +149,17 @@ func (r *graphReader) next() (entity, error) {
 	if err := r.decode(&e); err != nil {
 		return nil, err
 	}
-	if _, hasID := e["@id"].(string); !hasID {
+	id, hasID := e["@id"].(string)
+	if !hasID {
 		return nil, errNoGraph
 	}
+	e["@id"] = plainID(id)
 	return e, nil
 }
 
 // take removes the entity with an id from the graph. It returns nil if there is no such entity.
 func (r *graphReader) take(id string) (entity, error) {
+	id = plainID(id)
 	r.taken[maphash.String(r.seed, id)] = true
 	if len(r.waiting[id]) > 0 {
 		return r.takeWaiting(id)

@@ -354,7 +354,10 @@ func (p *plan) definitionIRI() string {
 func fileEntity(f file) entity {
 	e := newEntity(f.id, "File")
 	e.put("name", f.name)
-	e.put("encodingFormat", f.mediaType)
+	e["encodingFormat"] = f.mediaType
+	if f.mediaType == "" {
+		e["encodingFormat"] = guessMediaType(f.name)
+	}
 	e.put("sha256", f.sha256)
 	e.put("description", f.note)
 	if f.size != nil {

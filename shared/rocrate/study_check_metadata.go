@@ -67,6 +67,10 @@ func (m *metadataCheck) compare(want entity) error {
 		return m.checkAbsent(want)
 	}
 
+	got["@id"] = id // take has compared it
+	if id == pageFile && slices.Equal(valuesOf(got["about"]), valuesOf(reference{"./"})) {
+		delete(got, "about") // ro-crate-py adds it
+	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		if err := m.compareProperty(want, key, valuesOf(got[key])); err != nil {
 			return err
@@ -104,14 +108,14 @@ func (m *metadataCheck) compareProperty(e entity, key string, got []value) error
 	}
 
 	added, missing := without(got, want), without(want, got)
+	// RO-Crate recommends not to list the page as a part, so ro-crate-py removes it there.
+	missing = slices.DeleteFunc(missing, func(v value) bool { return v.isReference && v.text == pageFile })
 	isOrdered := key == "value" // of a parameter
-	if added == nil && missing == nil && !isOrdered {
+	if len(added)+len(missing) == 0 && !isOrdered {
 		return nil
 	}
 
-	missing = slices.DeleteFunc(missing, func(v value) bool {
-		return v.isReference && (v.text == noLicenceID || v.text == pageFile)
-	})
+	missing = slices.DeleteFunc(missing, func(v value) bool { return v.isReference && v.text == noLicenceID })
 	publisherMayChange := e.id() == "./" && (key == "description" || key == "datePublished")
 	if publisherMayChange || len(missing) == 0 && isExtensible(e, key) {
 		m.noteEdit("the property %q of %.200q", key, e.id())
@@ -155,7 +159,9 @@ func (m *metadataCheck) checkAdditions(hasPlace func(string) bool) error {
 		m.noteEdit("the entity %.200q", e.id())
 	}
 
-	if !slices.Equal(valuesOf(m.stored.context), valuesOf([]string{contextCrate, contextRun})) {
+	context := valuesOf(m.stored.context)
+	isOfLibrary := slices.Equal(context, valuesOf(contextCrate)) // ro-crate-py keeps no other context
+	if !isOfLibrary && !slices.Equal(context, valuesOf([]string{contextCrate, contextRun})) {
 		m.noteEdit("the @context")
 	}
 	if m.stored.hasOtherKeys {
@@ -180,7 +186,7 @@ func valuesOf(property any) []value {
 	case string:
 		return []value{{text: p}}
 	case reference:
-		return []value{{text: p.ID, isReference: true}}
+		return []value{{text: plainID(p.ID), isReference: true}}
 	case map[string]any:
 		if id, isText := p["@id"].(string); isText && len(p) == 1 {
 			return valuesOf(reference{id})
