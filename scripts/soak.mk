@@ -8,7 +8,7 @@ SOAKTIME ?= 30m
 # Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated. ARGS are
 # further flags of go test.
 SOAKS := $(addprefix soak-,cluster model kills race race-programs mass coordinator release manual packages batch faults)
-SOAKS += $(addprefix soak-,history memory ways moves nfs sites browser upgrades world reads habits scripts)
+SOAKS += $(addprefix soak-,history memory ways moves nfs sites browser upgrades world reads habits scripts clients)
 SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -vet off -v -timeout 3h
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
 .PHONY: soak soak-changed $(SOAKS)
@@ -29,6 +29,7 @@ WORLD_NFS      := NFS
 WORLD_SITES    := TestSlurms|TestCutUpload|TestRebound
 WORLD_BROWSER  := TestBrowser|TestPortalOfOpus
 WORLD_UPGRADES := TestReleases|TestStudyOfTwoDays
+WORLD_CLIENTS  := TestKeycloak|TestSchemathesis|TestGenerated
 WORLD_LARGE    := $(WORLD_FAULTS)|$(WORLD_HISTORY)|$(WORLD_MEMORY)|$(WORLD_WAYS)|$(WORLD_NFS)|$(WORLD_SITES)
 
 soak: $(SOAKS) ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
@@ -83,8 +84,11 @@ soak-browser:
 	$(SOAKWORLD) -run '$(WORLD_BROWSER)' $(ARGS)
 soak-upgrades:
 	$(SOAKWORLD) -run '$(WORLD_UPGRADES)' -parallel 4 $(ARGS)
+soak-clients:
+	$(SOAKWORLD) -run '$(WORLD_CLIENTS)' -parallel 1 $(ARGS)
 soak-world:
-	$(SOAKWORLD) -skip '$(WORLD_LARGE)|$(WORLD_KILLS)|$(WORLD_MOVES)|$(WORLD_BROWSER)|$(WORLD_UPGRADES)' -parallel 4 $(ARGS)
+	$(SOAKWORLD) -skip '$(WORLD_LARGE)|$(WORLD_KILLS)|$(WORLD_MOVES)|$(WORLD_BROWSER)|$(WORLD_UPGRADES)|$(WORLD_CLIENTS)' \
+		-parallel 4 $(ARGS)
 soak-reads:
 	$(SOAK) -run TestReads ./cmd/consort/scripttest -soak -reads-seed $(SEED) -reads-projects 10 $(ARGS)
 soak-habits:

@@ -99,10 +99,7 @@ func TestReadmeWorks(t *testing.T) {
 // needReadmeClients skips a test unless the blocks of the README can run.
 func needReadmeClients(t *testing.T) {
 	t.Helper()
-	testenv.Need(t, "sh", "curl", "awk", python)
-	if out, err := exec.Command(python, "-c", "import requests, astropy, ensurepip").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-astropy, python3-requests and python3-venv: "+string(out))
-	}
+	testenv.Need(t, "sh", "curl", "awk", testenv.Python(t))
 }
 
 // runSnippets pastes all blocks of a page at once into one shell, and compares the output of each.
@@ -112,7 +109,7 @@ func runSnippets(t *testing.T, dev *devServer, page string) {
 	var all []string
 	for _, s := range steps {
 		text := strings.ReplaceAll(s.text, "http://127.0.0.1:8080", dev.url)
-		text = strings.ReplaceAll(text, "python3 -m venv", python+" -m venv")
+		text = strings.ReplaceAll(text, "python3 -m venv", testenv.Python(t)+" -m venv")
 		all = append(all, strings.ReplaceAll(text, "127.0.0.1:8090", second))
 	}
 	sh := startShell(t, dev.dir, append(os.Environ(), "NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1", "HOME="+dev.dir,

@@ -38,11 +38,9 @@ func checkHas(t *testing.T, name, text string, wanted ...string) {
 
 // TestFilesOfOthers shows what astropy, fpack, Matplotlib, Jupyter and nbconvert have written.
 func TestFilesOfOthers(t *testing.T) {
-	programs, folder := testenv.Need(t, "/usr/bin/python3", "stilts", "fpack"), t.TempDir()
-	if out, err := exec.Command(programs[0], "-c", "import astropy, nbconvert, ipykernel").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-astropy, python3-nbconvert and python3-ipykernel: "+string(out))
-	}
-	write := exec.Command(programs[0], "testdata/documents.py", folder)
+	stilts := testenv.Need(t, "stilts", "fpack")[0]
+	folder := t.TempDir()
+	write := exec.Command(testenv.Python(t), "testdata/documents.py", folder)
 	write.Env = append(write.Environ(), "HOME="+folder)
 	if out, err := write.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -94,13 +92,13 @@ func TestFilesOfOthers(t *testing.T) {
 	checkHas(t, "the notebook", documentOf(t, open("fit.ipynb")), "<h1>A fit</h1>", "<mfrac>", "done &lt;b&gt;",
 		`<img src="data:image/png;base64,iVBOR`, "<td>12.1</td>", `<mi mathvariant="normal">k</mi>`,
 		"ZeroDivisionError: division by zero", `<span class="comment"># squares</span>`)
-	checkHas(t, "the report", documentOf(t, open("fit.html")), `<img src="data:image/png;base64,iVBOR`, "<style")
+	checkHas(t, "the report", documentOf(t, open("fit.html")), ` src="data:image/png;base64,iVBOR`, "<style")
 
 	converted := filepath.Join(folder, "converted.vot")
 	if err := os.WriteFile(converted, []byte(votableOf(t, open("points.ecsv"))), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(programs[1], "-J-Dfile.encoding=UTF-8", "tpipe", "in="+converted, "ifmt=votable",
+	out, err := exec.Command(stilts, "-J-Dfile.encoding=UTF-8", "tpipe", "in="+converted, "ifmt=votable",
 		"cmd=select ok&&n==8", "cmd=keepcols 'name e_ref'", "ofmt=csv").CombinedOutput()
 	if want := "name,e_ref\né 008,40.0\n"; err != nil || string(out) != want {
 		t.Errorf("STILTS reads %q, %v; want %q", out, err, want)

@@ -115,11 +115,7 @@ func TestNoFITSImage(t *testing.T) {
 
 // TestPixelsAreRight compares the pixels of a real image with those that Astropy reads, in all formats.
 func TestPixelsAreRight(t *testing.T) {
-	const python = "/usr/bin/python3" // Debian's, which has python3-astropy
-	testenv.Need(t, python)
-	if out, err := exec.Command(python, "-c", "import astropy").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-astropy: "+string(out))
-	}
+	python := testenv.Python(t)
 	folder := t.TempDir()
 	cmd := exec.Command(python, "testdata/convert.py", m51, folder)
 	cmd.Stderr = t.Output()

@@ -41,7 +41,7 @@ func TestTablesOfFixedWidth(t *testing.T) {
 // TOPCAT, must find the same rows in what TOPCAT would get.
 func TestTablesInSTILTS(t *testing.T) {
 	t.Parallel()
-	programs := testenv.Need(t, "stilts", "/usr/bin/python3")
+	programs := testenv.Need(t, "stilts", testenv.Python(t))
 	dir := t.TempDir()
 	run := func(program string, args ...string) string {
 		t.Helper()

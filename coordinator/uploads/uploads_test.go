@@ -427,7 +427,7 @@ print(second.url, end="")
 `
 
 func TestTuspy(t *testing.T) {
-	python := testenv.Need(t, "/usr/bin/python3")[0]
+	python := testenv.Python(t)
 	u := alice(t, coordtest.New(t))
 	data, file := randomBytes(1<<20), filepath.Join(t.TempDir(), "cube")
 	if err := os.WriteFile(file, data, 0o600); err != nil {

@@ -78,9 +78,9 @@ func TestSoakPartsOfChanges(t *testing.T) {
 	cases := []struct{ name, change, since, want string }{
 		{"nothing", "", "start", ""},
 		{"a page for developers", "echo >docs/developers/testing.md", "start", ""},
-		{"an uncommitted edit", "echo >scripts/browser/run.mjs", "start", "soak-browser"},
+		{"an uncommitted edit", "echo >scripts/browser/run.mjs", "start", "soak-browser soak-clients"},
 		{"a new file", "echo >'cmd/consort/clustertest/ä b.go'", "start", "soak-cluster"},
-		{"a committed move", "git mv scripts/browser/run.mjs cmd/consort/clustertest; commit", "start", "soak-browser soak-cluster"},
+		{"a committed move", "git mv scripts/browser/run.mjs cmd/consort/clustertest; commit", "start", "soak-browser soak-clients soak-cluster"},
 		{"a file without a pattern", "echo >go.mod; echo >scripts/browser/run.mjs", "start", "soak"},
 		{"no commit", "", "", `"" is not a commit. Example: make soak-changed SINCE=origin/main status 2`},
 	}

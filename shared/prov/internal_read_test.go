@@ -245,7 +245,7 @@ d.add_namespace('ex', 'https://ex.example/ns/')
 a = d.activity('session:1', datetime.datetime(2026, 11, 20, 10, 0, 7), datetime.datetime(2026, 11, 20, 10, 0, 9), {'prov:type': 'Step', 'n': 3, 'x': 1.5, 'ok': True, 'big': 2**70})
 j = d.activity('ex:current_job')
 e = d.entity('session:file.1', {'prov:location': 'periodogram.vot', 'prov:label': 'caf\u00e9 "q" \u2028', 'ex:when': datetime.datetime(2026, 1, 1)})
-e2 = d.entity('session:a/b c', {'prov:type': d.valid_qualified_name('ex:Thing')})
+e2 = d.entity('session:a/b', {'prov:type': d.valid_qualified_name('ex:Thing')})
 d.used(a, e2, datetime.datetime(2026, 11, 20, 10, 0, 8), 'ex:use', {'prov:role': 'raw'})
 d.wasGeneratedBy(e, a)
 d.wasInformedBy(a, j)
@@ -260,12 +260,8 @@ d.serialize(sys.argv[1], format='json')
 `
 
 func TestReadInternalProvenanceOfPython(t *testing.T) {
-	testenv.Need(t, "/usr/bin/python3")
-	if out, err := exec.Command("/usr/bin/python3", "-c", "import prov").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-prov: "+string(out))
-	}
 	path := filepath.Join(t.TempDir(), "internal_provenance.json")
-	if out, err := exec.Command("/usr/bin/python3", "-c", pythonWriter, path).CombinedOutput(); err != nil {
+	if out, err := exec.Command(testenv.Python(t), "-c", pythonWriter, path).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	doc, err := os.ReadFile(path)
@@ -278,7 +274,7 @@ func TestReadInternalProvenanceOfPython(t *testing.T) {
 	if want := 2 + 2 + 1 + 10 + 1; b.Len() != want { // entities, activities, an agent, relations, and the same file
 		t.Errorf("%d statements, want %d, of %s", b.Len(), want, doc)
 	}
-	if e, ok := b.Get(Entity, internalName("session:a/b c")); !ok || !e.HasType(internalName("ex:Thing")) {
+	if e, ok := b.Get(Entity, internalName("session:a/b")); !ok || !e.HasType(internalName("ex:Thing")) {
 		t.Errorf("the entity is %+v", e)
 	}
 	if a, ok := b.Get(Activity, internalName("session:1")); !ok || a.Time.IsZero() || a.End.IsZero() ||

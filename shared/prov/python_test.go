@@ -16,11 +16,7 @@ import (
 // printed.
 func runPython(t *testing.T, list string, program ...string) []string {
 	t.Helper()
-	python := testenv.Need(t, "/usr/bin/python3")[0]
-	if out, err := exec.Command(python, "-c", "import prov, lxml, jsonschema").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-prov, python3-lxml and python3-jsonschema: "+string(out))
-	}
-
+	python := testenv.Python(t)
 	path := filepath.Join(t.TempDir(), "list")
 	writeFile(t, path, []byte(list))
 	out, err := exec.Command(python, append(append([]string{"-B", "-W", "ignore"}, program...), path)...).Output()
@@ -31,7 +27,7 @@ func runPython(t *testing.T, list string, program ...string) []string {
 }
 
 // comparePython has python-prov compare the PROV-JSON of each graph with its PROV-N and PROV-XML.
-func comparePython(t *testing.T, graphs []*Graph, options ...string) {
+func comparePython(t *testing.T, graphs []*Graph) {
 	t.Helper()
 	dir := t.TempDir()
 	var list strings.Builder
@@ -47,7 +43,7 @@ func comparePython(t *testing.T, graphs []*Graph, options ...string) {
 		fmt.Fprintf(&list, "%[1]s.json %[1]s.provn\n%[2]s.json %[2]s.xml\n", all, plain)
 	}
 
-	counts := runPython(t, list.String(), append([]string{"testdata/compare_documents.py"}, options...)...)
+	counts := runPython(t, list.String(), "testdata/compare_documents.py")
 	if len(counts) != 2*len(graphs) {
 		t.Fatalf("%d of %d documents were compared", len(counts), 2*len(graphs))
 	}
@@ -112,7 +108,7 @@ func jobGraphs(t *testing.T) []*Graph {
 }
 
 func TestPythonReadsJobs(t *testing.T) {
-	comparePython(t, jobGraphs(t), "--rewrite")
+	comparePython(t, jobGraphs(t))
 }
 
 func TestPythonReadsRandomDocuments(t *testing.T) {

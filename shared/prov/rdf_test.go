@@ -134,10 +134,7 @@ func documentOf(t testing.TB, write func(io.Writer, *Graph) error, g *Graph) []b
 // TestRDF has rapper and rdflib read Turtle, and jsonschema and rdflib PROV-JSONLD. It compares ids, references,
 // times and attributes with the graph.
 func TestRDF(t *testing.T) {
-	rapper := testenv.Need(t, "/usr/bin/python3", "rapper")[1]
-	if out, err := exec.Command("/usr/bin/python3", "-c", "import rdflib, jsonschema").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-rdflib and python3-jsonschema: "+string(out))
-	}
+	rapper := testenv.Need(t, "rapper")[0]
 	graphs := []*Graph{textGraph(t), graphWithOddPrefixes(t), newTestGraph(t)}
 	for _, c := range jobCases {
 		graphs = append(graphs, graphOf(t, c.job()))
@@ -163,7 +160,7 @@ func TestRDF(t *testing.T) {
 			fmt.Fprintf(&list, "%[1]s.expected %[1]s.jsonld json-ld\n", path)
 		}
 	}
-	python := exec.Command("/usr/bin/python3", "testdata/check_rdf.py", schemaDir)
+	python := exec.Command(testenv.Python(t), "testdata/check_rdf.py", schemaDir)
 	python.Stdin = strings.NewReader(list.String())
 	out, err := python.Output()
 	if err != nil {

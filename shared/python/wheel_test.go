@@ -63,6 +63,7 @@ var contents = map[string]string{
 	"1.4": "98524d45eef365d8",
 	"1.5": "34141d73df57bf85",
 	"1.6": "c6cc5c816e1a1aad",
+	"1.7": "cb6fc3bace23eeb1",
 }
 
 func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }

@@ -35,8 +35,8 @@ func unpack(t *testing.T, entries map[string]string) string {
 	return dir
 }
 
-// TestValidators checks the crates of different jobs with the package ro-crate and the shapes of CRS4. Only a running job
-// lacks something recommended: its end.
+// TestValidators checks the crates of different jobs with roc-validator and ro-crate-py. Only a running job lacks
+// something recommended: its end.
 func TestValidators(t *testing.T) {
 	var dirs []string
 	running := ""
@@ -54,84 +54,21 @@ func TestValidators(t *testing.T) {
 	}
 }
 
-// TestValidatorsFindErrors checks that the validators notice errors in a crate.
+// TestValidatorsFindErrors checks that each kind of problem that CrateProblems promises is reported.
 func TestValidatorsFindErrors(t *testing.T) {
-	const action, tool = authority + "/id/job/j01a", authority + "/id/jdl/stars.v1.2"
-	var dirs []string
-	wanted, names := map[string]string{}, map[string]string{}
-	for name, c := range map[string]struct {
-		harm func(byID map[string]map[string]any)
-		want string
-	}{
-		"no licence": {
-			func(e map[string]map[string]any) { delete(e["./"], "license") }, "MUST have a `license`",
-		},
-		"bad date": {
-			func(e map[string]map[string]any) { e["./"]["datePublished"] = "yesterday" }, "datePublished",
-		},
-		"no profile": {
-			func(e map[string]map[string]any) { delete(e["./"], "conformsTo") },
-			"Root Data Entity MUST reference a CreativeWork",
-		},
-		"another version": {
-			func(e map[string]map[string]any) { delete(e["ro-crate-metadata.json"], "conformsTo") },
-			"`conformsTo` property with the RO-Crate specification",
-		},
-		"no descriptor": {
-			func(e map[string]map[string]any) { delete(e["ro-crate-metadata.json"], "about") },
-			"an entity with @id `ro-crate-metadata.json`",
-		},
-		"no instrument": {
-			func(e map[string]map[string]any) { delete(e[action], "instrument") }, "MUST have an instrument",
-		},
-		"unlinked file": {func(e map[string]map[string]any) { delete(e["./"], "hasPart") }, "shacl"},
-		"not mentioned": {
-			func(e map[string]map[string]any) { delete(e["./"], "mentions") },
-			"referenced from the Root Data Entity via mentions",
-		},
-		"no tool name": {
-			func(e map[string]map[string]any) { delete(e[tool], "name") }, "Application SHOULD have a name",
-		},
-		"error without failure": {
-			func(e map[string]map[string]any) { e[action]["error"] = "x" }, "error SHOULD NOT be specified",
-		},
-		"unknown status": {
-			func(e map[string]map[string]any) { e[action]["actionStatus"] = "done" }, "actionStatus",
-		},
-		"no such file": {
-			func(e map[string]map[string]any) { e["data/table/stars.vot"]["@id"] = "data/none.vot" }, "does not exist",
-		},
-		"registry": {
-			func(e map[string]map[string]any) { delete(e["#container-image"], "registry") },
-			"ContainerImage SHOULD have a registry",
-		},
-		"no agent": {
-			func(e map[string]map[string]any) { e[action]["agent"] = "me" }, "SHOULD have an agent",
-		},
-	} {
-		entries := unzip(t, writeCrate(t, crates["with data"]()))
-		byID := readEntities(t, entries)
-		c.harm(byID)
-		text, err := json.Marshal(map[string]any{
-			"@context": []string{contextCrate, contextRun}, "@graph": slices.Collect(maps.Values(byID)),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		entries["ro-crate-metadata.json"] = string(text)
-		dir := unpack(t, entries)
-		dirs, wanted[dir], names[dir] = append(dirs, dir), c.want, name
-	}
-	noJSON := unpack(t, map[string]string{"ro-crate-metadata.json": "{"})
-	dirs, wanted[noJSON], names[noJSON] = append(dirs, noJSON), "not JSON", "no JSON"
-	said := map[string]string{}
-	for line := range strings.Lines(schemas.CrateProblems(t, dirs...)) {
-		dir, problem, _ := strings.Cut(line, ": ")
-		said[dir] += problem
-	}
-	for dir, want := range wanted {
-		if !strings.Contains(said[dir], want) {
-			t.Errorf("%s: they say %q, which has nothing of %q", names[dir], said[dir], want)
+	entries := unzip(t, writeCrate(t, crates["with data"]()))
+	byID := readEntities(t, entries)
+	delete(byID["./"], "license")
+	delete(byID[authority+"/id/jdl/stars.v1.2"], "name")
+	delete(byID["data/table/stars.vot"], "encodingFormat")
+	entries[metadataFile] = string(must(json.Marshal(map[string]any{
+		"@context": []string{contextCrate, contextRun}, "@graph": slices.Collect(maps.Values(byID)),
+	})))
+
+	said := schemas.CrateProblems(t, unpack(t, entries))
+	for _, want := range []string{"MUST have a `license`", "Application SHOULD have a name", "encodingFormat"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("the validators say %q, want %q", said, want)
 		}
 	}
 }

@@ -30,18 +30,6 @@ var Files = []string{
 	"prov-json.schema.json", "prov-jsonld.schema.json", "prov-jsonld-context.jsonld",
 	"Provenance-v1.0.vo-dml.xml",
 	"ro-crate-1.1-context.jsonld",
-	"shacl/prefixes.ttl",
-	"shacl/ro-crate-1.1-must/1_file-descriptor_metadata.ttl",
-	"shacl/ro-crate-1.1-must/2_root_data_entity_metadata.ttl",
-	"shacl/ro-crate-1.1-must/4_data_entity_metadata.ttl",
-	"shacl/ro-crate-1.1-must/5_web_data_entity_metadata.ttl",
-	"shacl/ro-crate-1.1-must/6_contextual_entity.ttl",
-	"shacl/process-run-crate-must/1_create_action.ttl",
-	"shacl/process-run-crate-must/2_root_data_entity_metadata.ttl",
-	"shacl/process-run-crate-should/0_software-application.ttl",
-	"shacl/process-run-crate-should/1_create_action.ttl",
-	"shacl/process-run-crate-should/2_collection.ttl",
-	"shacl/process-run-crate-should/3_container_image.ttl",
 }
 
 // Dir returns the directory of the schemas. The test fails if one of Files is missing there. If Variable is not set,

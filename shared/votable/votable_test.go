@@ -159,11 +159,7 @@ func TestRoundTrip(t *testing.T) {
 
 // TestAstropyReadsCells checks the values with a program that knows the datatypes.
 func TestAstropyReadsCells(t *testing.T) {
-	const python = "/usr/bin/python3" // Debian's, which has python3-astropy
-	testenv.Need(t, python)
-	if out, err := exec.Command(python, "-c", "import astropy").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-astropy: "+string(out))
-	}
+	python := testenv.Python(t)
 	m := everyType()
 	for i := range m.Fields {
 		if m.Fields[i].Arraysize == "8*" { // astropy does not support it for unicodeChar

@@ -54,16 +54,21 @@ func TestPageAboutScripts(t *testing.T) {
 
 func TestTutorial(t *testing.T) {
 	testenv.Need(t, "git", "/usr/bin/python3", "bwrap")
-	atDev(t).followPage("docs/tutorial.md")
+	python := testenv.Python(t)
+	u := atDev(t)
+	u.followPage("docs/tutorial.md")
+
+	u.ok(python + ` -c 'from rocrate.rocrate import ROCrate
+crate = ROCrate("scan.crate.zip")
+crate.write_zip("saved.zip")
+crate.keywords = ["variable stars"]
+crate.write_zip("edited.zip")'`)
+	u.ok("consort reproduce --check saved.zip", "is consistent", "!ro-crate-metadata.json")
+	u.ok("consort reproduce --yes edited.zip", `the property "keywords"`, "(1 in all)", "scan.svg: identical")
 }
 
 func TestPageAboutPipelines(t *testing.T) {
 	testenv.Need(t, "make", "/usr/bin/python3")
-	modules := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages")
-	if _, err := os.Stat(modules); err != nil {
-		testenv.Skip(t, "needs Snakemake: run scripts/snakemake-install")
-	}
-
-	snakemake := `BASH_FUNC_snakemake%%=() { PYTHONPATH='` + modules + `' /usr/bin/python3 -m snakemake "$@"; }`
+	snakemake := `BASH_FUNC_snakemake%%=() { ` + testenv.PythonProgram(t, "snakemake") + ` "$@"; }`
 	atDev(t, snakemake).followPage("docs/users/pipelines.md")
 }

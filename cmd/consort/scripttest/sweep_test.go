@@ -50,6 +50,6 @@ func TestRefinedSweepInPython(t *testing.T) {
 	u := atDev(t, "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH="+testenv.RepositoryPath("shared/python/src"))
 	u.ok(`echo 'echo "{\"chi2\": $1}" >values.json' >fit.sh; consort run --name scan --each phase=1,2 fit.sh {phase}`)
 	u.ok("consort run --name scan --each phase=1,2,2.5 fit.sh {phase}", "new jobs for 1 row")
-	u.ok(testenv.Need(t, "/usr/bin/python3")[0]+` -c 'import consort; print(consort.connect().sweep("scan").table()["chi2"].sum())'`,
+	u.ok(testenv.Python(t)+` -c 'import consort; print(consort.connect().sweep("scan").table()["chi2"].sum())'`,
 		"5.5")
 }

@@ -90,7 +90,6 @@ func TestClients(t *testing.T) {
 			t.Run("curl", func(t *testing.T) { tryCurl(t, w, open, private) })
 			t.Run("stilts", func(t *testing.T) { tryStilts(t, open, private) })
 			t.Run("python", func(t *testing.T) {
-				needPython(t, "pyvo, requests, astroquery")
 				out := runPython(t, "testdata/clients.py", w.URL, "ada", adaPassword, private, open)
 				if !strings.HasSuffix(out, "all is well\n") { // astroquery prints messages before it
 					t.Errorf("got %q", out)

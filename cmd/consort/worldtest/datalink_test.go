@@ -33,7 +33,7 @@ const archiveLinks = `<?xml version="1.0"?>
 // TestDataLink follows descriptors with pyvo to the filled form, and checks them with STILTS.
 func TestDataLink(t *testing.T) {
 	t.Parallel()
-	needPython(t, "pyvo, requests")
+	testenv.Python(t)
 	testenv.Need(t, "stilts")
 	w := coordtest.NewWorld(t, coordtest.WithCutout)
 	job := runOneRow(w)

@@ -50,7 +50,7 @@ func TestProvenanceFormats(t *testing.T) {
 // needValidators skips the test if a validator is not installed.
 func needValidators(t *testing.T) {
 	t.Helper()
-	needPython(t, "prov, jsonschema, rdflib, lxml")
+	testenv.Python(t)
 	testenv.Need(t, "xmllint", "stilts", "rapper", "rsvg-convert", "node")
 }
 

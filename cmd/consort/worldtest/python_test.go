@@ -3,7 +3,6 @@ package worldtest
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"testing"
@@ -11,21 +10,12 @@ import (
 	"consort/shared/testenv"
 )
 
-// python is Debian's Python, which has the packages python3-*.
-const python = "/usr/bin/python3"
-
-func needPython(t *testing.T, modules string, env ...string) {
+func runPython(t *testing.T, args ...string) string {
 	t.Helper()
-	testenv.Need(t, python)
-
-	cmd := exec.Command(python, "-c", "import "+modules)
-	cmd.Env = append(os.Environ(), env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		testenv.Skip(t, fmt.Sprintf("needs the Python modules %s: %s", modules, out))
-	}
+	return runWithPython(t, testenv.Python(t), args...)
 }
 
-func runPython(t *testing.T, args ...string) string {
+func runWithPython(t *testing.T, python string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*waitLimit) // a script has many steps
 	defer cancel()
@@ -41,14 +31,35 @@ func runPython(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// TestPython runs jobs with pyvo.
+// TestPython runs jobs with the current pyvo, and with Debian's old one.
 func TestPython(t *testing.T) {
 	t.Parallel()
+	pythons := map[string]string{"pyvo": testenv.Python(t), "old pyvo": testenv.Need(t, "/usr/bin/python3")[0]}
 	d := newDev(t, "")
-	t.Run("pyvo", func(t *testing.T) {
-		needPython(t, "pyvo, requests")
-		if out := runPython(t, "testdata/pyvo_job.py", d.url); out != "all is well\n" {
-			t.Errorf("got %q", out)
-		}
-	})
+	for name, python := range pythons {
+		t.Run(name, func(t *testing.T) {
+			if out := runWithPython(t, python, "testdata/pyvo_job.py", d.url); out != "all is well\n" {
+				t.Errorf("got %q", out)
+			}
+		})
+	}
+}
+
+// TestPyvoAtCluster begins each job at one of three coordinators, and fetches its result from another.
+func TestPyvoAtCluster(t *testing.T) {
+	t.Parallel()
+	w := newClusterWorld(t)
+	codes := []string{"periodogram", "fold", "probe"}
+	for _, code := range codes {
+		w.publishFrom(os.DirFS(testenv.RepositoryPath("examples")), code)
+	}
+	w.addAgent("north", 0, codes...)
+
+	args := []string{"testdata/pyvo_cluster.py", operatorToken, testenv.RepositoryPath("examples/periodogram/sunspots.csv")}
+	for _, node := range w.nodes {
+		args = append(args, node.farURL)
+	}
+	if out := runPython(t, args...); out != "all is well\n" {
+		t.Errorf("got %q", out)
+	}
 }

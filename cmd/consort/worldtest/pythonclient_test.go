@@ -17,10 +17,8 @@ import (
 func TestPythonClient(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "git", "openssl")
-	snakemake := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages") // of scripts/snakemake-install
-	pythonPath := "PYTHONPATH=" + testenv.RepositoryPath("shared/python/src") + ":" + snakemake
-	needPython(t, "importlib.util as u; assert all(map(u.find_spec, "+
-		"'pytest requests astropy pandas tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))", pythonPath)
+	python := testenv.Python(t)
+	pythonPath := "PYTHONPATH=" + testenv.RepositoryPath("shared/python/src")
 
 	s := newStandalone(t, "", "")
 	publish := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "--token", operatorToken,

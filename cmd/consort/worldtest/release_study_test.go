@@ -46,7 +46,7 @@ type study struct {
 // upgradeStudy upgrades in the middle of a study, with all kinds of work that the first release did not have.
 func upgradeStudy(t *testing.T, release testenv.Release) {
 	testenv.Need(t, "bwrap") // without a sandbox, a site gets no credential
-	needPython(t, "requests")
+	testenv.Python(t)
 	s := &study{observatory: newObservatory(t, release, "anonymous = true"), archive: newClosedArchive(t)}
 	s.prepare()
 	s.addEndedWork()
@@ -249,7 +249,7 @@ func (s *study) runScript(word string) string {
 	s.Helper()
 	script, err := filepath.Abs("testdata/release/study.py")
 	s.must(err)
-	out, err := s.execute("", "env", "PYTHONPATH="+s.wheel, "CONSORT_TOKEN="+s.adaToken, python, script, s.wheel, word)
+	out, err := s.execute("", "env", "PYTHONPATH="+s.wheel, "CONSORT_TOKEN="+s.adaToken, testenv.Python(s), script, s.wheel, word)
 	s.must(err)
 	return out
 }

@@ -34,7 +34,7 @@ func fitsTable() string {
 func TestSharedResults(t *testing.T) {
 	t.Parallel()
 	programs := testenv.Need(t, "curl", "stilts")
-	needPython(t, "astropy")
+	testenv.Python(t)
 	w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.Auth.Anonymous = false })
 	const csv = "flux\n42\n"
 	outputs := []coordtest.Output{coordtest.MainOutput(csv)}

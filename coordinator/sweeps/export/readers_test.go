@@ -91,7 +91,7 @@ func awkwardRows(t *testing.T, python string) []row {
 }
 
 func TestAstropyAndSTILTS(t *testing.T) {
-	programs := testenv.Need(t, "/usr/bin/python3", "stilts")
+	programs := testenv.Need(t, testenv.Python(t), "stilts")
 	if _, err := os.Stat("/usr/share/java/starlink-ecsv.jar"); err != nil {
 		testenv.Skip(t, "needs the Debian package starlink-ecsv-java, with which STILTS reads ECSV")
 	}
@@ -119,8 +119,8 @@ func TestAstropyAndSTILTS(t *testing.T) {
 		{0, "csv", "χ²/dof", "|||1.5|||"},
 		{0, "ecsv", "__/dof", "|||1.5|||"},
 		{0, "vot fits", "___dof", "|||1.5|||"},
-		{0, "ecsv fits", "flux", "||||2.5|| [1e-17 erg / (Angstrom cm2 s)]"},
-		{0, "vot", "flux", "||||2.5|| [1e-23 J / (cm2 nm s)]"},
+		{0, "ecsv fits", "flux", "||||2.5|| [1e-17 erg / (Angstrom s cm2)]"},
+		{0, "vot", "flux", "||||2.5|| [1e-23 J / (nm s cm2)]"},
 		{0, "vot fits", "metals_unit", "dex|dex|dex|dex|dex|dex|dex"},
 		{1, "csv ecsv vot fits", "row", "a|a|b|b|c|c"},
 		{1, "csv ecsv vot fits", "id", strings.Repeat("|5853498713190525696|2", 3)[1:]},

@@ -48,7 +48,7 @@ if sys.argv[1]:
 def local_only(source, *_):
     if source != "https://openprovenance.org/prov-jsonld/context.jsonld":
         raise ValueError("would fetch %s" % source)
-    return CONTEXT
+    return CONTEXT, None
 
 
 jsonld_context.source_to_json = local_only

@@ -43,7 +43,7 @@ def test_identifiers_in_rows():
 def test_missing_values():
     times = Time(["2020-01-01", "2020-01-02"])
     times[0] = np.ma.masked
-    for missing in times[0], pd.NaT, pd.NA, np.nan, np.datetime64("NaT"):
+    for missing in times[0], pd.NaT, pd.NA, np.nan, np.datetime64("NaT", "s"):
         assert FIELDS.values({"text": missing}) == {}
         assert FIELDS.rows([{"text": missing, "data": missing}])[1] == [["", ""]]
     assert FIELDS.each("limit", [1, np.nan] * u.mag) == ["1.0", ""]

@@ -119,7 +119,8 @@ def test_pyvo():
     shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
     Path("netrc").write_text("default login anonymous password guest\n")
     done = run(sys.executable, "-c", recipe("pyvo"), NETRC="netrc")
-    assert "frequency" in done.stdout and done.stderr == ""
+    assert done.stderr == ""
+    assert all(word in done.stdout for word in ("cycle", "best period", "frequency")), done.stdout
 
 
 def test_snakemake(c):

@@ -126,7 +126,7 @@ def test_call_has_only_its_rows(c, name):
 
 def test_catalogue_pause_and_table_as_input(c, name):
     stars = Table({"id": [4472832130942575872, 7], "r": [1, 2] * u.arcmin, "G": [8.2, 9] * u.mag, "other": [0, 1]})
-    with pytest.warns(consort.ConsortWarning, match="left out: other"):
+    with pytest.warns(consort.ConsortWarning, match="left out: other"), pytest.warns(match="name= is an argument"):
         sweep = c["kinds"].sweep(name=name, rows=stars, columns={"row": "id", "radius": "r"}, keep=["G"], parallel=1)
     figure = c["kinds"](any=sweep.as_table())
     sweep.pause()

@@ -202,7 +202,8 @@ func TestHDF5WithoutTools(t *testing.T) {
 }
 
 func TestRealPrograms(t *testing.T) {
-	python := testenv.Need(t, "/usr/bin/python3", "h5dump")[0]
+	python := testenv.Python(t)
+	testenv.Need(t, "h5dump")
 	write := exec.CommandContext(t.Context(), python, testenv.DependOn(testenv.RepositoryPath("cmd/consort/cli/samedata/testdata/write.py")))
 	write.Dir = t.TempDir()
 	if out, err := write.CombinedOutput(); err != nil {

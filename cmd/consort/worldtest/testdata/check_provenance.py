@@ -32,7 +32,7 @@ if schemas:
 def local_only(source, *_):
     if source != CONTEXT_URL:
         raise ValueError("would fetch " + source)
-    return context
+    return context, None
 
 
 jsonld_context.source_to_json = local_only

@@ -73,7 +73,7 @@ if public:
     by_pyvo("pyvo anonymously", AuthSession(), public)
     by_astroquery("astroquery anonymously", lambda s: None, public)
     tap = TapPlus(url=base + "/rest")
-    job = tap.load_async_job(job_of(public).rpartition("/")[2])
+    job = tap.load_async_job(jobid=job_of(public).rpartition("/")[2])
     expect("TapPlus anonymously", int(job.get_results()["flux"][0]), 42)
     assert tap.launch_job_async("SELECT 1", background=True).jobid, "TapPlus created no job"
 

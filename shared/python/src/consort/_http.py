@@ -204,6 +204,7 @@ class Connection:
             self._overrides_patch = True
             return self._send_once(method, node, target, read, options)
         except requests.RequestException as error:
+            self._session.close()  # after a change of the network, each idle connection would cost another timeout
             cause = _root_cause(error)
             if "CERTIFICATE_VERIFY_FAILED" in cause and not self._nodes.leave(node):
                 advice = "if the server uses a private certificate authority, pass its PEM file: connect(URL, ca=FILE)"
