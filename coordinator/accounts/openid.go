@@ -86,12 +86,12 @@ func (s *Service) ConnectByEmail(ctx context.Context, id openid.Identity) (strin
 	return s.FindOpenID(ctx, id)
 }
 
-// LastOpenIDLogin returns when the newest session began of a user with an identity at a provider. It is zero if there
-// is no such session.
+// LastOpenIDLogin returns when the newest session began through a provider, or zero. A session does not name its
+// provider, so only the users count who have no other identity.
 func (s *Service) LastOpenIDLogin(issuer string) time.Time {
 	var lastUs int64
 	for _, u := range s.cfg.Accounts.Users() {
-		if u.OpenIDSubjectAt(issuer) == "" {
+		if u.OpenIDSubjectAt(issuer) == "" || len(u.OpenIDSubjects()) > 1 {
 			continue
 		}
 		for _, t := range s.cfg.Accounts.Tokens(u.Name) {

@@ -19,6 +19,8 @@ type attempt struct {
 	Seed  string
 	Begun time.Time `json:",omitzero"`
 	Next  string
+	// AsksAgain means that the provider was told to ask for a login, even if it remembers one.
+	AsksAgain bool `json:",omitempty"`
 
 	// These are set while the user is asked to confirm the identity.
 	Subject string `json:",omitempty"` // without the issuer

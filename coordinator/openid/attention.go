@@ -1,6 +1,7 @@
 package openid
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -14,10 +15,10 @@ type health struct {
 	started time.Time
 	// lastLogin is when somebody last got a session, at any node; zero if that was before the start.
 	lastLogin time.Time
-	// setup is a fault that stops all logins. refusal may concern only one person, so it counts only until a login has
-	// succeeded.
-	setup, refusal string
-	setupAt        time.Time
+	// These are advice. setup is about a fault that stops all logins. The others may concern only one person, so they
+	// count only until a login has succeeded.
+	setup, refusal, reported string
+	setupAt                  time.Time
 }
 
 // NoteLogin records that somebody has got a session through the provider, at this node or at another one.
@@ -45,10 +46,10 @@ func (p *Provider) Attention() []userapi.Attention {
 		line.Title = "the login at " + p.cfg.Issuer + " is not set up correctly"
 		line.Effect = "Nobody can log in there."
 		line.Action = h.setup
-	case h.refusal != "" && h.lastLogin.IsZero():
+	case cmp.Or(h.refusal, h.reported) != "" && h.lastLogin.IsZero():
 		line.Title = "a login at " + p.cfg.Issuer + " was refused, and none has succeeded since the start"
 		line.Effect = "If this person should have access, others are probably locked out too."
-		line.Action = h.refusal
+		line.Action = cmp.Or(h.refusal, h.reported)
 	default:
 		return nil
 	}
@@ -76,12 +77,20 @@ func (p *Provider) refusalError(advice string, err error) error {
 	return fmt.Errorf("%w. %s", err, advice)
 }
 
+// reportedError is refusalError for a refusal that any visitor can fake, so its advice never replaces better advice.
+func (p *Provider) reportedError(advice string, err error) error {
+	p.health.mu.Lock()
+	defer p.health.mu.Unlock()
+	p.health.reported = advice + " Try a login first, because a visitor may have faked this refusal."
+	return fmt.Errorf("%w. %s", err, advice)
+}
+
 // Refuse records that an identity gets no login. It returns the reason with what the provider has sent, for the log.
 func (p *Provider) Refuse(id Identity, reason error, advice string) error {
 	sent := "The provider has sent " + id.Describe() + ". "
-	if id.LacksUserInfo {
-		sent += "Its userinfo endpoint has refused the access token, so only the claims of the ID token count. In " +
-			"Keycloak, lightweight access tokens have this effect. "
+	if id.UserInfoProblem != "" {
+		sent += fmt.Sprintf("Only the ID token counts, because the userinfo endpoint gave no claims: %q. Keycloak "+
+			"answers 401 there if the client uses lightweight access tokens. ", id.UserInfoProblem)
 	}
 	return p.refusalError(sent+advice, reason)
 }

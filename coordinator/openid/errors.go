@@ -31,7 +31,8 @@ func (p *Provider) discoveryError(err error) error {
 	if isOutage(err) {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	return p.setupError("Correct the key issuer: this server gets no /.well-known/openid-configuration under that URL.", err)
+	return p.setupError("This server gets no /.well-known/openid-configuration under the URL in the key issuer. "+
+		"Correct that key, unless the provider is under maintenance.", err)
 }
 
 // answerError classifies the error with which the provider has sent the browser back. Anybody can make up such an
@@ -41,10 +42,10 @@ func (p *Provider) answerError(query url.Values) error {
 	err := fmt.Errorf("%w: %.100q: %.300q", ErrCancelled, code, query.Get("error_description"))
 	switch code {
 	case "invalid_scope":
-		return p.refusalError("The provider refuses a scope. Remove it from the key scopes, or allow it for this "+
+		return p.reportedError("The provider refuses a scope. Remove it from the key scopes, or allow it for this "+
 			"client at the provider.", err)
 	case "invalid_request", "unauthorized_client", "unsupported_response_type":
-		return p.refusalError("At the provider, allow this client the authorization code flow, with PKCE (S256).", err)
+		return p.reportedError("At the provider, allow this client the authorization code flow, with PKCE (S256).", err)
 	}
 	return err
 }
@@ -62,8 +63,7 @@ func (p *Provider) exchangeError(err error) error {
 		refused.Response.StatusCode == http.StatusUnauthorized:
 		return p.setupError("Check client_id and client_secret_file: the provider refuses them.", err)
 	}
-	// A visitor can cause this with a malformed code, so it is no proof that logins fail for everybody.
-	return p.refusalError("The provider gives no tokens for a login. The log has its answer; compare that with the "+
+	return p.reportedError("The provider gives no tokens for a login. The log has its answer; compare that with the "+
 		"client's settings at the provider.", fmt.Errorf("%w: %w", ErrCancelled, err))
 }
 

@@ -1,6 +1,7 @@
 package openid
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -32,8 +33,8 @@ type Identity struct {
 	// IsConfirmed means that the person at the browser has just logged in at the provider, or has seen the identity and
 	// agreed. Otherwise the identity may come from a session that somebody else has left open at the provider.
 	IsConfirmed bool
-	// LacksUserInfo means that the provider has refused to give more than the claims of the ID token.
-	LacksUserInfo bool
+	// UserInfoProblem says why only the claims of the ID token are known; mostly "". It quotes no token.
+	UserInfoProblem string
 }
 
 // ID returns the provider's id of the user.
@@ -59,21 +60,23 @@ var ErrNotMember = errors.New("your account at the login server does not give ac
 	"ask the operator of this server")
 
 // identify returns the user of the tokens that the provider has given for an attempt.
-func (p *Provider) identify(ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, a attempt) (*Identity, error) {
+func (p *Provider) identify(ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, a attempt) (*Login, error) {
 	token, claims, err := p.verify(ctx, found, tokens, p.nonce(a))
 	if err != nil {
 		return nil, err
 	}
-	info, isRefused, err := p.userInfo(ctx, found, tokens, token.Subject)
+	info, problem, err := p.userInfo(ctx, found, tokens, token.Subject)
 	if err != nil {
 		return nil, err
 	}
 
-	id := &Identity{
-		Subject:       p.cfg.Issuer + " " + token.Subject,
-		Email:         cmp.Or(claims.verifiedEmail(), info.verifiedEmail()),
-		IsConfirmed:   hasLoggedInWithin(token, claims, p.now().Sub(a.Begun)),
-		LacksUserInfo: isRefused,
+	loginAge, hasLoginAge := ageOfLogin(token, claims)
+	isFresh := hasLoginAge && loginAge <= p.now().Sub(a.Begun)+time.Second // the provider's times are in whole seconds
+	id := Identity{
+		Subject:         p.cfg.Issuer + " " + token.Subject,
+		Email:           cmp.Or(claims.verifiedEmail(), info.verifiedEmail()),
+		IsConfirmed:     isFresh,
+		UserInfoProblem: problem,
 	}
 	maps.DeleteFunc(info, func(name string, _ json.RawMessage) bool { return claims[name] != nil })
 	maps.Copy(claims, info)
@@ -84,13 +87,13 @@ func (p *Provider) identify(ctx context.Context, found *oidc.Provider, tokens *o
 	}
 
 	// The refused user info may have had the address of an existing account.
-	mayHaveAccount := id.LacksUserInfo && id.Email == ""
+	mayHaveAccount := id.UserInfoProblem != "" && id.Email == ""
 	id.CreateUser = p.cfg.CreateUsers && !mayHaveAccount
 
 	if advice := p.checkRequiredClaim(claims); advice != "" {
-		return nil, p.Refuse(*id, ErrNotMember, advice)
+		return nil, p.Refuse(id, ErrNotMember, advice)
 	}
-	return id, nil
+	return &Login{Identity: id, Next: a.Next, IsRemembered: a.AsksAgain && hasLoginAge && !isFresh}, nil
 }
 
 // verify returns the ID token and its claims.
@@ -118,40 +121,41 @@ func (p *Provider) verify(
 	return token, all, nil
 }
 
-// hasLoggedInWithin reports whether the user has logged in at the provider at most that long before the token was
-// issued. Both times are from the provider's clock, in whole seconds.
-func hasLoggedInWithin(token *oidc.IDToken, all claims, limit time.Duration) bool {
+// ageOfLogin returns how long before the token was issued the user has logged in. Both times are from the provider's
+// clock, so that clock may be wrong.
+func ageOfLogin(token *oidc.IDToken, all claims) (age time.Duration, isKnown bool) {
 	var loggedIn int64
 	if json.Unmarshal(all["auth_time"], &loggedIn) != nil || token.IssuedAt.IsZero() {
-		return false
+		return 0, false
 	}
-	return token.IssuedAt.Sub(time.Unix(loggedIn, 0)) <= limit+time.Second
+	return token.IssuedAt.Sub(time.Unix(loggedIn, 0)), true
 }
 
 // userInfo returns claims that may not be in the ID token. Many providers have name and e-mail address only there. A
-// refusal is no error, because the ID token may have all that is needed.
+// refusal or an unreadable answer is a problem but no error, because
+// the ID token may have all that is needed.
 func (p *Provider) userInfo(
 	ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, subject string,
-) (all claims, isRefused bool, err error) {
+) (all claims, problem string, err error) {
 	if found.UserInfoEndpoint() == "" {
-		return nil, false, nil
+		return nil, "", nil
 	}
 	info, err := found.UserInfo(ctx, oauth2.StaticTokenSource(tokens))
 	if isOutage(err) {
-		return nil, false, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return nil, "", fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	if err != nil {
-		return nil, true, nil
+		return nil, usertext.Shorten(hideSecrets(err, tokens.AccessToken).Error(), maxQuoted), nil
 	}
 
 	if info.Subject != subject {
 		err = fmt.Errorf("the provider's user info is about another user (%.100q) than the ID token", info.Subject)
-		return nil, false, p.invalidError(err)
+		return nil, "", p.invalidError(err)
 	}
 	if err := info.Claims(&all); err != nil {
-		return nil, false, p.invalidError(err)
+		return nil, "", p.invalidError(err)
 	}
-	return all, false, nil
+	return all, "", nil
 }
 
 // maxQuoted is how many letters of a claim, or of a list of claims, an operator is shown.
@@ -165,10 +169,13 @@ func (p *Provider) checkRequiredClaim(all claims) string {
 		return ""
 	}
 
-	if value := all.find(name); value != nil {
+	var value bytes.Buffer
+	if json.Compact(&value, all.find(name)) == nil {
 		return fmt.Sprintf("The claim %q is %s, but require_values is %q. Change one of them: a value must be a string "+
-			"that matches exactly.", name, usertext.Shorten(string(value), maxQuoted), p.cfg.RequireValues)
+			"that matches exactly.", name, usertext.Shorten(value.String(), maxQuoted), p.cfg.RequireValues)
 	}
-	return fmt.Sprintf("The claim %q is missing. Let the provider add it for this client, or set require_claim to a "+
-		"claim that it sends: %s.", name, usertext.Shorten(strings.Join(all.names(2), ", "), maxQuoted))
+	sent := fmt.Sprintf("%q", all.names(2))
+	return fmt.Sprintf("The claim %q is missing. That is normal for a person without any group or role. Otherwise let "+
+		"the provider add the claim for this client, or set require_claim to a claim that it sends: %s.",
+		name, usertext.Shorten(sent, maxQuoted))
 }

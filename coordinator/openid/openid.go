@@ -96,6 +96,9 @@ func (p *Provider) discover(ctx context.Context) (*oidc.Provider, error) {
 	if p.failure == nil || now.Sub(p.failedAt) >= retryPause {
 		found, err := oidc.NewProvider(oidc.ClientContext(ctx, p.client), p.cfg.Issuer)
 		if err == nil {
+			if p.found == nil { // so the advice was about the discovery
+				p.setSetupAdvice("")
+			}
 			p.found, p.foundAt, p.failure = found, now, nil
 			return found, nil
 		}
@@ -138,7 +141,7 @@ func (p *Provider) Begin(ctx context.Context, redirect, next string, askAgain bo
 		next = ""
 	}
 
-	a := attempt{Seed: rand.Text(), Begun: p.now(), Next: next}
+	a := attempt{Seed: rand.Text(), Begun: p.now(), Next: next, AsksAgain: askAgain}
 	options := []oauth2.AuthCodeOption{oidc.Nonce(p.nonce(a)), oauth2.S256ChallengeOption(p.verifier(a))}
 	if askAgain {
 		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
@@ -151,6 +154,8 @@ func (p *Provider) Begin(ctx context.Context, redirect, next string, askAgain bo
 type Login struct {
 	Identity Identity
 	Next     string // as given to Begin
+	// IsRemembered means that the provider was told to ask for a login, and says that it has not.
+	IsRemembered bool
 }
 
 // Finish returns who has logged in. query is that of the request to redirect. Its errors are those of this package, and
@@ -179,9 +184,5 @@ func (p *Provider) Finish(ctx context.Context, redirect string, query url.Values
 	}
 	p.setSetupAdvice("")
 
-	identity, err := p.identify(ctx, found, tokens, a)
-	if err != nil {
-		return nil, err
-	}
-	return &Login{Identity: *identity, Next: a.Next}, nil
+	return p.identify(ctx, found, tokens, a)
 }

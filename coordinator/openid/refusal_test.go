@@ -34,7 +34,7 @@ func TestNestedClaim(t *testing.T) {
 		{"https://sky.org/roles", object{"https://sky.org/roles": "radio"}, ""},
 		{"a.roles", object{"a.roles": "solar", "a": radio}, `is "solar"`},
 		{"groups", object{"groups": []string{"/radio", "Radio"}}, `is ["/radio","Radio"], but require_values is ["radio"]`},
-		{"roles", object{"realm_access": radio}, "nonce, realm_access.roles, sub"},
+		{"roles", object{"realm_access": radio}, `"nonce" "realm_access.roles" "sub"`},
 		{"realm_access.roles", object{"realm_access": "radio"}, "is missing"},
 	} {
 		p.Claims = c.sent
@@ -71,7 +71,7 @@ func TestUserInfoIsRefused(t *testing.T) {
 	p.InfoStatus, p.UserInfo["groups"] = http.StatusUnauthorized, "radio"
 	at := requiring(p, "groups")
 	_, err := login(t, p, at, nil)
-	if !errors.Is(err, openid.ErrNotMember) || !strings.Contains(err.Error(), "userinfo") || strings.Contains(err.Error(), "the-access") {
+	if !errors.Is(err, openid.ErrNotMember) || !strings.Contains(err.Error(), "401 Unauthorized") || strings.Contains(err.Error(), "the-access") {
 		t.Errorf("without the claim in the ID token: got %v, want a refusal that names userinfo, and no token", err)
 	}
 
@@ -105,6 +105,17 @@ func TestRefusalIsNoOutage(t *testing.T) {
 		if err == nil || errors.Is(err, openid.ErrUnavailable) || strings.Contains(err.Error(), code) || !strings.Contains(lines, advice) {
 			t.Errorf("got %v and %s, want a refusal without the code, and a line with %q", err, lines, advice)
 		}
+	}
+}
+
+// TestFakedRefusalHidesNoAdvice: anybody can begin a login, and come back with an error.
+func TestFakedRefusalHidesNoAdvice(t *testing.T) {
+	p := openidtest.New(t)
+	at := requiring(p, "groups")
+	_, _ = login(t, p, at, nil)
+	_, _ = login(t, p, at, func(answer url.Values) { answer.Set("error", "invalid_scope") })
+	if lines := fmt.Sprint(at.Attention()); !strings.Contains(lines, "is missing") {
+		t.Errorf("got %s, want the advice about the missing claim", lines)
 	}
 }
 

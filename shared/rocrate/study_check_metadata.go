@@ -68,8 +68,11 @@ func (m *metadataCheck) compare(want entity) error {
 	}
 
 	got["@id"] = id // take has compared it
-	if id == pageFile && slices.Equal(valuesOf(got["about"]), valuesOf(reference{"./"})) {
-		delete(got, "about") // ro-crate-py adds it
+	if id == pageFile { // these state no fact, and libraries write them in their own way
+		for _, key := range []string{"@type", "about", "encodingFormat"} {
+			delete(want, key)
+			delete(got, key)
+		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		if err := m.compareProperty(want, key, valuesOf(got[key])); err != nil {

@@ -104,6 +104,7 @@ func TestEditedDocuments(t *testing.T) {
 
 		{name: "line after the page", edit: func(f crateFiles) { f[pageFile] += "\n" }, warning: pageFile},
 		{name: "value on the page", edit: replacing(pageFile, "0.123", "0.124"), warning: pageFile},
+		{name: "type of the page", edit: metadata(pageFile+`","@type":"File"`, pageFile+`","@type":"CreativeWork"`)},
 		{name: "no page", edit: removing(pageFile), warning: pageFile},
 		{name: "added property", edit: metadata(root, root+`"keywords":"stars",`), warning: metadataFile},
 		{name: "added entity", edit: metadata(end, `,{"@id":"#grant"}`+end), warning: "#grant"},

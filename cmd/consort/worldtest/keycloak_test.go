@@ -203,7 +203,7 @@ func TestKeycloak(t *testing.T) {
 		t.Fatal(err)
 	}
 	v = logIn("gus").wantUser("")
-	w.wantAdvice("userinfo endpoint has refused")
+	w.wantAdvice("userinfo endpoint gave no claims")
 	v.read(v.client.Get(invitation.Link))
 	v.open(v.find(`href="(/login/openid\?invitation=[^"]*)"`)).wantUser("").logIn("fay").wantUser("faye")
 	logIn("gus").wantUser("")

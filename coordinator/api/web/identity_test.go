@@ -58,6 +58,12 @@ func TestRememberedIdentityMustBeConfirmed(t *testing.T) {
 				t.Error("the link for another login does not make the provider ask")
 			}
 
+			if way == "address" {
+				_, ticket := ask()
+				b.Submit("/logout")
+				w.Want(http.StatusForbidden, b.Send(coordtest.Form(callback, "ticket", ticket)))
+			}
+
 			_, ticket := ask()
 			w.Want(http.StatusForbidden, b.Send(coordtest.Form(callback, "ticket", first)))
 			w.Want(http.StatusForbidden, w.browser().Send(coordtest.Form(callback, "ticket", ticket)))
@@ -88,6 +94,21 @@ func TestProviderAsksAfterLogout(t *testing.T) {
 	want("after the next login", false, true)
 	w.Want(http.StatusForbidden, w.follow(b, "/login/openid", map[string]any{"sub": "1", "preferred_username": "alice"}))
 	want("after a refusal", true, true)
+}
+
+func TestLoginElsewhereHidesNoFault(t *testing.T) {
+	w := newProviderWorld(t, false)
+	w.addAda()
+	ada := map[string]any{"sub": "2", "email": "ada@uni.example", "email_verified": true}
+	w.wantUser("ada", "/login/openid", ada)
+	w.first.Refusal = "invalid_client"
+	w.Want(http.StatusServiceUnavailable, w.follow(w.browser(), "/login/openid", ada))
+	w.wantUser("ada", "/login/openid/orcid", ada)
+
+	list, err := w.API().Attention(t.Context())
+	if err != nil || !strings.Contains(fmt.Sprint(list), "client_secret_file") {
+		t.Errorf("got %+v and %v, want the wrong secret of the first provider", list, err)
+	}
 }
 
 func TestRefusalNeedsAttentionUntilALogin(t *testing.T) {

@@ -134,6 +134,7 @@ func (h *Handlers) postLogout(c *fiber.Ctx) error {
 	}
 	page.SetSession(c, "")
 	for _, p := range h.OpenID {
+		page.SetCookie(c, openIDCookie, "", 0) // a login that waits in another tab
 		setAskAgain(c, p, true)
 	}
 	return page.SeeOther(c, page.Path(c, "login"))

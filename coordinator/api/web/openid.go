@@ -100,6 +100,10 @@ func (h *Handlers) finishOpenID(c *fiber.Ctx, p *openid.Provider) error {
 		setAskAgain(c, p, true)
 		return h.sendOpenIDProblem(c, "", err)
 	}
+	if login.IsRemembered {
+		h.Logger.WarnContext(request.Context(c), "an OpenID Connect provider was told to ask for a login, but has used "+
+			"an earlier one; at shared computers, users must log out at the provider too", "issuer", p.Issuer())
+	}
 	return h.useOpenID(c, p, login, h.Accounts.FindOpenID)
 }
 
@@ -135,8 +139,7 @@ func (h *Handlers) useOpenID(c *fiber.Ctx, p *openid.Provider, login *openid.Log
 		return h.sendConfirmation(c, p, login, unconfirmed.User)
 	}
 	if errors.Is(err, accounts.ErrNoAccount) {
-		err = p.Refuse(login.Identity, err, `Send the user a link from "consort user invite", give the account an `+
-			"address that the provider has verified, or let create_users make new accounts.")
+		err = p.Refuse(login.Identity, err, adviceWithoutAccount(login.Identity))
 	} else if err != nil {
 		err = fmt.Errorf("%w. The provider has sent %s", err, login.Identity.Describe())
 	}
@@ -147,6 +150,19 @@ func (h *Handlers) useOpenID(c *fiber.Ctx, p *openid.Provider, login *openid.Log
 	p.NoteLoginNow()
 	page.SetCookie(c, openIDCookie, "", 0)
 	return page.SeeOther(c, next)
+}
+
+// adviceWithoutAccount tells the operator how a person without a connected account can get in.
+func adviceWithoutAccount(id openid.Identity) string {
+	const invite = `Send this person a link from "consort user invite".`
+	switch {
+	case id.CreateUser:
+		return "An existing account has the same name or address, so no second account was created. " + invite
+	case id.UserInfoProblem != "" && id.Email == "":
+		return "Without a verified address in the ID token, no account is found or created. " + invite
+	}
+	return "No account is connected with this identity. " + invite +
+		" Or give the account an address that the provider has verified, or set create_users."
 }
 
 // logInByOpenID starts a session of the user with an identity, or of the user with an invitation if there is one.

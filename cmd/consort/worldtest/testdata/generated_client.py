@@ -1,4 +1,4 @@
-"""Downloads files with a generated client. Usage: generated_client.py FOLDER BASE, where FOLDER/generated is the client."""
+"""Downloads files with the client in FOLDER/generated. Usage: generated_client.py FOLDER BASE"""
 
 import importlib
 import io
@@ -42,7 +42,8 @@ assert download("getResult", job, "answer") == b"done\nhello\n"
 assert download("getResult", job, "answer", range_="bytes=5-") == b"hello\n"
 assert download("getProvenance", job, format_="png").startswith(b"\x89PNG")
 assert b'"prefix"' in download("getProvenance", job, format_="json")
-assert "ro-crate-metadata.json" in zipfile.ZipFile(io.BytesIO(download("getProvenance", job, format_="rocrate"))).namelist()
+crate = download("getProvenance", job, format_="rocrate")
+assert "ro-crate-metadata.json" in zipfile.ZipFile(io.BytesIO(crate)).namelist()
 assert tarfile.open(fileobj=io.BytesIO(download("downloadBackup"))).getnames()
 
 sweep = {"name": "scan", "definition": "probe", "each": [{"name": "text", "values": ["a", "b"]}]}
