@@ -72,6 +72,7 @@ soak-history:
 	$(SOAKWORLD) -run '$(WORLD_HISTORY)' -parallel 1 $(ARGS)
 soak-memory:
 	$(SOAKWORLD) -run '$(WORLD_MEMORY)' $(ARGS)
+	$(SOAK) -run TestFormatsMemory ./shared/prov -soak $(ARGS)
 soak-ways:
 	$(SOAKWORLD) -run '$(WORLD_WAYS)' -skip '$(WORLD_NFS)' $(ARGS)
 soak-moves:
@@ -86,6 +87,7 @@ soak-upgrades:
 	$(SOAKWORLD) -run '$(WORLD_UPGRADES)' -parallel 4 $(ARGS)
 soak-clients:
 	$(SOAKWORLD) -run '$(WORLD_CLIENTS)' -parallel 1 $(ARGS)
+	$(SOAK) -run TestValidators ./shared/rocrate -soak $(ARGS)
 soak-world:
 	$(SOAKWORLD) -skip '$(WORLD_LARGE)|$(WORLD_KILLS)|$(WORLD_MOVES)|$(WORLD_BROWSER)|$(WORLD_UPGRADES)|$(WORLD_CLIENTS)' \
 		-parallel 4 $(ARGS)

@@ -67,7 +67,7 @@ func liveHeap() uint64 {
 // TestFormatsMemory checks that no writer needs more than 64 MiB and 100 bytes per node in addition to the graph, for
 // a graph of 100,000 nodes.
 func TestFormatsMemory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Soak(t)
 	const nodes = 100_000
 	g := bigGraph(t, nodes)
 	for _, f := range Formats() {

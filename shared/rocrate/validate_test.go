@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"consort/shared/schemas"
+	"consort/shared/testenv"
 )
 
 // unpack writes the entries of a zip file to a folder.
@@ -38,10 +39,18 @@ func unpack(t *testing.T, entries map[string]string) string {
 // TestValidators checks the crates of different jobs with roc-validator and ro-crate-py. Only a running job lacks
 // something recommended: its end.
 func TestValidators(t *testing.T) {
+	t.Run("some", func(t *testing.T) { validate(t, "with data", "in progress") })
+	t.Run("all", func(t *testing.T) {
+		testenv.Soak(t)
+		validate(t, slices.Collect(maps.Keys(crates))...)
+	})
+}
+
+func validate(t *testing.T, names ...string) {
 	var dirs []string
 	running := ""
-	for name, crate := range crates {
-		dir := unpack(t, unzip(t, writeCrate(t, crate())))
+	for _, name := range names {
+		dir := unpack(t, unzip(t, writeCrate(t, crates[name]())))
 		dirs = append(dirs, dir)
 		if name == "in progress" {
 			running = dir

@@ -26,7 +26,7 @@ func TestProjects(t *testing.T) {
 		test func(*author)
 	}{{"versions", testVersions}, {"steps", testSteps}, {"editable", testEditable}, {"code", testWheelsLeaveCondaAlone}} {
 		t.Run(part.name, func(t *testing.T) {
-			testenv.SoakExcept(t, part.name, "steps", "editable", "code")
+			testenv.SoakExcept(t, part.name, "steps", "code")
 			a := newAuthor(t)
 			a.cache = cache
 			part.test(a)
