@@ -67,7 +67,7 @@ func (m *metadataCheck) compare(want entity) error {
 		return m.checkAbsent(want)
 	}
 
-	got["@id"] = id // take has compared it
+	got["@id"] = id     // take has compared it
 	if id == pageFile { // these state no fact, and libraries write them in their own way
 		for _, key := range []string{"@type", "about", "encodingFormat"} {
 			delete(want, key)
