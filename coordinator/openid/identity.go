@@ -132,8 +132,7 @@ func ageOfLogin(token *oidc.IDToken, all claims) (age time.Duration, isKnown boo
 }
 
 // userInfo returns claims that may not be in the ID token. Many providers have name and e-mail address only there. A
-// refusal or an unreadable answer is a problem but no error, because
-// the ID token may have all that is needed.
+// refusal or an unreadable answer is a problem but no error, because the ID token may have all that is needed.
 func (p *Provider) userInfo(
 	ctx context.Context, found *oidc.Provider, tokens *oauth2.Token, subject string,
 ) (all claims, problem string, err error) {
