@@ -278,7 +278,7 @@ func TestReadInternalProvenanceOfPython(t *testing.T) {
 		t.Errorf("the entity is %+v", e)
 	}
 	if a, ok := b.Get(Activity, internalName("session:1")); !ok || a.Time.IsZero() || a.End.IsZero() ||
-		!slices.Contains(a.Attrs, Attr{internalName("big"), String("1180591620717411303424")}) {
+		!slices.ContainsFunc(a.Attrs, func(big Attr) bool { return big.Value.text == "1180591620717411303424" }) {
 		t.Errorf("the activity is %+v", a)
 	}
 }

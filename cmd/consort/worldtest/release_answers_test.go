@@ -147,6 +147,7 @@ func answerDiff(before, after string) string {
 		return ""
 	}
 	before, after = descriptors.ReplaceAllString(before, ""), descriptors.ReplaceAllString(after, "")
+	after = withoutAdditions(before, after)
 	var old, today any
 	if strings.Contains(before, `"prov:`) || // provenance must stay exactly as it is
 		json.Unmarshal([]byte(before), &old) != nil || json.Unmarshal([]byte(after), &today) != nil {
@@ -154,6 +155,31 @@ func answerDiff(before, after string) string {
 	}
 	dropNewFields(old, today)
 	return cmp.Diff(old, today)
+}
+
+// additions match what a released answer may have got since: the last result of a job for clients of TAP, the error of
+// a job that was stopped at its time limit, and in a crate the media type of a file.
+var (
+	tapResult    = regexp.MustCompile(`<uws:result id="result" [^<>]*/></uws:results>`)
+	errorSummary = regexp.MustCompile(`<uws:errorSummary.*</uws:errorSummary>`)
+	mediaType    = regexp.MustCompile(`^ *"encodingFormat": "[^"]*",\n$`)
+)
+
+func withoutAdditions(before, after string) string {
+	if !tapResult.MatchString(before) {
+		after = tapResult.ReplaceAllString(after, "</uws:results>")
+	}
+	if strings.Contains(before, "<uws:phase>ABORTED<") && !errorSummary.MatchString(before) {
+		after = errorSummary.ReplaceAllString(after, "")
+	}
+
+	var kept strings.Builder
+	for line := range strings.Lines(after) {
+		if !mediaType.MatchString(line) || strings.HasPrefix(before[min(kept.Len(), len(before)):], line) {
+			kept.WriteString(line)
+		}
+	}
+	return kept.String()
 }
 
 func dropNewFields(old, today any) {
@@ -187,6 +213,10 @@ func TestAnswerDiff(t *testing.T) {
 		{`{"a":1}`, `status 404: {"a":1}`, false},
 		{`{"prov:role":1}`, `{"prov:role":1,"b":2}`, false},
 		{`<a/>`, `<a b="1"/>`, false},
+		{`<a/></uws:results>`, `<a/><uws:result id="result" size="1"/></uws:results>`, true},
+		{`<a/></uws:results>`, `<uws:result id="result" size="1"/><a/></uws:results>`, false},
+		{"a\nb", "a\n \"encodingFormat\": \"x\",\nb", true},
+		{"a\n \"encodingFormat\": \"x\",\nb", "a\n \"encodingFormat\": \"y\",\nb", false},
 		{`<a/><b/>`, "<a ID=\"url\"/>\n<RESOURCE type=\"meta\" utype=\"adhoc:service\">\n</RESOURCE>\n<b/>", true},
 		{`<a/><b/>`, "<a/>\n<RESOURCE type=\"results\">\n</RESOURCE>\n<b/>", false},
 	} {

@@ -205,10 +205,11 @@ func results(j *jobs.Job, url string) []uws.Result {
 // tapResult is the result that clients of TAP look for. They read it as a VOTable.
 const tapResult = "result"
 
-// hasMainTable reports whether the first of a job's results is its complete main output, and a VOTable.
+// hasMainTable reports whether the first of a job's results is its complete main output, and a VOTable. The
+// VOTable of a collection does not count, because it lists files instead of the data.
 func hasMainTable(j *jobs.Job, list []uws.Result) bool {
 	main, first := j.Definition.Main(), j.Output(tapResult)
-	if uws.Phase(j.Phase) != uws.Completed || main == nil || first.GetId() != main.Name {
+	if uws.Phase(j.Phase) != uws.Completed || main == nil || first.GetId() != main.Name || first.Collection {
 		return false
 	}
 	return definition.BareType(list[0].MimeType) == votable.ContentType ||
