@@ -222,7 +222,7 @@ func (c *Client) sendOnce(ctx context.Context, server string, r *request) error 
 	if c.proxy.learn(r, err) {
 		err = c.exchange(ctx, server, r)
 	}
-	if _, isSilent := errors.AsType[*Unreachable](err); isSilent {
+	if _, isUnreachable := errors.AsType[*Unreachable](err); isUnreachable {
 		c.http.CloseIdleConnections() // after a change of the network, each of them would cost another timeout
 	}
 	return err
