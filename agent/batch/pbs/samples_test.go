@@ -18,8 +18,8 @@ import (
 )
 
 // useSamples replaces the commands by a script that prints the files in testdata. OpenPBS 23.06 has printed the states,
-// exit statuses and comments of the jobs 6, 9, 10, 17 and 18. The rest is invented, in the documented format. cases
-// are lines of the script that come first.
+// exit statuses and comments of the jobs 6, 9, 10, 17 and 18. The rest of these files is invented, in the documented
+// format; openpbs_test.go has more real output. cases are lines of the script that come first.
 func useSamples(t *testing.T, cases ...string) *System {
 	script := `#!/bin/sh
 case "${0##*/} $*" in
@@ -215,7 +215,7 @@ func TestMessagesOfQsub(t *testing.T) {
 }
 
 func FuzzOutput(f *testing.F) {
-	for _, name := range []string{"jobs", "nodes", "queues", "list"} {
+	for _, name := range []string{"jobs", "nodes", "node-23.06", "queues", "list"} {
 		f.Add(sample(f, name))
 	}
 	f.Fuzz(func(t *testing.T, out string) {
