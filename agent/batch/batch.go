@@ -82,6 +82,10 @@ type Spec struct {
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit
 	WallTime  time.Duration     // to request from the batch system; 0: as long as it allows. Tracker sets it
+	// MinWallTime allows the batch system to grant less than WallTime, if the job then starts earlier. 0: it must not.
+	// Tracker sets it for runners. Only Slurm uses it, and runner.sh asks only Slurm what was granted.
+	MinWallTime time.Duration `json:",omitempty"`
+
 	Placement Placement
 	Avoid     []string `json:",omitempty"` // nodes on which it must not run, for an Avoider. Tracker sets it
 }

@@ -47,6 +47,8 @@ const (
 	minPackWindow = 30 * time.Second
 	// packLinger is how long a runner without work waits for a ticket.
 	packLinger = 5 * time.Second
+	// runnerVersion is raised when a submit must not use the script that an older agent has left in the folder of a pack.
+	runnerVersion = 2
 )
 
 // packTurn is for how long a runner takes attempts while another owner waits. Tests shorten it.
@@ -91,7 +93,8 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	r.RunLimit, r.WallTime = time.Duration(wholeSeconds(spec.RunLimit))*time.Second, 0
 	if r.RunLimit > 0 {
 		r.WallTime = siteapi.Lower(r.RunLimit+savingTime+packWindow, part.LongestWall)
-		p.window = (r.WallTime - r.RunLimit) * 2 / 3 // the rest is for saving the outputs
+		r.MinWallTime = min(r.RunLimit+savingTime, r.WallTime) // as for a batch job of its own
+		p.window = (r.WallTime - r.RunLimit) * 2 / 3           // the rest is for saving the outputs
 	}
 	if p.window < minPackWindow || r.RunLimit == 0 && part.LongestWall > 0 {
 		t.tooLongToPack.Do(func() {
@@ -120,7 +123,7 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	}
 
 	// The name covers all that the script depends on, so the script of a waiting runner never changes.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v %d %v %v", t.cfg.Work, spec.Owner, spec.Placement.Key(),
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q %v %d %v %v", runnerVersion, t.cfg.Work, spec.Owner, spec.Placement.Key(),
 		spec.Resources, p.lanes, part.LongestWall, r.RunLimit == 0))
 	r.Name = fmt.Sprintf("%s%x-%d", prefix, sum[:12], wholeSeconds(r.RunLimit))
 	r.Dir = filepath.Join(t.cfg.Work, packsFolder, r.Name)
@@ -175,7 +178,8 @@ func (p *packPlan) script(work, indexVariable string) []byte {
 		"@WORK@", quote(work), "@NAME@", quote(r.Name), "@PACK@", quote(r.Dir), "@INDEX@", index,
 		"@TICKETS@", quote(filepath.Join(work, packsFolder, familyOf(r.Name))),
 		"@LANES@", fmt.Sprint(p.lanes), "@CORES@", fmt.Sprint(max(1, p.each.Cores)), "@GPUS@", fmt.Sprint(p.each.GPUs),
-		"@MEMORY@", fmt.Sprint(p.each.MemoryBytes), "@USABLE@", ticks(r.RunLimit+p.window), "@WINDOW@", ticks(p.window),
+		"@MEMORY@", fmt.Sprint(p.each.MemoryBytes), "@LIMIT@", ticks(r.RunLimit), "@WINDOW@", ticks(p.window),
+		"@WALL@", ticks(r.WallTime), "@LEAST@", ticks(r.MinWallTime),
 		"@TURN@", ticks(packTurn), "@LINGER@", ticks(packLinger), "@GRACE@", ticks(killGrace),
 		"@ID@", idText, "@LEFTOVERS@", leftoversScript(), "@LANE@", strings.Replace(laneText, "@SIGNALS@", signalsText, 1),
 		"@STEP@", stepText,

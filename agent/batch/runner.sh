@@ -12,7 +12,7 @@ pack=@PACK@
 tickets=@TICKETS@
 index=@INDEX@
 lanes=@LANES@ cores=@CORES@ gpus=@GPUS@ memory=@MEMORY@ # attempts side by side, and what each of them has
-usable=@USABLE@ # of the wall time, for run limits
+limit=@LIMIT@ wall=@WALL@ least=@LEAST@ # the run limit of the pack; the wall time requested, and the least one accepted
 window=@WINDOW@ turn=@TURN@ linger=@LINGER@ grace=@GRACE@
 is_open=yes # it takes further attempts
 result=0
@@ -35,10 +35,30 @@ pass_on() {
 	for signalled in $busy; do eval "kill -s $1 \"\$pid_$signalled\"" 2>/dev/null; done
 }
 
+# ask_slurm: prints the seconds that this job has left, or nothing.
+ask_slurm() {
+	timeout 10 squeue --noheader --all --jobs="$SLURM_JOB_ID" --name="$name" --format='%i %L' | awk -v id="$id" '
+		$1 == id && $2 ~ /^([0-9]+-)?[0-9:]+$/ {
+			n = split("0:0:" $2, part, /[-:]/)
+			print ((part[n - 3] * 24 + part[n - 2]) * 60 + part[n - 1]) * 60 + part[n]
+			exit
+		}'
+}
+
+# fit_window: shortens the window to the wall time that Slurm has granted, as planPack does for a partition's limit. The
+# variables exist since Slurm 23.02. After a start by backfill, they show the least time, also if the job has got more.
+fit_window() {
+	[ "$least" != 0 ] && [ "${SLURM_JOB_NAME:-}" = "$name" ] || return 0
+	[ $(((${SLURM_JOB_END_TIME:-0} - ${SLURM_JOB_START_TIME:-0}) * 100)) -lt "$wall" ] || return 0
+	granted=$(ask_slurm)
+	granted=$((${granted:-$least / 100} * 100))
+	[ "$granted" -ge "$wall" ] || window=$(((granted - limit) * 2 / 3))
+}
+
 # read_ticket NUMBER LIMIT KEY FOLDER...: sets key and dir, and fails if the wall time is too short for the attempt.
 read_ticket() {
 	case ${2:-x} in *[!0-9]*) return 1 ;; esac
-	[ "$#" -gt 3 ] && [ $((now - born + $2 * 100)) -le "$usable" ] || return 1
+	[ "$#" -gt 3 ] && [ $((now - born + $2 * 100)) -le $((limit + window)) ] || return 1
 	key=$3 dir=$work
 	shift 3
 	for part; do dir=$dir/$part; done
@@ -131,6 +151,7 @@ run_attempts() {
 	born=$now active=$now watched=$now pauses=0 lane=0
 	while [ "$lane" -lt "$lanes" ]; do free="$free$lane " lane=$((lane + 1)); done
 	[ "$lanes" = 1 ] || divide_node
+	fit_window
 
 	while :; do
 		read_clock

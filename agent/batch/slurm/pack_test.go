@@ -15,6 +15,7 @@ import (
 	"consort/agent/batch/batchtest"
 	"consort/agent/batch/slurm"
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/shared/testenv"
 )
 
 // packSite is one node with two cores, in a cluster that several tests share.
@@ -39,6 +40,7 @@ func TestPacking(t *testing.T) {
 	tests := map[string]func(*testing.T, packSite){
 		"RunnerDies": runnerDies, "Restart": restartWithoutPacking, "Memory": killForMemory, "WholeNode": wholeNode,
 		"Refused": refusedRunners, "Lone": loneJob, "IdleAfterKill": idleAfterKill, "Steps": steps,
+		"Gap": gap, "GrantedTime": grantedTime,
 	}
 	cluster := slurmtest.Start(t, slurmtest.Options{
 		Nodes: len(tests), Cores: 2, NoAccounting: true,
@@ -199,6 +201,57 @@ func refusedRunners(t *testing.T, s packSite) {
 		err := j.Submit(t.Context(), func(string) {})
 		if !errors.Is(err, batch.ErrRejected) || !strings.Contains(fmt.Sprint(err), "feature") {
 			t.Errorf("submit: %v, want the refusal of Slurm", err)
+		}
+	}
+}
+
+// gap: the node is reserved in ten minutes. The pilot job of the short jobs asks for 17 minutes, and with these it would
+// take the long job, too.
+func gap(t *testing.T, s packSite) {
+	s.cluster.Run("scontrol", "create", "reservation", "ReservationName=soon", "StartTime=now+10minutes", "Duration=60",
+		"Users=nobody", "Nodes="+s.node)
+	specs := s.specs("true", "true", "true", "true")
+	for i, minutes := range []time.Duration{11, 2, 2, 2} {
+		specs[i].RunLimit = minutes * time.Minute
+	}
+	jobs := s.SubmitAll(specs...)
+	for _, j := range jobs[1:] {
+		if r := j.WaitEnd(batch.Exited); !r.Succeeded() || !j.IsPacked() {
+			t.Errorf("a short job: %+v, want a success in a pilot job", r)
+		}
+	}
+	if _, err := batch.ReadStarted(specs[0].Dir); err == nil {
+		t.Error("a job of 11 minutes has started in a gap of 10")
+	}
+
+	s.cluster.Run("scontrol", "delete", "ReservationName=soon")
+	if r := jobs[0].WaitEnd(batch.Exited); !r.Succeeded() || !jobs[0].IsPacked() {
+		t.Errorf("the long job: %+v, want a success in a pilot job", r)
+	}
+}
+
+// grantedTime: a pilot job learns from Slurm that it has got more than the least time, and takes a longer job.
+func grantedTime(t *testing.T, s packSite) {
+	specs := s.specs("true", "true")
+	for i, minutes := range []time.Duration{2, 7} {
+		specs[i].RunLimit = minutes * time.Minute
+		specs[i].Placement.Options = append(specs[i].Placement.Options, "--begin=now+1hour")
+	}
+	jobs := s.SubmitAll(specs...)
+
+	var pilot string
+	testenv.WaitFor(t, "a pilot job that asks for 17 minutes", func() bool {
+		for line := range strings.Lines(s.cluster.Run("squeue", "-h", "-o", "%n %l %i")) {
+			if id, found := strings.CutPrefix(strings.TrimSpace(line), s.node+" 17:00 "); found {
+				pilot = id
+			}
+		}
+		return pilot != ""
+	})
+	s.cluster.Run("scontrol", "update", "JobId="+pilot, "TimeMin=14", "StartTime=now") // backfill grants no more
+	for _, j := range jobs {
+		if j.WaitEnd(batch.Exited); j.Ref().ID != pilot {
+			t.Errorf("a job ran in %s, want the pilot job %s", j.Ref().ID, pilot)
 		}
 	}
 }

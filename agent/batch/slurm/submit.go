@@ -69,6 +69,9 @@ func (l *layout) command(spec batch.Spec, s Settings, more ...string) program.Co
 	if wall := l.wallTime(spec); wall != "" {
 		args = append(args, "--time="+wall)
 	}
+	if spec.MinWallTime > 0 {
+		args = append(args, "--time-min="+minutes(spec.MinWallTime))
+	}
 
 	// When Slurm takes no jobs at the moment, sbatch says "retrying", waits, and tries again for two minutes. It would
 	// block the agent for that time. The first wait is a second long, so no job is being submitted when it is stopped.
