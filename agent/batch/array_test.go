@@ -35,7 +35,7 @@ func (s slowArrays) SubmitArray(ctx context.Context, spec Spec, size int) (ids [
 	s.call(ctx, "array")
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if members, err := readIndex(s.site.dir, spec.Name); len(members) != size {
+	if members, err := readIndex(s.site.dir, spec.Name); len(members) != size && !isPackName(spec.Name) {
 		s.site.Errorf("at the submit, the index has %d of %d members: %v", len(members), size, err)
 	}
 	if s.site.answer != nil {

@@ -114,29 +114,42 @@ func (p Partition) fittingNodes(spec Spec) (n int) {
 }
 
 // submitAvoiding is System.Submit with the nodes to avoid. A job that is refused is submitted again without them.
-func (t *Tracker) submitAvoiding(ctx context.Context, specs []Spec) []Result {
-	avoiding := slices.Clone(specs)
-	for i := range avoiding {
-		avoiding[i] = t.withAvoided(specs[i])
+// If isWanted returns false before a submit, the result is errUnwanted.
+func (t *Tracker) submitAvoiding(ctx context.Context, spec Spec, isWanted func() bool) Result {
+	var warning string
+	ids, err := t.sendAvoiding(spec, isWanted, func(spec Spec) ([]string, error) {
+		r := t.system.Submit(ctx, []Spec{spec})[0]
+		warning = r.Warning
+		return []string{r.ID}, r.Err
+	})
+	if err != nil {
+		return Result{Err: err}
 	}
-	results := t.system.Submit(ctx, avoiding)
-	for i, spec := range avoiding {
-		isExempt := len(spec.Avoid) > 0 && errors.Is(results[i].Err, ErrRejected)
-		if isExempt {
-			results[i] = t.system.Submit(ctx, specs[i:i+1])[0]
-		}
-		t.noteAvoiding(spec.Avoid, isExempt, results[i].ID)
-	}
-	return results
+	return Result{ID: ids[0], Warning: warning}
 }
 
 // submitArrayAvoiding is the same for ArraySubmitter.SubmitArray.
-func (t *Tracker) submitArrayAvoiding(ctx context.Context, spec Spec, size int) ([]string, error) {
+func (t *Tracker) submitArrayAvoiding(ctx context.Context, spec Spec, size int, isWanted func() bool) ([]string, error) {
+	return t.sendAvoiding(spec, isWanted, func(spec Spec) ([]string, error) {
+		return t.arraySystem.SubmitArray(ctx, spec, size)
+	})
+}
+
+// sendAvoiding is the way of every submit to a batch system with a queue.
+func (t *Tracker) sendAvoiding(spec Spec, isWanted func() bool, submit func(Spec) ([]string, error)) ([]string, error) {
+	send := func(spec Spec) ([]string, error) {
+		if !isWanted() {
+			return nil, errUnwanted
+		}
+		defer t.doubtIDs((*Job).isNew) // after a crash that no query has noticed, this submit may get their ids
+		return submit(spec)
+	}
+
 	avoiding := t.withAvoided(spec)
-	ids, err := t.arraySystem.SubmitArray(ctx, avoiding, size)
+	ids, err := send(avoiding)
 	isExempt := len(avoiding.Avoid) > 0 && errors.Is(err, ErrRejected)
 	if isExempt {
-		ids, err = t.arraySystem.SubmitArray(ctx, spec, size)
+		ids, err = send(spec)
 	}
 	t.noteAvoiding(avoiding.Avoid, isExempt, ids...)
 	return ids, err

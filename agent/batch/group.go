@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"consort/shared/siteapi"
@@ -65,23 +66,27 @@ func (t *Tracker) group(ready []*submission) (next []*submission, isArray bool) 
 
 // submitArray submits equal jobs as one array. If that is refused, the first job is submitted alone, which shows
 // whether the array was the reason. There may be only its result then, and the other jobs wait for the next submit.
-func (t *Tracker) submitArray(ctx context.Context, next []*submission, specs []Spec) []Result {
-	results := make([]Result, len(specs))
-	ids, err := t.tryArray(ctx, specs)
-	for i, id := range ids {
-		results[i].ID = id
+// All of them wait for it if a job is not wanted any more.
+func (t *Tracker) submitArray(ctx context.Context, next []*submission) []Result {
+	ids, err := t.tryArray(ctx, next)
+	if errors.Is(err, errUnwanted) {
+		return nil
+	}
+	if err != nil && !errors.Is(err, ErrAmbiguous) {
+		first := t.submitOne(ctx, next[0])
+		if errors.Is(first.Err, errUnwanted) {
+			return nil
+		}
+		if !errors.Is(first.Err, ErrBusy) {
+			t.noteRefusal(next, err, first)
+			return []Result{first}
+		}
+		err = first.Err
 	}
 
-	if err != nil && !errors.Is(err, ErrAmbiguous) {
-		first := t.submitEach(ctx, specs[:1])
-		if !errors.Is(first[0].Err, ErrBusy) {
-			t.noteRefusal(next, err, first[0])
-			return first
-		}
-		err = first[0].Err
-	}
-	for i := range results {
-		results[i].Err = err
+	results := slices.Repeat([]Result{{Err: err}}, len(next))
+	for i, id := range ids {
+		results[i].ID = id
 	}
 	return results
 }
@@ -100,17 +105,22 @@ func (t *Tracker) noteRefusal(members []*submission, refusal error, first Result
 	t.arrayLimits[members[0].kind.placement] = sizeLimit{len(members) / 2, time.Now().Add(smallArraysTime)}
 }
 
-// tryArray submits an array, if necessary without time to save the outputs, as submitEach does.
-func (t *Tracker) tryArray(ctx context.Context, specs []Spec) ([]string, error) {
-	ids, err := t.sendArray(ctx, specs, specs[0].WallTime)
-	if specs[0].mayBeTooLong(err) {
-		return t.sendArray(ctx, specs, specs[0].RunLimit)
+// tryArray submits an array, if necessary without time to save the outputs, as submitOne does.
+func (t *Tracker) tryArray(ctx context.Context, members []*submission) ([]string, error) {
+	spec := t.withWallTime(members[0].job.spec)
+	ids, err := t.sendArray(ctx, members, spec.WallTime)
+	if spec.mayBeTooLong(err) {
+		return t.sendArray(ctx, members, spec.RunLimit)
 	}
 	return ids, err
 }
 
 // sendArray writes the files of an array and submits it.
-func (t *Tracker) sendArray(ctx context.Context, specs []Spec, wall time.Duration) ([]string, error) {
+func (t *Tracker) sendArray(ctx context.Context, members []*submission, wall time.Duration) ([]string, error) {
+	specs := make([]Spec, len(members))
+	for i, s := range members {
+		specs[i] = s.job.spec
+	}
 	array, err := WriteArray(t.cfg.Work, t.arraySystem.IndexVariable(), specs)
 	if err != nil {
 		return nil, err
@@ -121,9 +131,9 @@ func (t *Tracker) sendArray(ctx context.Context, specs []Spec, wall time.Duratio
 	}
 
 	array.WallTime = wall
-	ids, err := t.submitArrayAvoiding(ctx, array, len(specs))
+	ids, err := t.submitArrayAvoiding(ctx, array, len(specs), t.claim(members...))
 	switch {
-	case errors.Is(err, ErrRejected), errors.Is(err, ErrBusy):
+	case errors.Is(err, ErrRejected), errors.Is(err, ErrBusy), errors.Is(err, errUnwanted):
 		t.forgetArray(array.Name) // Slurm can list a refused job as failed
 		return nil, err
 	case errors.Is(err, ErrAmbiguous):

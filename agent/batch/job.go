@@ -55,7 +55,7 @@ type Job struct {
 	cancelWait retry.Backoff
 
 	isInterrupted bool // the caller of Submit has stopped waiting
-	earlyQueries  int  // how many it can still cause; see Withdraw
+	earlyQueries  int  // how many it can still cause; see needsEarlyQuery
 
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
 	abortedAt    time.Time // when the file abort was first to be written
@@ -176,6 +176,9 @@ func (j *Job) WaitReason() string {
 // Cancel requests the end of the job. The Tracker repeats the request until the job has ended.
 func (j *Job) Cancel() {
 	j.tracker.mu.Lock()
+	if !j.evidence.cancelled {
+		j.earlyQueries = maxEarlyQueries
+	}
 	j.evidence.cancelled, j.submitted = true, true
 	j.tracker.mu.Unlock()
 	wake(j.tracker.packsWanted)

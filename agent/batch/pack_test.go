@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -100,7 +101,7 @@ func TestFolderDeletedAtOnce(t *testing.T) {
 	tracker := packTracker(work, Partition{})
 	tracker.Follow(Spec{Name: "partner"}, Ref{}, func() {})
 	j := tracker.Follow(Spec{Name: "a", Job: "a", Dir: filepath.Join(work, "meta")}, Ref{}, func() {})
-	k := tracker.newTicket(j, tracker.planPack(j.spec))
+	k := tracker.newTicket(t.Context(), j, tracker.planPack(j.spec))
 	for range maxFailedStarts {
 		tracker.followTaken(j, k, time.Now().Add(-time.Hour))
 	}
@@ -147,6 +148,44 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		if out, err := runner.CombinedOutput(); err != nil || string(out) != c.want {
 			t.Errorf("%s: it ran %q, %v; want %q", name, out, err, c.want)
 		}
+	}
+}
+
+// TestRunnerFitsGrantedTime runs the script of a runner that has asked Slurm for 65 to 75 minutes. The numbers are the
+// run limits of the tickets, in minutes.
+func TestRunnerFitsGrantedTime(t *testing.T) {
+	var all sync.WaitGroup // each runner leaves a pause of two seconds
+	defer all.Wait()
+	for name, c := range map[string]struct{ squeue, variables, want string }{
+		"all of it":          {"echo 7_2 1:15:00", "", "60 64 69 "},
+		"more":               {"echo 7_2 1-00:08:09", "", "60 64 69 "},
+		"less":               {"echo 7_1 1:15:00; echo 7_2 1:09:00", "", "60 64 "},
+		"the least":          {"echo 7_2 1:04:58", "", "60 "},
+		"less than that":     {"echo 7_2 59:00", "", ""},
+		"no answer":          {"exit 1", "", "60 "},
+		"variables":          {"exit 1", "SLURM_JOB_START_TIME=100 SLURM_JOB_END_TIME=4600", "60 64 69 "},
+		"outdated variables": {"echo 7_2 1:09:00", "SLURM_JOB_START_TIME=100 SLURM_JOB_END_TIME=4000", "60 64 "},
+	} {
+		all.Go(func() {
+			work := t.TempDir()
+			plan := packTracker(work, Partition{}).planPack(Spec{RunLimit: time.Hour})
+			writeBelow(t, work, "squeue", c.squeue)
+			writeBelow(t, work, filepath.Join(packsFolder, plan.runner.Name, WrapperFile), "")
+			for i, limit := range []int{60, 64, 69, 71} {
+				writeBelow(t, work, fmt.Sprintf("packs/%s/%d,%d,j%[2]d.1,j%[2]d", familyOf(plan.runner.Name), i, 60*limit), "")
+				wrapper := fmt.Sprintf(`printf '%d '; echo cause - >"${0%%/*}/exit"`, limit)
+				writeBelow(t, work, fmt.Sprintf("j%d/wrapper", i), wrapper)
+			}
+
+			changes := strings.NewReplacer("linger=", "linger=30 was=", " squeue -", " sh squeue -")
+			runner := exec.Command("/bin/sh", "-c", changes.Replace(string(plan.script(work, ""))))
+			runner.Dir = work
+			runner.Env = strings.Fields(c.variables + " SLURM_JOB_ID=7 SLURM_ARRAY_JOB_ID=7 SLURM_ARRAY_TASK_ID=2 " +
+				"SLURM_JOB_NAME=" + plan.runner.Name)
+			if out, err := runner.CombinedOutput(); err != nil || string(out) != c.want {
+				t.Errorf("%s: it ran %q, %v; want %q", name, out, err, c.want)
+			}
+		})
 	}
 }
 
@@ -239,7 +278,7 @@ func TestTicketIsHeldWithItsRunners(t *testing.T) {
 	tracker := packTracker(t.TempDir(), Partition{})
 	_, p := runningInPack(tracker)
 	j := tracker.Follow(Spec{Name: "row", Job: "row", Dir: filepath.Join(tracker.cfg.Work, "meta")}, Ref{}, func() {})
-	k := tracker.newTicket(j, p.plan)
+	k := tracker.newTicket(t.Context(), j, p.plan)
 	if !j.AwaitsFirstQuery() {
 		t.Error("the job counts as checked, want that only after an answer of the queue")
 	}

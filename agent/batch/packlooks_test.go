@@ -33,7 +33,7 @@ func TestLooksAtPacks(t *testing.T) {
 		tracker := packTracker(work, Partition{})
 		busy := tracker.Follow(Spec{Name: "busy"}, Ref{}, func() {})
 		j := tracker.Follow(Spec{Name: "a", Job: "a", Dir: work + "/meta"}, Ref{}, func() {})
-		k := tracker.newTicket(j, tracker.planPack(j.spec))
+		k := tracker.newTicket(t.Context(), j, tracker.planPack(j.spec))
 		k.written = ago(time.Minute)
 		k.pack.lookedAt = ago(lookGap)
 		k.pack.runners["7"] = &runner{started: ago(time.Minute)}

@@ -84,7 +84,7 @@ func (p *pack) count() (running, waiting int) {
 func (t *Tracker) openTickets(p *pack, age time.Duration) int {
 	tickets := 0
 	for _, k := range t.ticketsOf(p) {
-		if k.taken.IsZero() && !k.isReserved() && !k.written.IsZero() && time.Since(k.written) >= age {
+		if k.isOpen() && time.Since(k.written) >= age {
 			tickets++
 		}
 	}
@@ -98,6 +98,17 @@ func (t *Tracker) runnersFor(p *pack, age time.Duration) int {
 		lanes = p.plan.lanes
 	}
 	return (t.openTickets(p, age) + lanes - 1) / lanes
+}
+
+// wantedRunners is runnersFor without the tickets of jobs that were aborted or recalled. The caller holds mu.
+func (t *Tracker) wantedRunners(p *pack) int {
+	tickets := 0
+	for _, k := range t.ticketsOf(p) {
+		if k.isOpen() && (k.caller == nil || k.caller.Err() == nil) {
+			tickets++
+		}
+	}
+	return (tickets + p.plan.lanes - 1) / p.plan.lanes
 }
 
 // missingRunners returns how many runners to submit. All that have work and fit into the partition wait together, so
@@ -130,7 +141,7 @@ func (t *Tracker) missingRunners(p *pack) int {
 	if isArriving && !isEnough && (running == 0 || waiting > 0) {
 		return 0 // one array for the whole burst: a second submit would miss the scheduler's round
 	}
-	return min(min(needed, mayWait)-waiting, maxArray)
+	return min(min(needed, mayWait, t.wantedRunners(p))-waiting, maxArray)
 }
 
 // submitWaits reports whether a job of a placement waits for the submit of its own batch job. The caller holds mu.
@@ -154,21 +165,28 @@ func (t *Tracker) sendRunners(ctx context.Context) {
 		t.mu.Unlock()
 
 		begun := time.Now()
-		ids, err := t.submitRunners(ctx, plan, max(1, n))
+		ids, err := t.submitRunners(ctx, p, plan, max(1, n))
 		calls.add(begun, !Result{Err: err}.isUnanswered())
-		t.doubtIDs((*Job).isNew)
 		t.noteRunners(p, ids, err, begun, calls.usual)
 		wake(t.queryWanted)
 	}
 }
 
 // submitRunners submits up to n runners, as one array if that is possible. It can return both ids and an error.
-func (t *Tracker) submitRunners(ctx context.Context, plan *packPlan, n int) (ids []string, err error) {
+func (t *Tracker) submitRunners(ctx context.Context, p *pack, plan *packPlan, n int) (ids []string, err error) {
+	haveWork := func(runners int) func() bool {
+		return func() bool {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			return t.wantedRunners(p) >= runners
+		}
+	}
+
 	if err := t.writeRunner(plan); err != nil {
 		return nil, fmt.Errorf("%w: write the script: %w", ErrRejected, err)
 	}
 	for t.arraySystem != nil && n > 1 {
-		ids, err = t.submitArrayAvoiding(ctx, plan.runner, n)
+		ids, err = t.submitArrayAvoiding(ctx, plan.runner, n, haveWork(n))
 		if !errors.Is(err, ErrRejected) && !errors.Is(err, ErrBusy) {
 			return ids, err
 		}
@@ -179,7 +197,7 @@ func (t *Tracker) submitRunners(ctx context.Context, plan *packPlan, n int) (ids
 	}
 
 	for range min(n, submitBatch) {
-		r := t.submitAvoiding(ctx, []Spec{plan.runner})[0]
+		r := t.submitAvoiding(ctx, plan.runner, haveWork(len(ids)+1))
 		if r.Err != nil {
 			return ids, r.Err
 		}
@@ -218,7 +236,7 @@ func (t *Tracker) noteRunners(p *pack, ids []string, err error, begun time.Time,
 	}
 
 	switch {
-	case err == nil:
+	case err == nil, errors.Is(err, errUnwanted):
 	case Result{Err: err}.isUnanswered(): // the queue shows them, if they exist
 		t.runnerPause[placement] = fixedPause(2 * t.cfg.QueryGap)
 	case errors.Is(err, ErrBusy):

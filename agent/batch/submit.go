@@ -3,6 +3,7 @@ package batch
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,26 +14,35 @@ import (
 const (
 	// savingTime is how much longer than the code its batch job may run, so that the wrapper can save the outputs.
 	savingTime = 5 * time.Minute
-	// submitBatch is how many jobs are submitted by one call.
+	// submitBatch is how many single jobs are submitted without a pause.
 	submitBatch = 50
 )
 
 // busyPause is the time between two tries while the batch system takes no jobs, and none ends.
 var busyPause = failpoint.Shorten(time.Minute)
 
+// errUnwanted is the result of a submit that was not begun, because a job of it has been aborted or recalled.
+var errUnwanted = errors.New("the job is not to be submitted any more")
+
 // submission is a job that is to be submitted.
 type submission struct {
 	job    *Job
-	result chan Result // has the last result; an ErrBusy is not the final one
+	caller context.Context // of Submit
+	result chan Result     // has the last result; an ErrBusy is not the final one
 
 	kind    kind
 	arrived time.Time
 	alone   bool // it must not be in an array
 }
 
+// isUnwanted reports whether the caller of Submit has stopped waiting.
+func (s *submission) isUnwanted() bool { return s.caller.Err() != nil }
+
 // Submit submits the job. While the batch system takes no jobs, Submit waits and calls waiting with the reason. It
 // does the same while the job waits for a shared batch job; see Accepted. After an error other than ErrRejected and
 // ErrDeleted, the batch system may have the job, and the caller must call Find before it submits again.
+//
+// When ctx has ended, no submit begins for the job. One that has begun is completed, so that its id is known.
 func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	t := j.tracker
 	if t.direct {
@@ -52,7 +62,7 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 		return err
 	}
 
-	s := &submission{job: j, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
+	s := &submission{job: j, caller: ctx, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
 	_, sharesID := t.arraySystem.(IDSharer)
 	needsOwnID := j.spec.NoArray || sharesID && j.spec.OwnBatchJob
 	s.alone = t.arraySystem == nil || !canShare || needsOwnID
@@ -145,6 +155,9 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 	forPartners := t.bursts.waits(t.submits)
 	firstRows := t.bursts.firstExpected()
 	for _, s := range t.submits {
+		if s.isUnwanted() {
+			continue
+		}
 		wait := max(time.Until(t.busy[s.kind.placement].until), s.waitForRow(firstRows))
 		if !s.alone {
 			wait = max(wait, forPartners[s.kind])
@@ -163,51 +176,59 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 		slices.SortFunc(ready, func(a, b *submission) int { return a.job.spec.Row.compare(b.job.spec.Row) })
 	}
 	next, isArray = t.group(ready)
-	for _, s := range next {
-		s.job.submitted, s.job.submitting = true, true
-	}
 	return next, isArray, 0
+}
+
+// claim returns the check that precedes each submit command for some jobs. It reports whether all are still wanted.
+// From then on, the batch system may have them.
+func (t *Tracker) claim(jobs ...*submission) func() bool {
+	return func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if slices.ContainsFunc(jobs, (*submission).isUnwanted) {
+			return false
+		}
+		for _, s := range jobs {
+			s.job.submitted, s.job.submitting = true, true
+		}
+		return true
+	}
 }
 
 // submitAll submits jobs of one placement, and passes the results to their callers.
 func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray bool, calls *cost) {
 	t.LearnCapacity(ctx) // for the longest wall time; without an answer, the submit fails, too
-	capacity := t.Capacity()
-	specs := make([]Spec, len(next))
-	for i, s := range next {
-		specs[i] = s.job.spec
-		specs[i].WallTime = capacity.wallTime(specs[i])
-	}
-
 	begun := time.Now()
 	var results []Result
 	if isArray {
-		results = t.submitArray(ctx, next, specs)
+		results = t.submitArray(ctx, next)
 	} else {
-		results = t.submitEach(ctx, specs)
+		next, results = t.submitEach(ctx, next)
 	}
-	t.doubtIDs((*Job).isNew) // after a crash that no query has noticed, this submit may have got their ids
 
 	isAnswered := !slices.ContainsFunc(results, Result.isUnanswered)
 	calls.add(begun, isAnswered)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	placement := specs[0].busyKey()
-	delete(t.busy, placement)
 	for i, r := range results {
-		switch {
-		case r.Err == nil:
-			t.noteSubmitted(1)
+		t.deliver(next[i], r)
+		switch placement := next[i].kind.placement; {
 		case errors.Is(r.Err, ErrBusy) && isAnswered:
 			t.busy[placement] = busyState{r.Err.Error(), t.pauseAfter(begun, calls.usual)}
 		case errors.Is(r.Err, ErrBusy): // the jobs that were not tried have met no limit
 			t.busy[placement] = busyState{r.Err.Error(), fixedPause(t.cfg.QueryGap)}
 		}
-		t.deliver(next[i], r)
 	}
-	for _, s := range next[len(results):] { // the rest of a refused array
-		s.job.submitting, s.job.submitted = false, s.job.evidence.cancelled
+	for _, s := range next[len(results):] { // the rest of an array that was not submitted
+		s.job.noteUnsent()
+	}
+}
+
+// noteUnsent notes that the batch system has not got the job after all. The caller holds mu.
+func (j *Job) noteUnsent() {
+	if j.submitting {
+		j.submitting, j.submitted = false, j.evidence.cancelled
 	}
 }
 
@@ -216,16 +237,38 @@ func (r Result) isUnanswered() bool {
 	return errors.Is(r.Err, ErrAmbiguous) || errors.Is(r.Err, ErrUnavailable)
 }
 
-// submitEach submits single jobs. It submits refused ones again, without time to save the outputs.
-func (t *Tracker) submitEach(ctx context.Context, specs []Spec) []Result {
-	results := t.submitAvoiding(ctx, specs)
-	for i, spec := range specs {
-		if spec.mayBeTooLong(results[i].Err) {
-			spec.WallTime = spec.RunLimit
-			results[i] = t.submitAvoiding(ctx, []Spec{spec})[0]
+// submitEach submits single jobs, and delivers each result at once, so that the job can be cancelled. It stops when the
+// batch system is busy or does not answer, and returns the jobs from there on, with their results.
+func (t *Tracker) submitEach(ctx context.Context, next []*submission) (rest []*submission, results []Result) {
+	for i, s := range next {
+		r := t.submitOne(ctx, s)
+		if errors.Is(r.Err, ErrBusy) || r.isUnanswered() {
+			untried := fmt.Errorf("%w: not submitted, because an earlier submission failed: %w", ErrBusy, r.Err)
+			results = slices.Repeat([]Result{{Err: untried}}, len(next)-i)
+			results[0] = r
+			return next[i:], results
 		}
+		t.mu.Lock()
+		t.deliver(s, r)
+		t.mu.Unlock()
 	}
-	return results
+	return nil, nil
+}
+
+// submitOne submits a single job. If that is refused, it tries without time to save the outputs.
+func (t *Tracker) submitOne(ctx context.Context, s *submission) Result {
+	spec := t.withWallTime(s.job.spec)
+	r := t.submitAvoiding(ctx, spec, t.claim(s))
+	if spec.mayBeTooLong(r.Err) {
+		spec.WallTime = spec.RunLimit
+		r = t.submitAvoiding(ctx, spec, t.claim(s))
+	}
+	return r
+}
+
+func (t *Tracker) withWallTime(spec Spec) Spec {
+	spec.WallTime = t.Capacity().wallTime(spec)
+	return spec
 }
 
 // mayBeTooLong reports whether the time to save the outputs may have caused the error of a submit. A QoS or an account
@@ -265,6 +308,11 @@ func (t *Tracker) shortenStuck(ctx context.Context) {
 // deliver passes a result to the caller of Submit, who may have stopped waiting. The caller holds mu.
 func (t *Tracker) deliver(s *submission, r Result) {
 	j, isFinal := s.job, !errors.Is(r.Err, ErrBusy)
+	if errors.Is(r.Err, errUnwanted) {
+		j.noteUnsent()
+		return
+	}
+	delete(t.busy, s.kind.placement)
 	j.submitting, j.since = false, time.Now()
 	j.submitted = isFinal || j.evidence.cancelled // the end of a cancelled job is awaited
 	j.ambiguous = j.ambiguous || r.Err != nil && isFinal
@@ -272,8 +320,9 @@ func (t *Tracker) deliver(s *submission, r Result) {
 		j.ref.ID, j.acceptedAt, j.evidence.unsaved = r.ID, time.Now(), true
 		j.live = []Ref{j.ref}
 		j.warning = r.Warning
+		t.noteSubmitted(1)
 	}
-	if j.evidence.withdrawn {
+	if j.evidence.cancelled {
 		wake(t.queryWanted)
 	}
 	if isFinal {

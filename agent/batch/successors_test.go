@@ -49,7 +49,7 @@ func TestReservedTicket(t *testing.T) {
 	first, p := runningInPack(tracker)
 	next := tracker.Follow(Spec{Name: "next", Job: "next", Dir: filepath.Join(work, "meta")}, Ref{}, func() {})
 	next.SetPredecessor(first, make(chan struct{}))
-	k := tracker.newTicket(next, p.plan)
+	k := tracker.newTicket(t.Context(), next, p.plan)
 	if err := tracker.writeTicket(k); err != nil {
 		t.Fatal(err)
 	}

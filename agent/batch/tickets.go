@@ -18,6 +18,8 @@ type ticket struct {
 	pack *pack
 	file string // relative to packsFolder; see path
 
+	caller context.Context // of the job's Submit; nil: the ticket is of an earlier run of the agent
+
 	// The tracker's mu guards these.
 	job     *Job      // that waits in Submit; nil: none, as after a restart of the agent
 	since   time.Time // when it began to wait
@@ -30,6 +32,9 @@ type ticket struct {
 	predecessor string // key of the attempt whose runner alone may take it; empty: any runner
 }
 
+// isOpen reports whether any runner could take the ticket. The caller holds mu.
+func (k *ticket) isOpen() bool { return k.taken.IsZero() && !k.isReserved() && !k.written.IsZero() }
+
 // key identifies an attempt in the name of a ticket.
 func (s Spec) key() string { return fmt.Sprintf("%s.%d", s.Job, s.Epoch) }
 
@@ -38,12 +43,16 @@ func (s Spec) key() string { return fmt.Sprintf("%s.%d", s.Job, s.Epoch) }
 func (j *Job) submitPacked(ctx context.Context, waiting func(reason string)) (isPacked bool, err error) {
 	t := j.tracker
 	t.LearnCapacity(ctx) // for the longest wall time; without an answer, the job is not packed
+	if ctx.Err() != nil {
+		j.noteInterruption()
+		return false, context.Cause(ctx)
+	}
 	plan := t.planPack(j.spec)
 	if plan == nil {
 		return false, nil
 	}
 	j.withdrawTicket()
-	k := t.newTicket(j, plan)
+	k := t.newTicket(ctx, j, plan)
 	if k == nil {
 		return false, nil
 	}
@@ -61,7 +70,7 @@ func (j *Job) submitPacked(ctx context.Context, waiting func(reason string)) (is
 }
 
 // newTicket returns the ticket of a job, or nil if it has no partners or runners were refused lately.
-func (t *Tracker) newTicket(j *Job, plan *packPlan) *ticket {
+func (t *Tracker) newTicket(ctx context.Context, j *Job, plan *packPlan) *ticket {
 	now := time.Now()
 	dir, err := filepath.Rel(t.cfg.Work, j.spec.Dir)
 	name := fmt.Sprintf("%019d,%d,%s,%s", now.UnixNano(), wholeSeconds(j.spec.RunLimit), j.spec.key(),
@@ -80,7 +89,7 @@ func (t *Tracker) newTicket(j *Job, plan *packPlan) *ticket {
 	p := t.pack(plan.runner.Name)
 	p.plan, p.used = plan, now
 	k := &ticket{pack: p, file: filepath.Join(familyOf(p.name), name), job: j, since: now, news: make(chan struct{}, 1)}
-	k.predecessor = j.predecessor
+	k.caller, k.predecessor = ctx, j.predecessor
 	t.tickets[j.spec.key()] = k
 	j.ref.Submitted = now
 	return k

@@ -3,7 +3,7 @@ package batch
 import "time"
 
 const (
-	// earlyGap is the shortest time between two queries of the queue for withdrawn jobs.
+	// earlyGap is the shortest time between two queries of the queue for cancelled jobs.
 	earlyGap = time.Second
 	// maxEarlyQueries is how many such queries one job can cause.
 	maxEarlyQueries = 3
@@ -40,9 +40,12 @@ func (j *Job) noteInterruption() {
 	j.isInterrupted = true
 }
 
-// needsEarlyQuery reports whether the queue must confirm the id of a withdrawn job, or an end. The caller holds mu.
+// needsEarlyQuery reports whether the queue must confirm the id of a cancelled job (see doubtIDs), or an end. The
+// caller holds mu.
 func (j *Job) needsEarlyQuery() bool {
-	isAwaited := j.evidence.cancelled || j.awaitsFinalEnd()
+	e := &j.evidence
+	isInDoubt := e.cancelled && !e.cancelSent && j.ref.ID != "" && len(j.live) == 0 && !j.isPacked()
+	isAwaited := isInDoubt || e.withdrawn || j.awaitsFinalEnd()
 	return j.earlyQueries > 0 && isAwaited && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel()
 }
 
