@@ -164,7 +164,7 @@ func TestRecallFreesNumber(t *testing.T) {
 		if !isOpen.Load() {
 			return batch.Result{ID: "17"} // this job never starts
 		}
-		return system.Submit(ctx, []batch.Spec{spec})[0]
+		return system.Submit(ctx, spec)
 	})
 	ref := w.c.Queue(w.signed("1", "round = 0"))
 	w.start()

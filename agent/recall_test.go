@@ -58,7 +58,7 @@ func TestRecallAfterUnseenStart(t *testing.T) {
 	w := newWorld(t)
 	answer := make(chan struct{})
 	w.observeSubmits(func(ctx context.Context, system batch.System, spec batch.Spec) batch.Result {
-		result := system.Submit(ctx, []batch.Spec{spec})[0]
+		result := system.Submit(ctx, spec)
 		select {
 		case <-answer:
 		case <-ctx.Done():
@@ -125,7 +125,7 @@ func TestMoveAndReturn(t *testing.T) {
 		if spec.Epoch == 1 {
 			return batch.Result{ID: "17"} // it never starts
 		}
-		return system.Submit(ctx, []batch.Spec{spec})[0]
+		return system.Submit(ctx, spec)
 	})
 	lease, started := w.c.CountingLease(agenttest.Hello)
 	ref := w.c.Queue(lease)

@@ -31,11 +31,8 @@ type observedSystem struct {
 	submit submitFunc
 }
 
-func (s observedSystem) Submit(ctx context.Context, specs []batch.Spec) (results []batch.Result) {
-	for _, spec := range specs {
-		results = append(results, s.submit(ctx, s.System, spec))
-	}
-	return results
+func (s observedSystem) Submit(ctx context.Context, spec batch.Spec) batch.Result {
+	return s.submit(ctx, s.System, spec)
 }
 
 // observeSubmits makes the site use an observedSystem with the system local, whose state is on another disk.
@@ -68,7 +65,7 @@ func TestFullJournalAfterSubmit(t *testing.T) {
 				t.Errorf("fill the disk: %v, want %v", err, syscall.ENOSPC)
 			}
 		}
-		return system.Submit(ctx, []batch.Spec{spec})[0]
+		return system.Submit(ctx, spec)
 	})
 	failures := &lineCounter{text: "write the journal"}
 	w.cfg.Logger = failures.logger()
@@ -111,7 +108,7 @@ func TestLateJobDuringPreparation(t *testing.T) {
 	var submits atomic.Int32
 	w.observeSubmits(func(ctx context.Context, system batch.System, spec batch.Spec) batch.Result {
 		if submits.Add(1) > 1 {
-			return system.Submit(ctx, []batch.Spec{spec})[0]
+			return system.Submit(ctx, spec)
 		}
 		script, err := os.ReadFile(spec.Wrapper)
 		firstWrapper <- script

@@ -22,9 +22,9 @@ type idleSystem struct {
 	cancelled atomic.Bool
 }
 
-func (s *idleSystem) Submit(_ context.Context, specs []batch.Spec) []batch.Result {
-	s.spec.Store(&specs[0])
-	return []batch.Result{{ID: "1"}}
+func (s *idleSystem) Submit(_ context.Context, spec batch.Spec) batch.Result {
+	s.spec.Store(&spec)
+	return batch.Result{ID: "1"}
 }
 
 func (s *idleSystem) Queue(context.Context) ([]batch.Status, error) {

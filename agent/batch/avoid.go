@@ -118,7 +118,7 @@ func (p Partition) fittingNodes(spec Spec) (n int) {
 func (t *Tracker) submitAvoiding(ctx context.Context, spec Spec, isWanted func() bool) Result {
 	var warning string
 	ids, err := t.sendAvoiding(spec, isWanted, func(spec Spec) ([]string, error) {
-		r := t.system.Submit(ctx, []Spec{spec})[0]
+		r := t.system.Submit(ctx, spec)
 		warning = r.Warning
 		return []string{r.ID}, r.Err
 	})

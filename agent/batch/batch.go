@@ -272,9 +272,8 @@ type System interface {
 	// Capacity returns what the batch system has for jobs.
 	Capacity(ctx context.Context) (Capacity, error)
 
-	// Submit submits jobs, and returns a Result for each, in the same order. After ErrBusy or ErrAmbiguous it does not
-	// try the jobs that follow, and returns ErrBusy for them.
-	Submit(ctx context.Context, specs []Spec) []Result
+	// Submit submits one job.
+	Submit(ctx context.Context, spec Spec) Result
 
 	// Queue returns this agent's jobs by one query: all that have not ended, and recently ended ones if the batch system
 	// still lists them. A job that is missing may still run.

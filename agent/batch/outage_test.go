@@ -70,17 +70,11 @@ func (s *stalling) History(context.Context, []Ref) (map[Ref]Record, error) {
 
 func (s *stalling) Cancel(context.Context, []Ref) error { return s.stall("cancel") }
 
-// Submit treats the jobs after an error as the adapters do.
-func (s *stalling) Submit(ctx context.Context, specs []Spec) []Result {
-	err := s.stall("submit")
-	if err == nil {
-		return s.slowSystem.Submit(ctx, specs)
+func (s *stalling) Submit(ctx context.Context, spec Spec) Result {
+	if err := s.stall("submit"); err != nil {
+		return Result{Err: err}
 	}
-	results := []Result{{Err: err}}
-	for range specs[1:] {
-		results = append(results, Result{Err: ErrBusy})
-	}
-	return results
+	return s.slowSystem.Submit(ctx, spec)
 }
 
 // TestOneStalledCall: one call that times out, or is answered just before, does not make the batch system a slow one.

@@ -56,23 +56,21 @@ func (s *slowSystem) Capacity(ctx context.Context) (Capacity, error) {
 
 func (s *slowSystem) Check(context.Context) []Finding { return nil }
 
-func (s *slowSystem) Submit(ctx context.Context, specs []Spec) []Result {
-	results := make([]Result, len(specs))
-	for i, spec := range specs {
-		s.call(ctx, "submit")
-		time.Sleep(s.sbatch)
-		s.mu.Lock()
-		s.specs = append(s.specs, spec)
-		if s.submit != nil {
-			results[i].Err = s.submit(s, spec)
-		}
-		if results[i].Err == nil {
-			results[i].ID = s.add(spec.Name)
-		}
-		s.mu.Unlock()
+func (s *slowSystem) Submit(ctx context.Context, spec Spec) Result {
+	s.call(ctx, "submit")
+	time.Sleep(s.sbatch)
+	var r Result
+	s.mu.Lock()
+	s.specs = append(s.specs, spec)
+	if s.submit != nil {
+		r.Err = s.submit(s, spec)
 	}
-	time.Sleep(time.Nanosecond) // a query that has missed the jobs must have begun before the answer, as in real time
-	return results
+	if r.Err == nil {
+		r.ID = s.add(spec.Name)
+	}
+	s.mu.Unlock()
+	time.Sleep(time.Nanosecond) // a query that has missed the job must have begun before the answer, as in real time
+	return r
 }
 
 // add adds a waiting job and returns its id. The caller holds mu.

@@ -46,7 +46,7 @@ func (s *submission) isUnwanted() bool { return s.caller.Err() != nil }
 func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	t := j.tracker
 	if t.direct {
-		return j.accept(t.system.Submit(ctx, []Spec{j.spec})[0])
+		return j.accept(t.system.Submit(ctx, j.spec))
 	}
 
 	// The adapter refuses a wrong job, but does not see the members of an array or a pack.

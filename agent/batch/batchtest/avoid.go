@@ -15,7 +15,7 @@ func (e *env) avoid() {
 	}
 	first := e.spec("true")
 	first.Avoid = []string{"no.such-node"}
-	r := e.System().Submit(e.Context(), []batch.Spec{first})[0]
+	r := e.System().Submit(e.Context(), first)
 	ran := job{first, batch.Ref{ID: r.ID, Name: first.Name, Submitted: time.Now()}}
 	if errors.Is(r.Err, batch.ErrRejected) && strings.Contains(r.Err.Error(), "Invalid node name") { // Slurm
 		ran = e.run("true")

@@ -137,14 +137,12 @@ func (e *env) submit(specs ...batch.Spec) []job {
 	e.Helper()
 	now := time.Now()
 	var jobs []job
-	for i, r := range e.System().Submit(e.Context(), specs) {
+	for _, spec := range specs {
+		r := e.System().Submit(e.Context(), spec)
 		if r.Err != nil || r.ID == "" {
 			e.Fatalf("%+v", r)
 		}
-		jobs = append(jobs, job{specs[i], batch.Ref{ID: r.ID, Name: specs[i].Name, Submitted: now}})
-	}
-	if len(jobs) != len(specs) {
-		e.Fatalf("%d results for %d jobs", len(jobs), len(specs))
+		jobs = append(jobs, job{spec, batch.Ref{ID: r.ID, Name: spec.Name, Submitted: now}})
 	}
 	return jobs
 }
@@ -378,7 +376,6 @@ func (e *env) cancelTooLate() {
 }
 
 func (e *env) rejects() {
-	var accepted []job
 	for _, change := range []func(*batch.Spec){
 		func(s *batch.Spec) { s.Name = "" },
 		func(s *batch.Spec) { s.Name = "../evil" },
@@ -393,23 +390,17 @@ func (e *env) rejects() {
 		func(s *batch.Spec) { s.Resources.Cores = 1 << 14 },
 		func(s *batch.Spec) { s.Resources.MemoryBytes = 1 << 50 },
 	} {
-		bad, good := e.spec("echo ran"), e.spec("echo ran")
+		bad := e.spec("echo ran")
 		change(&bad)
-		now := time.Now()
-		results := e.System().Submit(e.Context(), []batch.Spec{bad, good})
-		if len(results) != 2 || !errors.Is(results[0].Err, batch.ErrRejected) || results[1].Err != nil {
-			e.Errorf("%+v: %+v", bad, results)
-			continue
+		if r := e.System().Submit(e.Context(), bad); !errors.Is(r.Err, batch.ErrRejected) {
+			e.Errorf("%+v: %+v, want %v", bad, r, batch.ErrRejected)
 		}
-		accepted = append(accepted, job{good, batch.Ref{ID: results[1].ID, Name: good.Name, Submitted: now}})
 	}
-	if !e.Failed() {
-		e.ended(accepted...) // until then, they write into the folder of the test
-	}
+	e.ended(e.submit(e.spec("echo ran"))...) // the refusals have done no harm
 
 	done, cancel := context.WithCancel(e.Context())
 	cancel()
-	if r := e.System().Submit(done, []batch.Spec{e.spec("echo ran")}); len(r) != 1 || r[0].Err == nil {
+	if r := e.System().Submit(done, e.spec("echo ran")); r.Err == nil {
 		e.Errorf("submitted under a context that is over: %+v", r)
 	}
 }

@@ -91,7 +91,7 @@ func BlockLog(t *testing.T, spec batch.Spec) {
 // Refused checks that the submit of a job fails with an error.
 func Refused(t *testing.T, system batch.System, spec batch.Spec, want error) {
 	t.Helper()
-	if r := system.Submit(t.Context(), []batch.Spec{spec})[0]; !errors.Is(r.Err, want) {
+	if r := system.Submit(t.Context(), spec); !errors.Is(r.Err, want) {
 		t.Errorf("submit with %+v %+v: %+v, want %v", spec.Resources, spec.Placement, r, want)
 	}
 }

@@ -16,12 +16,10 @@ import (
 	"consort/agent/batch/program"
 )
 
-// Submit submits jobs, one after the other.
-func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	cell := s.newSettings(ctx)
-	return program.SubmitEach(ctx, specs, func(ctx context.Context, spec batch.Spec) (string, error) {
-		return s.submit(ctx, spec, cell, "$JOB_ID")
-	})
+// Submit submits a job.
+func (s *System) Submit(ctx context.Context, spec batch.Spec) batch.Result {
+	id, err := s.submit(ctx, spec, "$JOB_ID")
+	return batch.Result{ID: id, Err: err}
 }
 
 // IndexVariable returns the variable that has the index of a member.
@@ -32,7 +30,7 @@ func (*System) ArraysShareID() {}
 
 // SubmitArray submits an array job.
 func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]string, error) {
-	number, err := s.submit(ctx, spec, s.newSettings(ctx), "$JOB_ID.$SGE_TASK_ID", "-t", fmt.Sprintf("1-%d", size))
+	number, err := s.submit(ctx, spec, "$JOB_ID.$SGE_TASK_ID", "-t", fmt.Sprintf("1-%d", size))
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +41,7 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 	return ids, nil
 }
 
-// settings fetches what submits must know about the cell, at most once.
+// settings fetches what a submit must know about the cell, at most once.
 type settings struct {
 	resources func() (string, error) // output of qconf -sc
 	queues    func() (string, error) // output of listQueues
@@ -68,14 +66,13 @@ var (
 )
 
 // submit returns the number of the new job. id is the text from which the job's shell makes its id.
-func (s *System) submit(ctx context.Context, spec batch.Spec, cell settings, id string,
-	more ...string,
-) (string, error) {
+func (s *System) submit(ctx context.Context, spec batch.Spec, id string, more ...string) (string, error) {
 	script, err := program.OpenWrapper(spec, CheckPlacement)
 	if err != nil {
 		return "", err
 	}
 	defer script.Close()
+	cell := s.newSettings(ctx)
 	requests, err := s.requests(spec, cell)
 	if err != nil {
 		return "", err

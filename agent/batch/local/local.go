@@ -205,20 +205,11 @@ func (s *System) Check(context.Context) []batch.Finding {
 	return []batch.Finding{{Subject: "processes of this machine", Detail: fmt.Sprintf("%d cores", s.cfg.Cores)}}
 }
 
-// Submit implements batch.System. The id is the job name. When it returns, the jobs are in the state file on disk, and
-// have been started if their cores and memory are free. Submitting a job again is no error; its code does not start a
+// Submit implements batch.System. The id is the job name. When it returns, the job is in the state file on disk, and
+// has been started if its cores and memory are free. Submitting a job again is no error; its code does not start a
 // second time.
-func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	results := make([]batch.Result, len(specs))
-	var wg sync.WaitGroup // so that they share one fsync
-	for i, spec := range specs {
-		wg.Go(func() {
-			err := s.submit(ctx, spec)
-			results[i] = batch.Result{ID: spec.Name, Err: err}
-		})
-	}
-	wg.Wait()
-	return results
+func (s *System) Submit(ctx context.Context, spec batch.Spec) batch.Result {
+	return batch.Result{ID: spec.Name, Err: s.submit(ctx, spec)}
 }
 
 func (s *System) submit(ctx context.Context, spec batch.Spec) error {

@@ -15,15 +15,13 @@ import (
 	"consort/shared/lazyregexp"
 )
 
-// Submit submits jobs, one after the other.
-func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	return program.SubmitEach(ctx, specs, func(ctx context.Context, spec batch.Spec) (string, error) {
-		ids, err := s.SubmitArray(ctx, spec, 1) // for OAR, a single job is an array of one
-		if err != nil {
-			return "", err
-		}
-		return ids[0], nil
-	})
+// Submit submits a job.
+func (s *System) Submit(ctx context.Context, spec batch.Spec) batch.Result {
+	ids, err := s.SubmitArray(ctx, spec, 1) // for OAR, a single job is an array of one
+	if err != nil {
+		return batch.Result{Err: err}
+	}
+	return batch.Result{ID: ids[0]}
 }
 
 // IndexVariable implements batch.ArraySubmitter.

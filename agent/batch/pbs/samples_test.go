@@ -141,7 +141,7 @@ func TestOverLimit(t *testing.T) {
 		s := useSamples(t, c.queue, "qsub*) echo 'qsub: "+c.message+"' >&2; exit 1 ;;")
 		spec := batchtest.NewSpec(t, t.TempDir(), "true")
 		spec.Resources.Cores = c.cores
-		err := s.Submit(t.Context(), []batch.Spec{spec})[0].Err
+		err := s.Submit(t.Context(), spec).Err
 		if !errors.Is(err, c.want) || errors.Is(err, batch.ErrRejected) == errors.Is(err, batch.ErrBusy) ||
 			!strings.Contains(err.Error(), c.message) {
 			t.Errorf("%s: %v, want only %q, with the message of qsub", c.situation, err, c.want)
@@ -154,7 +154,7 @@ func TestLogIsWrittenDirectly(t *testing.T) {
 	for version, want := range map[string]string{"23.06.06": "1", "2022.1.3": "1", "PBSPro_13.1.0": "2"} {
 		s := useSamples(t, `'qstat -B -f') printf 'Server: head\n    pbs_version = `+version+`\n' ;;`,
 			"qsub*' -k oed '*) echo 1.head ;;", "qsub*) echo 2.head ;;")
-		if r := s.Submit(t.Context(), []batch.Spec{batchtest.NewSpec(t, t.TempDir(), "true")})[0]; r.ID != want {
+		if r := s.Submit(t.Context(), batchtest.NewSpec(t, t.TempDir(), "true")); r.ID != want {
 			t.Errorf("version %s: %+v, want the id %s (1: with -k oed)", version, r, want)
 		}
 	}

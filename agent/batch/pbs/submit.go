@@ -14,10 +14,10 @@ import (
 	"consort/shared/siteapi"
 )
 
-// Submit submits jobs, one after the other. There are no arrays, because PBS requires that it may run their members
-// again.
-func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	return program.SubmitEach(ctx, specs, s.submitWithinLimits)
+// Submit submits a job. There are no arrays, because PBS requires that it may run their members again.
+func (s *System) Submit(ctx context.Context, spec batch.Spec) batch.Result {
+	id, err := s.submitWithinLimits(ctx, spec)
+	return batch.Result{ID: id, Err: err}
 }
 
 func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {

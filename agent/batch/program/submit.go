@@ -1,7 +1,6 @@
 package program
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,25 +12,6 @@ import (
 	"consort/agent/jobfile"
 	"consort/shared/lazyregexp"
 )
-
-// SubmitEach implements batch.System.Submit by a function that submits one job and returns its id.
-func SubmitEach(ctx context.Context, specs []batch.Spec,
-	submit func(context.Context, batch.Spec) (string, error),
-) []batch.Result {
-	results := make([]batch.Result, len(specs))
-	for i, spec := range specs {
-		id, err := submit(ctx, spec)
-		results[i] = batch.Result{ID: id, Err: err}
-		if err == nil || errors.Is(err, batch.ErrRejected) {
-			continue
-		}
-		for j := i + 1; j < len(specs); j++ {
-			results[j].Err = fmt.Errorf("%w: not submitted, because an earlier submission failed: %w", batch.ErrBusy, err)
-		}
-		break
-	}
-	return results
-}
 
 // OpenWrapper is the first step of each submit. It checks the job or array, and returns its open script, which the
 // caller closes. Errors wrap batch.ErrRejected. A submit command would follow a link that a code puts in place of the

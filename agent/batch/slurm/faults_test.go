@@ -22,7 +22,7 @@ import (
 
 func submitOne(t *testing.T, s batch.System, spec batch.Spec) batch.Result {
 	t.Helper()
-	return s.Submit(t.Context(), []batch.Spec{spec})[0]
+	return s.Submit(t.Context(), spec)
 }
 
 func isQueued(t *testing.T, s batch.System, name string) bool {
@@ -49,11 +49,9 @@ func TestFaults(t *testing.T) {
 	t.Run("partition", func(t *testing.T) {
 		for _, state := range []string{"INACTIVE", "DRAIN"} {
 			cluster.SetPartition("main", state)
-			results := s.Submit(t.Context(), []batch.Spec{spec(), spec()})
-			for _, r := range results {
-				if !errors.Is(r.Err, batch.ErrBusy) || !strings.Contains(r.Err.Error(), "inactive or drain") {
-					t.Errorf("%s: %+v", state, r)
-				}
+			r := s.Submit(t.Context(), spec())
+			if !errors.Is(r.Err, batch.ErrBusy) || !strings.Contains(r.Err.Error(), "inactive or drain") {
+				t.Errorf("%s: %+v", state, r)
 			}
 			if c, err := s.Capacity(t.Context()); err != nil || c.Partitions[0].Unavailable == "" {
 				t.Errorf("%s: %+v, %v", state, c, err)

@@ -213,7 +213,7 @@ func TestSlowScript(t *testing.T) {
 		writeFile(t, dir, "sbatch", fmt.Sprintf("#!/bin/sh\nsleep %g\necho 7\n", limit.Seconds()+0.1))
 		s := New(Config{Timeout: limit})
 		s.last.Store(readLayout(t, Settings{}))
-		if r := s.Submit(t.Context(), []batch.Spec{batchtest.NewSpec(t, dir, "exit 0")})[0]; r.ID != "7" || r.Err != nil {
+		if r := s.Submit(t.Context(), batchtest.NewSpec(t, dir, "exit 0")); r.ID != "7" || r.Err != nil {
 			return fmt.Errorf("got %+v, want the id 7", r)
 		}
 		return nil

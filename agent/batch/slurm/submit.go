@@ -17,21 +17,14 @@ import (
 	"consort/shared/lazyregexp"
 )
 
-// Submit submits jobs, one after the other. A script that is not complete is refused.
-func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	warnings := map[string]string{}
-	results := program.SubmitEach(ctx, specs, func(ctx context.Context, spec batch.Spec) (string, error) {
-		if spec.JobScript == nil {
-			return s.sbatch(ctx, spec)
-		}
+// Submit submits a job. A script that is not complete is refused.
+func (s *System) Submit(ctx context.Context, spec batch.Spec) batch.Result {
+	if spec.JobScript != nil {
 		id, warning, err := s.submitScript(ctx, spec)
-		warnings[spec.Name] = warning
-		return id, err
-	})
-	for i, spec := range specs {
-		results[i].Warning = warnings[spec.Name]
+		return batch.Result{ID: id, Err: err, Warning: warning}
 	}
-	return results
+	id, err := s.sbatch(ctx, spec)
+	return batch.Result{ID: id, Err: err}
 }
 
 // sbatch submits a job with further options, and returns its id.
