@@ -64,7 +64,8 @@ func TestRowsAreSubmittedInOrder(t *testing.T) {
 	tracker.bursts.expected["11"] = expectation{until: time.Now().Add(time.Hour), row: scriptRow(11).Row}
 	for _, i := range []int{10, 12, 1, 9} {
 		job := tracker.Follow(scriptRow(i), Ref{}, nil)
-		tracker.submits = append(tracker.submits, &submission{caller: t.Context(), job: job, alone: true, arrived: time.Now()})
+		s := &submission{caller: t.Context(), job: job, alone: true, arrived: time.Now()}
+		tracker.submits = append(tracker.submits, s)
 	}
 
 	next, _, _ := tracker.nextSubmits()

@@ -123,8 +123,8 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	}
 
 	// The name covers all that the script depends on, so the script of a waiting runner never changes.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q %v %d %v %v", runnerVersion, t.cfg.Work, spec.Owner, spec.Placement.Key(),
-		spec.Resources, p.lanes, part.LongestWall, r.RunLimit == 0))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q %v %d %v %v", runnerVersion, t.cfg.Work, spec.Owner,
+		spec.Placement.Key(), spec.Resources, p.lanes, part.LongestWall, r.RunLimit == 0))
 	r.Name = fmt.Sprintf("%s%x-%d", prefix, sum[:12], wholeSeconds(r.RunLimit))
 	r.Dir = filepath.Join(t.cfg.Work, packsFolder, r.Name)
 	r.WorkDir, r.TmpDir, r.ReadOnlyDir, r.Wrapper = r.Dir, "", "", filepath.Join(r.Dir, WrapperFile)

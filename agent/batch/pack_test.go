@@ -172,7 +172,8 @@ func TestRunnerFitsGrantedTime(t *testing.T) {
 			writeBelow(t, work, "squeue", c.squeue)
 			writeBelow(t, work, filepath.Join(packsFolder, plan.runner.Name, WrapperFile), "")
 			for i, limit := range []int{60, 64, 69, 71} {
-				writeBelow(t, work, fmt.Sprintf("packs/%s/%d,%d,j%[2]d.1,j%[2]d", familyOf(plan.runner.Name), i, 60*limit), "")
+				ticket := fmt.Sprintf("packs/%s/%d,%d,j%[2]d.1,j%[2]d", familyOf(plan.runner.Name), i, 60*limit)
+				writeBelow(t, work, ticket, "")
 				wrapper := fmt.Sprintf(`printf '%d '; echo cause - >"${0%%/*}/exit"`, limit)
 				writeBelow(t, work, fmt.Sprintf("j%d/wrapper", i), wrapper)
 			}

@@ -24,7 +24,9 @@ func TestNodesOfOpenPBS(t *testing.T) {
 		"exclusive":   {[]string{"state = job-exclusive", assigned + "1", "jobs = 2.node1/0"}, 16, 0},
 		"offline":     {[]string{"state = offline", assigned + "0", "jobs", "comment = disk repair"}, 0, 0},
 		"reservation": {[]string{assigned + "12", "jobs", "resv = R3.node1"}, 16, 4},
-		"no contact":  {[]string{"state = state-unknown,down", assigned + "0", "jobs", "resources_available.ncpus"}, 0, 0},
+		"no contact": {
+			[]string{"state = state-unknown,down", assigned + "0", "jobs", "resources_available.ncpus"}, 0, 0,
+		},
 	} {
 		s := useSamples(t, "'pbsnodes -av') printf '%s' '"+withLines(sample(t, "node-23.06"), c.lines)+"' ;;")
 		capacity, err := s.Capacity(t.Context())
@@ -38,7 +40,8 @@ func TestNodesOfOpenPBS(t *testing.T) {
 		}
 		idle, err := s.Idle(t.Context())
 		parts, isKnown := idle["workq"]
-		if got := outlook.Merge(parts); err != nil || !isKnown || len(got)+len(want) > 0 && !reflect.DeepEqual(got, want) {
+		got := outlook.Merge(parts)
+		if err != nil || !isKnown || len(got)+len(want) > 0 && !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: idle are %+v, %v; want %+v", name, idle, err, want)
 		}
 	}
