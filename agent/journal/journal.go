@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"consort/agent/journal/wal"
+	"consort/shared/filelock"
 	"consort/shared/ids"
 )
 
@@ -138,7 +139,7 @@ func Open(cfg Config) (*Journal, error) {
 	}
 
 	if err := j.load(cfg); err != nil {
-		lock.Close()
+		filelock.Close(lock)
 		return nil, fmt.Errorf("open the journal %s: %w", cfg.Dir, err)
 	}
 	return j, nil
@@ -324,5 +325,5 @@ func sorted(entries map[key]Entry) []Entry {
 
 // Close writes everything to disk and unlocks the folder.
 func (j *Journal) Close() error {
-	return errors.Join(j.log.Close(), j.lock.Close())
+	return errors.Join(j.log.Close(), filelock.Close(j.lock))
 }

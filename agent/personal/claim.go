@@ -68,9 +68,12 @@ func (c claim) isAlive(ctx context.Context) bool {
 	}
 	if c.host() == host() {
 		lock, err := filelock.Open(c.path(), os.O_RDWR)
-		if err == nil || errors.Is(err, filelock.ErrLocked) {
-			lock.Close()
-			return err != nil
+		if err == nil {
+			filelock.Close(lock)
+			return false
+		}
+		if errors.Is(err, filelock.ErrLocked) {
+			return true
 		}
 	}
 	for end := time.Now().Add(deadAfter); time.Now().Before(end); {
@@ -98,7 +101,7 @@ func (f Folder) hold(ctx context.Context, work func(context.Context) error) erro
 	} else if err != nil {
 		return err
 	}
-	defer file.Close()
+	defer filelock.Close(file)
 	filelock.Try(file)
 	write := func(text string) { // over the old text, so that it works with a full quota
 		_, _ = file.WriteAt(fmt.Appendf(nil, "%-100s\n", text), 0)

@@ -75,7 +75,7 @@ func LockDir(dir string, id Identity) (*DirLock, error) {
 		return nil, err
 	}
 	if err := checkFormat(dir, id); err != nil {
-		lock.Close()
+		filelock.Close(lock)
 		return nil, err
 	}
 	return &DirLock{lock, isUnused(entries)}, nil
@@ -96,7 +96,7 @@ func (c *DirLock) SetIdentity(id Identity) error {
 
 // Release unlocks the directory. It may be called again.
 func (c *DirLock) Release() error {
-	if err := c.lock.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
+	if err := filelock.Close(c.lock); err != nil && !errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("unlock the data directory: %w", err)
 	}
 	return nil

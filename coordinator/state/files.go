@@ -15,7 +15,9 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/state/badgerfiles"
 	"consort/coordinator/state/scan"
+	"consort/shared/filelock"
 )
 
 // currentFile is the file that names the directory of the current database, db-<n>. A restore builds a new directory
@@ -27,6 +29,7 @@ var databaseName = regexp.MustCompile(`^db-[1-9][0-9]{0,17}$`)
 // database is an open Badger database and its readers.
 type database struct {
 	*badger.DB
+	lock       *os.File
 	name       string // of its directory: db-<n>
 	readers    sync.WaitGroup
 	sinceErase *sync.WaitGroup // the readers that began after the last Erase; guarded by Store.applying
@@ -58,7 +61,7 @@ func (db *database) syncWrites() error {
 // Close waits for the check of the files, and closes the database.
 func (db *database) Close() error {
 	<-db.check.done
-	return db.DB.Close()
+	return errors.Join(db.DB.Close(), filelock.Close(db.lock))
 }
 
 // closeWhenUnused waits for the readers and closes the database. The caller prevents new readers.
@@ -193,13 +196,19 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings := badgerOptions(path, badgerLogger{cfg.Logger, check})
+	lock, err := lockDatabase(path)
+	if err != nil {
+		<-check.done
+		return nil, err
+	}
+
+	settings := badgerOptions(path, badgerLogger{cfg.Logger, check}).WithBypassLockGuard(true)
 	if cfg.NoMerges {
 		settings.NumCompactors = 0
 	}
 	db, err := badger.Open(settings)
 	if err == nil {
-		opened := &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup)}
+		opened := &database{DB: db, lock: lock, name: name, check: check, sinceErase: new(sync.WaitGroup)}
 		if syncWrites {
 			opened.sync = db.Sync
 		}
@@ -207,13 +216,19 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	}
 
 	<-check.done
-	if strings.Contains(err.Error(), "Cannot acquire directory lock") {
-		return nil, fmt.Errorf("%w: stop the other process first: %w", ErrLocked, err)
-	}
+	filelock.Close(lock)
 	if pathError := (*os.PathError)(nil); errors.As(err, &pathError) {
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: Badger cannot open %s: %w", ErrCorrupt, name, err)
+}
+
+// lockDatabase replaces Badger's own lock, which can outlive the database; see filelock.Close.
+func lockDatabase(path string) (*os.File, error) {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, err
+	}
+	return badgerfiles.Lock(path)
 }
 
 // badgerOptions limits memory. All values are smaller than the threshold of 1 MiB, so the value log stays empty.

@@ -54,7 +54,7 @@ func (in Incremental) Save(ctx context.Context, from Source) (Saved, error) {
 	if err != nil {
 		return Saved{}, err
 	}
-	defer lock.Close()
+	defer filelock.Close(lock)
 	if !filelock.Try(lock) {
 		return Saved{}, fmt.Errorf("another backup is being saved in %s", in.Folder)
 	}

@@ -17,3 +17,6 @@ func lock(f *os.File) error {
 	}
 	return err
 }
+
+// unlock has nothing to do, because child processes do not inherit the handle.
+func unlock(*os.File) {}

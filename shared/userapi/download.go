@@ -76,7 +76,7 @@ func (c *Client) Download(ctx context.Context, dir *os.Root, d Download) (fetche
 	if err != nil {
 		return false, fmt.Errorf("create %s: %w", part, err)
 	}
-	defer f.Close()
+	defer filelock.Close(f)
 	if err := lock(f); err != nil {
 		return false, fmt.Errorf("write %s: %w", name, err)
 	}

@@ -143,7 +143,7 @@ func (s *System) open() (err error) {
 	var dropped int64
 	s.stateFile, dropped, err = wal.Open(filepath.Join(s.cfg.Dir, "jobs"), s.replay)
 	if err != nil {
-		s.lock.Close()
+		filelock.Close(s.lock)
 		return err
 	}
 	if dropped > 0 {
@@ -171,7 +171,7 @@ func (s *System) Close() error {
 	s.mu.Unlock()
 	s.stop()
 	s.wg.Wait()
-	return errors.Join(s.stateFile.Close(), s.lock.Close())
+	return errors.Join(s.stateFile.Close(), filelock.Close(s.lock))
 }
 
 // Changed implements batch.Notifier.

@@ -43,14 +43,14 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Of each table it reads the index, the last block, and the blocks with keys that begin with one of the tags. It
 // returns the paths of the tables, for CheckBlocks.
 func Check(dir string, tags []byte, log *slog.Logger) (tables []string, err error) {
-	lock, err := lockDir(dir)
+	lock, err := Lock(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer lock.Close() // Badger takes the lock next
+	defer filelock.Close(lock)
 
 	manifest, err := readManifest(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,8 +116,8 @@ func tablePath(dir string, number uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%06d.sst", number))
 }
 
-// lockDir takes the lock that Badger takes, so that the files do not change while they are checked.
-func lockDir(dir string) (*os.File, error) {
+// Lock takes the lock that Badger would take, so that no other process changes the files. filelock.Close ends it.
+func Lock(dir string) (*os.File, error) {
 	f, err := filelock.Open(dir, os.O_RDONLY)
 	if errors.Is(err, filelock.ErrLocked) {
 		return nil, fmt.Errorf("%w: stop the other process first", ErrLocked)
@@ -232,11 +232,11 @@ func truncate(path string, size int64) error {
 
 // Copy copies the files of the database in dir, which must be closed, to a new directory. It stops when ctx ends.
 func Copy(ctx context.Context, dir, to string) error {
-	lock, err := lockDir(dir)
+	lock, err := Lock(dir)
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
+	defer filelock.Close(lock)
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
