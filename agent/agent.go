@@ -95,8 +95,7 @@ type Agent struct {
 
 	answering sync.Map // by the ids of questions
 
-	slotMu    sync.Mutex // held while slots are granted
-	shrinking sync.Mutex // held by shrinkCacheOn
+	slotMu sync.Mutex // held while slots are granted
 
 	mu       sync.Mutex
 	attempts map[siteapi.AttemptRef]*attempt.Attempt
@@ -193,7 +192,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 
 	answered := a.warnIfSilent()
 	rt.Dir, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
-	a.work.ask(rt.Dir)
+	a.work.ask(rt.Dir, rt.Cache)
 	answered()
 	if err != nil {
 		return nil, err
@@ -236,6 +235,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		Environments:  &environment.Store{IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger},
 		PackageFolder: a.cfg.CreatePackageFolder,
 		Logger:        a.logger,
+		DiskNeed:      func() attempt.DiskNeed { return attempt.SumDiskNeed(a.allAttempts()) },
 		SlotFreed:     a.updateSlots,
 		Wrapper:       batchSystems[a.cfg.Batch.System].wrapper, Capabilities: a.capabilities,
 	}
@@ -280,6 +280,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.batch.Run(ctx) })
 	a.wg.Go(func() { a.watchQueues(ctx) })
 	a.wg.Go(func() { a.watchSlots(ctx) })
+	a.wg.Go(func() { a.watchCache(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })

@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/attempt"
 	"consort/agent/batch"
+	"consort/agent/staging"
 )
 
 func TestFindBatchSystem(t *testing.T) {
@@ -39,7 +40,8 @@ func (fourNodes) Capacity(context.Context) (batch.Capacity, error) {
 
 func TestOfferedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &Agent{rt: &attempt.Runtime{Dir: t.TempDir()}, batch: batch.NewTracker(batch.TrackerConfig{System: fourNodes{}})}
+		rt := &attempt.Runtime{Dir: t.TempDir(), Cache: new(staging.Cache)}
+		a := &Agent{rt: rt, batch: batch.NewTracker(batch.TrackerConfig{System: fourNodes{}})}
 		go a.batch.Run(t.Context())
 		synctest.Wait()
 

@@ -1,56 +1,47 @@
 package agent
 
 import (
+	"context"
 	"math/bits"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent/attempt"
+	"consort/agent/staging"
+	"consort/shared/retry"
 )
 
 // defaultMinFree is the free disk space in bytes below which the agent accepts no jobs. A disk with a tenth of its
 // space free is never full, so that small disks can be used.
 const defaultMinFree = 5 << 30
 
-// minFreeFiles is the number of free inodes below which the agent accepts no jobs.
-const minFreeFiles = 10_000
-
 // isDiskFull reports whether a folder of the agent has too little space for new jobs, or too few inodes. A quota shows
 // only when an attempt reaches it.
 func (a *Agent) isDiskFull() bool {
-	if a.isNearlyFull(spaceOf(a.cfg.State)) {
-		a.shrinkCacheOn(a.cfg.State)
-		return true
-	}
-	if a.isNearlyFull(a.workSpace()) {
-		a.shrinkCacheOn(a.rt.Dir)
+	if staging.IsNearlyFull(a.stateSpace(), a.cfg.MinFree) || staging.IsNearlyFull(a.workSpace(), a.cfg.MinFree) {
 		return true
 	}
 	return slices.ContainsFunc(a.allAttempts(), (*attempt.Attempt).WaitsForDisk)
 }
 
-func (a *Agent) isNearlyFull(disk unix.Statfs_t) bool {
-	lacksInodes := disk.Files > 0 && isFull(int64(disk.Ffree), int64(disk.Files), minFreeFiles)
-	return lacksInodes || isFull(freeSpace(disk), int64(disk.Blocks)*disk.Bsize, a.cfg.MinFree)
+// stateSpace is like workSpace, for the state directory.
+func (a *Agent) stateSpace() unix.Statfs_t {
+	disk := spaceOf(a.cfg.State)
+	a.rt.Cache.CountAsFree(a.cfg.State, &disk)
+	return disk
 }
 
-// shrinkCacheOn deletes the small files of the cache if they are on the disk of a folder. Otherwise no job would come
-// that evicts them. It does not wait, because a file server can hang.
-func (a *Agent) shrinkCacheOn(dir string) {
-	if !a.shrinking.TryLock() {
-		return
-	}
-	go func() {
-		defer a.shrinking.Unlock()
-		if a.rt.Cache.SharesDisk(dir) {
-			a.rt.Cache.GiveWay()
+// watchCache shrinks the cache when its disk fills up, for example because a code writes more than it has asked for.
+func (a *Agent) watchCache(ctx context.Context) {
+	for {
+		a.rt.Cache.MakeRoom(0, time.Now())
+		if retry.Sleep(ctx, workCheckGap) != nil {
+			return
 		}
-	}()
+	}
 }
-
-// isFull reports whether a disk has less than minFree and less than a tenth of its bytes or inodes free.
-func isFull(free, total, minFree int64) bool { return free < minFree && free < total/10 }
 
 // spaceOf returns the size and the free space of a folder's file system. They are zero after an error.
 func spaceOf(dir string) (disk unix.Statfs_t) {

@@ -1,15 +1,18 @@
 package agent
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"consort/agent/agenttest"
+	"consort/agent/staging"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 )
@@ -17,13 +20,9 @@ import (
 // TestNoMoreFiles: the disk has space, but no room for another file, as with a quota. The site gets one job, and no
 // more until there is room.
 func TestNoMoreFiles(t *testing.T) {
-	testenv.NeedRoot(t, "to mount a small disk")
+	disk := mountDisk(t, "nr_inodes=100")
 	w := newWorld(t)
-	w.cfg.Work = t.TempDir()
-	if err := syscall.Mount("tmpfs", w.cfg.Work, "tmpfs", 0, "nr_inodes=100"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(w.cfg.Work, syscall.MNT_DETACH) })
+	w.cfg.Work = disk
 	w.start()
 	w.waitPoll("an offer", func(p siteapi.PollRequest) bool { return !p.Drain })
 
@@ -46,31 +45,19 @@ func TestNoMoreFiles(t *testing.T) {
 	w.waitPoll("a new offer", func(p siteapi.PollRequest) bool { return !p.Drain })
 }
 
-func TestIsFull(t *testing.T) {
-	const gib = 1 << 30
-	for _, c := range []struct {
-		free, total int64
-		want        bool
-	}{
-		{4 * gib, 100 * gib, true},
-		{6 * gib, 100 * gib, false}, // enough for some jobs
-		{2 * gib, 10 * gib, false},  // a small disk
-		{gib / 2, 10 * gib, true},
-		{80 * gib, 1000 * gib, false}, // less than a tenth, but much
-	} {
-		if got := isFull(c.free, c.total, defaultMinFree); got != c.want {
-			t.Errorf("%d of %d GiB free: %v", c.free/gib, c.total/gib, got)
-		}
+// mountDisk mounts a small disk.
+func mountDisk(t *testing.T, options string) (dir string) {
+	testenv.NeedRoot(t, "to mount a small disk")
+	dir = t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, options+",mode=700"); err != nil {
+		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	return dir
 }
 
 func TestCacheDoesNotStopTheSite(t *testing.T) {
-	testenv.NeedRoot(t, "to mount a small disk")
-	disk := t.TempDir()
-	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "nr_inodes=1000,mode=700"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+	disk := mountDisk(t, "nr_inodes=1000")
 	cache := filepath.Join(disk, "cache/sha256")
 	err := os.MkdirAll(cache, 0o700)
 	for i := 0; i < 920 && err == nil; i++ {
@@ -84,4 +71,61 @@ func TestCacheDoesNotStopTheSite(t *testing.T) {
 	w.cfg.State = disk
 	w.start()
 	w.waitPoll("an offer, after the cache has freed its inodes", func(p siteapi.PollRequest) bool { return !p.Drain })
+}
+
+// TestJobsGetTheSpaceOfTheCache has a disk of 20 MiB for everything. The inputs of earlier jobs would fill it.
+func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
+	const mib = 1 << 20
+	disk := mountDisk(t, "size=20m")
+	w := newWorld(t)
+	w.cfg.State, w.cfg.Work, w.cfg.MinFree = disk, filepath.Join(disk, "jobs"), 0
+	w.cfg.Batch.Sandbox = SandboxNone // the jobs meet in a directory
+	w.start()
+	queue := func(number int, script string, scratch int64) siteapi.AttemptRef {
+		lease := w.c.Lease(agenttest.Code(script + "; " + agenttest.Hello))
+		data := bytes.Repeat([]byte{byte(number)}, 3*mib/2)
+		lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", SHA256: w.c.Content(data), Size: int64(len(data))}}
+		lease.Resources.ScratchBytes = scratch
+		return w.c.Queue(lease)
+	}
+	await := func(refs ...siteapi.AttemptRef) {
+		t.Helper()
+		for _, ref := range refs {
+			w.c.WaitPhase(ref, "COMPLETED")
+			w.c.WaitForgotten(ref)
+		}
+	}
+
+	for i := range 18 {
+		await(queue(i, "head -c 4M /dev/zero >scratch || exit 1", 4*mib))
+	}
+	if cached, _ := staging.CachedOnDisk(filepath.Join(disk, "cache"), disk); cached < 6*mib {
+		t.Errorf("the cache has %d bytes, want that it keeps what the jobs do not need", cached)
+	}
+
+	if slices.ContainsFunc(w.c.Polls(), func(p siteapi.PollRequest) bool { return p.Problem == siteapi.ProblemDiskFull }) {
+		t.Error("the site has reported a full disk, want that the cache counts as free")
+	}
+
+	// Each job keeps its scratch space until all three have used theirs.
+	gate := t.TempDir()
+	together := fmt.Sprintf(`head -c 4M /dev/zero >scratch; ok=$?; mktemp -p %[1]s
+		until [ $(ls %[1]s | wc -l) = 3 ]; do sleep 0.05; done; [ $ok = 0 ] || exit 1`, gate)
+	await(queue(20, together, 4*mib), queue(21, together, 4*mib), queue(22, together, 4*mib))
+
+	await(queue(23, "head -c 16M /dev/zero >scratch || exit 1", 16*mib))
+}
+
+func TestCacheCountsAsScratchSpace(t *testing.T) {
+	disk := mountDisk(t, "size=20m")
+	cache := filepath.Join(disk, "cache/sha256")
+	if err := errors.Join(os.MkdirAll(cache, 0o700), os.WriteFile(cache+"/old", make([]byte, 12<<20), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld(t)
+	w.cfg.State, w.cfg.Work = disk, filepath.Join(disk, "jobs")
+	w.start()
+	w.waitPoll("an offer of at least 18 MiB", func(p siteapi.PollRequest) bool {
+		return p.Capabilities.ScratchBytes >= 18<<20
+	})
 }

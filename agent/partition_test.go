@@ -11,6 +11,7 @@ import (
 	"consort/agent/attempt"
 	"consort/agent/batch"
 	"consort/agent/environment"
+	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -38,7 +39,7 @@ func TestPartitionRules(t *testing.T) {
 	testenv.WaitFor(t, "the partitions", func() bool { return len(tracker.Capacity().Partitions) > 0 })
 	a := &Agent{
 		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker,
-		rt:     &attempt.Runtime{Dir: dir, Environments: new(environment.Store)},
+		rt:     &attempt.Runtime{Dir: dir, Cache: new(staging.Cache), Environments: new(environment.Store)},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),
 	}
 	a.policy.capabilities, a.policy.batchProblem = a.capabilities, tracker.Problem

@@ -66,7 +66,7 @@ func (w *statusWriter) writeMetrics(now *status.Status) {
 	if a.cfg.MetricsFile == "" {
 		return
 	}
-	free := map[string]int64{"state": freeSpace(spaceOf(a.cfg.State)), "work": freeSpace(a.workSpace())}
+	free := map[string]int64{"state": freeSpace(a.stateSpace()), "work": freeSpace(a.workSpace())}
 	err := status.WriteMetrics(a.cfg.MetricsFile, now, free)
 	if err != nil && !w.metricsFail {
 		a.logger.Warn("cannot write metrics_file; its directory must exist, and this account must be able to "+

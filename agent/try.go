@@ -91,7 +91,7 @@ func (a *Agent) openAlone(ctx context.Context, state, work string, opened *close
 	a.rt.Dir, a.rt.SlotFreed = work, func() {}
 	a.cfg.Batch.Pack = false // a runner would outlive the folder
 	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
-		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, Logger: a.logger,
+		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, KeepsAll: true, Logger: a.logger,
 	})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/staging"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -30,13 +31,14 @@ type workDisk struct {
 }
 
 // ask asks the file system of a folder, and waits for its answer.
-func (w *workDisk) ask(dir string) {
+func (w *workDisk) ask(dir string, cache *staging.Cache) {
 	w.mu.Lock()
 	w.asked = time.Now()
 	w.mu.Unlock()
 
 	var disk unix.Statfs_t
 	err := unix.Statfs(dir, &disk)
+	cache.CountAsFree(dir, &disk)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.answered, w.disk, w.err, w.asked = true, disk, err, time.Time{}
@@ -50,13 +52,14 @@ func (w *workDisk) isSilent() bool {
 }
 
 // workSpace returns the size and the free space of the work folder's file system. They are zero after an error.
+// The files of the input cache count as free space.
 func (a *Agent) workSpace() unix.Statfs_t {
 	w := &a.work
 	w.mu.Lock()
 	answered := w.answered
 	w.mu.Unlock()
 	if !answered {
-		w.ask(a.rt.Dir)
+		w.ask(a.rt.Dir, a.rt.Cache)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -85,7 +88,7 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 	go func() {
 		defer close(ended)
 		for retry.Sleep(ctx, workCheckGap) == nil {
-			a.work.ask(a.rt.Dir)
+			a.work.ask(a.rt.Dir, a.rt.Cache)
 		}
 	}()
 	return func() {

@@ -88,8 +88,9 @@ type Attempt struct {
 	watching bool
 	slot     slot
 	slotWait slotWait
-	noSpace  bool // see WaitsForDisk
-	isStuck  bool // see noteStuck
+	noSpace  bool  // see WaitsForDisk
+	placing  int64 // see DiskNeed.Inputs
+	isStuck  bool  // see noteStuck
 
 	isRecalled bool   // this process has received a recall; guarded by mu
 	moveReason string // of that recall, if it is a move; guarded by mu
@@ -319,6 +320,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 
 		a.logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
 		noteError(err)
+		a.clearCacheAfter(err)
 		if err := a.waitForRetry(ctx, &pause); err != nil {
 			return err
 		}

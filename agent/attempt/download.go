@@ -139,7 +139,7 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	switch {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)
-	case errors.Is(err, staging.ErrDisk):
+	case errors.Is(err, staging.ErrDisk), errors.Is(err, staging.ErrNotCached):
 		return got, preparationFailure(err)
 	case err != nil:
 		failure := failInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)

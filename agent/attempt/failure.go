@@ -2,6 +2,7 @@ package attempt
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"consort/agent/attempt/cause"
 	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/terminal"
@@ -79,6 +81,9 @@ func (a *Attempt) policyFailure(err error) error {
 
 // preparationFailure returns the Failure for an error of this machine, such as a full disk.
 func preparationFailure(err error) error {
+	if errors.Is(err, staging.ErrNotCached) {
+		return err // no failure: the step is repeated, and fetches the file again
+	}
 	failure := failf(definition.ClassSiteTransient, "the site could not prepare the job: %v", err)
 	failure.cause = err
 	return failure
@@ -94,7 +99,7 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 	defer func() {
 		err = a.excuseLane(*end, err)
 		a.judgeNode(*end, err)
-		a.shrinkCacheAfter(err)
+		a.clearCacheAfterRun(err)
 	}()
 
 	bundle, err := a.loadDefinition(ctx)

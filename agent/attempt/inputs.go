@@ -83,6 +83,7 @@ func (a *Attempt) placeInputs(
 		})
 	}
 
+	defer a.makeRoomForInputs(bundle)()
 	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes()+a.folderBytes(bundle))
 	defer stop()
 	a.prefetchInputs(ctx)
@@ -205,8 +206,6 @@ func placeFailure(ctx context.Context, in *input, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case errors.Is(err, staging.ErrNotCached):
-		return err // the step is repeated, and fetches the file again
 	case errors.Is(err, unpack.ErrInvalid):
 		return failInputf(definition.ClassUser, "%v", err)
 	case errors.Is(err, unpack.ErrTooLarge): // another site may have a higher limit

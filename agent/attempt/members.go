@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
-	"slices"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
@@ -52,10 +50,6 @@ func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, li
 	c := &folderCopy{Attempt: a, in: in, root: root, members: map[string]*member{}, room: a.roomInCache(in, list)}
 	if err := c.addEntries(ctx, list, left); err != nil {
 		return placeFailure(ctx, in, err)
-	}
-	if a.WaitsForDisk() && a.rt.Cache.SharesDisk(a.rt.Dir) { // there may be room for one copy, but not for two
-		c.room.Close()
-		a.rt.Cache.GiveWay(slices.Collect(maps.Keys(c.members))...)
 	}
 	if err := c.fetchSmallMembers(ctx); err != nil {
 		return placeFailure(ctx, in, err)
@@ -169,12 +163,10 @@ func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
 }
 
 // bypassCache lets the job continue after the cache's disk has refused a file.
-func (c *folderCopy) bypassCache(cause error, partial ...string) {
+func (c *folderCopy) bypassCache(cause error) {
 	c.room.Close()
 	c.logger.Warn("cannot keep inputs in the cache; a later job that needs them must download them again", "error", cause)
-	if isDiskFull(cause) { // the journal may be on that disk
-		c.rt.Cache.GiveWay(partial...)
-	}
+	c.clearCacheAfter(cause)
 }
 
 func (c *folderCopy) create(name string) (*os.File, error) {
@@ -235,7 +227,7 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 
 	err := fetchContent(ctx, c.rt.Client, c.rt.Cache, c.Ref(), m.sum, m.size)
 	if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk || isDiskFull(err) {
-		c.bypassCache(err, m.sum)
+		c.bypassCache(err)
 		return c.fetchPastCache(ctx, dst, m.sum, m.size)
 	}
 	if err != nil {

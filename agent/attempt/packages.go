@@ -43,13 +43,17 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 		return "", preparationFailure(err)
 	}
 
+	a.notePackageWait(time.Now())
+	defer a.notePackageWait(time.Time{})
 	e := d.Lock.For(site.Offer.Platform)
 	dir, err := a.rt.Environments.Provide(ctx, environment.Request{
 		Folder: folder, Environment: e, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
 		Code: d.Name + "@" + a.lease.Definition.Version, Attempt: string(a.dir), Job: a.installJob(d, site),
+		MakeRoom:    func(bytes int64) { a.makeRoomIn(folder.Dir, bytes) },
 		Fetch:       a.fetchPackage,
+		Working:     a.noteInstalling,
 		Started:     a.auditInstaller,
-		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.rt.Journal == nil },
+		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.isRecalling() || a.rt.Journal == nil },
 	})
 	if err != nil {
 		if err := context.Cause(ctx); err != nil {

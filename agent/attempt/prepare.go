@@ -84,7 +84,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	}
 
 	a.logger.Warn("the disk is full; trying again", "error", err)
-	a.shrinkCache()
+	a.clearCacheAfter(err)
 	select {
 	case <-a.confirmed:
 	case <-ctx.Done():
@@ -260,6 +260,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, preparationFailure(err)
 	}
 
+	a.makeRoomForRun()
 	fence := a.setFence(ctx, bundle.Definition, earlier)
 	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)
 	if in.packages != "" {

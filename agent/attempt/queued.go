@@ -11,6 +11,8 @@ import (
 // clock, because those of compute nodes may differ. The attempt's mu guards it.
 type queueFacts struct {
 	ready, started, ended time.Time
+	packagesAwaited       time.Time // since when; zero: the attempt does not wait for its packages
+	isInstalling          bool      // their installation is under way
 
 	placement batch.Placement // known before the journal has it; likewise isBound
 	isBound   bool
@@ -65,6 +67,20 @@ func (a *Attempt) noteReady() {
 	a.queue.ready = firstTime(a.queue.ready, time.Now())
 }
 
+// notePackageWait stores since when the attempt waits for its packages.
+func (a *Attempt) notePackageWait(since time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.queue.packagesAwaited = since
+	a.queue.isInstalling = false
+}
+
+func (a *Attempt) noteInstalling(isInstalling bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.queue.isInstalling = isInstalling
+}
+
 // InQueue describes the attempt for the report about its batch queue. ok is false if the attempt has not started, and
 // is not on its way to a start either.
 func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
@@ -76,7 +92,10 @@ func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
 		Demand: a.lease.Resources.Demand(), RunLimit: a.lease.RunLimitSeconds,
 	}
 	if a.queue.started.IsZero() {
-		job.Ready = a.waitsSince()
+		if a.expectsStart() {
+			job.Ready = a.queue.ready
+			job.PackagesAwaited, job.IsInstalling = a.queue.packagesAwaited, a.queue.isInstalling
+		}
 		job.NeedsSlot = !job.Ready.IsZero() && a.slotState() == slotAwaited
 		return job, a.queue.placement, a.expectsStart() && !a.WaitsForServer()
 	}
@@ -96,10 +115,10 @@ func (a *Attempt) expectsStart() bool {
 	return a.job == nil || !a.job.IsHeld()
 }
 
-// waitsSince returns since when the attempt is ready for its start, or zero if it does not wait. The caller holds mu.
+// waitsSince returns since when the attempt waits for its start or for its packages, or zero. The caller holds mu.
 func (a *Attempt) waitsSince() time.Time {
 	if !a.expectsStart() {
 		return time.Time{}
 	}
-	return a.queue.ready
+	return firstTime(a.queue.ready, a.queue.packagesAwaited)
 }

@@ -69,6 +69,9 @@ func (a *Attempt) describeWait() string {
 		waited = fmt.Sprintf("the job waited %.0f min", wait.Minutes())
 	}
 
+	if a.queue.ready.IsZero() {
+		return waited + " for the installation of its packages"
+	}
 	if a.job == nil || a.slotState() == slotAwaited {
 		return waited + " for a free slot"
 	}

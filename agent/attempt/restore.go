@@ -146,7 +146,7 @@ func (a *Attempt) placeSaved(ctx context.Context, work *os.Root, f siteapi.File)
 }
 
 func restoreFailure(ctx context.Context, err error) error {
-	if err == nil || ctx.Err() != nil || errors.Is(err, staging.ErrNotCached) { // then the step is repeated
+	if err == nil || ctx.Err() != nil {
 		return err
 	}
 	return preparationFailure(err)

@@ -88,6 +88,8 @@ type Runtime struct {
 	Downtime func() time.Time
 	// SlotFreed reports that the attempt needs no slot any more, or another change of its Slot.
 	SlotFreed func()
+	// DiskNeed returns SumDiskNeed of all attempts of the site.
+	DiskNeed func() DiskNeed
 
 	running atomic.Int64 // attempts in Run
 	order   submitOrder

@@ -11,6 +11,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/policy"
+	"consort/agent/staging"
 	"consort/shared/config"
 )
 
@@ -59,7 +60,7 @@ func checkDisks(site agent.Config) []Result {
 		all = append(all, checkState(site.State))
 	}
 	if site.Work != "" {
-		all = append(all, checkDisk("work", site.Work))
+		all = append(all, checkDisk("work", site.Work, site.State))
 		all = append(all, checkFileServer(site)...)
 	}
 	return all
@@ -67,7 +68,7 @@ func checkDisks(site agent.Config) []Result {
 
 // checkState checks the disk of the folder state, which should belong to this machine.
 func checkState(dir string) Result {
-	r := checkDisk("state", dir)
+	r := checkDisk("state", dir, dir)
 	if kind := agent.NetworkFileSystem(dir); r.OK && kind != "" {
 		return problem(r.Check, fmt.Sprintf("%s is on %s, so the agent depends on the file server", dir, kind),
 			"stop the agent, move the directory to a local disk, and set state in agent.toml to the new path")
@@ -75,7 +76,8 @@ func checkState(dir string) Result {
 	return r
 }
 
-func checkDisk(name, dir string) Result {
+// checkDisk counts the input cache in the folder state as free space, as the agent does.
+func checkDisk(name, dir, state string) Result {
 	check := "disk of " + name
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return problem(check, err.Error(), "make the directory writable for this account, or set "+name+
@@ -87,13 +89,18 @@ func checkDisk(name, dir string) Result {
 	}
 
 	free := int64(disk.Bavail) * disk.Bsize
-	detail := fmt.Sprintf("%s has %v free", dir, roundSize(free))
+	cached, cachedFiles := staging.CachedOnDisk(filepath.Join(state, "cache"), dir)
+	freeFiles := disk.Ffree + uint64(cachedFiles)
+	detail := fmt.Sprintf("%s has %v free", dir, roundSize(free+cached))
+	if roundSize(cached) > 0 {
+		detail += fmt.Sprintf(", including %v of input cache that the agent deletes when it needs the space", roundSize(cached))
+	}
 	more := "free some space, or set " + name + " in agent.toml to a directory on another disk"
 	switch err := reserve(dir, min(quotaTest, free/2)); {
-	case free < minFreeBytes:
+	case free+cached < minFreeBytes:
 		return problem(check, detail, more)
-	case disk.Files > 0 && disk.Ffree < minFreeFiles:
-		return problem(check, fmt.Sprintf("%s has free inodes for only %d more files", dir, disk.Ffree), more)
+	case disk.Files > 0 && freeFiles < minFreeFiles:
+		return problem(check, fmt.Sprintf("%s has free inodes for only %d more files", dir, freeFiles), more)
 	case errors.Is(err, unix.EDQUOT):
 		return problem(check, detail+", but the quota of this account is used up", more+", or ask for a larger quota")
 	case err != nil:

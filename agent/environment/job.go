@@ -93,13 +93,7 @@ func (s *Store) writeWrapper(r *Request, in *Installation) error {
 
 // follow submits or finds the batch job, and waits for its end.
 func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew bool) (err error) {
-	changed := make(chan struct{}, 1)
-	job := s.Batch.Follow(r.spec(in), batch.Ref{Submitted: in.Began}, func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	})
+	job, changed := s.watch(r.spec(in), batch.Ref{Submitted: in.Began})
 	defer job.Close()
 	if isNew {
 		err = job.Submit(ctx, func(reason string) { r.waitsFor(installing + ": " + reason) })
@@ -122,13 +116,33 @@ func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew 
 	if end.Ended {
 		return r.outcome(in, end)
 	}
-	if r.isLast() {
-		job.Cancel()
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTime)
-		defer cancel()
-		r.await(ctx, job, changed)
-	}
 	return context.Cause(ctx)
+}
+
+// watch follows a batch job. The channel reports changes of its verdict.
+func (s *Store) watch(spec batch.Spec, ref batch.Ref) (*batch.Job, <-chan struct{}) {
+	changed := make(chan struct{}, 1)
+	job := s.Batch.Follow(spec, ref, func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})
+	return job, changed
+}
+
+// cancel ends the batch job of an installation, if it has one.
+func (s *Store) cancel(r *Request, in *Installation) {
+	if !ids.ValidJob(in.Job) {
+		return
+	}
+	job, changed := s.watch(r.spec(in), batch.Ref{Submitted: in.Began})
+	defer job.Close()
+
+	ctx, cancel := context.WithTimeout(context.Background(), cancelTime)
+	defer cancel()
+	job.Cancel()
+	r.await(ctx, job, changed)
 }
 
 func (r *Request) await(ctx context.Context, job *batch.Job, changed <-chan struct{}) batch.Record {
@@ -139,7 +153,9 @@ func (r *Request) await(ctx context.Context, job *batch.Job, changed <-chan stru
 		case v.WaitsForRoom: // the environment may be what fills the disk
 			job.Cancel()
 			return batch.Record{Ended: true, Cause: batch.Exited, ExitCode: 1, Reason: "the disk or quota is full"}
-		case v.Reason != "" && v.State != batch.Running:
+		case v.State == batch.Running:
+			r.works()
+		case v.Reason != "":
 			r.waitsFor(fmt.Sprintf("%s in a batch job, which is %s: %s", installing, v.State, v.Reason))
 		default:
 			r.waitsFor(installing)

@@ -53,7 +53,12 @@ type Store struct {
 type turn struct {
 	held    chan struct{}
 	waiting atomic.Int32           // attempts, with the one that holds it
-	reason  atomic.Pointer[string] // for which they all wait; nil: they do not
+	reason  atomic.Pointer[reason] // for which they all wait; nil: they do not
+}
+
+type reason struct {
+	text      string
+	isWorking bool // false: the installation itself waits, mostly in the batch queue
 }
 
 // Request is the need of one attempt.
@@ -67,28 +72,43 @@ type Request struct {
 	// Job has the placement, resources, run limit and read-only folders for a batch job.
 	Job batch.Spec
 
+	// MakeRoom is told how much disk space a new installation needs. It may be nil.
+	MakeRoom func(bytes int64)
 	// Fetch writes a package, and checks its SHA-256. It is called for several at a time.
 	Fetch func(context.Context, packages.Package, io.Writer) error
 	// Started is called when this request has started an installer. On the login node, it has no id.
 	Started func(batchID string)
-	// IsAbandoned reports whether ctx has ended for good, and not because the agent stops.
+	// Working is told whether the installation is under way, or has to wait itself. It may be nil.
+	Working func(bool)
+	// IsAbandoned reports whether ctx has ended for good at this site, and not because the agent stops.
 	IsAbandoned func() bool
 
 	turn    *turn
 	observe retry.Observer
-	shown   string
+	shown   reason
 }
 
 // waitsFor makes a text the reason of this job, and soon of all that wait for the same environment.
-func (r *Request) waitsFor(reason string) {
-	r.turn.reason.Store(&reason)
+func (r *Request) waitsFor(text string) {
+	r.turn.reason.Store(&reason{text: text})
+	r.showReason()
+}
+
+// works is waitsFor while the installation is under way.
+func (r *Request) works() {
+	r.turn.reason.Store(&reason{text: installing, isWorking: true})
 	r.showReason()
 }
 
 func (r *Request) showReason() {
-	if reason := r.turn.reason.Load(); reason != nil && *reason != r.shown {
-		r.shown = *reason
-		r.observe(retry.Expected(*reason))
+	now := r.turn.reason.Load()
+	if now == nil || *now == r.shown {
+		return
+	}
+	r.shown = *now
+	r.observe(retry.Expected(now.text))
+	if r.Working != nil {
+		r.Working(now.isWorking)
 	}
 }
 
@@ -117,7 +137,41 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 	r.turn, r.observe = found.(*turn), retry.Observe(ctx)
 	defer r.observe(nil)
 	r.turn.waiting.Add(1)
-	defer r.turn.waiting.Add(-1)
+	dir, err = s.provide(ctx, &r)
+	isLast := r.turn.waiting.Add(-1) == 0
+	if isLast && err != nil && ctx.Err() != nil && r.IsAbandoned() {
+		s.abandon(&r)
+	}
+	return dir, err
+}
+
+// abandon stops the installation for which no attempt waits any more, and removes it.
+func (s *Store) abandon(r *Request) {
+	select {
+	case r.turn.held <- struct{}{}:
+		defer func() { <-r.turn.held }()
+	default:
+		return // a new attempt continues it
+	}
+
+	all, _ := r.List(r.Environment.ID[:8]) // what remains is rubbish after an hour
+	for _, in := range all {
+		if in.ID == r.Environment.ID && in.State == siteapi.Installing && in.Policy == r.policy() {
+			s.cancel(r, &in)
+			s.removeUnfinished(r, &in)
+		}
+	}
+	s.Refresh(r.Folder)
+}
+
+func (s *Store) removeUnfinished(r *Request, in *Installation) {
+	if err := errors.Join(os.RemoveAll(r.record(in.Name)), r.removeFiles(in.Name)); err != nil {
+		s.Logger.Warn("cannot remove an unfinished environment", "error", err)
+	}
+}
+
+// provide waits for the request's turn, and then finds or installs the environment.
+func (s *Store) provide(ctx context.Context, r *Request) (dir string, _ error) {
 	for isHeld := false; !isHeld; {
 		select {
 		case r.turn.held <- struct{}{}:
@@ -133,15 +187,15 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 		<-r.turn.held
 	}()
 
-	in, err := s.find(&r)
+	in, err := s.find(r)
 	for errors.Is(err, errElsewhere) {
 		r.waitsFor(installing)
 		if err = retry.Sleep(ctx, time.Second); err == nil {
-			in, err = s.find(&r)
+			in, err = s.find(r)
 		}
 	}
 	if err == nil && in.State != siteapi.Installed {
-		err = s.install(ctx, &r, &in)
+		err = s.install(ctx, r, &in)
 		s.Refresh(r.Folder)
 	}
 	if err != nil {
@@ -189,7 +243,7 @@ func (in *Installation) isPaused() bool {
 
 // install continues an installation, or begins one.
 func (s *Store) install(ctx context.Context, r *Request, in *Installation) error {
-	r.waitsFor(installing)
+	r.works()
 	for try := 1; ; try++ {
 		var err error
 		if in.State == siteapi.Installing {
@@ -200,34 +254,29 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 		if err == nil {
 			err = s.complete(ctx, r, in)
 		}
-		if err == nil || ctx.Err() != nil && !r.isLast() {
+		if err == nil || ctx.Err() != nil {
 			return err
 		}
 
 		Release(r.Attempt)
 		failure, isFailure := errors.AsType[*Failure](err)
 		triesAgain := isFailure && failure.mayPass && try < maxTries
-		if r.isDiskFull(err) && ctx.Err() == nil {
+		if r.isDiskFull(err) {
 			if triesAgain = r.freeDisk(in); isFailure {
 				failure.Problem = "the disk or quota for packages is full: " + failure.Problem
 			}
 		}
-		if isFailure && ctx.Err() == nil && !triesAgain {
+		if isFailure && !triesAgain {
 			s.fail(r, in, failure)
 			return failure
 		}
-		if removal := errors.Join(os.RemoveAll(r.record(in.Name)), r.removeFiles(in.Name)); removal != nil {
-			s.Logger.Warn("cannot remove an unfinished environment", "error", removal)
-		}
+		s.removeUnfinished(r, in)
 		if in.State = ""; !triesAgain || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		s.Logger.Warn("the installation of packages was interrupted; starting again", "code", r.Code, "error", err)
 	}
 }
-
-// isLast reports whether no attempt will continue the installation.
-func (r *Request) isLast() bool { return r.IsAbandoned() && r.turn.waiting.Load() == 1 }
 
 // reserve waits for room, and writes the record of a new installation.
 func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error {
@@ -242,6 +291,9 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 	if err := r.link(r.Attempt, in.Name); err != nil {
 		return err
 	}
+	if r.MakeRoom != nil {
+		r.MakeRoom(in.Bytes + 2*packages.Size(e.Packages)) // the packages are in the cache, and in the installation
+	}
 	for pause := (retry.Backoff{Max: 10 * time.Second}); ; {
 		s.room.Lock()
 		err := r.makeRoom(in, r.Offer)
@@ -250,7 +302,7 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 		}
 		s.room.Unlock()
 		if !errors.Is(err, ErrInUse) {
-			r.waitsFor(installing)
+			r.works()
 			s.Refresh(r.Folder)
 			return err
 		}

@@ -161,3 +161,21 @@ func TestOtherPartitionIsNotAwaitedForEver(t *testing.T) {
 		}
 	})
 }
+
+// All rows of a sweep can leave at the same moment. None of them must count on another one to clean up.
+func TestAbandonedInstallationIsRemoved(t *testing.T) {
+	inSite(t, func(s *site) {
+		ctx, leave := context.WithCancel(s.Context())
+		var rows sync.WaitGroup
+		for i := range 20 {
+			r := s.request(fmt.Sprint(i), "a")
+			r.IsAbandoned = func() bool { return true }
+			r.Fetch = func(ctx context.Context, _ packages.Package, _ io.Writer) error { <-ctx.Done(); return ctx.Err() }
+			rows.Go(func() { s.Provide(ctx, r) })
+		}
+		synctest.Wait()
+		leave()
+		rows.Wait()
+		s.want(0)
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -36,7 +37,8 @@ var (
 type CacheConfig struct {
 	Dir      string       // created if missing; required; used by one process at a time
 	MaxBytes int64        // of all files; the least recently used are deleted above it; 0: 20 GiB
-	MinFree  int64        // bytes that the agent needs free on the disk; see RoomForResults
+	MinFree  int64        // bytes that the agent needs free on the disk; see MakeRoom
+	KeepsAll bool         // no file is ever evicted, because none can be fetched again
 	Logger   *slog.Logger // required
 }
 
@@ -54,9 +56,11 @@ type Cache struct {
 	asked  keyLocks // see FetchMissing
 	stamps stamps
 
+	used   atomic.Pointer[usage] // changed under mu; too high if files were replaced or removed since evict counted them
+	device atomic.Uint64         // of the file system
+
 	mu       sync.Mutex
-	used     usage     // too high if files were replaced or removed since evict counted them
-	shortage time.Time // of the last GiveWay
+	shortage time.Time // of the last Clear
 }
 
 // OpenCache opens the cache, or creates it. The next Get completes files that were fetched in part.
@@ -77,10 +81,9 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("clean the input cache: %w", err)
 	}
-	if info, err := os.Stat(c.shortageFile()); err == nil {
-		c.shortage = info.ModTime()
-	}
-	return c, c.evict("")
+	c.used.Store(&usage{})
+	c.evict(time.Now(), c.configuredLimit)
+	return c, nil
 }
 
 // createDirs is repeated after a purge of the scratch disk.

@@ -120,7 +120,7 @@ func TestRecentUseProtectsFromEviction(t *testing.T) {
 }
 
 func TestFolderDoesNotEvictItself(t *testing.T) {
-	room := newCache(t, 100).RoomForFolder(0)
+	room := newCache(t, 100).RoomForFolder(0, 0)
 	room.Count(50)
 	got := []bool{room.Take(60), room.Take(40), room.Take(20)}
 	if want := []bool{false, true, false}; !slices.Equal(got, want) {
@@ -128,27 +128,10 @@ func TestFolderDoesNotEvictItself(t *testing.T) {
 	}
 }
 
-func TestCacheGivesWayToJobs(t *testing.T) {
-	c := newCache(t, 0)
-	if c.RoomForFolder(1 << 60).Take(1) {
-		t.Error("a file fits, although the job needs the whole disk")
-	}
-
-	check(t, errors.Join(c.Put([]byte("small")), c.Put(awaited)))
-	c.GiveWay()
-	c, err := OpenCache(c.cfg)
-	check(t, err)
-	room := c.RoomForFolder(0)
-	got := []bool{c.Has(sha([]byte("small"))), room.Take(1), c.Has(sha(awaited)), room.Take(minAwaitedSize)}
-	if want := []bool{false, false, true, true}; !slices.Equal(got, want) {
-		t.Errorf("after a full disk, an old and a new small file, and two such large ones are cached: %v, want %v", got, want)
-	}
-}
-
 func TestPurgedCache(t *testing.T) {
 	c := newCache(t, 0)
 	check(t, os.RemoveAll(c.cfg.Dir))
-	if !c.RoomForFolder(0).Take(1) {
+	if !c.RoomForFolder(0, 0).Take(1) {
 		t.Error("the cache takes no file after a purge")
 	}
 	check(t, os.RemoveAll(c.cfg.Dir))

@@ -2,12 +2,15 @@ package staging
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // maxCachedFiles limits the number of files, because many small ones use up the inodes of a disk.
@@ -18,55 +21,95 @@ const filesAfterEviction = maxCachedFiles / 10 * 9
 // usage is how much the cache contains.
 type usage struct{ bytes, files int64 }
 
-// added counts a file that is new or has grown. If the cache is too large then, it evicts other files than keep.
-func (c *Cache) added(keep string, bytes int64) {
+func (u usage) exceeds(limit usage) bool { return u.bytes > limit.bytes || u.files > limit.files }
+
+// without returns the usage with one file less.
+func (u usage) without(size int64) usage { return usage{u.bytes - size, u.files - 1} }
+
+// added counts a file that is new or has grown. If the cache is too large then, it evicts other files than this one.
+func (c *Cache) added(name string, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.used = usage{c.used.bytes + bytes, c.used.files + 1}
-	if !c.isFull() {
-		return
-	}
-	if err := c.evict(keep); err != nil {
-		c.cfg.Logger.Warn("cannot delete old files from the input cache", "error", err)
+	before := c.used.Load()
+	used := usage{before.bytes + bytes, before.files + 1}
+	c.used.Store(&used)
+
+	if used.exceeds(c.configuredLimit(used)) {
+		c.locks.addUsers(name, 1)
+		defer c.locks.addUsers(name, -1)
+		c.evict(time.Now(), c.configuredLimit)
 	}
 }
 
-func (c *Cache) isFull() bool { return c.used.bytes > c.cfg.MaxBytes || c.used.files > maxCachedFiles }
+func (c *Cache) configuredLimit(usage) usage { return usage{c.cfg.MaxBytes, maxCachedFiles} }
 
-// evict counts the complete and partial files. If the cache is too large, it deletes the least recently used until a
-// tenth is free, so that the next files need no new count. The caller holds mu.
-func (c *Cache) evict(keep string) error {
-	all, err := oldestFirst(c.fileDir(), c.partDir())
-	if err != nil {
-		return fmt.Errorf("list the input cache: %w", err)
+// evict counts the complete and partial files. If they exceed their limit, it deletes the least recently used until a
+// tenth of the limit is free, so that the next files need no new count. Files that are being transferred stay, and so
+// do those that were used after keepAfter. The caller holds mu.
+func (c *Cache) evict(keepAfter time.Time, limitFor func(used usage) usage) {
+	all, err := c.list()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a purge of the scratch disk has removed the directory
+		c.cfg.Logger.Warn("cannot delete old files from the input cache", "error", err)
+		return
 	}
 	c.stamps.retain(all)
-	c.used = usage{files: int64(len(all))}
-	for _, f := range all {
-		c.used.bytes += f.Size()
-	}
-	if !c.isFull() {
-		return nil
+	before := sumOf(all)
+	used := before
+	defer c.used.Store(&used)
+	limit := limitFor(used)
+	if c.cfg.KeepsAll || !used.exceeds(limit) {
+		return
 	}
 
-	before := c.used
+	goal := usage{limit.bytes / 10 * 9, limit.files - limit.files/10}
 	slices.SortStableFunc(all, func(a, b listedFile) int { return c.stamps.lastUse(a).Compare(c.stamps.lastUse(b)) })
 	for _, f := range all {
-		if c.used.bytes <= c.cfg.MaxBytes/10*9 && c.used.files <= filesAfterEviction {
+		if !used.exceeds(goal) {
 			break
 		}
-		if f.Name() == keep || strings.HasPrefix(f.Name(), unnamedPrefix) {
+		if strings.HasPrefix(f.Name(), unnamedPrefix) || c.stamps.wasUsedAfter(f.Name(), keepAfter) {
 			continue
 		}
 		c.locks.ifUnused(f.Name(), func() {
 			if os.Remove(f.path) == nil {
-				c.used = usage{c.used.bytes - f.Size(), c.used.files - 1}
+				used = used.without(f.Size())
 			}
 		})
 	}
-	c.cfg.Logger.Info("deleted the least recently used files from the input cache",
-		"files", before.files-c.used.files, "bytes", before.bytes-c.used.bytes)
-	return nil
+	if used != before {
+		c.cfg.Logger.Info("deleted the least recently used files from the input cache",
+			"files", before.files-used.files, "bytes", before.bytes-used.bytes)
+	}
+}
+
+// list returns the complete and partial files, and notes their file system, which can be mounted anew.
+func (c *Cache) list() ([]listedFile, error) {
+	var dir unix.Stat_t
+	if err := unix.Stat(c.cfg.Dir, &dir); err != nil {
+		return nil, err
+	}
+	c.device.Store(dir.Dev)
+	return oldestFirst(c.fileDir(), c.partDir())
+}
+
+// CachedOnDisk returns the bytes and files of the cache in cacheDir, if that is on the file system of dir. An agent may
+// be using the cache.
+func CachedOnDisk(cacheDir, dir string) (bytes, files int64) {
+	c := Cache{cfg: CacheConfig{Dir: cacheDir}}
+	all, _ := c.list() // then the cache counts as empty
+	if !c.SharesDisk(dir) {
+		return 0, 0
+	}
+	sum := sumOf(all)
+	return sum.bytes, sum.files
+}
+
+func sumOf(files []listedFile) usage {
+	sum := usage{files: int64(len(files))}
+	for _, f := range files {
+		sum.bytes += f.Size()
+	}
+	return sum
 }
 
 type listedFile struct {

@@ -4,28 +4,39 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"consort/shared/siteapi"
 )
 
-// shortageTime is how long no small file of a folder enters the cache after a disk or a quota was full.
-const shortageTime = 24 * time.Hour
+// This file keeps the cache from taking the disk space that jobs need. Its files count as free space (CountAsFree), the
+// oldest go when that space is needed (MakeRoom), and all go after a write has failed for lack of space (Clear).
 
-// shortageFile has the time of the last GiveWay, which a restart must not forget.
-func (c *Cache) shortageFile() string { return filepath.Join(c.cfg.Dir, "disk-was-full") }
+// minFreeFiles is the number of inodes that the agent needs free on a disk.
+const minFreeFiles = 10_000
 
-// RoomForResults returns how many bytes of outputs one attempt may give to Keep. Most results are never used as inputs.
-// So they must neither replace all of the cache nor fill the disk.
-func (c *Cache) RoomForResults() int64 { return min(c.cfg.MaxBytes, c.spare().bytes) / 2 }
+// shortageTime is how long the cache keeps nothing after Clear, so that a job that is repeated has the whole quota.
+const shortageTime = time.Hour
 
-// spare returns the free space that the agent does not need, and the free inodes.
+// IsNearlyFull reports whether a disk has too little room for new jobs.
+func IsNearlyFull(disk unix.Statfs_t, minFree int64) bool {
+	spare := spareOn(disk, minFree)
+	return spare.bytes < 0 || spare.files < 0
+}
+
+// spareOn returns how much more is free on a disk than the agent needs. A tenth of a small disk is enough for the agent.
+func spareOn(disk unix.Statfs_t, minFree int64) usage {
+	size, free := int64(disk.Blocks)*disk.Bsize, int64(disk.Bavail)*disk.Bsize
+	spare := usage{bytes: free - min(minFree, size/10), files: math.MaxInt32}
+	if disk.Files > 0 { // Btrfs has no fixed number
+		spare.files = int64(min(disk.Ffree, math.MaxInt32)) - int64(min(minFreeFiles, disk.Files/10))
+	}
+	return spare
+}
+
+// spare is spareOn for the cache's disk. It is zero after an error.
 func (c *Cache) spare() usage {
 	var disk unix.Statfs_t
 	err := unix.Statfs(c.partDir(), &disk)
@@ -35,60 +46,119 @@ func (c *Cache) spare() usage {
 	if err != nil {
 		return usage{}
 	}
-
-	needed := min(c.cfg.MinFree, int64(disk.Blocks)*disk.Bsize/10) // a tenth of a small disk is enough for the agent
-	spare := usage{bytes: int64(disk.Bavail)*disk.Bsize - 2*needed, files: math.MaxInt32}
-	if disk.Files > 0 { // Btrfs has no fixed number
-		spare.files = int64(min(disk.Ffree, math.MaxInt32))
-	}
-	return spare
+	return spareOn(disk, c.cfg.MinFree)
 }
+
+// SharesDisk reports whether the cache is on the same file system as a directory. It asks only the directory's file
+// system, because the cache's file server can hang.
+func (c *Cache) SharesDisk(dir string) bool {
+	var other unix.Stat_t
+	return unix.Stat(dir, &other) == nil && other.Dev == c.device.Load()
+}
+
+// CountAsFree adds the cached files to the free space of a directory's disk, if they are on that disk.
+func (c *Cache) CountAsFree(dir string, disk *unix.Statfs_t) {
+	if disk.Bsize == 0 || !c.SharesDisk(dir) {
+		return
+	}
+	used := c.used.Load()
+	disk.Bavail += uint64(used.bytes / disk.Bsize)
+	disk.Ffree += uint64(used.files)
+}
+
+// MakeRoom deletes the least recently used files until the disk has so many bytes free, beside what the agent needs.
+// Files that were used after keepAfter stay.
+func (c *Cache) MakeRoom(bytes int64, keepAfter time.Time) {
+	if c.used.Load().files == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	spare := c.spare()
+	if spare.bytes >= bytes && spare.files >= 0 {
+		return
+	}
+	c.evict(keepAfter, func(used usage) usage {
+		return usage{bytes: used.bytes + spare.bytes - bytes, files: used.files + spare.files}
+	})
+}
+
+// Clear deletes all files that are not being transferred. It is for a write that has failed for lack of space. The free
+// space does not show a quota, so nobody knows how much is needed.
+func (c *Cache) Clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isShort() {
+		c.cfg.Logger.Warn("a disk or quota was full, so the agent empties its input cache, and keeps it empty for an hour")
+	}
+	c.shortage = time.Now()
+	c.deleteAll()
+}
+
+// ClearIfShort deletes the files that have arrived since a recent Clear.
+func (c *Cache) ClearIfShort() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.isShort() {
+		c.deleteAll()
+	}
+}
+
+func (c *Cache) deleteAll() { c.evict(time.Now(), func(usage) usage { return usage{} }) }
+
+// isShort reports whether Clear was called recently. The caller holds mu.
+func (c *Cache) isShort() bool { return time.Since(c.shortage) < shortageTime }
+
+// IsOwnError reports whether an error is about one of the cache's files.
+func (c *Cache) IsOwnError(err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	return ok && strings.HasPrefix(failed.Path, c.cfg.Dir)
+}
+
+// RoomForResults returns how many bytes of outputs one attempt may give to Keep. Most results are never used as inputs.
+// So they must neither replace all of the cache nor fill the disk.
+func (c *Cache) RoomForResults() int64 { return c.RoomForFolder(0, 0).left.bytes / 2 }
 
 // Room is how much of one folder may enter the cache. A larger folder would evict its own files, so its remaining files
 // bypass the cache. The methods can be called concurrently.
 type Room struct {
-	mu         sync.Mutex
-	inCache    usage
-	onDisk     int64 // bytes
-	smallFiles int64
+	mu      sync.Mutex
+	left    usage // for new files
+	inCache usage // for all files, by the cache's own limits
 }
 
-// RoomForFolder returns the room for a folder. jobBytes is what its job needs on the cache's disk. Half of the remaining
-// space and nine tenths of the free inodes are left for other jobs.
-func (c *Cache) RoomForFolder(jobBytes int64) *Room {
+// RoomForFolder returns the room for a folder whose job needs so many bytes and files on the cache's disk.
+func (c *Cache) RoomForFolder(jobBytes, jobFiles int64) *Room {
 	spare := c.spare()
-	room := &Room{inCache: usage{bytes: c.cfg.MaxBytes, files: filesAfterEviction}, onDisk: (spare.bytes - jobBytes) / 2}
-
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.shortage) > shortageTime {
-		room.smallFiles = spare.files / 10
+	if c.isShort() {
+		return &Room{}
 	}
-	return room
+	return &Room{
+		left:    usage{bytes: min(spare.bytes-jobBytes, c.cfg.MaxBytes), files: spare.files - jobFiles},
+		inCache: usage{bytes: c.cfg.MaxBytes, files: filesAfterEviction},
+	}
 }
 
 // Count counts a file that is in the cache already.
 func (r *Room) Count(size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.inCache = usage{r.inCache.bytes - size, r.inCache.files - 1}
+	r.inCache = r.inCache.without(size)
 }
 
 // Take reports whether a new file fits, and then counts it.
 func (r *Room) Take(size int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.inCache.files <= 0 || size > min(r.inCache.bytes, r.onDisk) {
+	file := usage{bytes: size, files: 1}
+	if file.exceeds(r.left) || file.exceeds(r.inCache) {
 		return false
 	}
-	if size <= siteapi.SmallContent {
-		if r.smallFiles <= 0 {
-			return false
-		}
-		r.smallFiles--
-	}
-	r.inCache = usage{r.inCache.bytes - size, r.inCache.files - 1}
-	r.onDisk -= size
+	r.left = r.left.without(size)
+	r.inCache = r.inCache.without(size)
 	return true
 }
 
@@ -96,39 +166,5 @@ func (r *Room) Take(size int64) bool {
 func (r *Room) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.inCache = usage{}
-}
-
-// SharesDisk reports whether the cache is on the same file system as a directory.
-func (c *Cache) SharesDisk(dir string) bool {
-	var own, other unix.Stat_t
-	return unix.Stat(c.cfg.Dir, &own) == nil && unix.Stat(dir, &other) == nil && own.Dev == other.Dev
-}
-
-// GiveWay is for a full disk or quota. It deletes the given contents, and all small files, which can use up a quota on
-// the number of files.
-func (c *Cache) GiveWay(contents ...string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(contents) == 0 && time.Since(c.shortage) < time.Minute {
-		return
-	}
-	if time.Since(c.shortage) > shortageTime {
-		c.cfg.Logger.Warn("a disk or quota is full; small files will not be cached for the next day")
-	}
-	c.shortage = time.Now()
-
-	isGiven := map[string]bool{}
-	for _, sha := range contents {
-		isGiven[sha] = true
-	}
-
-	all, _ := oldestFirst(c.fileDir(), c.partDir()) // the caller reports the full disk
-	for _, f := range all {
-		isSmall := f.Size() <= siteapi.SmallContent && !strings.HasPrefix(f.Name(), unnamedPrefix)
-		if isSmall || isGiven[f.Name()] {
-			c.locks.ifUnused(f.Name(), func() { os.Remove(f.path) })
-		}
-	}
-	_ = os.WriteFile(c.shortageFile(), nil, 0o600) // the disk may still be full
+	r.left = usage{}
 }

@@ -215,7 +215,7 @@ func (l *lint) parseLimits(doc *resourcesTOML) Limits {
 		return Range[int]{int(r.Default), int(r.Min), int(r.Max)}
 	}
 	size := func(key string, v any, lowest config.Size) Range[config.Size] {
-		r := l.parseRange("resources."+key, v, sizeText, int64(config.GiB), int64(lowest), int64(maxSize))
+		r := l.parseRange("resources."+key, v, sizeText, DefaultSize, int64(lowest), int64(maxSize))
 		return Range[config.Size]{config.Size(r.Default), config.Size(r.Min), config.Size(r.Max)}
 	}
 	return Limits{

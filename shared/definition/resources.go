@@ -17,6 +17,9 @@ type Range[T ~int | ~int64] struct {
 	Max     T `json:"max"`
 }
 
+// DefaultSize is the memory and the scratch space, in bytes, of a definition that does not name them.
+const DefaultSize = int64(config.GiB)
+
 // Limits are the resources that jobs of a definition can request. Cores and GPUs are per task, memory and scratch per
 // node.
 type Limits struct {

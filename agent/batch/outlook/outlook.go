@@ -28,6 +28,11 @@ type Job struct {
 	Started time.Time
 	Ended   time.Time // only with Started
 
+	// PackagesAwaited is since when the job waits for its packages. It can move meanwhile, but its wait says nothing about
+	// jobs of its size.
+	PackagesAwaited time.Time
+	IsInstalling    bool // the installation is under way, so the job counts as next
+
 	NeedsSlot bool // it waits in the agent, so its wait says nothing about the batch system
 	IsPacked  bool // it has started in a batch job that takes further jobs
 }
@@ -100,6 +105,9 @@ func (q *Queue) Report(now time.Time, nodes Nodes, jobs []Job) Report {
 		}
 		getsLane := !getsIdle && q.takeLane(now, lanes, j)
 		if j.Ready.IsZero() {
+			if !j.PackagesAwaited.IsZero() {
+				r.addMovable(j.ID, now.Sub(j.PackagesAwaited), j.IsInstalling)
+			}
 			continue
 		}
 
@@ -113,9 +121,13 @@ func (q *Queue) Report(now time.Time, nodes Nodes, jobs []Job) Report {
 }
 
 func (r *Report) addWaiting(id siteapi.AttemptRef, wait time.Duration, isNext bool) {
-	r.Next[id] = isNext
 	r.Waiting++
 	r.LongestWaitSeconds = max(r.LongestWaitSeconds, WaitSeconds(wait))
+	r.addMovable(id, wait, isNext)
+}
+
+func (r *Report) addMovable(id siteapi.AttemptRef, wait time.Duration, isNext bool) {
+	r.Next[id] = isNext
 	if wait >= settleTime {
 		r.settled = append(r.settled, id)
 	}
