@@ -54,18 +54,21 @@ func (s *Scheduler) setRecalls(recalls map[siteapi.AttemptRef]string) {
 // planMoves recalls waiting jobs for the sites that still have room. It uses at most a tenth of the time, and returns
 // when it is due again. The caller holds mu.
 func (s *Scheduler) planMoves() (wait time.Duration) {
+	defer func() { s.setRecalls(s.queue.Recalls()) }() // Match begins moves, too
 	began := time.Now()
 	if began.Before(s.moves.nextPlan) {
 		return s.moves.nextPlan.Sub(began)
 	}
 
 	isPending := false
-	if s.queue.MayMove() && s.cfg.State.Level() >= command.LevelFourthRelease {
+	if s.cfg.State.Level() >= command.LevelFourthRelease {
+		s.queue.AllowMoves(moveSource{s})
+	}
+	if s.queue.MayMove() {
 		s.refused.sites = nil
-		isPending = s.queue.PlanMoves(moveSource{s}, s.cfg.Now())
+		isPending = s.queue.PlanMoves(s.cfg.Now())
 		s.moves.nextPlan = began.Add(max(planPause, 10*time.Since(began)))
 	}
-	s.setRecalls(s.queue.Recalls())
 
 	if isPending || s.queue.HasMoves() {
 		return planTime

@@ -79,6 +79,11 @@ func (s *Shape) EnvironmentAt(site *Site) siteapi.Environment {
 	return site.Poll.EnvironmentOf(s.resources.Value().lock)
 }
 
+// LacksPackages reports whether a site must install packages before it can run the jobs.
+func (s *Shape) LacksPackages(site *Site) bool {
+	return s.resources.Value().lock != nil && s.EnvironmentAt(site).State != siteapi.Installed
+}
+
 // Version is what decides whether a site runs a version of a code.
 type Version struct {
 	Code

@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"consort/shared/ids"
 )
 
 // HalfLife is the time after which past use counts half.
@@ -169,9 +171,19 @@ func (o *owner) contender(now float64, fresh bool) contender[*owner] {
 	return contender[*owner]{o.rank(now, fresh), o.name, o}
 }
 
+// isFreshTurn reports whether the next turn goes by what runs now. Every second one does.
+func (q *Queue) isFreshTurn() bool { return q.leases%2 == 1 }
+
+// countTurn notes that a job has got room at a site.
+func (q *Queue) countTurn(s *site) {
+	if !ids.IsPersonal(s.Name) { // or its owner could choose the turns at other sites
+		q.leases++
+	}
+}
+
 // inTurn yields the owners with jobs in the queue: the groups by rank, and in each group its owners by rank.
 func (q *Queue) inTurn(now time.Time) iter.Seq[*owner] {
-	fresh, at := q.leases%2 == 1, seconds(now)
+	fresh, at := q.isFreshTurn(), seconds(now)
 	return func(yield func(*owner) bool) {
 		var groups heap[contender[*group]]
 		for _, g := range q.groups {

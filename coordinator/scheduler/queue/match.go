@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -19,7 +18,8 @@ func (q *Queue) SetRoom(name string, free siteapi.Capacity) {
 	q.open[s] = struct{}{}
 }
 
-// Match gives jobs to a site until no more fit, at most limit.
+// Match gives jobs to a site until no more fit, at most limit. Where fair share gives the turn to a job that waits at
+// another site, Match begins its move instead; see AllowMoves.
 func (q *Queue) Match(name string, limit int, now time.Time) []Lease {
 	q.age(now)
 	s := q.sites[name]
@@ -27,12 +27,15 @@ func (q *Queue) Match(name string, limit int, now time.Time) []Lease {
 		return nil
 	}
 	var leases []Lease
+	rivals := q.newRivals(s, now)
 	for len(leases) < limit {
 		e := q.next(s, now)
 		if e == nil {
 			break
 		}
-		leases = append(leases, q.lease(e, s, now))
+		if e = rivals.decide(e); e != nil {
+			leases = append(leases, q.lease(e, s, now))
+		}
 	}
 	return leases
 }
@@ -157,8 +160,8 @@ func (q *Queue) lease(e *entry, s *site, now time.Time) Lease {
 	q.passOthers(e, s, now)
 	l := Lease{Job: e.Job, Site: s.Name, passed: q.passed[e], late: e.owner.late == e, failed: e.failed, move: e.line.move}
 	q.Remove(e.ID)
-	if !ids.IsPersonal(s.Name) { // or its owner could choose the turns at other sites
-		q.leases++
+	if l.move == nil { // a move has had its turn when it began
+		q.countTurn(s)
 	}
 	s.free = s.free.Minus(e.Needs.Capacity())
 	s.report.leased = s.report.leased.Plus(e.Needs.Capacity())

@@ -53,13 +53,18 @@ type moving struct {
 // promisedFor returns the room that an owner's job must leave to arriving jobs.
 func (s *site) promisedFor(owner string) siteapi.Capacity { return s.promised.Plus(s.private[owner]) }
 
-// sumPromises adds up the room of the arriving jobs. A personal site could announce jobs and never return them, so its
-// jobs take no room from other users.
+// isPrivate reports whether the room for a job is kept only from its owner's jobs. A personal site could announce jobs
+// and never return them, so its jobs take no room from other users.
+func (m *move) isPrivate() bool { return isPrivateMove(m.from, m.to) }
+
+func isPrivateMove(from, to *site) bool { return ids.IsPersonal(from.Name) && !ids.IsPersonal(to.Name) }
+
+// sumPromises adds up the room of the arriving jobs.
 func (s *site) sumPromises() {
 	s.promised = siteapi.Capacity{}
 	clear(s.private)
 	for _, m := range s.arriving {
-		if ids.IsPersonal(m.from.Name) && !ids.IsPersonal(s.Name) {
+		if m.isPrivate() {
 			s.private[m.owner] = s.private[m.owner].Plus(m.room)
 		} else {
 			s.promised = s.promised.Plus(m.room)

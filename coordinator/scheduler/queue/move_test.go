@@ -22,6 +22,7 @@ type clusters struct {
 
 func newClusters(t *testing.T) *clusters {
 	f := &clusters{newWorld(t), map[string]*siteapi.PollRequest{}, map[string]*queue.Movable{}, map[string]time.Time{}}
+	f.AllowMoves(f)
 	f.addFullSite("big", 32)
 	f.addFullSite("small", 4)
 	return f
@@ -68,7 +69,7 @@ func (f *clusters) after(d time.Duration) string {
 	f.now = f.now.Add(d)
 	f.poll()
 	f.EndLateMoves(f.now)
-	f.PlanMoves(f, f.now)
+	f.PlanMoves(f.now)
 
 	var jobs []string
 	for ref := range f.Recalls() {

@@ -41,6 +41,9 @@ func (t target) isWorthMove(w *waiter, now time.Time) bool {
 	if waited < PreferOthers && j.Needs.FailedAt(t.site.Name) && !j.Needs.FailedAt(w.run.site.Name) {
 		return false
 	}
+	if w.isNext && w.kind.shape.LacksPackages(&w.run.site.Site) && w.kind.shape.LacksPackages(&t.site.Site) {
+		return false // its own site is installing them, and the other site would only begin again
+	}
 	if t.freeSince.IsZero() {
 		return !w.isNext && t.lastStart.After(w.since) && t.site.hasRunAsMany(j)
 	}

@@ -32,8 +32,7 @@ type MoveSource interface {
 // movePlan is one call of PlanMoves.
 type movePlan struct {
 	*Queue
-	source MoveSource
-	now    time.Time
+	now time.Time
 
 	accepting    map[*kind][]*site
 	targets      map[demand][]target
@@ -41,23 +40,26 @@ type movePlan struct {
 	reads, looks int
 }
 
+// AllowMoves lets Match and PlanMoves move jobs.
+func (q *Queue) AllowMoves(source MoveSource) { q.source = source }
+
 // MayMove reports whether PlanMoves has anything to look at.
-func (q *Queue) MayMove() bool { return len(q.busy) > 0 || len(q.lastTargets) > 0 }
+func (q *Queue) MayMove() bool { return q.source != nil && (len(q.busy) > 0 || len(q.lastTargets) > 0) }
 
 // PlanMoves chooses jobs that wait in batch queues for the sites that can start them; see Recalls. It must follow Match
 // and Place, so that these sites have nothing else to take. It reports whether time alone can lead to further moves.
-func (q *Queue) PlanMoves(source MoveSource, now time.Time) (isPending bool) {
+func (q *Queue) PlanMoves(now time.Time) (isPending bool) {
 	p := movePlan{
-		Queue: q, source: source, now: now,
+		Queue: q, now: now,
 		accepting: map[*kind][]*site{}, targets: map[demand][]target{}, before: q.lastTargets,
 	}
 	q.lastTargets = map[demand][]target{}
 	q.doubtSites(now)
 
 	candidates := p.candidates()
-	slices.SortFunc(candidates, p.compareWaiters)
-	for _, w := range candidates {
-		p.tryMove(w)
+	turns := q.newTurns(candidates, now)
+	for w := turns.first(); w != nil; w = turns.first() {
+		turns.remove(w, p.tryMove(w))
 	}
 	return len(candidates) > 0 || p.reads >= maxReads || p.looks >= maxLooks
 }
@@ -65,7 +67,7 @@ func (q *Queue) PlanMoves(source MoveSource, now time.Time) (isPending bool) {
 // candidates returns the waiters that another site could start.
 func (p *movePlan) candidates() (found []*waiter) {
 	for s := range p.busy {
-		if s.isSilent(p.now) || p.now.Before(s.pausedUntil) {
+		if !s.mayReturnJobs(p.now) {
 			continue
 		}
 
@@ -82,74 +84,59 @@ func (p *movePlan) candidates() (found []*waiter) {
 	return found
 }
 
+// mayReturnJobs reports whether the site gets recalls.
+func (s *site) mayReturnJobs(now time.Time) bool {
+	return !s.isSilent(now) && !now.Before(s.pausedUntil)
+}
+
 func (p *movePlan) readJob(w *waiter) {
 	p.reads++
-	w.read = p.now
-	w.job = p.source.Movable(w.ref)
+	p.readWaiter(w, p.now)
+}
+
+func (q *Queue) readWaiter(w *waiter, now time.Time) {
+	w.read = now
+	w.job = q.source.Movable(w.ref)
 	if w.job != nil {
-		w.kind = p.kindOf(w.job.Needs)
+		w.kind = q.kindOf(w.job.Needs)
 	}
-}
-
-// compareWaiters has the order of the queue, but puts the newest attempts first: they lose the least.
-func (p *movePlan) compareWaiters(a, b *waiter) int {
-	if a.job.First != b.job.First {
-		return trueFirst(a.job.First, b.job.First)
-	}
-
-	if x, y := a.run.owner, b.run.owner; x != y {
-		at := seconds(p.now)
-		return cmp.Or(
-			cmp.Compare(x.group.rank(at, false), y.group.rank(at, false)),
-			cmp.Compare(x.rank(at, false), y.rank(at, false)),
-			cmp.Compare(x.name, y.name),
-		)
-	}
-
-	return cmp.Or(
-		trueFirst(!a.isNext, !b.isNext), // a job that is about to start gains the least
-		cmp.Compare(b.job.ownRank(), a.job.ownRank()),
-		cmp.Compare(b.run.leased, a.run.leased),
-		cmp.Compare(b.job.Place, a.job.Place),
-		cmp.Compare(b.job.ID, a.job.ID),
-	)
-}
-
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }
 
 // tryMove begins the move of a waiter, if there is a site for it.
-func (p *movePlan) tryMove(w *waiter) {
-	from := w.run.site
-	if from.leaving >= MaxMoves {
-		return
-	}
-
+func (p *movePlan) tryMove(w *waiter) (isMoving bool) {
 	to := p.bestTarget(w)
 	if to != nil && !w.read.Equal(p.now) { // the job or its owner's rights may have changed
 		p.readJob(w)
 		to = p.bestTarget(w)
 	}
-	if to == nil {
-		return
+	if to != nil {
+		p.beginMove(w, to, p.now)
 	}
+	return to != nil
+}
 
+func (q *Queue) beginMove(w *waiter, to *site, now time.Time) {
+	from := w.run.site
 	if !w.isNext {
-		from.failTrial(w, p.now)
+		from.failTrial(w, now)
 	}
-	m := &move{ref: w.ref, owner: w.job.Owner, room: w.kind.room, from: from, to: to, until: p.now.Add(ReturnWithin)}
+	m := &move{ref: w.ref, owner: w.job.Owner, room: w.kind.room, from: from, to: to, until: now.Add(ReturnWithin)}
 	if to.claimFor(&w.job.Job, w.kind) >= startsSoon {
 		m.kind = w.kind
 		m.needs = w.job.Needs
 	}
-	p.addMove(m)
+	q.addMove(m)
+	if !m.isPrivate() {
+		q.countTurn(to)
+	}
+}
+
+// hasRoomToMove reports whether a site can keep room for a waiter now.
+func (q *Queue) hasRoomToMove(w *waiter, to *site) bool {
+	if to == w.run.site || w.run.site.leaving >= MaxMoves || to.promisedFor(w.job.Owner).Slots >= MaxMoves {
+		return false
+	}
+	return to.hasOffered(&w.job.Job) && to.hasRoom(w.kind.room) && q.source.IsOffering(to.Name)
 }
 
 // bestTarget returns the site to which a waiter should move now, or nil.
@@ -162,10 +149,7 @@ func (p *movePlan) bestTarget(w *waiter) *site {
 	j := &w.job.Job
 	for _, t := range p.targetsOf(w) {
 		s := t.site
-		if s == w.run.site || s.promisedFor(j.Owner).Slots >= MaxMoves || !s.hasOffered(j) {
-			continue
-		}
-		if !t.isWorthMove(w, p.now) || !s.hasRoom(w.kind.room) || !p.source.IsOffering(s.Name) {
+		if !p.hasRoomToMove(w, s) || !t.isWorthMove(w, p.now) {
 			continue
 		}
 		if r := s.optionFor(j, w.kind); r.isBetter(best, j, w.kind) {

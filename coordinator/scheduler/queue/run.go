@@ -135,13 +135,16 @@ func (q *Queue) dropRun(job string) *run {
 
 // count adds a run to what its owner has now, or subtracts it.
 func (r *run) count(sign float64) {
+	r.owner.use.add(r.use(), sign)
+	r.owner.group.use.add(r.use(), sign)
+}
+
+func (r *run) use() use {
 	cores := r.weight()
-	now := use{cores: cores, growing: cores, since: cores * r.leased}
 	if r.full {
-		now = use{cores: cores, since: -cores * (float64(r.limit) + expected)}
+		return use{cores: cores, since: -cores * (float64(r.limit) + expected)}
 	}
-	r.owner.use.add(now, sign)
-	r.owner.group.use.add(now, sign)
+	return use{cores: cores, growing: cores, since: cores * r.leased}
 }
 
 // Return puts a job back that could not be given to its site. It is again before the jobs before which it was.

@@ -23,6 +23,8 @@ type waiter struct {
 	job  *Movable // nil: it cannot move, or has not been read
 	kind *kind
 	read time.Time
+
+	passed map[*site]time.Time // when a site first had room for the job at its turn, but took another job
 }
 
 // noteWaits replaces the waiters of a site by those that its poll lists.

@@ -90,6 +90,9 @@ func Run(mode Mode, length time.Duration, seed uint64) Result {
 func newWorld(mode Mode, seed uint64) *world {
 	w := &world{mode: mode, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), sites: newSites(), jobs: map[string]*job{}}
 	w.queue = queue.New(func(owner string) (string, int) { return owner, 1 })
+	if mode == WithMoves {
+		w.queue.AllowMoves(w)
+	}
 	w.ours.rand = rand.New(rand.NewPCG(seed, 0))
 
 	for i, s := range w.sites {
@@ -191,7 +194,7 @@ func (w *world) schedule() {
 	}
 	if w.mode == WithMoves {
 		w.grant(w.queue.Place(w.queue.EndLateMoves(w.now), w.now))
-		w.queue.PlanMoves(w, w.now)
+		w.queue.PlanMoves(w.now)
 	}
 }
 
