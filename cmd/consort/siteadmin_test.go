@@ -213,6 +213,25 @@ func TestSentFieldsAreDocumented(t *testing.T) {
 	compareNames(t, "docs/reference/site-messages.md", documented, slices.Sorted(maps.Keys(sent)))
 }
 
+// TestRequestsToSitesAreDocumented compares what coordinators can ask of an agent with the sites' security page.
+func TestRequestsToSitesAreDocumented(t *testing.T) {
+	structs := structsOf(t, filepath.Join(repository, "shared/siteapi"))
+	asked := map[string]bool{}
+	for _, name := range []string{"PollResponse", "StaysResponse", "KeptResponse"} {
+		addFields(map[string]*ast.StructType{name: structs[name]}, name, asked) // without the structs in it
+	}
+
+	_, section, _ := strings.Cut(readPage(t, "docs/sites/security.md"), "| the coordinators send |")
+	table, _, _ := strings.Cut(section, "\n\n")
+	documented := map[string]bool{}
+	for _, row := range strings.Split(table, "\n")[2:] {
+		for name := range strings.SplitSeq(strings.Split(row, "|")[2], ",") {
+			documented[strings.Trim(name, "` ")] = true
+		}
+	}
+	compareNames(t, "docs/sites/security.md", slices.Sorted(maps.Keys(documented)), slices.Sorted(maps.Keys(asked)))
+}
+
 // addFields adds the JSON names of the fields of a struct, and of the structs in it.
 func addFields(structs map[string]*ast.StructType, name string, names map[string]bool) {
 	for _, f := range structs[name].Fields.List {
