@@ -162,9 +162,6 @@ func (s *Server) stop(ctx context.Context) error {
 	if s.replica != nil {
 		errs = append(errs, s.replica.Shutdown(ctx)) // also ends the leader's work
 	}
-	if s.uploads != nil {
-		errs = append(errs, s.uploads.Close())
-	}
 	if s.gossip != nil {
 		errs = append(errs, s.gossip.Stop())
 	}

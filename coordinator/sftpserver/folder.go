@@ -39,7 +39,8 @@ const (
 	discarded
 )
 
-// attemptFolder is the folder of one attempt, with the uploaded files and their hashes.
+// attemptFolder is the folder of one attempt, with the uploaded files and their hashes. It has a file descriptor
+// only during an operation, because a folder can outlast its attempt, if that ends through another node.
 //
 // Locks are taken in this order: sealing, an upload's mu, mu. Each write checks the state while it has the lock of its
 // upload. A change of the state takes the lock of each upload once afterwards. Then all earlier writes have ended, and
@@ -55,8 +56,7 @@ type attemptFolder struct {
 	entries atomic.Int64 // files and directories that were made
 
 	mu       sync.Mutex
-	root     *os.Root // nil until openOrCreate
-	files    map[string]*upload
+	files    map[string]*upload // nil until load
 	dirs     int
 	manifest map[string]ManifestFile // of a sealed attempt
 }
@@ -65,73 +65,63 @@ func (a *attemptFolder) sealFile() string { return a.dir + sealSuffix }
 
 func (a *attemptFolder) is(s state) bool { return state(a.state.Load()) == s }
 
-// openOrCreate opens the folder, with the files of an earlier process. Later calls do nothing.
-func (a *attemptFolder) openOrCreate() error {
+// load creates the folder, or reads what an earlier process has left in it. Later calls do nothing.
+func (a *attemptFolder) load() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.is(discarded) {
 		return ErrNoLease
 	}
-	if a.root != nil {
+	if a.files != nil {
 		return nil
 	}
 
 	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return content.DiskError("make the upload directory", err)
 	}
-	root, err := os.OpenRoot(a.dir)
-	if err != nil {
-		return fmt.Errorf("open the upload directory: %w", err)
-	}
-	if err := a.scan(root); err != nil {
-		return errors.Join(err, root.Close())
-	}
-	a.root = root
-	return nil
+	return a.scan()
 }
 
-// scan reads the seal, if there is one, and lists the files. The caller holds mu.
-func (a *attemptFolder) scan(root *os.Root) error {
+// scan reads the seal, if there is one, and lists the files. After an error it has changed nothing. The caller holds mu.
+func (a *attemptFolder) scan() error {
 	manifest, err := readSeal(a.sealFile())
 	if err != nil {
 		return err
 	}
-	if manifest != nil {
-		a.manifest = manifest
-		a.state.Store(int32(sealed))
-	}
 
-	a.files = make(map[string]*upload)
-	return fs.WalkDir(root.FS(), ".", func(p string, d fs.DirEntry, err error) error {
+	files := make(map[string]*upload)
+	var dirs int
+	var bytes int64
+	err = fs.WalkDir(os.DirFS(a.dir), ".", func(p string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-			return fmt.Errorf("read the upload directory: %w", err)
+			return err
 		case p == ".":
 			return nil
 		case d.IsDir():
-			a.dirs++
+			dirs++
 			return nil
 		}
 
 		info, err := d.Info()
 		if err != nil {
-			return fmt.Errorf("read the upload directory: %w", err)
+			return err
 		}
-		a.files[p] = recoverUpload(p, info.Size())
-		a.bytes.Add(info.Size())
+		files[p] = recoverUpload(p, info.Size())
+		bytes += info.Size()
 		return nil
 	})
-}
-
-func (a *attemptFolder) close() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.root == nil {
-		return nil
+	if err != nil {
+		return fmt.Errorf("read the upload directory: %w", err)
 	}
-	err := a.root.Close()
-	a.root = nil
-	return err
+
+	a.files, a.dirs = files, dirs
+	a.bytes.Store(bytes)
+	if manifest != nil {
+		a.manifest = manifest
+		a.state.Store(int32(sealed))
+	}
+	return nil
 }
 
 // discard removes the directory and the seal. The caller holds sealing.
@@ -143,10 +133,6 @@ func (a *attemptFolder) discard(ctx context.Context) error {
 
 	for _, u := range files {
 		u.waitForWrite()
-	}
-
-	if err := a.close(); err != nil {
-		return fmt.Errorf("close the upload directory: %w", err)
 	}
 
 	if err := ctx.Err(); err != nil {
@@ -164,12 +150,12 @@ func (a *attemptFolder) discard(ctx context.Context) error {
 	return nil
 }
 
-// checkOpenAndWritable is checkWritable for changes of names, which also need the open folder. The caller holds mu.
-func (a *attemptFolder) checkOpenAndWritable() error {
-	if a.root == nil {
-		return ErrNoLease
+// openToChange opens the folder if files and names can change now. The caller holds mu, and closes the folder.
+func (a *attemptFolder) openToChange() (*os.Root, error) {
+	if err := a.checkWritable(); err != nil {
+		return nil, err
 	}
-	return a.checkWritable()
+	return os.OpenRoot(a.dir)
 }
 
 // checkWritable returns an error if files and names cannot change now.
@@ -214,16 +200,18 @@ func (a *attemptFolder) open(rel string, l Lease, truncate, exclusive bool) (*up
 func (a *attemptFolder) openFile(rel string, l Lease, exclusive bool) (*upload, *os.File, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.checkOpenAndWritable(); err != nil {
+	root, err := a.openToChange()
+	if err != nil {
 		return nil, nil, err
 	}
+	defer root.Close()
 
 	u := a.files[rel]
 	if u != nil {
 		if exclusive {
 			return nil, nil, fs.ErrExist
 		}
-		f, err := a.root.OpenFile(rel, os.O_RDWR, 0)
+		f, err := root.OpenFile(rel, os.O_RDWR, 0)
 		return u, f, err
 	}
 
@@ -233,7 +221,7 @@ func (a *attemptFolder) openFile(rel string, l Lease, exclusive bool) (*upload, 
 	if err := a.count(l, a.bytes.Load(), 1); err != nil {
 		return nil, nil, err
 	}
-	f, err := a.root.OpenFile(rel, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := root.OpenFile(rel, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -246,28 +234,32 @@ func (a *attemptFolder) openFile(rel string, l Lease, exclusive bool) (*upload, 
 func (a *attemptFolder) reopen(u *upload) (*os.File, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.checkOpenAndWritable(); err != nil {
+	root, err := a.openToChange()
+	if err != nil {
 		return nil, err
 	}
+	defer root.Close()
 	if u.removed.Load() {
 		return nil, fs.ErrNotExist
 	}
-	return a.root.OpenFile(u.rel, os.O_RDWR, 0)
+	return root.OpenFile(u.rel, os.O_RDWR, 0)
 }
 
 func (a *attemptFolder) mkdir(rel string, l Lease) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.checkOpenAndWritable(); err != nil {
+	root, err := a.openToChange()
+	if err != nil {
 		return err
 	}
+	defer root.Close()
 	if l.MaxFiles > 0 && a.dirs >= l.MaxFiles {
 		return fmt.Errorf("%d directories: %w", a.dirs, errLeaseLimit)
 	}
 	if err := a.count(l, a.bytes.Load(), 1); err != nil {
 		return err
 	}
-	if err := a.root.Mkdir(rel, 0o700); err != nil {
+	if err := root.Mkdir(rel, 0o700); err != nil {
 		a.entries.Add(-1)
 		return err
 	}
@@ -279,14 +271,16 @@ func (a *attemptFolder) mkdir(rel string, l Lease) error {
 func (a *attemptFolder) remove(rel string, isDir bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.checkOpenAndWritable(); err != nil {
+	root, err := a.openToChange()
+	if err != nil {
 		return err
 	}
+	defer root.Close()
 	u := a.files[rel]
 	if isFile := u != nil; isFile == isDir {
 		return fs.ErrInvalid
 	}
-	if err := a.root.Remove(rel); err != nil {
+	if err := root.Remove(rel); err != nil {
 		return err
 	}
 	if isDir {
@@ -301,9 +295,11 @@ func (a *attemptFolder) remove(rel string, isDir bool) error {
 func (a *attemptFolder) rename(from, to string, replace bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.checkOpenAndWritable(); err != nil {
+	root, err := a.openToChange()
+	if err != nil {
 		return err
 	}
+	defer root.Close()
 
 	u, old := a.files[from], a.files[to]
 	switch {
@@ -315,7 +311,7 @@ func (a *attemptFolder) rename(from, to string, replace bool) error {
 		return fs.ErrExist
 	}
 
-	if err := a.root.Rename(from, to); err != nil {
+	if err := root.Rename(from, to); err != nil {
 		return err
 	}
 
@@ -342,21 +338,32 @@ func (a *attemptFolder) stat(rel string) (fs.FileInfo, error) {
 	if rel == "" {
 		rel = "."
 	}
-	root, err := a.currentRoot()
+	root, err := a.openToRead()
 	if err != nil {
 		return nil, err
 	}
+	defer root.Close()
 	return root.Lstat(rel)
 }
 
-// currentRoot returns the open folder. It fails if the attempt was discarded.
-func (a *attemptFolder) currentRoot() (*os.Root, error) {
+// openToRead opens the folder, unless the attempt was discarded. The caller closes it.
+func (a *attemptFolder) openToRead() (*os.Root, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.root == nil {
+	if a.is(discarded) {
 		return nil, ErrNoLease
 	}
-	return a.root, nil
+	return os.OpenRoot(a.dir)
+}
+
+// openEntry opens a file or directory for reading.
+func (a *attemptFolder) openEntry(rel string) (*os.File, error) {
+	root, err := a.openToRead()
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return root.Open(rel)
 }
 
 // count calls Lease.Count. An empty file or a directory takes room, too.

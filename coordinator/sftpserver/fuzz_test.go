@@ -171,7 +171,6 @@ func FuzzSFTP(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer us.Close()
 		srv := &Server{cfg: ServerConfig{Uploads: us, Logger: log, MaxHandles: 8, RecheckLease: time.Second}}
 		s := &session{server: srv, site: "here", ctx: t.Context(), log: log}
 		channel := newHandleFilter(&lockstep{rest: b, answered: make(chan struct{}, 1)})

@@ -89,7 +89,6 @@ func (w *world) start() {
 		if took := time.Since(begin); took > time.Minute {
 			w.t.Errorf("stopping took %v", took)
 		}
-		check(w.t, w.uploads.Close())
 	})
 }
 

@@ -215,14 +215,10 @@ func (a *attemptFolder) verifyFile(ctx context.Context, m ManifestFile) (*Proble
 	if u == nil {
 		return &Problem{Path: m.Path, Kind: Missing, Want: m.SHA256}, nil
 	}
-	root, err := a.currentRoot()
-	if err != nil {
-		return nil, err
-	}
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	f, err := root.Open(m.Path)
+	f, err := a.openEntry(m.Path)
 	if err != nil {
 		return nil, fmt.Errorf("open an uploaded file: %w", err)
 	}

@@ -343,36 +343,32 @@ func (parentDir) Sys() any           { return nil }
 
 // lister reads a directory in parts, so that a large one needs little memory.
 type lister struct {
-	s    *session
-	root *os.Root
-	rel  string
-	dir  *os.File
+	s      *session
+	folder *attemptFolder
+	rel    string
+	dir    *os.File
 }
 
 func (s *session) newLister(a *attemptFolder, rel string) (sftp.ListerAt, error) {
 	if rel == "" {
 		rel = "."
 	}
-	root, err := a.currentRoot()
-	if err != nil {
-		return nil, err
-	}
 	if err := s.takeHandle(); err != nil {
 		return nil, err
 	}
-	dir, err := root.Open(rel)
+	dir, err := a.openEntry(rel)
 	if err != nil {
 		s.handles.Add(-1)
 		return nil, err
 	}
-	return &lister{s: s, root: root, rel: rel, dir: dir}, nil
+	return &lister{s: s, folder: a, rel: rel, dir: dir}, nil
 }
 
 func (l *lister) ListAt(dst []os.FileInfo, _ int64) (int, error) {
 	entries, err := l.dir.ReadDir(len(dst))
 	n := 0
 	for _, e := range entries {
-		if info, err := l.root.Lstat(path.Join(l.rel, e.Name())); err == nil { // otherwise it was removed meanwhile
+		if info, err := l.folder.stat(path.Join(l.rel, e.Name())); err == nil { // otherwise it was removed meanwhile
 			dst[n] = info
 			n++
 		}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -496,6 +497,25 @@ func TestSealAfterCrash(t *testing.T) {
 	check(t, w.uploads.Discard(t.Context(), job, 1))
 	if _, err := os.Stat(seal + ".tmp"); !os.IsNotExist(err) {
 		t.Errorf("left: %v", err)
+	}
+}
+
+// TestNothingIsLeft: a crash leaves no folder behind, and an upload that cannot be removed holds up no other one.
+func TestNothingIsLeft(t *testing.T) {
+	w := newWorld(t)
+	incoming := filepath.Join(w.dir, "incoming")
+	jobs := []string{w.lease("here", 1), w.lease("here", 1), w.lease("here", 1)}
+	slices.Sort(jobs)
+	check(t, os.MkdirAll(filepath.Join(incoming, jobs[0], "1.seal", "in-the-way"), 0o700))
+	check(t, os.MkdirAll(filepath.Join(incoming, jobs[1], "1"), 0o700))
+	check(t, os.MkdirAll(filepath.Join(incoming, jobs[2]), 0o700))
+	w.restart()
+
+	if err := w.uploads.DiscardExcept(t.Context(), func(string, uint64) bool { return false }); err == nil {
+		t.Error("got no error, want one for the seal that cannot be removed")
+	}
+	if left, err := os.ReadDir(incoming); err != nil || len(left) != 1 {
+		t.Errorf("left: %v, %v; want only %s", left, err, jobs[0])
 	}
 }
 

@@ -83,19 +83,24 @@ func New(store *content.Store, dir string, leases Leases, logger *slog.Logger) (
 	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil {
 		return nil, err
 	}
+	if err := removeEmptyFolders(dir); err != nil {
+		return nil, err
+	}
 	return &Uploads{store: store, dir: dir, leases: leases, log: logger, folders: make(map[attemptID]*attemptFolder)}, nil
 }
 
-// Close closes the open folders. Uploads stay on disk, and can resume in the next process.
-func (us *Uploads) Close() error {
-	us.mu.Lock()
-	defer us.mu.Unlock()
-	var errs []error
-	for id, a := range us.folders {
-		errs = append(errs, a.close())
-		delete(us.folders, id)
+// removeEmptyFolders removes the folders of jobs without an attempt, which a crash can leave.
+func removeEmptyFolders(dir string) error {
+	jobs, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("list uploads: %w", err)
 	}
-	return errors.Join(errs...)
+	for _, j := range jobs {
+		if ids.ValidJob(j.Name()) {
+			_ = os.Remove(filepath.Join(dir, j.Name())) // it fails if the folder is not empty
+		}
+	}
+	return nil
 }
 
 // leasedFolder returns the folder of an attempt if the site has its lease.
@@ -120,7 +125,7 @@ func (us *Uploads) folder(id attemptID) (*attemptFolder, error) {
 		us.folders[id] = a
 	}
 	us.mu.Unlock()
-	return a, a.openOrCreate()
+	return a, a.load()
 }
 
 // Offset returns where the upload of a file can resume: after its first bytes without a gap. It also returns their
@@ -141,11 +146,7 @@ func (us *Uploads) Offset(ctx context.Context, job string, epoch uint64, path st
 	if u == nil {
 		return 0, newPrefixHash().hex(), nil
 	}
-	root, err := a.currentRoot()
-	if err != nil {
-		return 0, "", err
-	}
-	return u.verifiedPrefix(ctx, root, path)
+	return u.verifiedPrefix(ctx, a, path)
 }
 
 // OpenUnsealed opens an uploaded file that does not go into the store. The caller must check its hash.
@@ -224,23 +225,29 @@ func (us *Uploads) Discard(ctx context.Context, job string, epoch uint64) error 
 	return err
 }
 
-// DiscardExcept discards all attempts on disk except those for which keep returns true.
+// DiscardExcept discards all attempts on disk except those for which keep returns true. It has listed them all before
+// it calls keep. An attempt that cannot be discarded does not hold up the others; the first error is returned.
 func (us *Uploads) DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error {
 	found, err := us.listOnDisk()
 	if err != nil {
 		return err
 	}
+
+	var firstErr error
 	for _, id := range found {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if keep(id.job, id.epoch) {
 			continue
 		}
 		us.log.DebugContext(ctx, "deleting the uploaded files of an attempt that may no longer deliver results",
 			"job", id.job, "epoch", id.epoch)
-		if err := us.Discard(ctx, id.job, id.epoch); err != nil {
-			return err
+		if err := us.Discard(ctx, id.job, id.epoch); firstErr == nil {
+			firstErr = err
 		}
 	}
-	return nil
+	return firstErr
 }
 
 // SealedFiles returns the SHA-256 of the files in the seals of all attempts for which keep returns true. These files

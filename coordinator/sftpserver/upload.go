@@ -183,11 +183,11 @@ func (u *upload) reset(a *attemptFolder, f *os.File) error {
 }
 
 // verifiedPrefix returns the number of bytes without a gap, and their SHA-256.
-func (u *upload) verifiedPrefix(ctx context.Context, root *os.Root, rel string) (int64, string, error) {
+func (u *upload) verifiedPrefix(ctx context.Context, a *attemptFolder, rel string) (int64, string, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.prefix.contiguous() > u.prefix.hashed {
-		f, err := root.Open(rel)
+		f, err := a.openEntry(rel)
 		if err != nil {
 			return 0, "", fmt.Errorf("open an uploaded file: %w", err)
 		}
