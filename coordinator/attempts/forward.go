@@ -10,12 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/peer"
 	"consort/coordinator/sftpserver"
-	"consort/coordinator/state"
-	"consort/shared/retry"
 )
 
 // ErrUploadAway means that the node with the files of an upload cannot continue it. The site sends them to another one.
@@ -26,8 +23,7 @@ const (
 	signEvery  = 2 * time.Second
 	maxSilence = 20 * time.Second
 	// sendTimeout limits the sending of a forwarded call, and of its answer.
-	sendTimeout  = 2 * time.Minute
-	discardEvery = 30 * time.Second
+	sendTimeout = 2 * time.Minute
 )
 
 // keptErrors keep their identity between nodes, by these permanent names. All others become ErrUploadAway.
@@ -150,35 +146,4 @@ func (c timedConn) Read(p []byte) (int, error) {
 func (c timedConn) Write(p []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(sendTimeout))
 	return c.Conn.Write(p)
-}
-
-// DiscardEnded removes the uploads of attempts that have ended through other nodes, until ctx ends. Each has an open
-// folder, so they cannot wait for housekeeping.
-func (s *Service) DiscardEnded(ctx context.Context) {
-	for retry.Sleep(ctx, discardEvery) == nil {
-		err := s.cfg.Uploads.DiscardExcept(ctx, func(job string, epoch uint64) bool { return !s.hasEnded(ctx, job, epoch) })
-		if err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("cannot delete the uploaded files of attempts that have ended", "error", err)
-		}
-	}
-}
-
-// hasEnded reports whether an attempt has certainly ended.
-func (s *Service) hasEnded(ctx context.Context, job string, epoch uint64) bool {
-	if epoch >= command.FirstSnapshotUpload {
-		return false // package running deletes it
-	}
-	if isStayUpload(epoch) {
-		_, err := s.wantedStay(ctx, Attempt{Job: job, Epoch: epoch})
-		return errors.Is(err, command.ErrStale)
-	}
-	var attempt *state.Attempt
-	err := s.read(ctx, func(v *state.View) (err error) {
-		attempt, err = v.Attempt(job, epoch)
-		return err
-	})
-	if err == nil {
-		_, _, err = s.openAttempt(ctx, Attempt{attempt.Site, job, epoch})
-	}
-	return errors.Is(err, command.ErrStale) || errors.Is(err, command.ErrNotFound)
 }

@@ -41,7 +41,7 @@ func (s *Service) wantedStay(ctx context.Context, a Attempt) (stay state.Staying
 	if err = s.viewLocal(find); err != nil { // the seal is checked again when it is recorded
 		err = s.read(ctx, find)
 	}
-	if errors.Is(err, command.ErrNotFound) || err == nil && a.Site != "" && stay.Site != a.Site {
+	if errors.Is(err, command.ErrNotFound) || err == nil && stay.Site != a.Site {
 		return stay, command.ErrStale
 	}
 	return stay, err
