@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"runtime"
+	"runtime/metrics"
 	"slices"
 	"strings"
 	"time"
@@ -57,6 +59,8 @@ func WriteMetrics(path string, s *Status, freeBytes map[string]int64) error {
 	gauge("free_slots", "Number of further jobs that the site can take now.", int64(s.FreeSlots))
 	gauges("jobs", "Jobs at the site.", "stage", stages)
 	gauges("disk_free_bytes", "Free disk space in each of the agent's directories.", "folder", freeBytes)
+	gauge("goroutines", "Number of goroutines in the agent.", int64(runtime.NumGoroutine()))
+	gauge("heap_bytes", "Memory that the agent's data used at the last garbage collection.", liveHeap())
 
 	// The exporter reads only *.prom, so it never sees half a file.
 	if err := os.WriteFile(path+".new", []byte(text.String()), 0o600); err != nil {
@@ -66,6 +70,12 @@ func WriteMetrics(path string, s *Status, freeBytes map[string]int64) error {
 		return err
 	}
 	return os.Rename(path+".new", path)
+}
+
+func liveHeap() int64 {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64())
 }
 
 func seconds(t time.Time) int64 { return max(0, t.Unix()) }
