@@ -8,7 +8,7 @@ SOAKTIME ?= 30m
 # Each part is a target, so that "make -k soak" continues after a failure, and one part can be repeated. ARGS are
 # further flags of go test.
 SOAKS := $(addprefix soak-,cluster model kills race race-programs mass coordinator release manual packages batch faults)
-SOAKS += $(addprefix soak-,history memory ways moves nfs sites browser upgrades world reads habits scripts clients)
+SOAKS += $(addprefix soak-,history memory ways moves nfs sites browser upgrades world reads habits scripts clients steady)
 SOAK      = CONSORT_SLOW=1 CGO_ENABLED=0 $(TESTRUN) go test -count 1 -vet off -v -timeout 3h
 SOAKWORLD = $(SOAK) ./cmd/consort/worldtest -soak -seed $(SEED)
 .PHONY: soak soak-changed $(SOAKS)
@@ -23,6 +23,7 @@ WORLD_KILLS    := Kill
 WORLD_FAULTS   := TestFaults$$|TestUntidyCodes
 WORLD_HISTORY  := TestHistory|TestManyAgents
 WORLD_MEMORY   := TestMemoryCap
+WORLD_STEADY   := TestSteadyLoad
 WORLD_WAYS     := TestWaysAgree
 WORLD_MOVES    := TestMoves|TestStartDuringMove|TestFreeSiteTakesJobsWithPackages
 WORLD_NFS      := NFS
@@ -30,7 +31,7 @@ WORLD_SITES    := TestSlurms|TestCutUpload|TestRebound
 WORLD_BROWSER  := TestBrowser|TestPortalOfOpus
 WORLD_UPGRADES := TestReleases|TestStudyOfTwoDays
 WORLD_CLIENTS  := TestKeycloak|TestSchemathesis|TestGenerated
-WORLD_LARGE    := $(WORLD_FAULTS)|$(WORLD_HISTORY)|$(WORLD_MEMORY)|$(WORLD_WAYS)|$(WORLD_NFS)|$(WORLD_SITES)
+WORLD_LARGE    := $(WORLD_FAULTS)|$(WORLD_HISTORY)|$(WORLD_MEMORY)|$(WORLD_STEADY)|$(WORLD_WAYS)|$(WORLD_NFS)|$(WORLD_SITES)
 
 soak: $(SOAKS) ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; hours
 
@@ -73,6 +74,8 @@ soak-history:
 soak-memory:
 	$(SOAKWORLD) -run '$(WORLD_MEMORY)' $(ARGS)
 	$(SOAK) -run TestFormatsMemory ./shared/prov -soak $(ARGS)
+soak-steady:
+	$(SOAKWORLD) -run '$(WORLD_STEADY)' $(ARGS)
 soak-ways:
 	$(SOAKWORLD) -run '$(WORLD_WAYS)' -skip '$(WORLD_NFS)' $(ARGS)
 soak-moves:

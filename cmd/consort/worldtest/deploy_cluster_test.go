@@ -31,9 +31,15 @@ type clusterWorld struct {
 
 type clusterNode struct {
 	*process
-	config, data string
-	farURL       string
+	config, data  string
+	farURL        string
+	peer, metrics string // addresses
 }
+
+const (
+	clusterSlots = 4            // of each agent
+	agentMetrics = "agent.prom" // in the folder of each agent
+)
 
 func newClusterWorld(t *testing.T) *clusterWorld {
 	base := newWorld(t)
@@ -51,13 +57,15 @@ func newClusterWorld(t *testing.T) *clusterWorld {
 		}
 		n.data = filepath.Join(base.dir, fmt.Sprint("node", i))
 		n.config, n.farURL = n.data+".toml", "http://"+farHTTP
+		n.peer, n.metrics = testenv.ReserveAddress(t), testenv.ReserveAddress(t)
 		writeFile(t, n.config, fmt.Sprintf(`data = %q
 http = %q
 sftp = %q
 public_sftp = %q
+metrics = %q
 token = [{ name = "operator", sha256 = %q, operator = true }]
 cluster = { peer = %q, url = %q }
-`, n.data, http, sftp, farSFTP, auth.HashToken(operatorToken), testenv.ReserveAddress(t), n.farURL))
+`, n.data, http, sftp, farSFTP, n.metrics, auth.HashToken(operatorToken), n.peer, n.farURL))
 		if i == 0 {
 			base.url = "http://" + http
 		}
@@ -123,7 +131,8 @@ func (w *clusterWorld) addAgent(name string, node int, moreCodes ...string) {
 	}
 	done, err := agent.Enrol(w.Context(), agent.EnrolConfig{
 		Server: w.nodes[node].farURL, Token: invitation.Token, Version: "test",
-		Dir: filepath.Join(w.dir, name), Work: filepath.Join(w.dir, name+"-work"), Batch: agent.Batch{Slots: 4, Cores: 4},
+		Dir: filepath.Join(w.dir, name), Work: filepath.Join(w.dir, name+"-work"),
+		Batch: agent.Batch{Slots: clusterSlots, Cores: clusterSlots},
 	})
 	if err != nil {
 		w.Fatal(err)
@@ -134,6 +143,13 @@ func (w *clusterWorld) addAgent(name string, node int, moreCodes ...string) {
 	}
 	p.Stay = &policy.Stay{MaxSize: config.GiB}
 	writePolicy(w, done.PolicyFile, &p)
+
+	settings := filepath.Join(w.dir, name, "agent.toml")
+	text, err := os.ReadFile(settings)
+	if err != nil {
+		w.Fatal(err)
+	}
+	writeFile(w, settings, fmt.Sprintf("metrics_file = %q\n%s", agentMetrics, text))
 	w.startAgent(name)
 }
 
