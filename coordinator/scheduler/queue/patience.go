@@ -80,7 +80,7 @@ func (w *waiter) costAt(to *site) (cost time.Duration) {
 		cost = max(cost, time.Duration(seconds(w.since)-w.run.leased)*time.Second)
 	}
 
-	if to.readiness(w.kind) < from.readiness(w.kind) {
+	if w.kind.shape.LacksPackages(&to.Site) && !w.kind.shape.LacksPackages(&from.Site) {
 		cost += installTime
 	}
 	if w.kind.shape.DataAt(&to.Site) < w.kind.shape.DataAt(&from.Site) {
