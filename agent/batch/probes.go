@@ -6,7 +6,8 @@ import _ "embed"
 const (
 	ReadProbe  = "probe-read"
 	CopyProbe  = "probe-copy"
-	ProbedFile = "probed" // the wrapper's copy of CopyProbe
+	ProbedFile = "probed"      // the wrapper's copy of CopyProbe
+	ProbedType = "probed-type" // the type in statfs(2) that the directory has on the compute node, in hexadecimal
 )
 
 // ProbesScript defines the shell function use_probes, for the directory $dir.

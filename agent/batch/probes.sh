@@ -4,5 +4,6 @@
 use_probes() {
 	[ -f "$dir/probe-read" ] && [ -f "$dir/probe-copy" ] || return 0
 	read -r _ <"$dir/probe-read"
+	stat -f -c %t "$dir" >"$dir/probed-type"
 	cp --reflink=auto "$dir/probe-copy" "$dir/probed" || cp "$dir/probe-copy" "$dir/probed" || rm -f "$dir/probed"
 } 2>/dev/null

@@ -48,7 +48,7 @@ func (h Held) Release() {
 
 // hold prefers the newest files, among which are the outputs of earlier runs.
 func (m *marker) hold(files []markedFile) Held {
-	if !m.isLocal { // NFS renames an open file instead of removing it
+	if !m.system.isLocal() { // NFS renames an open file instead of removing it
 		return nil
 	}
 

@@ -40,7 +40,7 @@ type Marks struct {
 func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) (*Marks, Held) {
 	m := marker{tree: newTree(root)}
 	defer m.close()
-	m.learnFileSystem()
+	m.system = m.fileSystem()
 
 	marks := &Marks{Files: make([]markedFile, len(files))}
 	for i, f := range files {
@@ -55,25 +55,7 @@ func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) (*M
 
 type marker struct {
 	*tree
-	isLocal     bool // reads from the page cache change access times too
-	takesSpares bool
-}
-
-func (m *marker) learnFileSystem() {
-	const zfsMagic = 0x2fc12fc1
-
-	var system unix.Statfs_t
-	dir, err := m.enter(".")
-	if err != nil || unix.Fstatfs(dir, &system) != nil {
-		return
-	}
-	switch uint32(system.Type) {
-	case unix.EXT4_SUPER_MAGIC, unix.TMPFS_MAGIC:
-		m.isLocal = true
-		m.takesSpares = true
-	case unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, zfsMagic:
-		m.isLocal = true
-	}
+	system fileSystem
 }
 
 func (m *marker) mark(f File) markedFile {
@@ -88,10 +70,10 @@ func (m *marker) mark(f File) markedFile {
 		return marked
 	}
 
-	if !m.isLocal && withFile(dir, name, unix.O_RDONLY, dropCache) != nil {
+	if !m.system.isLocal() && withFile(dir, name, unix.O_RDONLY, dropCache) != nil {
 		marked.MayBeCached = true
 	}
-	if m.takesSpares && placed.Size > 0 {
+	if m.system.takesSpares() && placed.Size > 0 {
 		marked.HasSpare = withFile(dir, name, unix.O_WRONLY, addSpareBlock) == nil
 	}
 

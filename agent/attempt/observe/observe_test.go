@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"consort/agent/batch"
 	"consort/shared/script"
 	"consort/shared/testenv"
@@ -159,6 +161,9 @@ func TestProbes(t *testing.T) {
 		return j.run("cat read; " + lines)
 	}
 	wantReport(t, after("use_probes"), "", yes, yes, no)
+	wantReport(t, after("use_probes; echo 6969 >probed-type"), "", yes, yes, no)
+	wantReport(t, after("use_probes; echo bd00bd0 >probed-type"), "neither local", yes, yes, maybe)
+	wantReport(t, after("use_probes; rm probed-type"), "neither local", yes, yes, maybe)
 	wantReport(t, after(""), "ended before", yes, yes, maybe)
 	wantReport(t, after("use_probes; cat probe-unread"), "backup", yes, maybe, maybe)
 	wantReport(t, after("use_probes; rm probe-read"), "were deleted", yes, maybe, maybe)
@@ -205,4 +210,32 @@ func TestAttemptsAddUp(t *testing.T) {
 	wantReport(t, report, "", yes, yes, no)
 	report.Add(Report{})
 	wantReport(t, report, "not known", yes, yes, maybe)
+}
+
+// mountFUSE shows a directory at a second place through FUSE.
+func mountFUSE(t *testing.T, dir string) string {
+	testenv.Need(t, "bindfs")
+	if os.Getuid() != 0 {
+		testenv.Skip(t, "needs root")
+	}
+	view := t.TempDir()
+	if out, err := exec.Command("bindfs", dir, view).CombinedOutput(); err != nil {
+		testenv.Skip(t, "needs FUSE: "+string(out))
+	}
+	t.Cleanup(func() { must(t, unix.Unmount(view, unix.MNT_DETACH)) })
+	return view
+}
+
+// bindfs passes reads on to its disk, so the probes alone find nothing wrong.
+func TestOtherFileSystems(t *testing.T) {
+	needExactTimes(t)
+	for _, onFUSE := range []string{"agent", "node"} {
+		t.Run(onFUSE, func(t *testing.T) {
+			disk := t.TempDir()
+			views := map[string]string{"agent": disk, "node": disk}
+			views[onFUSE] = mountFUSE(t, disk)
+			j := newJob(t, views["agent"], File{Path: "read"}, File{Path: "unread"})
+			wantReport(t, j.run("cd "+views["node"]+"; cat read; use_probes"), "neither local nor NFS", yes, maybe)
+		})
+	}
 }

@@ -55,12 +55,15 @@ func (p probes) check(t *tree) (problem string, isDisturbed bool) {
 		isAccessed[probe] = after.Accessed != probe.Before.Accessed
 	}
 
-	_, err := t.stat(path.Join(path.Dir(p.Read.Path), batch.ProbedFile))
+	dir := path.Dir(p.Read.Path)
+	_, err := t.stat(path.Join(dir, batch.ProbedFile))
 	switch {
 	case isAccessed[p.Unread]:
 		return "another program at the site, such as a backup, has read the job's files", true
 	case err != nil:
 		return "the job ended before the site could test access times", false
+	case !t.fileSystem().provesUnread(), !t.reportedFileSystem(path.Join(dir, batch.ProbedType)).provesUnread():
+		return "the file system is neither local nor NFS, so its access times may miss reads", false
 	case !isAccessed[p.Read]:
 		return "the file system does not record access times", false
 	case !isAccessed[p.Copied]:
