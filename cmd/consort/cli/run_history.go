@@ -273,6 +273,7 @@ func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *us
 		step.Inputs.Observe(job)
 	default:
 		step.Inputs.Unobserved = "some rows have run an earlier version of the script"
+		step.Inputs.IsWhole = false
 	}
 	return nil
 }

@@ -154,3 +154,20 @@ func refusedSources(u *user) {
 		u.ok("consort run -q --token-file ~/.local/state/consort/dev/coordinator/owner-token --server "+proxy.URL+" echo it ran", "it ran", warning)
 	}
 }
+
+func TestStatusWithUnknownReads(t *testing.T) {
+	needTracing(t)
+	t.Parallel()
+	u := newSiteOwner(t)
+	u.ok("mkdir ~/jobs")
+	u.enrolOwnSite("--batch local --work ~/jobs/work")
+	u.startOwnSite("unshare -m sh -ec 'mount -t tmpfs -o noatime,size=20G tmpfs ~/jobs; exec " + runOwnAgent + "'")
+
+	const run = "consort run -q --memory 200MiB "
+	u.ok(`mkdir data; echo 1 >data/a.dat; echo n >notes.md
+		echo 'sort -r data/*.dat >fit.txt' >fit.sh; echo 'cat fit.txt >plot.txt' >plot.sh`)
+	u.ok(run+"fit.sh; "+run+"plot.sh; consort status --check", "up to date")
+	u.ok("consort prov show plot.txt", "reads were not observed")
+	u.update("echo m >notes.md", "unknown: notes.md has changed")
+	u.update("echo 2 >data/b.dat", "data/b.dat is new")
+}

@@ -47,7 +47,7 @@ func (s *Step) KeepNew(earlier *Inputs) {
 	named := s.Named()
 	isSearched := map[string]bool{}
 	for path, f := range earlier.Files {
-		if f.IsReadData() && !f.IsOfRow && !named[path] {
+		if earlier.IsUsedData(f) && !f.IsOfRow && !named[path] {
 			isSearched[Family(path)] = true
 		}
 	}

@@ -20,6 +20,8 @@ type Inputs struct {
 	Series     []Series            `json:"series,omitempty"`
 	Index      script.Index        `json:"index,omitempty"`      // with local paths; only until the delivery
 	Unobserved string              `json:"unobserved,omitempty"` // why the reads are unknown
+	// IsWhole means that Files and Present cover all that the step may have read, even if its reads are unknown.
+	IsWhole bool `json:"isWhole,omitempty"`
 	// HasVersions means that some rows of a sweep have run an earlier version of the script.
 	HasVersions bool `json:"hasVersions,omitempty"`
 
@@ -50,6 +52,9 @@ type Input struct {
 
 // IsReadData reports whether the file is data that the job has certainly read.
 func (f Input) IsReadData() bool { return f.IsData && f.Access == script.Read }
+
+// IsUsedData reports whether files like f would be new data for the step. If its reads are unknown, all data counts.
+func (in *Inputs) IsUsedData(f Input) bool { return f.IsReadData() || f.IsData && in.Unobserved != "" }
 
 // Link notes which job has produced an input. resolved is its path without links.
 func (r *Record) Link(f *Input, made Product, path, resolved string) {
@@ -102,6 +107,7 @@ func (in *Inputs) addReport(encoded []byte, problem string) {
 // Inherit adds what the rows have read that a sweep keeps from an earlier command.
 func (in *Inputs) Inherit(earlier *Inputs) {
 	in.Unobserved = cmp.Or(in.Unobserved, earlier.Unobserved)
+	in.IsWhole = in.IsWhole && earlier.IsWhole
 	for path, old := range earlier.Files {
 		f, isReceived := in.Files[path]
 		switch {
@@ -138,7 +144,7 @@ func (in *Inputs) Narrow() {
 
 	isRead := map[string]bool{}
 	for path, f := range in.Files {
-		if f.IsReadData() {
+		if in.IsUsedData(f) {
 			isRead[Family(path)] = true
 		}
 	}

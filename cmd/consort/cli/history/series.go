@@ -42,7 +42,7 @@ func (s Series) NewDirs() (dirs []string) {
 func (s *Step) findSeries() (all []Series) {
 	byPattern := map[string]*Series{}
 	for path, f := range s.Inputs.Files {
-		if !f.IsReadData() || f.Writers != nil {
+		if !s.Inputs.IsUsedData(f) || f.Writers != nil {
 			continue
 		}
 		for dir := filepath.Dir(path); dir != filepath.Dir(dir) && !IsWithin(s.Dir, dir); dir = filepath.Dir(dir) {

@@ -114,6 +114,7 @@ func (r *Record) LoadInputs(s *Step) *Inputs {
 	})
 	if err != nil {
 		s.Inputs.Unobserved = err.Error()
+		s.Inputs.IsWhole = false
 	}
 	return s.Inputs
 }

@@ -88,7 +88,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	case s.HasFailed:
 		t.outdate(Failed, "job "+s.ID+" has not completed")
 	}
-	if s.Inputs.Unobserved != "" {
+	if s.Inputs.Unobserved != "" && !s.Inputs.IsWhole {
 		t.find(Unknown, "reads were not observed: "+s.Inputs.Unobserved)
 	}
 	if s.UsesSite != "" {

@@ -38,6 +38,7 @@ func TestEarlierRuns(t *testing.T) {
 		{fit + "plot:B <chain >B; fit:B >chain; plot:B <chain >B", "chain has changed", "plot:A"},
 		{nights + "edit raw/3/b.dat", "[out] up to date", ""},
 		{nights + "edit raw/3/a.dat", "may be out of date: raw/3/a.dat is new", "f"},
+		{"f ?notes >out !blind !partial", "unknown: reads were not observed", ""},
 		{"f ?notes >out !blind; edit notes", "unknown: notes has changed", "f"},
 	} {
 		w := newWorld(t)

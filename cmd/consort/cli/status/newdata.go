@@ -23,7 +23,7 @@ func (p *Project) findNewData(t *task) {
 	families := map[string][]input{}
 	products := map[string][]input{} // by script and type
 	for _, in := range t.inputs {
-		if !in.IsReadData() {
+		if !t.done.Inputs.IsUsedData(in.Input) {
 			continue
 		}
 		families[history.Family(in.path)] = append(families[history.Family(in.path)], in)

@@ -38,7 +38,8 @@ func (w *world) write(path string) {
 	}
 }
 
-// do plays events: "edit FILE", "rm FILE", or a script with what it does: <read ?maybe >write -remove !fail !blind !detach.
+// do plays events: "edit FILE", "rm FILE", or a script with what it does: <read ?maybe >write -remove !fail !blind !detach
+// !partial.
 func (w *world) do(events string) {
 	for event := range strings.SplitSeq(events, ";") {
 		switch words := strings.Fields(event); words[0] {
@@ -54,7 +55,7 @@ func (w *world) do(events string) {
 
 func (w *world) run(name string, actions []string) {
 	w.clock++
-	in := &history.Inputs{Files: map[string]history.Input{}, Present: history.Families(w.dir)}
+	in := &history.Inputs{Files: map[string]history.Input{}, Present: history.Families(w.dir), IsWhole: true}
 	s := &history.Step{
 		Name: fmt.Sprint(w.clock), ID: "j1", Kind: history.Run, Dir: w.dir, Words: []string{name}, IsDelivered: true,
 		First: time.Now(), Started: time.Now(), Inputs: in, Outputs: map[string]history.Output{},
@@ -70,6 +71,8 @@ func (w *world) run(name string, actions []string) {
 			s.HasFailed = true
 		case "!blind":
 			in.Unobserved = "noatime"
+		case "!partial":
+			in.IsWhole = false
 		case "!detach":
 			s.IsDelivered = false
 		default:
@@ -144,6 +147,10 @@ func TestStatesAndCommands(t *testing.T) {
 		{"plot <chain >fig; fit <model >chain; edit model", "[fig] out of date", "fit plot"},
 		{"fit ?empty >chain; edit empty", "[chain] may be out of date", "fit"},
 		{"fit ?notes >chain !blind; plot <chain >fig; edit notes", "[fig] unknown: needs chain", "fit plot"},
+		{"fit ?notes >chain !blind; plot ?notes ?chain >fig !blind", "[fig] up to date", ""},
+		{"fit ?a.fits >chain !blind; edit b.fits", "may be out of date: b.fits is new", "fit"},
+		{"fit ?raw/1/a.dat ?raw/2/a.dat >chain !blind; edit raw/3/a.dat", "raw/3/a.dat is new", "fit"},
+		{"fit ?a.fits >chain; edit b.fits", "[chain] up to date", ""},
 		{"fit <state >state; fit <state >state", "[state] up to date", ""},
 		{"a <y <p >x; b <x >y; edit p", "[y] out of date: needs x", "a b"},
 		{"a <p >x; b <x <q >x; edit p", "[x] out of date: needs x", "a b"},
