@@ -74,6 +74,7 @@ soak-history:
 soak-memory:
 	$(SOAKWORLD) -run '$(WORLD_MEMORY)' $(ARGS)
 	$(SOAK) -run TestFormatsMemory ./shared/prov -soak $(ARGS)
+	$(SOAK) -run TestMemoryOfProvenance ./cmd/consort/scripttest -soak $(ARGS)
 soak-steady:
 	$(SOAKWORLD) -run '$(WORLD_STEADY)' $(ARGS)
 soak-ways:
@@ -99,7 +100,7 @@ soak-reads:
 soak-habits:
 	$(SOAK) -run TestHabits ./cmd/consort/scripttest -soak $(ARGS)
 soak-scripts:
-	$(SOAK) -skip 'TestReads|TestHabits' ./cmd/consort/scripttest -soak -parallel 4 $(ARGS)
+	$(SOAK) -skip 'TestReads|TestHabits|TestMemoryOfProvenance' ./cmd/consort/scripttest -soak -parallel 4 $(ARGS)
 
 # Neither Debian nor conda-forge has this S3 server.
 $(TOOLS)/versitygw:

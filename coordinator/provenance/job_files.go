@@ -72,6 +72,7 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 	if j.Results == nil {
 		return nil
 	}
+	paths := longPaths{hold: meter.NewHold(ctx)}
 	for _, o := range j.Results.Outputs {
 		result := prov.Result{
 			ID: o.Id, Name: o.FileName, MediaType: o.ContentType, SHA256: o.Sha256, Size: &o.Size,
@@ -88,7 +89,7 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 						Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: new(f.Size), FormerID: f.FormerId,
 					})
 				}
-				return meter.From(ctx).Take(textFactor * max(0, len(f.Path)-usualPath))
+				return paths.add(f.Path)
 			})
 			if err != nil && !errors.Is(err, command.ErrNotFound) {
 				return err

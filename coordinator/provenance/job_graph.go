@@ -14,12 +14,24 @@ import (
 // collected from the state and the content store (collectFacts). Then prov.FromJob makes the graph from them. It
 // waits for memory, and has the errors of the meter.
 func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
-	return s.jobGraph(ctx, p, list, id, false)
+	return withoutFacts(s.jobGraph(ctx, p, list, id, false))
 }
 
 // JobGraphWithoutRows is JobGraph with Query.WithoutRows.
 func (s *Service) JobGraphWithoutRows(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
-	return s.jobGraph(ctx, p, list, id, true)
+	return withoutFacts(s.jobGraph(ctx, p, list, id, true))
+}
+
+// JobGraphWithFacts is JobGraph with Answer.Facts.
+func (s *Service) JobGraphWithFacts(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
+	return s.jobGraph(ctx, p, list, id, false)
+}
+
+func withoutFacts(answer *Answer, err error) (*Answer, error) {
+	if err == nil {
+		answer.Facts = nil
+	}
+	return answer, err
 }
 
 func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id string, withoutRows bool) (*Answer, error) {
@@ -27,7 +39,9 @@ func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id strin
 	if err != nil {
 		return nil, err
 	}
-	project, err := s.viewProject(ctx, p, job, withoutRows)
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	project, err := s.viewProject(ctx, p, job, memory, withoutRows)
 	if err == nil && withoutRows && len(project.Gathered())+len(GatheredBy(job)) > 0 { // their inputs are not drawn
 		err = s.addEarlierWarnings(ctx, p, job, project)
 	}

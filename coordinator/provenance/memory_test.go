@@ -18,10 +18,14 @@ func TestReserve(t *testing.T) {
 		{Gathering: new(command.Gathering), Folder: &command.Folder{Files: jobs.MaxGathered}},
 	}}}}
 
-	release, err := reserve(ctx, 10*maxReserved, slices.Repeat([]*storedJob{gathering}, 10)...)
-	if held, _ := queue.Load(); err != nil || held != maxReserved {
-		t.Fatalf("the largest graph: got %d bytes and %v, want %d", held, err, maxReserved)
+	if err := meter.From(ctx).Take(largeSearch); err != nil {
+		t.Fatal(err)
 	}
+	release, err := reserve(ctx, 10*meter.MaxMemory, slices.Repeat([]*storedJob{gathering}, 10)...)
+	if held, _ := queue.Load(); err != nil || held != meter.MaxMemory {
+		t.Fatalf("the largest graph: got %d bytes and %v, want %d", held, err, meter.MaxMemory)
+	}
+	meter.From(ctx).Release(largeSearch)
 	release()
 	_, err = reserve(ctx, 1, slices.Repeat([]*storedJob{gathering}, 11)...)
 	if held, _ := queue.Load(); !errors.As(err, new(*meter.LimitError)) || held != 0 {

@@ -55,19 +55,22 @@ func projectFileInfo(f *projectfiles.File) FileInfo {
 
 // ProjectOf returns the summary of the project of a job that p may read, with the warnings about earlier jobs.
 func (s *Service) ProjectOf(ctx context.Context, p auth.Principal, j *jobs.Job) (*Project, error) {
-	project, err := s.viewProject(ctx, p, j, true)
+	memory := newSearchMemory(ctx)
+	project, err := s.viewProject(ctx, p, j, memory, true)
+	memory.release() // a summary is small
 	if err != nil {
 		return nil, err
 	}
 	return project, s.addEarlierWarnings(ctx, p, j, project)
 }
 
-func (s *Service) viewProject(ctx context.Context, p auth.Principal, j *jobs.Job, isSummary bool) (project *Project, err error) {
+// viewProject counts the project in memory, which the caller must keep for as long as the project.
+func (s *Service) viewProject(
+	ctx context.Context, p auth.Principal, j *jobs.Job, memory *searchMemory, isSummary bool,
+) (project *Project, err error) {
 	if j.Definition.Script == nil {
 		return new(Project), nil
 	}
-	memory := newSearchMemory(ctx)
-	defer memory.release()
 	err = s.search(ctx, memory, func(v *state.View) error {
 		if err := memory.addProject(v, j.Job); err != nil {
 			return err
@@ -155,6 +158,7 @@ func (s *Service) summarise(v *state.View, p auth.Principal, all []ProjectInput)
 			continue
 		}
 		places[from] = append(places[from], len(kept))
+		in.File = new(*in.File) // so that the summary does not keep the whole list in memory
 		kept = append(kept, in)
 	}
 
@@ -210,9 +214,10 @@ func addProject(facts *prov.Job, project *Project) {
 		facts.Project.Modified = project.Git.Modified
 	}
 
+	facts.Project.Files = slices.Grow(facts.Project.Files, len(project.Inputs))
 	for _, in := range project.Inputs {
 		f := prov.ProjectFile{
-			Input:  prov.Input{Role: in.Role(), SHA256: in.SHA256, Size: &in.Size, Job: in.Job, Result: in.Result},
+			Input:  prov.Input{Role: in.Role(), SHA256: in.SHA256, Size: new(in.Size), Job: in.Job, Result: in.Result},
 			Access: accessOf(in.File),
 		}
 		if in.Job == "" {

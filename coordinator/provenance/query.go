@@ -72,7 +72,7 @@ func DefaultQuery(ids ...string) Query {
 // against the limit.
 type Answer struct {
 	Graph *prov.Graph
-	// Job and Facts are what the graph was made from. Only JobGraph sets them.
+	// Job and Facts are what the graph was made from. Only JobGraphWithFacts sets both.
 	Job   *jobs.Job
 	Facts *prov.Job
 	// Truncated means that the answer is incomplete. Next is the cursor of the next page, if there is one.
@@ -112,32 +112,36 @@ func (s *Service) Query(ctx context.Context, p auth.Principal, q Query) (*Answer
 	}
 
 	answer := new(Answer)
-	b := newGraphBuilder(s, q)
+	var b *graphBuilder
 	memory := newSearchMemory(ctx)
 	defer memory.release()
 	err = s.search(ctx, memory, func(v *state.View) error {
-		b.starts, answer.Focus = nil, nil // of the first try
-		if err := b.findStarts(v, p); err != nil {
+		try := newGraphBuilder(s, q, memory) // a try that finds no room keeps nothing while the request waits
+		answer.Focus = nil
+		if err := try.findStarts(v, p); err != nil {
 			return err
 		}
 		var starts []node
-		for _, start := range b.starts {
+		for _, start := range try.starts {
 			starts = append(starts, start.node)
 			answer.Focus = append(answer.Focus, start.id)
 		}
 
-		b.lineage = s.newTraversal(v, p, memory, traversalOptions{
+		try.lineage = s.newTraversal(v, p, memory, traversalOptions{
 			direction: q.Direction, depth: q.Depth, limit: limitOrMax(q.MaxRecords, MaxJobs), from: from,
 			sameContent: q.Same, followAgents: q.FollowAgents, asDocuments: true,
 			withFailed: q.Failed, since: q.Since, until: q.Until, site: q.Site, withoutRows: q.WithoutRows,
 		})
-		if err := b.lineage.run(starts); err != nil {
-			b.lineage = nil // it is not counted while the request waits
+		if err := try.lineage.run(starts); err != nil {
 			return err
 		}
-		answer.Truncated, answer.Next = b.lineage.hasMore, b.lineage.nextCursor(queryKey)
-		b.isFirstPage = from.skippedJobs == 0
-		return b.readPage(v)
+		answer.Truncated, answer.Next = try.lineage.hasMore, try.lineage.nextCursor(queryKey)
+		try.isFirstPage = from.skippedJobs == 0
+		if err := try.readPage(v); err != nil {
+			return err
+		}
+		b = try
+		return nil
 	})
 	if err != nil {
 		return nil, err

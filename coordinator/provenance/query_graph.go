@@ -22,11 +22,12 @@ const (
 )
 
 // graphBuilder makes the graph of an answer to a [Query]. First it reads all jobs that it needs (readPage). After the
-// transaction it merges the graphs of these jobs, selects the elements that the query wants, and copies them
+// transaction it merges the graphs of these jobs, selects the elements that the query wants, and removes the others
 // (makeGraph).
 type graphBuilder struct {
 	service     *Service
 	query       Query
+	memory      *searchMemory // counts what is read from the state
 	starts      []target
 	isFirstPage bool
 	lineage     *traversal
@@ -42,14 +43,14 @@ type graphBuilder struct {
 	membersLeft, internalLeft, storedLeft int64
 	isIncomplete                          bool // one of these limits was reached
 
-	full        *prov.Graph            // everything about pageJobs and definitions
+	full        *prov.Graph            // everything about pageJobs and definitions, until it becomes the answer
 	otherGraphs map[string]*prov.Graph // of otherJobs; one job can describe many files
 	selected    map[prov.QName]bool    // the elements of full that the answer has
 }
 
-func newGraphBuilder(s *Service, q Query) *graphBuilder {
+func newGraphBuilder(s *Service, q Query, memory *searchMemory) *graphBuilder {
 	b := &graphBuilder{
-		service: s, query: q, lineage: new(traversal),
+		service: s, query: q, memory: memory, lineage: new(traversal),
 		pageJobs: map[string]*storedJob{}, otherJobs: map[string]*storedJob{}, sameContent: map[string][]string{},
 		internalLeft: maxInternal, storedLeft: maxStored, otherGraphs: map[string]*prov.Graph{},
 	}
@@ -88,6 +89,9 @@ func (b *graphBuilder) readJob(v *state.View, id string) (*storedJob, error) {
 		if b.retractions, err = b.service.cfg.Jobs.Retractions(v, b.lineage.caller); err != nil {
 			return nil, err
 		}
+	}
+	if err := b.memory.addProject(v, stored.job.Job); err != nil {
+		return nil, err
 	}
 	project, err := b.service.readProject(v, b.lineage.caller, stored.job.Job, b.retractions, b.query.WithoutRows)
 	if err != nil {
@@ -177,7 +181,9 @@ func (b *graphBuilder) readPage(v *state.View) error {
 		if err := b.service.findSameContent(v, lineage.caller, n.name, &info); err != nil {
 			return err
 		}
-		b.sameContent[n.name] = info.SameAs
+		if len(info.SameAs) > 0 {
+			b.sameContent[n.name] = info.SameAs
+		}
 	}
 	return nil
 }
@@ -206,17 +212,13 @@ func (b *graphBuilder) makeGraph(ctx context.Context) (*prov.Graph, error) {
 		}
 	}
 
-	answer, err := prov.New(b.full.Namespaces()...)
-	if err != nil {
-		return nil, err
-	}
 	if err := b.selectElements(); err != nil {
 		return nil, err
 	}
-	if err := b.copySelected(answer); err != nil {
+	if err := b.removeUnselected(); err != nil {
 		return nil, err
 	}
-	return answer, b.addMissing(ctx, answer)
+	return b.full, b.addMissing(ctx, b.full)
 }
 
 // mergeJobGraphs makes one graph of everything about some jobs of the page.
@@ -235,7 +237,9 @@ func (b *graphBuilder) mergeJobGraphs(ctx context.Context, jobs []string) (*prov
 		if err != nil {
 			return nil, err
 		}
-		if err := merged.Merge(g); err != nil {
+		if merged.Len() == 0 { // this saves a copy of what may be the only graph
+			merged = g
+		} else if err := merged.Merge(g); err != nil {
 			return nil, fmt.Errorf("add job %s: %w", id, err)
 		}
 	}
@@ -251,6 +255,7 @@ func (b *graphBuilder) makeJobGraph(ctx context.Context, stored *storedJob) (*pr
 	if err != nil {
 		return nil, err
 	}
+	stored.project.Inputs = nil // the facts have them now, and the graph needs their memory
 	for i := range facts.Results {
 		b.membersLeft -= int64(len(facts.Results[i].Members))
 		b.isIncomplete = b.isIncomplete || b.query.Members && facts.Results[i].Unlisted

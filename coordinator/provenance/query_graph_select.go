@@ -141,40 +141,23 @@ func (b *graphBuilder) selectWith(selected, related prov.QName) {
 	}
 }
 
-// copySelected copies the selected elements, their relations and their bundles into the answer.
-func (b *graphBuilder) copySelected(answer *prov.Graph) error {
-	for st := range b.full.All() {
-		var err error
-		if st.Kind.IsElement() {
-			if b.selected[st.ID] {
-				err = answer.Share(st)
-			}
-		} else if left := b.removeMissingRefs(answer, st); left != nil && slices.Equal(left.Refs, st.Refs) {
-			err = answer.Share(st)
-		} else if left != nil {
-			err = answer.Add(*left)
+// removeUnselected keeps only the selected elements of the full graph, with their relations and their bundles.
+func (b *graphBuilder) removeUnselected() error {
+	choose := func(st *prov.Statement) *prov.Statement {
+		switch {
+		case !st.Kind.IsElement():
+			return b.removeMissingRefs(b.full, st)
+		case b.selected[st.ID]:
+			return st
 		}
-		if err != nil {
-			return err
-		}
+		return nil
 	}
-
-	for id, inner := range b.full.Bundles() {
-		if !b.selected[id] {
-			continue
-		}
-		into, err := answer.Bundle(id)
-		if err == nil {
-			err = into.Merge(inner)
-		}
-		if err != nil {
-			return fmt.Errorf("add bundle %s: %w", id, err)
-		}
-	}
-	return nil
+	err := b.full.Select(choose, func(id prov.QName) bool { return b.selected[id] })
+	b.selected = nil
+	return err
 }
 
-// removeMissingRefs returns a copy of a relation without its references to elements that are not in the answer. It
+// removeMissingRefs returns a relation without its references to elements that are not in the answer. It
 // returns nil if the relation needs one of them.
 func (b *graphBuilder) removeMissingRefs(answer *prov.Graph, st *prov.Statement) *prov.Statement {
 	c := *st
@@ -195,6 +178,9 @@ func (b *graphBuilder) removeMissingRefs(answer *prov.Graph, st *prov.Statement)
 		case i == 0, i == 1 && st.Kind != prov.Invalidation: // the relation needs both ends
 			return nil
 		}
+	}
+	if slices.Equal(c.Refs, st.Refs) {
+		return st
 	}
 	return &c
 }

@@ -25,20 +25,48 @@ func (s *Service) Table(
 		return nil, err
 	}
 
-	b := newGraphBuilder(s, Query{Members: true})
-	b.lineage.caller = p
-	var err error
-	if b.authority, err = s.readAuthority(); err != nil {
+	authority, err := s.readAuthority()
+	if err != nil {
 		return nil, err
 	}
 
-	answer := new(Answer)
+	var b *graphBuilder
 	var jobs []string
+	answer := new(Answer)
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	err = memory.run(func() error {
+		try := newGraphBuilder(s, Query{Members: true}, memory)
+		try.lineage.caller = p
+		try.authority = authority
+		var err error
+		if jobs, answer.Next, err = try.readTableJobs(ctx, filter, cursor, limit); err == nil {
+			b = try
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	for _, id := range jobs {
+		answer.Focus = append(answer.Focus, prov.JobID(id))
+	}
+	answer.Truncated = answer.Next != ""
+	return b.build(ctx, answer, func(ctx context.Context) (*prov.Graph, error) {
+		return b.mergeJobGraphs(ctx, jobs)
+	})
+}
+
+// readTableJobs reads the jobs of one page of a table. next is the cursor of the next page.
+func (b *graphBuilder) readTableJobs(
+	ctx context.Context, filter map[string]string, cursor string, limit int,
+) (jobs []string, next string, err error) {
+	s, p := b.service, b.lineage.caller
 	readJob := func(v *state.View, id string) error {
 		stored, err := b.readJob(v, id)
 		if err == nil && stored != nil {
 			b.pageJobs[id], jobs = stored, append(jobs, id)
-			answer.Focus = append(answer.Focus, prov.JobID(id))
 		}
 		return err
 	}
@@ -60,17 +88,10 @@ func (s *Service) Table(
 		if len(filter) == 0 {
 			f.Owner = ownerName(p)
 		}
-		err = s.forEachJob(ctx, p, f, cursor, limitOrMax(limit, MaxTableJobs), &answer.Next,
+		err = s.forEachJob(ctx, p, f, cursor, limitOrMax(limit, MaxTableJobs), &next,
 			func(v *state.View, j *state.Job) error { return readJob(v, j.Id) })
 	}
-	if err != nil {
-		return nil, err
-	}
-
-	answer.Truncated = answer.Next != ""
-	return b.build(ctx, answer, func(ctx context.Context) (*prov.Graph, error) {
-		return b.mergeJobGraphs(ctx, jobs)
-	})
+	return jobs, next, err
 }
 
 // checkTable returns an error if the table or a filter is unknown.

@@ -120,6 +120,7 @@ func (t *traversal) run(starts []node) error {
 		t.hasMore = true
 		t.isCutOff = true
 	}
+	t.queue, t.visited, t.hasEdge = nil, nil, nil // their memory is needed for the answer
 	t.markPage()
 	return err
 }

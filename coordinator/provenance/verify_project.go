@@ -38,7 +38,9 @@ func (s *Service) checkProject(ctx context.Context, p auth.Principal, r *Report,
 		}
 	}
 
-	project, err := s.viewProject(ctx, p, j, false)
+	memory := newSearchMemory(ctx)
+	defer memory.release()
+	project, err := s.viewProject(ctx, p, j, memory, false)
 	if content.IsUnreadable(err) {
 		r.add("inputs from the project: content", false, "the list of these files cannot be read")
 		return nil

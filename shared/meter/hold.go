@@ -37,6 +37,9 @@ func (h *Hold) Add(bytes int) error {
 	return h.err
 }
 
+// AddAtMost is Add for work that must not be refused because of an estimate. It takes at most what the request has left.
+func (h *Hold) AddAtMost(bytes int) error { return h.Add(min(bytes, h.meter.Left())) }
+
 // Peak returns a function for memory that is used again, as for one row after another. It gets how many bytes are
 // needed now, and adds what exceeds the most so far.
 func (h *Hold) Peak() func(bytes int) error {

@@ -118,6 +118,13 @@ func (m *Meter) Holds(bytes int) bool {
 	return holds
 }
 
+// Left returns how many more bytes the request can take.
+func (m *Meter) Left() int {
+	left := MaxMemory
+	m.locked(func(*Queue) { left -= m.used })
+	return left
+}
+
 func (m *Meter) wait(w *waiter) error {
 	begun := m.queue.now()
 	tick := time.NewTicker(checkClientEvery)

@@ -24,6 +24,7 @@ func FromJob(job Job, authority string) (*Graph, error) {
 	b.addConfigFiles()
 	b.addInputs()
 	b.addProjectFiles()
+	job.Project.Files = nil // their memory is needed for the results
 	b.addAttempts()
 	b.addTransfers()
 	b.addResults()
@@ -36,6 +37,7 @@ func FromJob(job Job, authority string) (*Graph, error) {
 	if b.err != nil {
 		return nil, fmt.Errorf("making the provenance of job %.40q: %w", job.ID, b.err)
 	}
+	b.graph.dictionary.shrink()
 	return b.graph, nil
 }
 

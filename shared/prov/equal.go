@@ -71,7 +71,7 @@ func equalStatements(g, other *Graph) bool {
 		return false
 	}
 	for st := range g.All() {
-		o := other.find(st.Kind, statementKey(st))
+		o := other.find(st)
 		if o == nil || !bytes.Equal(canonicalBytes(st), canonicalBytes(o)) {
 			return false
 		}
@@ -101,19 +101,17 @@ func (g *Graph) Canonical() *Graph {
 }
 
 func canonicalStatements(g *Graph) *Graph {
-	u := &Graph{index: make(map[key]int32, len(g.index))}
-	for st := range g.All() {
-		n := *st
-		n.Refs = slices.Clone(st.Refs)
-		n.Attrs = slices.SortedFunc(slices.Values(st.Attrs), compareAttrs)
-		u.statements[n.Kind] = append(u.statements[n.Kind], &n)
-	}
-	for k := range u.statements {
-		slices.SortFunc(u.statements[k], func(a, b *Statement) int {
+	u := newGraph(nil)
+	for k := Entity; k <= lastKind; k++ {
+		sorted := slices.Collect(g.Statements(k))
+		for _, st := range sorted {
+			slices.SortFunc(st.Attrs, compareAttrs)
+		}
+		slices.SortFunc(sorted, func(a, b *Statement) int {
 			return cmp.Or(compareNames(a.ID, b.ID), bytes.Compare(canonicalBytes(a), canonicalBytes(b)))
 		})
-		for place, st := range u.statements[k] {
-			u.index[statementKey(st)] = int32(place)
+		for _, st := range sorted {
+			_ = u.insert(st) // the statements of a graph do not conflict
 		}
 	}
 	return u

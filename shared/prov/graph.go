@@ -1,8 +1,9 @@
 package prov
 
 import (
-	"crypto/sha256"
+	"bytes"
 	"fmt"
+	"hash/maphash"
 	"iter"
 	"slices"
 	"time"
@@ -51,8 +52,9 @@ func (st *Statement) times() [2]time.Time { return [2]time.Time{st.Time, st.End}
 // with New. It is not safe for concurrent changes.
 type Graph struct {
 	namespaces []Namespace
-	statements [lastKind + 1][]*Statement // they never change, so graphs can share them
-	index      map[key]int32              // places among the statements of their kind
+	dictionary dictionary
+	statements [lastKind + 1][]packed
+	index      [lastKind + 1]hashIndex // of statements: by id or, if they have none, by their whole content
 	bundles    []bundle
 	parent     *Graph // of a bundle's graph
 }
@@ -62,10 +64,18 @@ type bundle struct {
 	graph *Graph
 }
 
+func newGraph(parent *Graph) *Graph {
+	g := &Graph{parent: parent, dictionary: dictionary{kindIndex: hashIndex{}}}
+	for k := range g.index {
+		g.index[k] = hashIndex{}
+	}
+	return g
+}
+
 // New makes an empty graph. It always declares the prefixes prov, xsd and voprov. It returns ErrName if a prefix gets
 // two IRIs, or the namespace of PROV another prefix than prov.
 func New(namespaces ...Namespace) (*Graph, error) {
-	g := &Graph{index: map[key]int32{}}
+	g := newGraph(nil)
 	for _, ns := range append([]Namespace{{"prov", IRIProv}, {"xsd", IRIXSD}, {"voprov", IRIVOProv}}, namespaces...) {
 		if err := g.declare(ns); err != nil {
 			return nil, err
@@ -143,28 +153,60 @@ func (g *Graph) Add(st Statement) error {
 	return g.insert(n)
 }
 
-// Share is Add for a statement that another graph has returned. It needs no memory for a copy.
-func (g *Graph) Share(st *Statement) error {
-	if _, err := g.normalize(*st); err != nil { // g may lack a prefix
-		return fmt.Errorf("adding %v(%s): %w", st.Kind, st.ID, err)
-	}
-	return g.insert(st)
-}
-
 func (g *Graph) insert(n *Statement) error {
-	k, list := statementKey(n), g.statements[n.Kind]
-	place, isKnown := g.index[k]
+	place, key, isKnown := g.locate(n)
 	if !isKnown {
-		g.index[k], g.statements[n.Kind] = int32(len(list)), append(list, n)
+		g.append(n.Kind, key, g.dictionary.pack(n))
 		return nil
 	}
-	merged := *list[place]
-	merged.Refs, merged.Attrs = slices.Clone(merged.Refs), slices.Clone(merged.Attrs)
-	if err := mergeStatements(&merged, n); err != nil {
+	merged := g.at(n.Kind, int(place))
+	if err := mergeStatements(merged, n); err != nil {
 		return fmt.Errorf("adding %v(%s): %w", n.Kind, n.ID, err)
 	}
-	list[place] = &merged
+	g.statements[n.Kind][place] = g.dictionary.pack(merged)
 	return nil
+}
+
+// Select replaces each statement by what choose returns for it, which is the unchanged statement, another one, or nil.
+// Meanwhile g has only the statements that were chosen before. A bundle stays if hasBundle accepts its id.
+func (g *Graph) Select(choose func(*Statement) *Statement, hasBundle func(QName) bool) error {
+	g.bundles = slices.DeleteFunc(g.bundles, func(b bundle) bool { return !hasBundle(b.id) })
+
+	all := g.statements
+	for k := range all {
+		g.statements[k] = nil
+		clear(g.index[k])
+	}
+	for k := Entity; k <= lastKind; k++ {
+		for i, p := range all[k] {
+			all[k][i] = "" // two copies of a large graph would not fit into the memory of a request
+			st := g.dictionary.unpack(k, p)
+			if err := g.addChosen(choose(st), st, p); err != nil {
+				return err
+			}
+		}
+	}
+	g.dictionary.shrink()
+	return nil
+}
+
+// addChosen adds what Select has chosen for an old statement, which it need not pack again.
+func (g *Graph) addChosen(chosen, old *Statement, p packed) error {
+	if chosen == nil {
+		return nil
+	}
+	if chosen == old {
+		if _, key, isKnown := g.locate(old); !isKnown {
+			g.append(old.Kind, key, p)
+			return nil
+		}
+	}
+	return g.Add(*chosen)
+}
+
+func (g *Graph) append(k Kind, key uint32, p packed) {
+	g.index[k][key] = int32(len(g.statements[k]))
+	g.statements[k] = append(g.statements[k], p)
 }
 
 // normalize checks a statement and copies it to the form in which the graph keeps statements: references without
@@ -331,62 +373,74 @@ func mergeStatements(old, n *Statement) error {
 	return nil
 }
 
-// key is the beginning of a SHA-256, because the text that identifies a statement needs as much memory as its ids.
-type key [16]byte
-
-func keyOf(text []byte) key {
-	sum := sha256.Sum256(text)
-	return key(sum[:])
-}
-
-// statementKey identifies a statement in its graph: by kind and id or, if it has no id, by its whole content.
-func statementKey(st *Statement) key {
-	if st.ID.IsZero() {
-		return keyOf(canonicalBytes(st))
+// locate looks for the statement with the kind and id of st or, if st has no id, with its whole content. It returns
+// the results of hashIndex.find.
+func (g *Graph) locate(st *Statement) (place int32, key uint32, found bool) {
+	k := st.Kind
+	if !st.ID.IsZero() {
+		hasID := func(i int32) bool { return g.dictionary.id(g.statements[k][i]) == st.ID }
+		return g.index[k].find(maphash.Comparable(seed, st.ID), hasID)
 	}
-	return identityKey(st.Kind, st.ID)
+	content := canonicalBytes(st)
+	hasContent := func(i int32) bool { return bytes.Equal(canonicalBytes(g.at(k, int(i))), content) }
+	return g.index[k].find(maphash.Bytes(seed, content), hasContent)
 }
 
-func identityKey(k Kind, id QName) key {
-	text := append(make([]byte, 0, 128), byte(k))
-	return keyOf(append(append(append(text, id.Prefix...), ':'), id.Local...))
-}
-
-// find returns the statement of a kind with a key, or nil.
-func (g *Graph) find(kind Kind, k key) *Statement {
-	if place, isKnown := g.index[k]; isKnown {
-		return g.statements[kind][place]
+// find returns the statement that locate finds, or nil.
+func (g *Graph) find(st *Statement) *Statement {
+	if place, _, found := g.locate(st); found {
+		return g.at(st.Kind, int(place))
 	}
 	return nil
 }
 
-// Get finds a statement by kind and id. The caller must not change it.
+func (g *Graph) at(k Kind, place int) *Statement {
+	return g.dictionary.unpack(k, g.statements[k][place])
+}
+
+// Get finds a statement by kind and id, and returns a copy.
 func (g *Graph) Get(k Kind, id QName) (*Statement, bool) {
-	st := g.find(k, identityKey(k, id))
+	if !k.valid() || id.IsZero() {
+		return nil, false
+	}
+	st := g.find(&Statement{Kind: k, ID: id})
 	return st, st != nil
 }
 
-// Statements iterates over the statements of one kind in the order in which they were added. The caller must not
-// change them.
+// Statements iterates over copies of the statements of one kind, in the order in which they were added.
 func (g *Graph) Statements(k Kind) iter.Seq[*Statement] {
 	return func(yield func(*Statement) bool) {
 		if !k.valid() {
 			return
 		}
-		for _, st := range g.statements[k] {
-			if !yield(st) {
+		for i := range g.statements[k] {
+			if !yield(g.at(k, i)) {
 				return
 			}
 		}
 	}
 }
 
-// All iterates over all statements of g, kind after kind, without those of its bundles. The caller must not change
-// them.
+// All iterates over copies of all statements of g, kind after kind, without those of its bundles.
 func (g *Graph) All() iter.Seq[*Statement] {
 	return func(yield func(*Statement) bool) {
 		for k := Entity; k <= lastKind; k++ {
-			for _, st := range g.statements[k] {
+			for i := range g.statements[k] {
+				if !yield(g.at(k, i)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// stream is All for the kinds from first to last, without garbage. A statement is valid only until the next one.
+func (g *Graph) stream(first, last Kind) iter.Seq[*Statement] {
+	return func(yield func(*Statement) bool) {
+		st := new(Statement)
+		for k := first; k <= last; k++ {
+			for _, p := range g.statements[k] {
+				g.dictionary.unpackInto(st, k, p)
 				if !yield(st) {
 					return
 				}
@@ -396,7 +450,12 @@ func (g *Graph) All() iter.Seq[*Statement] {
 }
 
 // Len returns the number of statements of g, without those of its bundles.
-func (g *Graph) Len() int { return len(g.index) }
+func (g *Graph) Len() (n int) {
+	for _, list := range g.statements {
+		n += len(list)
+	}
+	return n
+}
 
 // Bundle returns the graph of the named bundle, and creates it if necessary. A bundle cannot contain bundles (PROV-DM
 // section 5.4): Bundle returns ErrStatement for one inside another.
@@ -412,7 +471,7 @@ func (g *Graph) Bundle(id QName) (*Graph, error) {
 			return b.graph, nil
 		}
 	}
-	inner := &Graph{index: map[key]int32{}, parent: g}
+	inner := newGraph(g)
 	g.bundles = append(g.bundles, bundle{id, inner})
 	return inner, nil
 }
@@ -438,7 +497,7 @@ func (g *Graph) Merge(other *Graph) error {
 	}
 
 	for st := range other.All() {
-		if err := g.Share(st); err != nil {
+		if err := g.Add(*st); err != nil {
 			return err
 		}
 	}

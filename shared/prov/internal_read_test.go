@@ -92,7 +92,7 @@ func TestReadInternalProvenance(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := b.find(n.Kind, statementKey(n)); got == nil || string(canonicalBytes(got)) != string(canonicalBytes(n)) {
+		if got := b.find(n); got == nil || string(canonicalBytes(got)) != string(canonicalBytes(n)) {
 			t.Errorf("no %v(%s) like that; there is %+v", st.Kind, st.ID, got)
 		}
 	}
@@ -131,7 +131,7 @@ func TestReadInternalProvenanceOfPackages(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := b.find(n.Kind, statementKey(n)); got == nil || string(canonicalBytes(got)) != string(canonicalBytes(n)) {
+			if got := b.find(n); got == nil || string(canonicalBytes(got)) != string(canonicalBytes(n)) {
 				t.Errorf("%s: no %v(%s) like that; there is %+v", name, want.Kind, want.ID, got)
 			}
 		}

@@ -113,7 +113,7 @@ func (j *jsonWriter) statements(g *Graph) {
 		}
 		j.memberLine(k.String())
 		j.openObject()
-		for _, st := range g.statements[k] {
+		for st := range g.stream(k, k) {
 			j.statement(st)
 		}
 		j.closeObject()

@@ -83,7 +83,7 @@ func (j *jsonldWriter) graph(g *Graph) {
 	j.key("@graph")
 	j.out.WriteByte('[')
 	j.comma = false
-	for st := range g.All() {
+	for st := range g.stream(Entity, lastKind) {
 		j.startLine()
 		j.statement(st)
 	}

@@ -39,7 +39,7 @@ type nWriter struct {
 }
 
 func (n *nWriter) statements(g *Graph, indent string) {
-	for st := range g.All() {
+	for st := range g.stream(Entity, lastKind) {
 		n.out.WriteString(indent)
 		n.statement(st)
 		n.out.WriteByte('\n')

@@ -61,7 +61,7 @@ func (t *turtleWriter) document(g *Graph) {
 	if t.rdfs {
 		fmt.Fprintf(t.out, "@prefix rdfs: <%s> .\n", iriRDFS)
 	}
-	for st := range g.All() {
+	for st := range g.stream(Entity, lastKind) {
 		t.out.WriteByte('\n')
 		switch {
 		case st.Kind.IsElement():

@@ -42,8 +42,8 @@ func newModelView(g *Graph, m Model) *modelView {
 	}
 	for k := range g.statements {
 		v.sectionsByIndex[k] = make([]*section, len(g.statements[k]))
-		for i, st := range g.statements[k] {
-			v.sectionsByIndex[k][i] = v.sectionOf(st)
+		for i := range g.statements[k] {
+			v.sectionsByIndex[k][i] = v.sectionOf(g.at(Kind(k), i))
 		}
 	}
 	if m == IVOA {
@@ -86,8 +86,8 @@ func (v *modelView) indexRelations() {
 			links[from] = to
 		}
 	}
-	for i, st := range v.graph.statements[Influence] {
-		switch v.sectionsByIndex[Influence][i].name {
+	for st, s := range v.stored(Influence) {
+		switch s.name {
 		case "isDescribedBy":
 			setFirst(v.descriptions, st.Ref(0), st.Ref(1))
 		case "isRelatedTo":
@@ -98,8 +98,8 @@ func (v *modelView) indexRelations() {
 	}
 
 	seen := map[string]bool{}
-	for i, st := range v.graph.statements[Entity] {
-		for _, media := range v.undescribedContentTypes(v.sectionsByIndex[Entity][i], st) {
+	for st, s := range v.stored(Entity) {
+		for _, media := range v.undescribedContentTypes(s, st) {
 			if _, known := v.graph.Get(Entity, v.datasetID(media)); !known && !seen[media] {
 				seen[media] = true
 				v.undescribedTypes = append(v.undescribedTypes, media)
@@ -161,12 +161,22 @@ func (v *modelView) datasetID(media string) QName {
 	return QName{v.fedPrefix, "dataset." + escapeLast(media)}
 }
 
-// statements iterates over the statements of a kind, each with its section, and then over those that the model needs
-// and the graph lacks.
+// stored iterates over the graph's statements of a kind, each with its section.
+func (v *modelView) stored(k Kind) iter.Seq2[*Statement, *section] {
+	return func(yield func(*Statement, *section) bool) {
+		for i, s := range v.sectionsByIndex[k] {
+			if !yield(v.graph.at(k, i), s) {
+				return
+			}
+		}
+	}
+}
+
+// statements is stored, followed by the statements that the model needs and the graph lacks.
 func (v *modelView) statements(k Kind) iter.Seq2[*Statement, *section] {
 	return func(yield func(*Statement, *section) bool) {
-		for i, st := range v.graph.statements[k] {
-			if !yield(st, v.sectionsByIndex[k][i]) {
+		for st, s := range v.stored(k) {
+			if !yield(st, s) {
 				return
 			}
 		}
@@ -193,12 +203,12 @@ func (v *modelView) missingDescriptions(yield func(*Statement, *section) bool) {
 
 // missingDescriptionRelations yields the relations from datasets and roles to those descriptions.
 func (v *modelView) missingDescriptionRelations(yield func(*Statement, *section) bool) {
-	for i, st := range v.graph.statements[Entity] {
+	for st, s := range v.stored(Entity) {
 		typ := typeRelated
-		if v.sectionsByIndex[Entity][i].name == "datasetEntity" {
+		if s.name == "datasetEntity" {
 			typ = typeDescription
 		}
-		for _, media := range v.undescribedContentTypes(v.sectionsByIndex[Entity][i], st) {
+		for _, media := range v.undescribedContentTypes(s, st) {
 			relation := &Statement{Kind: Influence, Refs: []QName{st.ID, v.datasetID(media)}, Attrs: ofType(typ)}
 			if !yield(relation, v.sectionByClass[classKey{Influence, typ.Local}]) {
 				return

@@ -283,7 +283,7 @@ func WriteVOTable(w io.Writer, g *Graph, m Model) error {
 
 // truncated reports whether an element has fed:truncated.
 func truncated(g *Graph) bool {
-	for st := range g.All() {
+	for st := range g.stream(Entity, lastKind) {
 		if !st.Kind.IsElement() {
 			continue
 		}

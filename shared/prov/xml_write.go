@@ -92,7 +92,7 @@ func (x *xmlWriter) nameAttr(attribute string, q QName) {
 }
 
 func (x *xmlWriter) statements(g *Graph, indent string) {
-	for st := range g.All() {
+	for st := range g.stream(Entity, lastKind) {
 		x.out.WriteString(indent)
 		x.statement(st)
 	}

@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -124,6 +126,8 @@ type entityWriter struct {
 	visit func(entity) error // if set, it receives the entities in place of out
 	ids   map[string]bool
 	err   error
+
+	scratch bytes.Buffer
 }
 
 // add writes an entity and returns its id.
@@ -146,17 +150,49 @@ func (g *entityWriter) write(e entity) string {
 		return id
 	}
 
-	var b bytes.Buffer
 	if len(g.ids) > 0 {
-		b.WriteByte(',')
+		g.writeText(",")
 	}
-	b.WriteByte('\n')
-	j := json.NewEncoder(&b)
-	j.SetEscapeHTML(false)
-	if g.err = j.Encode(e); g.err == nil {
-		_, g.err = g.out.Write(bytes.TrimRight(b.Bytes(), "\n"))
+	separator := "\n{"
+	for _, key := range slices.Sorted(maps.Keys(e)) {
+		g.writeText(separator)
+		g.writeValue(key)
+		g.writeText(":")
+		g.writeValue(e[key])
+		separator = ","
 	}
+	g.writeText("}")
 	return id
+}
+
+// writeValue writes a value as JSON. It writes references one by one, because a list can name all files of a job.
+func (g *entityWriter) writeValue(value any) {
+	if refs, _ := value.([]reference); len(refs) > 0 {
+		separator := "["
+		for _, r := range refs {
+			g.writeText(separator)
+			g.writeValue(r)
+			separator = ","
+		}
+		g.writeText("]")
+		return
+	}
+
+	if g.err != nil {
+		return
+	}
+	g.scratch.Reset()
+	j := json.NewEncoder(&g.scratch)
+	j.SetEscapeHTML(false)
+	if g.err = j.Encode(value); g.err == nil {
+		_, g.err = g.out.Write(bytes.TrimRight(g.scratch.Bytes(), "\n"))
+	}
+}
+
+func (g *entityWriter) writeText(text string) {
+	if g.err == nil {
+		_, g.err = io.WriteString(g.out, text)
+	}
 }
 
 // addValue adds a PropertyValue and returns its id.

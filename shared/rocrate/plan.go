@@ -100,6 +100,7 @@ func newPlan(c *Crate) (*plan, error) {
 		path := p.paths.chooseFile("provenance", d.Name)
 		p.documents = append(p.documents, file{id: relative(path), path: path, name: d.Name, mediaType: d.MediaType})
 	}
+	p.usedIDs, p.paths = nil, nil // they are large, and the plan is complete
 	return p, nil
 }
 

@@ -1,8 +1,12 @@
 package prov_test
 
 import (
+	"archive/zip"
 	"bufio"
+	"bytes"
+	"crypto/sha256"
 	"fmt"
+	"io/fs"
 	"net"
 	"runtime"
 	"strings"
@@ -48,6 +52,40 @@ func TestSlowReaders(t *testing.T) {
 		t.Errorf("%d clients that do not read take %d MiB", readers, took>>20)
 	} else {
 		t.Logf("%d MiB", took>>20)
+	}
+}
+
+// TestLargeDocuments requests documents that wait for their clients on the disk, because they hardly compress.
+func TestLargeDocuments(t *testing.T) {
+	n := coordtest.New(t)
+	site := n.AddSite("paris")
+	job := strings.TrimPrefix(n.Create("probe", "PHASE", "RUN"), n.URL)
+	var entities []string
+	var label string
+	for i := range 3000 {
+		label = ""
+		for part := range 16 {
+			label += fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i, part)))
+		}
+		entities = append(entities, fmt.Sprintf(`"x:e%d": {"prov:label": %q}`, i, label))
+	}
+	written := `{"prefix": {"x": "https://x.example/"}, "entity": {` + strings.Join(entities, ",") + "}}"
+	a := site.TakeLease()
+	a.Fail("user", "no", siteapi.Facts{Logs: []siteapi.Log{a.StoreLog(siteapi.LogProvenance, written)}})
+
+	document := n.Get(job + "/provjson").Body
+	if !bytes.Contains(document, []byte(label)) {
+		t.Fatalf("the document has %d bytes, and lacks the last label: %.200s", len(document), document)
+	}
+	for _, path := range []string{"/rocrate", "/rocrate?DATA=true"} {
+		body := n.Get(job + path).Body
+		crate, err := zip.NewReader(bytes.NewReader(body), int64(len(body)))
+		if err != nil {
+			t.Fatalf("%s: %v: %.200q", path, err, body)
+		}
+		if got, err := fs.ReadFile(crate, "provenance/prov.json"); err != nil || !bytes.Equal(got, document) {
+			t.Errorf("%s: got %d bytes and %v, want the document of %d bytes", path, len(got), err, len(document))
+		}
 	}
 }
 

@@ -142,7 +142,7 @@ func (h *Handlers) getTable(c *fiber.Ctx) error {
 			return err
 		}
 	}
-	document, err := response.NewDocument(ctx, func(w io.Writer) error {
+	document, err := response.NewDocument(ctx, c, func(w io.Writer) error {
 		return prov.WriteTable(w, graph, model, name, truncated)
 	})
 	if err != nil {

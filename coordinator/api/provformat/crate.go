@@ -36,8 +36,15 @@ const (
 // jobCrate is a crate with its job, and the memory of both.
 type jobCrate struct {
 	*rocrate.Crate
-	job    *jobs.Job
-	memory int64
+	job       *jobs.Job
+	memory    int64
+	documents []*response.Document
+}
+
+func (crate *jobCrate) close() {
+	for _, d := range crate.documents {
+		d.Close()
+	}
 }
 
 // Send answers with the crate of a job, with the files of the job or with links to them. list is the name of the job's
@@ -45,7 +52,12 @@ type jobCrate struct {
 func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	crate, err := s.build(ctx, request.Principal(c), list, id)
+	answer, err := s.Provenance.JobGraphWithFacts(ctx, request.Principal(c), list, id)
+	if err != nil {
+		return err
+	}
+	defer answer.Release() // the plan of the crate takes the place of the graph
+	crate, err := s.build(ctx, c, answer)
 	if err != nil {
 		return err
 	}
@@ -62,7 +74,8 @@ func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	if withFiles {
 		return s.stream(c, format, crate)
 	}
-	document, err := response.NewDocument(ctx, func(w io.Writer) error { return rocrate.Write(w, *crate.Crate) })
+	defer crate.close()
+	document, err := response.NewDocument(ctx, c, func(w io.Writer) error { return rocrate.Write(w, *crate.Crate) })
 	if err != nil {
 		return err
 	}
@@ -70,8 +83,14 @@ func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	return document.Send(c)
 }
 
-// stream sends a crate with the files of the job, which may take hours.
+// stream sends a crate with the files of the job, which may take hours. It closes the crate.
 func (s Crates) stream(c *fiber.Ctx, format Format, crate *jobCrate) error {
+	isStreaming := false
+	defer func() {
+		if !isStreaming {
+			crate.close()
+		}
+	}()
 	if err := s.Jobs.FetchResults(request.Context(c), crate.job, crate.job.Results.GetOutputs()...); err != nil {
 		return err
 	}
@@ -84,7 +103,10 @@ func (s Crates) stream(c *fiber.Ctx, format Format, crate *jobCrate) error {
 	if err != nil {
 		return err
 	}
+	request.Meter(c).ReleaseAll() // the stream keeps the meter open, and must not keep the turn
+	isStreaming = true
 	return response.Stream(c, format.ContentType(), func(w *bufio.Writer, flush func() error) {
+		defer crate.close()
 		defer held.Release()
 		// After an error the client sees that the crate is incomplete: the directory at the end of the zip file is
 		// missing.
@@ -94,20 +116,16 @@ func (s Crates) stream(c *fiber.Ctx, format Format, crate *jobCrate) error {
 	})
 }
 
-// build collects the parts of a crate. It keeps the provenance as documents, because these are much smaller than the
-// graph.
-func (s Crates) build(ctx context.Context, p auth.Principal, list, id string) (*jobCrate, error) {
-	answer, err := s.Provenance.JobGraph(ctx, p, list, id)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Release()
+// build collects the parts of a crate. It replaces the graph of the answer by documents, which are smaller.
+func (s Crates) build(ctx context.Context, c *fiber.Ctx, answer *provenance.Answer) (*jobCrate, error) {
+	graph := answer.Graph
+	answer.Graph = nil
 	record := answer.Facts
 	record.Logs = slices.DeleteFunc(record.Logs, func(l prov.Log) bool {
 		return l.ID != "stdout" && l.ID != "stderr"
 	})
 	record.InternalProvenance = nil // it is in the documents
-	crate := &jobCrate{&rocrate.Crate{Job: *record, Authority: s.Authority()}, answer.Job, jobMemory}
+	crate := &jobCrate{Crate: &rocrate.Crate{Job: *record, Authority: s.Authority()}, job: answer.Job, memory: jobMemory}
 	crate.memory += fileMemory * int64(len(record.Project.Files))
 	for i := range record.Results {
 		crate.memory += fileMemory * int64(len(record.Results[i].Members))
@@ -115,12 +133,14 @@ func (s Crates) build(ctx context.Context, p auth.Principal, list, id string) (*
 
 	for _, name := range []string{"PROV-JSON", "PROV-TURTLE"} {
 		format, _ := ByName(name)
-		document, err := response.NewDocument(ctx, func(w io.Writer) error {
-			return format.write(w, answer.Graph, Options{Model: prov.W3C})
+		document, err := response.NewDocument(ctx, c, func(w io.Writer) error {
+			return format.write(w, graph, Options{Model: prov.W3C})
 		})
 		if err != nil {
+			crate.close()
 			return nil, err
 		}
+		crate.documents = append(crate.documents, document)
 		crate.memory += document.Size()
 		crate.Documents = append(crate.Documents, rocrate.Document{
 			Name: "prov" + format.Extension, MediaType: format.ContentType(), Description: "Provenance of the job as " + name,

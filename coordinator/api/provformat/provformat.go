@@ -135,14 +135,12 @@ func (f Format) ContentType() string { return f.MediaTypes[0] }
 // Send answers with a graph in any format except RO-Crate; for that, use Crates. name is the file name without
 // extension. Send stops when ctx ends, and does not use the graph after it returns.
 func (f Format) Send(ctx context.Context, c *fiber.Ctx, g *prov.Graph, name string, o Options) error {
-	if f.Name == PNG {
-		hold := meter.NewHold(ctx)
-		defer hold.Release()
-		if err := hold.Add(pngMemory); err != nil {
-			return err
-		}
+	hold := meter.NewHold(ctx)
+	defer hold.Release()
+	if err := hold.AddAtMost(f.drawingMemory(g)); err != nil {
+		return err
 	}
-	document, err := response.NewDocument(ctx, func(w io.Writer) error { return f.write(w, g, o) })
+	document, err := response.NewDocument(ctx, c, func(w io.Writer) error { return f.write(w, g, o) })
 	if err != nil {
 		return drawingError(err)
 	}
@@ -152,6 +150,16 @@ func (f Format) Send(ctx context.Context, c *fiber.Ctx, g *prov.Graph, name stri
 
 // pngMemory is the memory in bytes for the largest PNG picture, whose size is known only while it is drawn.
 const pngMemory = 80 << 20
+
+func (f Format) drawingMemory(g *prov.Graph) int {
+	switch f.Name {
+	case SVG:
+		return picture.Memory(g)
+	case PNG: // the nodes are free before the pixels are needed
+		return max(picture.Memory(g), pngMemory)
+	}
+	return 0
+}
 
 // SetHeaders sets the headers of an answer in this format. name is the file name without extension.
 func (f Format) SetHeaders(c *fiber.Ctx, name string) {

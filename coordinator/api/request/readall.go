@@ -42,7 +42,7 @@ func ReadAll(c *fiber.Ctx, r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	data := make([]byte, size)
-	if _, err := io.ReadFull(spool, data); err != nil {
+	if _, err := io.ReadFull(spool.NewReader(), data); err != nil {
 		return nil, fmt.Errorf("read the body of a request again: %w", err)
 	}
 	return data, nil

@@ -17,10 +17,11 @@ import (
 // Spool keeps a body or an answer on the disk, so that a slow client holds no memory. Its file has no name, and is
 // encrypted, because both can have secrets.
 type Spool struct {
-	io.Reader // of what Fill has written
-
 	file    *os.File
 	counted *meter.Meter
+	key     cipher.Block
+	out     cipher.StreamWriter
+	size    int64
 }
 
 // NewSpool returns an empty Spool, which the caller closes. It fails if the disk is low on space.
@@ -38,25 +39,39 @@ func NewSpool(c *fiber.Ctx) (*Spool, error) {
 		return nil, err
 	}
 	_ = os.Remove(file.Name()) // else the next start removes it
-	return &Spool{file: file, counted: Meter(c)}, nil
+
+	key := make([]byte, 16)
+	rand.Read(key)
+	s := &Spool{file: file, counted: Meter(c)}
+	s.key, _ = aes.NewCipher(key) // fails only for other lengths
+	s.out = cipher.StreamWriter{S: s.newStream(), W: file}
+	return s, nil
 }
 
-// Fill writes all of r, counts it with the meter of the request, and returns its size.
-func (s *Spool) Fill(r io.Reader) (int, error) {
-	key, start := make([]byte, 16), make([]byte, aes.BlockSize)
-	rand.Read(key)
-	block, _ := aes.NewCipher(key) // fails only for other lengths
+func (s *Spool) newStream() cipher.Stream { return cipher.NewCTR(s.key, make([]byte, aes.BlockSize)) }
 
-	source := &errorRecorder{r: countedReader{r, s.counted.TakeDisk}}
-	size, err := io.Copy(s.file, cipher.StreamReader{S: cipher.NewCTR(block, start), R: source})
-	switch {
-	case source.err != nil:
-		return 0, source.err
-	case err != nil:
-		return 0, content.DiskError("write a temporary file", err)
+// Write counts p with the meter of the request, and appends it.
+func (s *Spool) Write(p []byte) (int, error) {
+	if err := s.counted.TakeDisk(len(p)); err != nil {
+		return 0, err
 	}
-	s.Reader = cipher.StreamReader{S: cipher.NewCTR(block, start), R: io.NewSectionReader(s.file, 0, size)}
-	return int(size), nil
+	n, err := s.out.Write(p)
+	s.size += int64(n)
+	if err != nil {
+		return n, content.DiskError("write a temporary file", err)
+	}
+	return n, nil
+}
+
+// Fill writes all of r, and returns its size.
+func (s *Spool) Fill(r io.Reader) (int, error) {
+	size, err := io.Copy(s, struct{ io.Reader }{r}) // in pieces, because each is copied for its encryption
+	return int(size), err
+}
+
+// NewReader returns what has been written, from its beginning.
+func (s *Spool) NewReader() io.Reader {
+	return cipher.StreamReader{S: s.newStream(), R: io.NewSectionReader(s.file, 0, s.size)}
 }
 
 // Close frees the space on the disk.

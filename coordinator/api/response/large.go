@@ -3,6 +3,7 @@ package response
 import (
 	"bytes"
 	"errors"
+	"io"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -36,18 +37,19 @@ func MoveToDisk(c *fiber.Ctx) error {
 	counted.ReleaseAll()
 	answer.ReleaseBody(0)
 	c.Context().SetBodyStream(&documentBody{
-		ReadCloser: keptSpool{spool, counted.Keep()}, extendDeadline: deadlineExtender(c),
+		ReadCloser: keptSpool{spool.NewReader(), spool, counted.Keep()}, extendDeadline: deadlineExtender(c),
 	}, size)
 	return nil
 }
 
 // keptSpool counts for its user until it is closed.
 type keptSpool struct {
-	*request.Spool
-	done func()
+	io.Reader
+	spool *request.Spool
+	done  func()
 }
 
 func (k keptSpool) Close() error {
 	k.done()
-	return k.Spool.Close()
+	return k.spool.Close()
 }

@@ -20,7 +20,7 @@ func TestDocumentHasRetractions(t *testing.T) {
 	w := newWorld(t)
 	member := coordtest.Output{Output: "files", Path: "out/one", Data: []byte("member")}
 	a := w.run("", "first", []coordtest.Output{member}, "data", "file:input")
-	first, err := w.JobGraph(t.Context(), operator, "", a)
+	first, err := w.JobGraphWithFacts(t.Context(), operator, "", a)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestDocumentHasRetractions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		answer, err := w.JobGraph(t.Context(), operator, "", a)
+		answer, err := w.JobGraphWithFacts(t.Context(), operator, "", a)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,41 +11,63 @@ import (
 type diagram struct {
 	nodes []*node
 	edges []*edge
-	index map[prov.QName]*node
+	index map[prov.QName]*node // only while the diagram is made
 	model Model
 
 	scripts prov.ScriptNames
 }
 
-// node is an element of the graph, or a group of merged elements.
+// node is an element of the graph, or a group of merged elements. Nodes and edges are small, because a graph can have
+// half a million of each.
 type node struct {
-	id        prov.QName
-	kind      prov.Kind
-	category  category
-	statement *prov.Statement // nil if relations refer to an element that the graph does not have
-	problems  []string        // such as ERROR, or invalidated with the reason
-	isInvalid bool            // the graph has an invalidation of it
-	isFocus   bool
-
-	owner       *node // the activity, entity or agent that the node is a part of, such as the job of a result
-	isGenerated bool  // the owner generated it
-	isShared    bool  // several jobs used it
+	id       prov.QName
+	graph    *prov.Graph // nil if relations refer to an element that the graph does not have
+	problems []string    // such as ERROR, or invalidated with the reason
+	owner    *node       // the activity, entity or agent that the node is a part of, such as the job of a result
 
 	mergedInto *node   // the group that replaces this node
-	members    []*node // the nodes of this group
-	mainJob    *node   // the job, if this is the group of a job with its parts
-	copies     int     // the number of similar nodes, if this is a group of such
+	group      *merger // nil for a single element
+	number     int     // index in diagram.nodes, for the layout
 
-	number          int    // index in diagram.nodes, for the layout
-	label, subtitle string // set by labels
+	kind        prov.Kind
+	category    category
+	isStep      bool // it has a summary
+	isInvalid   bool // the graph has an invalidation of it
+	isFocus     bool
+	isGenerated bool // the owner generated it
+	isShared    bool // several jobs used it
+}
+
+// merger is what has been merged into a group.
+type merger struct {
+	members []*node
+	mainJob *node // the job, if this is the group of a job with its parts
+	copies  int   // the number of similar nodes, if this is a group of such
+}
+
+// members returns the nodes of a group, and nil for a single element.
+func (n *node) members() []*node {
+	if n.group == nil {
+		return nil
+	}
+	return n.group.members
+}
+
+// statement returns nil unless the graph has the element.
+func (n *node) statement() *prov.Statement {
+	if n.graph == nil {
+		return nil
+	}
+	st, _ := n.graph.Get(n.kind, n.id)
+	return st
 }
 
 // edge is the line for one relation, or for several of one kind between the same nodes.
 type edge struct {
 	from, to *node
-	rel      relation
 	details  []string // roles and types
-	count    int
+	count    int32
+	rel      relation
 }
 
 // category is what a node is in the provenance of a job. Labels and groups depend on it. If the types of a node have
@@ -116,7 +138,7 @@ func newDiagram(g *prov.Graph, o Options) *diagram {
 	d := &diagram{index: map[prov.QName]*node{}, model: o.Model, scripts: prov.NewScriptNames(g)}
 	for _, kind := range []prov.Kind{prov.Activity, prov.Agent, prov.Entity} {
 		for r := range g.Statements(kind) {
-			d.addElement(r)
+			d.addElement(g, r)
 		}
 	}
 
@@ -132,6 +154,7 @@ func newDiagram(g *prov.Graph, o Options) *diagram {
 			n.isFocus = true
 		}
 	}
+	d.index = nil
 	return d
 }
 
@@ -147,12 +170,13 @@ func (d *diagram) node(id prov.QName, kind prov.Kind) *node {
 }
 
 // addElement adds the node of an element. If the same name is an entity and an agent, the first one counts.
-func (d *diagram) addElement(st *prov.Statement) {
+func (d *diagram) addElement(g *prov.Graph, st *prov.Statement) {
 	n := d.node(st.ID, st.Kind)
-	if n.statement != nil {
+	if n.graph != nil {
 		return
 	}
-	n.statement = st
+	n.graph = g
+	n.isStep = st.Summary() != nil
 	for _, a := range st.Attrs {
 		if a.Name != nameType {
 			continue
@@ -180,7 +204,12 @@ func findFailure(st *prov.Statement) []string {
 // addRelations adds the edges of the graph. The plan of an association gets an edge only if it has no other.
 func (d *diagram) addRelations(g *prov.Graph) {
 	known := map[edgeKey]*edge{}
+	var kind prov.Kind
 	for st := range g.All() {
+		if st.Kind != kind { // relations of different kinds never share an edge
+			kind = st.Kind
+			clear(known)
+		}
 		switch from, to := d.findEnds(st); {
 		case st.Kind.IsElement():
 		case st.Kind == prov.Invalidation:
@@ -191,9 +220,16 @@ func (d *diagram) addRelations(g *prov.Graph) {
 		}
 	}
 
-	joined := map[prov.QName]bool{}
+	joined := map[prov.QName]bool{} // by plan
+	for st := range g.Statements(prov.Association) {
+		joined[st.Ref(2)] = false
+	}
 	for _, e := range d.edges {
-		joined[e.from.id], joined[e.to.id] = true, true
+		for _, end := range []*node{e.from, e.to} {
+			if _, isPlan := joined[end.id]; isPlan {
+				joined[end.id] = true
+			}
+		}
 	}
 
 	for st := range g.Statements(prov.Association) {

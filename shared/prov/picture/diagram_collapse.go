@@ -146,7 +146,7 @@ func (d *diagram) groupNodes(grouping *grouping) {
 	var keys []groupKey
 	for _, n := range d.nodes {
 		by := grouping.groupOf(n)
-		if by == nil || n.isFocus || n.mergedInto != nil || n.statement.Summary() != nil {
+		if by == nil || n.isFocus || n.mergedInto != nil || n.isStep {
 			continue
 		}
 		k := groupKey{by, n.kind, n.kind == prov.Activity && len(n.problems) > 0}
@@ -172,18 +172,18 @@ func (d *diagram) mergeNodes(k groupKey, members []*node, noun string) {
 	first := members[0]
 	g := &node{
 		id: prov.QName{Prefix: "group", Local: noun}, kind: k.kind, category: first.category, owner: first.owner,
-		isGenerated: first.isGenerated,
+		isGenerated: first.isGenerated, group: new(merger),
 	}
 
 	switch noun {
 	case alike:
-		g.copies = len(members)
+		g.group.copies = len(members)
 		g.id.Local, _ = d.labels(first)
 		g.id.Prefix, g.owner = alike, nil
 	case ofOneJob:
 		g.id = prov.QName{Prefix: ofOneJob, Local: k.by.ownName()}
 		if g.owner = k.by; slices.Contains(members, k.by) {
-			g.owner, g.mainJob = nil, k.by
+			g.owner, g.group.mainJob = nil, k.by
 		}
 	}
 
@@ -191,15 +191,15 @@ func (d *diagram) mergeNodes(k groupKey, members []*node, noun string) {
 		m.mergedInto = g
 		g.isFocus = g.isFocus || m.isFocus
 		g.isInvalid = g.isInvalid || m.isInvalid && k.kind == prov.Entity
-		if len(m.members) == 0 {
-			g.members = append(g.members, m)
+		if len(m.members()) == 0 {
+			g.group.members = append(g.group.members, m)
 		}
-		for _, inner := range m.members {
+		for _, inner := range m.members() {
 			inner.mergedInto = g
-			g.members = append(g.members, inner)
+			g.group.members = append(g.group.members, inner)
 		}
 		for _, problem := range m.problems {
-			if g.mainJob != nil && g.mainJob != m {
+			if g.group.mainJob != nil && g.group.mainJob != m {
 				break // a failed attempt is not a failed job
 			}
 			if !slices.Contains(g.problems, problem) && len(g.problems) < 2 {
@@ -262,15 +262,15 @@ func (d *diagram) moveEdges(newEnd func(*node) *node) {
 // groupLabels returns the name and the subtitle of a group.
 func (n *node) groupLabels() (name, what string) {
 	switch {
-	case n.mainJob != nil:
-		name = fmt.Sprintf("%s and %s", n.mainJob.ownName(), count(len(n.members)-1, "part"))
-		return name, n.mainJob.attribute(prov.QName{Prefix: "uws", Local: "jobId"})
+	case n.group.mainJob != nil:
+		name = fmt.Sprintf("%s and %s", n.group.mainJob.ownName(), count(len(n.members())-1, "part"))
+		return name, n.group.mainJob.attribute(prov.QName{Prefix: "uws", Local: "jobId"})
 	case n.id.Prefix == ofOneJob:
-		return fmt.Sprintf("%s of %s", count(len(n.members), "part"), n.id.Local), "collapsed"
+		return fmt.Sprintf("%s of %s", count(len(n.members()), "part"), n.id.Local), "collapsed"
 	case n.id.Prefix == alike:
-		return fmt.Sprintf("%d \u00d7 %s", n.copies, n.id.Local), "collapsed"
+		return fmt.Sprintf("%d \u00d7 %s", n.group.copies, n.id.Local), "collapsed"
 	}
-	return fmt.Sprintf("%d %s", len(n.members), n.id.Local), "collapsed"
+	return fmt.Sprintf("%d %s", len(n.members()), n.id.Local), "collapsed"
 }
 
 // removeFarthest removes the nodes that are farthest from the focus, or from the first node, until maxNodes are left.
@@ -310,7 +310,7 @@ func (d *diagram) removeFarthest(maxNodes int) int {
 	removed := 0
 	for _, n := range d.nodes {
 		if !kept[n] {
-			removed += max(1, len(n.members))
+			removed += max(1, len(n.members()))
 		}
 	}
 	d.nodes = slices.DeleteFunc(d.nodes, func(n *node) bool { return !kept[n] })

@@ -12,22 +12,15 @@ import (
 	"consort/shared/usertext"
 )
 
-// labels returns the name and the subtitle of a node in full length. They are computed once.
+// labels returns the name and the subtitle of a node in full length.
 func (d *diagram) labels(n *node) (name, what string) {
-	if n.label == "" {
-		n.label, n.subtitle = d.findLabels(n)
-	}
-	return n.label, n.subtitle
-}
-
-func (d *diagram) findLabels(n *node) (name, what string) {
-	if len(n.members) > 0 {
+	if n.group != nil {
 		return n.groupLabels()
 	}
 	if n.category == categoryRedacted {
 		return "redacted", n.kind.String() + " you may not read"
 	}
-	if n.statement == nil {
+	if n.graph == nil {
 		return cleanText(ids.WithoutOwners(n.id.Local)), n.kind.String() + ", not described here"
 	}
 	name = cleanText(d.scripts.Label(n.id, n.ownName()))
@@ -81,10 +74,10 @@ func (n *node) shortID() string {
 }
 
 func (n *node) attribute(name prov.QName) string {
-	if n.statement == nil {
+	if n.graph == nil {
 		return ""
 	}
-	v, _ := n.statement.Attr(name)
+	v, _ := n.statement().Attr(name)
 	return cleanText(usertext.ShortenBytes(v.Text(), 300))
 }
 
@@ -93,7 +86,7 @@ func (n *node) parameterLabel(name string) string {
 		return name + " (secret)"
 	}
 	var values []string
-	for _, a := range n.statement.Attrs {
+	for _, a := range n.statement().Attrs {
 		if a.Name == voprov("value") && len(values) < 5 {
 			values = append(values, cleanText(usertext.ShortenBytes(a.Value.Text(), 100)))
 		}
@@ -107,10 +100,10 @@ func (n *node) parameterLabel(name string) string {
 // className returns the last type of a node in the known vocabularies, or its kind in PROV.
 func (d *diagram) className(n *node) string {
 	class := n.kind.String()
-	if n.statement == nil {
+	if n.graph == nil {
 		return class
 	}
-	for _, a := range n.statement.Attrs {
+	for _, a := range n.statement().Attrs {
 		q, ok := a.Value.QName()
 		if a.Name != nameType || !ok {
 			continue
@@ -168,10 +161,10 @@ const (
 func (d *diagram) tooltip(n *node) string {
 	name, what := d.labels(n)
 	lines := []string{joinNonEmpty(", ", append([]string{name, what}, n.problems...)...)}
-	if len(n.members) > 0 {
-		for i, m := range n.members {
+	if n.group != nil {
+		for i, m := range n.members() {
 			if i == maxTooltipLines {
-				lines = append(lines, "and "+strconv.Itoa(len(n.members)-i)+" more")
+				lines = append(lines, "and "+strconv.Itoa(len(n.members())-i)+" more")
 				break
 			}
 			name, _ := d.labels(m)
@@ -185,10 +178,11 @@ func (d *diagram) tooltip(n *node) string {
 
 // attributeLines returns times and other attributes, one on each line. maxValue is in bytes.
 func (n *node) attributeLines(maxLines, maxValue int) []string {
-	if n.statement == nil {
+	if n.graph == nil {
 		return nil
 	}
-	lines := n.statement.Summary()
+	st := n.statement()
+	lines := st.Summary()
 	for i, line := range lines {
 		if i == maxTooltipLines {
 			return append(lines[:i], "and "+strconv.Itoa(len(lines)-i)+" more")
@@ -204,14 +198,14 @@ func (n *node) attributeLines(maxLines, maxValue int) []string {
 	for _, t := range []struct {
 		name string
 		prov.Value
-	}{{"startTime", prov.DateTime(n.statement.Time)}, {"endTime", prov.DateTime(n.statement.End)}} {
+	}{{"startTime", prov.DateTime(st.Time)}, {"endTime", prov.DateTime(st.End)}} {
 		if !strings.HasPrefix(t.Text(), "0001-01-01T00:00:00Z") {
 			add(t.name, t.Text())
 		}
 	}
-	for i, a := range n.statement.Attrs {
+	for i, a := range st.Attrs {
 		if len(lines) >= maxLines {
-			return append(lines, "and "+strconv.Itoa(len(n.statement.Attrs)-i)+" more")
+			return append(lines, "and "+strconv.Itoa(len(st.Attrs)-i)+" more")
 		}
 		add(a.Name.String(), a.Value.Text())
 	}

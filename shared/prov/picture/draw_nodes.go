@@ -55,11 +55,11 @@ func (d *diagram) styleOf(n *node) nodeStyle {
 		style = special
 	}
 	switch {
-	case len(n.members) > 0:
+	case n.group != nil:
 		style.name, style.shape = "several "+plurals[n.kind], shapeStack
 	case n.category == categoryRedacted:
 		style.name, style.fill, style.stroke, style.dash = "redacted", 0xE2E2E2, grey, dotted
-	case n.statement == nil && n.category != categoryBundle:
+	case n.graph == nil && n.category != categoryBundle:
 		style.name, style.fill, style.stroke, style.dash = "not described here", 0xEEEEEE, grey, dashed
 	}
 	return style
@@ -117,7 +117,7 @@ func (d *diagram) newFigure(n *node, attributes bool) *figure {
 		w, h = max(w, f.captions[i].width()), h+f.captions[i].height()
 	}
 	f.w, f.h = f.shape.sizeAround(max(w, 24), h)
-	if attributes || n.statement.Summary() != nil {
+	if attributes || n.isStep {
 		f.addNote()
 	}
 	return f

@@ -100,6 +100,12 @@ func WritePNG(w io.Writer, g *prov.Graph, o Options) error {
 	return nil
 }
 
+// Memory returns how many bytes are needed to draw a graph, without the pixels of a PNG.
+func Memory(g *prov.Graph) int {
+	const ofStatement = 140 // the average of nodes and edges, as measured
+	return ofStatement * g.Len()
+}
+
 // omission counts what a picture does not show. total is the number of elements of the graph.
 type omission struct{ total, elements, relations int }
 

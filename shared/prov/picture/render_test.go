@@ -229,7 +229,7 @@ func TestCollapse(t *testing.T) {
 	count := func(d *diagram) int {
 		n := 0
 		for _, m := range d.nodes {
-			n += max(1, len(m.members))
+			n += max(1, len(m.members()))
 		}
 		return n
 	}

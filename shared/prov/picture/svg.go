@@ -141,7 +141,7 @@ func escape(s string) string {
 
 // linkAddress returns the address that a node links to, if it is safe in a web page.
 func (f *figure) linkAddress(o *Options) string {
-	if o.Link == nil || f.members != nil || f.category == categoryRedacted {
+	if o.Link == nil || f.group != nil || f.category == categoryRedacted {
 		return ""
 	}
 	href := o.Link(f.id)
