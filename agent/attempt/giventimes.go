@@ -86,7 +86,8 @@ func (a *Attempt) dateGivenFiles(
 	return inputTime, dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) })
 }
 
-// dateTree sets the modification times of everything below a directory, which it opens only once.
+// dateTree sets the modification times of everything below a directory, which it opens only once. It sets the access
+// times too, because file systems that use libfuse 2 silently ignore a call with only one time.
 func dateTree(root *os.Root, dir string, timeOf func(p string) time.Time) error {
 	f, err := root.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
@@ -103,7 +104,7 @@ func dateTree(root *os.Root, dir string, timeOf func(p string) time.Time) error 
 			continue
 		}
 		p := path.Join(dir, e.Name())
-		times := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(timeOf(p).UnixNano())}
+		times := []unix.Timespec{{Nsec: unix.UTIME_NOW}, unix.NsecToTimespec(timeOf(p).UnixNano())}
 		err = unix.EINTR
 		for errors.Is(err, unix.EINTR) { // Lustre and FUSE do not restart a call after a signal
 			err = unix.UtimesNanoAt(int(f.Fd()), e.Name(), times, unix.AT_SYMLINK_NOFOLLOW)

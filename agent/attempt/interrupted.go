@@ -166,5 +166,5 @@ func copyWithTime(from, to string, info fs.FileInfo) error {
 	if err := errors.Join(err, copied.Close()); err != nil {
 		return err
 	}
-	return os.Chtimes(to, time.Time{}, info.ModTime())
+	return os.Chtimes(to, time.Now(), info.ModTime())
 }

@@ -160,7 +160,7 @@ func (a *Attempt) restoreStates(work *os.Root, restored time.Time) error {
 	}
 	for _, p := range slices.Backward(slices.Sorted(maps.Keys(times))) {
 		name := strings.TrimSuffix(p, "/")
-		err := work.Chtimes(name, time.Time{}, times[p])
+		err := work.Chtimes(name, time.Now(), times[p])
 		if err == nil && modes[p] != 0 {
 			err = work.Chmod(name, fs.FileMode(modes[p]).Perm())
 		}

@@ -67,7 +67,7 @@ func (a *Attempt) restorePart(ctx context.Context, previous *partrecord.Record) 
 
 	for _, f := range previous.Files {
 		name := path.Clean(string(f.Name))
-		if err := errors.Join(work.Chtimes(name, time.Time{}, time.Unix(0, f.Modified)), work.Chmod(name, f.Mode)); err != nil {
+		if err := errors.Join(work.Chtimes(name, time.Now(), time.Unix(0, f.Modified)), work.Chmod(name, f.Mode)); err != nil {
 			return preparationFailure(err)
 		}
 	}
@@ -136,7 +136,7 @@ func unpackHome(home *os.Root, archive *tar.Reader) error {
 			return err
 		}
 		_, err = io.Copy(f, archive)
-		if err := errors.Join(err, f.Close(), home.Chtimes(header.Name, time.Time{}, header.ModTime)); err != nil {
+		if err := errors.Join(err, f.Close(), home.Chtimes(header.Name, time.Now(), header.ModTime)); err != nil {
 			return err
 		}
 	}

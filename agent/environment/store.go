@@ -225,7 +225,7 @@ func (s *Store) find(r *Request) (Installation, error) {
 			if err := r.link(r.Attempt, in.Name); err != nil {
 				return in, err
 			}
-			err := os.Chtimes(r.record(in.Name), time.Time{}, time.Now())
+			err := os.Chtimes(r.record(in.Name), time.Now(), time.Now())
 			if err == nil && in.State == siteapi.Installed {
 				err = s.Check(r.dir(in.Name), false)
 			}

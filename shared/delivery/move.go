@@ -62,7 +62,7 @@ func copyFile(from, to string, finish rename) error {
 		return err
 	}
 
-	_ = os.Chtimes(copied.Name(), time.Time{}, info.ModTime()) // nor do all allow this
+	_ = os.Chtimes(copied.Name(), time.Now(), info.ModTime()) // nor do all allow this
 	return finish(copied.Name(), to)
 }
 

@@ -108,7 +108,7 @@ func (r *run) putAt(f *File, path string, modified time.Time) error {
 		}
 	}
 	if action != keepIdentical || !r.isSupplement() {
-		_ = os.Chtimes(path, time.Time{}, modified) // an identical file may belong to another user
+		_ = os.Chtimes(path, time.Now(), modified) // an identical file may belong to another user
 	}
 	r.precious[path] = true // two paths of a job can be one here
 	r.changed[filepath.Dir(path)] = true

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"consort/agent/batch"
 	"consort/shared/script"
 	"consort/shared/testenv"
@@ -212,20 +210,6 @@ func TestAttemptsAddUp(t *testing.T) {
 	wantReport(t, report, "not known", yes, yes, maybe)
 }
 
-// mountFUSE shows a directory at a second place through FUSE.
-func mountFUSE(t *testing.T, dir string) string {
-	testenv.Need(t, "bindfs")
-	if os.Getuid() != 0 {
-		testenv.Skip(t, "needs root")
-	}
-	view := t.TempDir()
-	if out, err := exec.Command("bindfs", dir, view).CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs FUSE: "+string(out))
-	}
-	t.Cleanup(func() { must(t, unix.Unmount(view, unix.MNT_DETACH)) })
-	return view
-}
-
 // bindfs passes reads on to its disk, so the probes alone find nothing wrong.
 func TestOtherFileSystems(t *testing.T) {
 	needExactTimes(t)
@@ -233,7 +217,7 @@ func TestOtherFileSystems(t *testing.T) {
 		t.Run(onFUSE, func(t *testing.T) {
 			disk := t.TempDir()
 			views := map[string]string{"agent": disk, "node": disk}
-			views[onFUSE] = mountFUSE(t, disk)
+			views[onFUSE] = testenv.MountFUSE(t, disk)
 			j := newJob(t, views["agent"], File{Path: "read"}, File{Path: "unread"})
 			wantReport(t, j.run("cd "+views["node"]+"; cat read; use_probes"), "neither local nor NFS", yes, maybe)
 		})
