@@ -195,7 +195,12 @@ func (s *site) hasRoom(need siteapi.Capacity) bool {
 // leavesRoom reports whether the job for which the site keeps room can start as early as without another one, which has
 // a run limit in seconds.
 func (s *site) leavesRoom(need siteapi.Capacity, runLimit int64, now time.Time) bool {
-	return s.holds == nil || runLimit > 0 && now.UnixMicro()+runLimit*1e6 <= s.at || need.Fits(s.spare, s.Poll.Total)
+	return s.holds == nil || s.admits(need, runLimit, s.Poll.Total, now)
+}
+
+// admits reports whether another job ends in time, or fits beside the large one.
+func (k kept) admits(need siteapi.Capacity, runLimit int64, total siteapi.Capacity, now time.Time) bool {
+	return runLimit > 0 && now.UnixMicro()+runLimit*1e6 <= k.at || need.Fits(k.spare, total)
 }
 
 // roomFor returns when the site has some room at the latest, if all runs use their full time, and what remains then. It

@@ -54,10 +54,11 @@ func (q *Queue) PlanMoves(now time.Time) (isPending bool) {
 		accepting: map[*kind][]*site{}, targets: map[demand][]target{}, before: q.lastTargets,
 	}
 	q.lastTargets = map[demand][]target{}
+	q.rivals = nil
 	q.doubtSites(now)
 
 	candidates := p.candidates()
-	turns := q.newTurns(candidates, now)
+	turns := q.newTurns(q.newLineup(candidates), now)
 	for w := turns.first(); w != nil; w = turns.first() {
 		turns.remove(w, p.tryMove(w))
 	}

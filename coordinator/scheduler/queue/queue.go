@@ -80,6 +80,7 @@ type Queue struct {
 	busy        map[*site]struct{}  // sites with jobs that wait in their batch queues
 	deferred    map[string]struct{} // see TakeDeferred
 	moves       map[string]*move    // by job
+	rivals      *lineup             // of all waiters; nil until Match needs it
 	source      MoveSource          // nil: no job moves
 	lastTargets map[demand][]target // of the last PlanMoves
 

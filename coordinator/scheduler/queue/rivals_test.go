@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,4 +88,33 @@ func TestLongWaitingJobIsNotPassedForEver(t *testing.T) {
 	f.want("leased | recalled at first", f.frees(1), "row0 | ")
 	f.after(10 * time.Minute)
 	f.want("leased | recalled later", f.frees(1), " | bob")
+}
+
+// Rows of one core end one at a time, so the site never has room for a wider job by itself.
+func TestSiteKeepsRoomForWideWaitingJob(t *testing.T) {
+	f := newClusters(t)
+	row := ask{limit: 300, wanted: []string{"small"}}
+	for i := range 200 {
+		f.put(fmt.Sprint("row", i), "ada", row)
+	}
+	running := strings.Fields(f.offer("small", 4))
+	f.waitAt("big", "bob", "bob", ask{cores: 4})
+	f.polls["small"].Free = siteapi.Capacity{}
+
+	began := f.now
+	for len(f.Recalls()) == 0 && f.Len() > 0 {
+		f.after(30 * time.Second)
+		if len(running) > 0 {
+			f.EndRun(running[0], f.now)
+			running = running[1:]
+		}
+		leased, _, _ := strings.Cut(f.frees(4-len(running)), "|")
+		for _, job := range strings.Fields(leased) {
+			f.StartRun(job, f.now)
+			running = append(running, job)
+		}
+	}
+	if waited := f.now.Sub(began); f.Len() == 0 || waited > queue.Patience+10*time.Minute {
+		t.Errorf("the wide job has waited %v with %d rows left, want a move soon after %v", waited, f.Len(), queue.Patience)
+	}
 }

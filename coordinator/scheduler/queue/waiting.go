@@ -24,7 +24,24 @@ type waiter struct {
 	kind *kind
 	read time.Time
 
-	passed map[*site]time.Time // when a site first had room for the job at its turn, but took another job
+	passed map[*site]*passing
+}
+
+// passing is how a site has taken other jobs when it was a waiter's turn.
+type passing struct {
+	withRoom    time.Time // since when it has had the room, which was not enough evidence for a move
+	withoutRoom time.Time // since when its other jobs have left too little room
+	keepsUntil  int64     // when it stops keeping room for the waiter, in microseconds; 0: it keeps none
+}
+
+func (w *waiter) passingAt(s *site) *passing {
+	if w.passed == nil {
+		w.passed = map[*site]*passing{}
+	}
+	if w.passed[s] == nil {
+		w.passed[s] = &passing{}
+	}
+	return w.passed[s]
 }
 
 // noteWaits replaces the waiters of a site by those that its poll lists.
