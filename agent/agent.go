@@ -227,12 +227,14 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 	return &attempt.Runtime{
 		Downtime: a.downtime.get,
 		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
-		Downloader:    &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
-		Private:       a.cfg.PrivatePaths(),
-		IgnoreReads:   a.cfg.IgnoreReads,
-		IsLocal:       a.cfg.Batch.System == systemLocal,
-		Definitions:   &attempt.Definitions{},
-		Environments:  &environment.Store{IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger},
+		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
+		Private:     a.cfg.PrivatePaths(),
+		IgnoreReads: a.cfg.IgnoreReads,
+		IsLocal:     a.cfg.Batch.System == systemLocal,
+		Definitions: &attempt.Definitions{},
+		Environments: &environment.Store{
+			IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger, Abandoned: make(chan struct{}, 1),
+		},
 		PackageFolder: a.cfg.CreatePackageFolder,
 		Logger:        a.logger,
 		DiskNeed:      func() attempt.DiskNeed { return attempt.SumDiskNeed(a.allAttempts()) },
@@ -286,6 +288,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
 	a.wg.Go(func() { a.watchSuspects(ctx) })
 	a.wg.Go(func() { a.watchEnvironments(ctx) })
+	a.wg.Go(func() { a.removeUnwantedEnvironments(ctx) })
 	if a.rt.Kept != nil {
 		a.wg.Go(func() { a.rt.Kept.Run(ctx, a.client, a.logger) })
 	}

@@ -50,6 +50,21 @@ func (a *Agent) watchEnvironments(ctx context.Context) {
 	}
 }
 
+// removeUnwantedEnvironments stops the installations for which no job waits any more.
+func (a *Agent) removeUnwantedEnvironments(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.rt.Environments.Abandoned:
+		case <-time.After(environmentsGap): // its jobs may have ended while the agent was not running
+		}
+		if p := a.policy.summary().packages; p != nil {
+			a.rt.Environments.RemoveUnwanted(ctx, a.cfg.PackageFolder(p))
+		}
+	}
+}
+
 // softwareOf returns the software that a code needs from the site. An image needs the site's Apptainer.
 func softwareOf(d *definition.Definition) []definition.Software {
 	if d.Packages != nil && d.Packages.Image != "" {

@@ -55,6 +55,11 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 		Started:     a.auditInstaller,
 		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.isRecalling() || a.rt.Journal == nil },
 	})
+	if err != nil && ctx.Err() != nil && a.rt.Journal == nil { // a trial has no agent that would stop the installer
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), environment.CancelTime)
+		defer cancel()
+		a.rt.Environments.RemoveUnwanted(ctx, folder)
+	}
 	if err != nil {
 		if err := context.Cause(ctx); err != nil {
 			return "", err

@@ -28,9 +28,11 @@ import (
 var installScript string
 
 const (
-	maxLog     = 64 << 10 // bytes that are kept of the end of a log
-	logFile    = "stdout"
-	cancelTime = 20 * time.Second
+	maxLog  = 64 << 10 // bytes that are kept of the end of a log
+	logFile = "stdout"
+
+	// CancelTime is how long an installer may need to stop.
+	CancelTime = 20 * time.Second
 )
 
 // spec describes the batch job of an installation. In a sandbox, it can write only that installation.
@@ -131,20 +133,6 @@ func (s *Store) watch(spec batch.Spec, ref batch.Ref) (*batch.Job, <-chan struct
 	return job, changed
 }
 
-// cancel ends the batch job of an installation, if it has one.
-func (s *Store) cancel(r *Request, in *Installation) {
-	if !ids.ValidJob(in.Job) {
-		return
-	}
-	job, changed := s.watch(r.spec(in), batch.Ref{Submitted: in.Began})
-	defer job.Close()
-
-	ctx, cancel := context.WithTimeout(context.Background(), cancelTime)
-	defer cancel()
-	job.Cancel()
-	r.await(ctx, job, changed)
-}
-
 func (r *Request) await(ctx context.Context, job *batch.Job, changed <-chan struct{}) batch.Record {
 	for {
 		switch v := job.Verdict(); {
@@ -172,7 +160,7 @@ func (r *Request) runHere(ctx context.Context, in *Installation) error {
 	spec := r.spec(in)
 	cmd := exec.CommandContext(ctx, "/bin/sh", spec.Wrapper)
 	cmd.Env, cmd.SysProcAttr = []string{"PATH=" + policy.DefaultPath}, &syscall.SysProcAttr{Setsid: true}
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, cancelTime
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, CancelTime
 	r.Started("")
 	ran := cmd.Run()
 	exit, err := batch.ReadExit(spec.Dir)

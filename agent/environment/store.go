@@ -42,11 +42,14 @@ type Store struct {
 	Batch   *batch.Tracker
 	IsLocal bool // the batch system is local
 	Logger  *slog.Logger
+	// Abandoned gets a value, if it has room, when RemoveUnwanted has something to do. It may be nil.
+	Abandoned chan struct{}
 
-	turns  sync.Map   // of *turn, by environment and Request.policy
-	checks sync.Map   // of *check, by the folder of an installation
-	room   sync.Mutex // held from a look at the room until a record takes it
-	known  atomic.Pointer[[]siteapi.Environment]
+	turns    sync.Map   // of *turn, by environment and Request.policy
+	unwanted sync.Map   // the names of the installations that RemoveUnwanted is stopping
+	checks   sync.Map   // of *check, by the folder of an installation
+	room     sync.Mutex // held from a look at the room until a record takes it
+	known    atomic.Pointer[[]siteapi.Environment]
 }
 
 // turn lets one attempt at a time work on an environment.
@@ -133,41 +136,26 @@ func Prefix(dir string) string { return filepath.Join(dir, "env") }
 // Provide returns the folder of a complete installation, which stays for as long as the attempt's folder. The error is a
 // Failure, or one of the disk, of Fetch or of ctx.
 func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) {
-	found, _ := s.turns.LoadOrStore(r.Environment.ID+r.policy(), &turn{held: make(chan struct{}, 1)})
-	r.turn, r.observe = found.(*turn), retry.Observe(ctx)
+	r.turn, r.observe = s.turnOf(r.Environment.ID+r.policy()), retry.Observe(ctx)
 	defer r.observe(nil)
 	r.turn.waiting.Add(1)
 	dir, err = s.provide(ctx, &r)
-	isLast := r.turn.waiting.Add(-1) == 0
-	if isLast && err != nil && ctx.Err() != nil && r.IsAbandoned() {
-		s.abandon(&r)
+	isAbandoned := ctx.Err() != nil && r.IsAbandoned()
+	if err != nil && (ctx.Err() == nil || isAbandoned) { // after a stop of the agent, the attempt continues
+		Release(r.Attempt)
+	}
+	if r.turn.waiting.Add(-1) == 0 && isAbandoned {
+		select {
+		case s.Abandoned <- struct{}{}:
+		default:
+		}
 	}
 	return dir, err
 }
 
-// abandon stops the installation for which no attempt waits any more, and removes it.
-func (s *Store) abandon(r *Request) {
-	select {
-	case r.turn.held <- struct{}{}:
-		defer func() { <-r.turn.held }()
-	default:
-		return // a new attempt continues it
-	}
-
-	all, _ := r.List(r.Environment.ID[:8]) // what remains is rubbish after an hour
-	for _, in := range all {
-		if in.ID == r.Environment.ID && in.State == siteapi.Installing && in.Policy == r.policy() {
-			s.cancel(r, &in)
-			s.removeUnfinished(r, &in)
-		}
-	}
-	s.Refresh(r.Folder)
-}
-
-func (s *Store) removeUnfinished(r *Request, in *Installation) {
-	if err := errors.Join(os.RemoveAll(r.record(in.Name)), r.removeFiles(in.Name)); err != nil {
-		s.Logger.Warn("cannot remove an unfinished environment", "error", err)
-	}
+func (s *Store) turnOf(key string) *turn {
+	found, _ := s.turns.LoadOrStore(key, &turn{held: make(chan struct{}, 1)})
+	return found.(*turn)
 }
 
 // provide waits for the request's turn, and then finds or installs the environment.
@@ -198,9 +186,6 @@ func (s *Store) provide(ctx context.Context, r *Request) (dir string, _ error) {
 		err = s.install(ctx, r, &in)
 		s.Refresh(r.Folder)
 	}
-	if err != nil {
-		Release(r.Attempt)
-	}
 	return r.dir(in.Name), err
 }
 
@@ -209,7 +194,10 @@ var errElsewhere = errors.New("a job under another policy rule has already start
 // find takes an installation that is complete or under way. Its state is empty if there is none.
 func (s *Store) find(r *Request) (Installation, error) {
 	all, err := r.List(r.Environment.ID[:8])
-	all = slices.DeleteFunc(all, func(in Installation) bool { return in.ID != r.Environment.ID })
+	all = slices.DeleteFunc(all, func(in Installation) bool {
+		_, isUnwanted := s.unwanted.Load(in.Name)
+		return in.ID != r.Environment.ID || isUnwanted
+	})
 	hasWhole := slices.ContainsFunc(all, func(in Installation) bool { return in.State == siteapi.Installed })
 	for _, in := range slices.Backward(all) {
 		switch {
@@ -270,7 +258,7 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 			s.fail(r, in, failure)
 			return failure
 		}
-		s.removeUnfinished(r, in)
+		s.removeUnfinished(r.Folder, in.Name)
 		if in.State = ""; !triesAgain || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}

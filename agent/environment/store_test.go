@@ -162,7 +162,6 @@ func TestOtherPartitionIsNotAwaitedForEver(t *testing.T) {
 	})
 }
 
-// All rows of a sweep can leave at the same moment. None of them must count on another one to clean up.
 func TestAbandonedInstallationIsRemoved(t *testing.T) {
 	inSite(t, func(s *site) {
 		ctx, leave := context.WithCancel(s.Context())
@@ -174,8 +173,11 @@ func TestAbandonedInstallationIsRemoved(t *testing.T) {
 			rows.Go(func() { s.Provide(ctx, r) })
 		}
 		synctest.Wait()
+		s.RemoveUnwanted(s.Context(), s.Folder)
+		s.want(0, "a")
 		leave()
 		rows.Wait()
+		s.RemoveUnwanted(s.Context(), s.Folder)
 		s.want(0)
 	})
 }

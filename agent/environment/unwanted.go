@@ -1,0 +1,79 @@
+package environment
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+
+	"consort/agent/batch"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// RemoveUnwanted stops the installations for which no attempt waits any more, because their jobs were aborted or have
+// moved. It removes each one when its batch job has ended. If ctx ends first, a later call continues.
+func (s *Store) RemoveUnwanted(ctx context.Context, f Folder) {
+	all, _ := f.List("") // the attempts report an error
+	var removals sync.WaitGroup
+	for _, in := range all {
+		if in.State == siteapi.Installing && s.giveUp(f, in.Name) {
+			removals.Go(func() {
+				defer s.unwanted.Delete(in.Name)
+				s.cancelAndRemove(ctx, f, in.Name)
+			})
+		}
+	}
+	removals.Wait()
+	s.Refresh(f)
+}
+
+// giveUp reports whether nobody wants an unfinished installation. Then no attempt continues it from now on.
+func (s *Store) giveUp(f Folder, name string) bool {
+	in, err := f.read(name)
+	if err != nil {
+		return false
+	}
+	t := s.turnOf(in.ID + in.Policy)
+	select {
+	case t.held <- struct{}{}:
+		defer func() { <-t.held }()
+	default:
+		return false
+	}
+
+	in, err = f.read(name) // it may have been completed meanwhile
+	users, usersErr := f.Users()
+	if err != nil || usersErr != nil || in.State != siteapi.Installing || t.waiting.Load() > 0 || users[name] > 0 {
+		return false
+	}
+	s.unwanted.Store(name, true)
+	return true
+}
+
+func (s *Store) cancelAndRemove(ctx context.Context, f Folder, name string) {
+	in, err := f.read(name)
+	if err != nil {
+		return
+	}
+	if ids.ValidJob(in.Job) {
+		r := Request{Folder: f, Code: in.Code}
+		job, changed := s.watch(r.spec(&in), batch.Ref{Submitted: in.Began})
+		defer job.Close()
+		job.Cancel()
+		for !job.Verdict().Record.Ended {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+	s.removeUnfinished(f, name)
+}
+
+func (s *Store) removeUnfinished(f Folder, name string) {
+	if err := errors.Join(os.RemoveAll(f.record(name)), f.removeFiles(name)); err != nil {
+		s.Logger.Warn("cannot remove an unfinished environment", "error", err)
+	}
+}
