@@ -33,10 +33,17 @@ func (a *Agent) stateSpace() unix.Statfs_t {
 	return disk
 }
 
+// recountGap is the time after which the agent notices what somebody else has deleted from the cache.
+const recountGap = time.Hour
+
 // watchCache shrinks the cache when its disk fills up, for example because a code writes more than it has asked for.
 func (a *Agent) watchCache(ctx context.Context) {
-	for {
-		a.rt.Cache.MakeRoom(0, time.Now())
+	for counted := time.Now(); ; {
+		if time.Since(counted) > recountGap {
+			a.rt.Cache.Recount()
+			counted = time.Now()
+		}
+		a.rt.Cache.KeepMinFree()
 		if retry.Sleep(ctx, workCheckGap) != nil {
 			return
 		}

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -73,37 +75,60 @@ func TestCacheDoesNotStopTheSite(t *testing.T) {
 	w.waitPoll("an offer, after the cache has freed its inodes", func(p siteapi.PollRequest) bool { return !p.Drain })
 }
 
-// TestJobsGetTheSpaceOfTheCache has a disk of 20 MiB for everything. The inputs of earlier jobs would fill it.
-func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
-	const mib = 1 << 20
+const mib = 1 << 20
+
+// smallSite has a disk of 20 MiB for everything.
+type smallSite struct {
+	*world
+	cache string
+}
+
+func newSmallSite(t *testing.T) *smallSite {
 	disk := mountDisk(t, "size=20m")
 	w := newWorld(t)
 	w.cfg.State, w.cfg.Work, w.cfg.MinFree = disk, filepath.Join(disk, "jobs"), 0
 	w.cfg.Batch.Sandbox = SandboxNone // the jobs meet in a directory
-	w.start()
-	queue := func(number int, script string, scratch int64) siteapi.AttemptRef {
-		lease := w.c.Lease(agenttest.Code(script + "; " + agenttest.Hello))
-		data := bytes.Repeat([]byte{byte(number)}, 3*mib/2)
-		lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", SHA256: w.c.Content(data), Size: int64(len(data))}}
-		lease.Resources.ScratchBytes = scratch
-		return w.c.Queue(lease)
-	}
-	await := func(refs ...siteapi.AttemptRef) {
-		t.Helper()
-		for _, ref := range refs {
-			w.c.WaitPhase(ref, "COMPLETED")
-			w.c.WaitForgotten(ref)
-		}
-	}
+	return &smallSite{w, filepath.Join(disk, "cache")}
+}
 
+// queue queues a job whose input consists of one repeated byte.
+func (s *smallSite) queue(content, size int, script string, scratch int64) siteapi.AttemptRef {
+	lease := s.c.Lease(agenttest.Code(script + "; " + agenttest.Hello))
+	data := bytes.Repeat([]byte{byte(content)}, size)
+	lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", SHA256: s.c.Content(data), Size: int64(size)}}
+	lease.Resources.ScratchBytes = scratch
+	return s.c.Queue(lease)
+}
+
+func (s *smallSite) await(refs ...siteapi.AttemptRef) {
+	s.t.Helper()
+	for _, ref := range refs {
+		s.c.WaitPhase(ref, "COMPLETED")
+		s.c.WaitForgotten(ref)
+	}
+}
+
+func (s *smallSite) cached() int64 {
+	size, _ := staging.CachedOnDisk(s.cache, s.cache)
+	return size
+}
+
+// downloads returns how often an input of queue was downloaded.
+func (s *smallSite) downloads(content, size int) int {
+	return strings.Count(fmt.Sprint(s.c.Requests()), s.c.Content(bytes.Repeat([]byte{byte(content)}, size)))
+}
+
+// TestJobsGetTheSpaceOfTheCache has jobs whose inputs would fill the disk.
+func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
+	s := newSmallSite(t)
+	s.start()
 	for i := range 18 {
-		await(queue(i, "head -c 4M /dev/zero >scratch || exit 1", 4*mib))
+		s.await(s.queue(i, 3*mib/2, "head -c 4M /dev/zero >scratch || exit 1", 4*mib))
 	}
-	if cached, _ := staging.CachedOnDisk(filepath.Join(disk, "cache"), disk); cached < 6*mib {
-		t.Errorf("the cache has %d bytes, want that it keeps what the jobs do not need", cached)
+	if s.cached() < 6*mib {
+		t.Errorf("the cache has %d bytes, want that it keeps what the jobs do not need", s.cached())
 	}
-
-	if slices.ContainsFunc(w.c.Polls(), func(p siteapi.PollRequest) bool { return p.Problem == siteapi.ProblemDiskFull }) {
+	if slices.ContainsFunc(s.c.Polls(), func(p siteapi.PollRequest) bool { return p.Problem == siteapi.ProblemDiskFull }) {
 		t.Error("the site has reported a full disk, want that the cache counts as free")
 	}
 
@@ -111,9 +136,65 @@ func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
 	gate := t.TempDir()
 	together := fmt.Sprintf(`head -c 4M /dev/zero >scratch; ok=$?; mktemp -p %[1]s
 		until [ $(ls %[1]s | wc -l) = 3 ]; do sleep 0.05; done; [ $ok = 0 ] || exit 1`, gate)
-	await(queue(20, together, 4*mib), queue(21, together, 4*mib), queue(22, together, 4*mib))
+	var refs []siteapi.AttemptRef
+	for i := range 3 {
+		refs = append(refs, s.queue(20+i, 3*mib/2, together, 4*mib))
+	}
+	s.await(refs...)
 
-	await(queue(23, "head -c 16M /dev/zero >scratch || exit 1", 16*mib))
+	s.await(s.queue(23, 3*mib/2, "head -c 16M /dev/zero >scratch || exit 1", 16*mib))
+}
+
+func TestInputsThatDoNotFitTwice(t *testing.T) {
+	s := newSmallSite(t)
+	s.start()
+	s.await(s.queue(0, 12*mib, "true", 0))
+	s.await(s.queue(1, 6*mib, "true", 0), s.queue(2, 6*mib, "true", 0), s.queue(3, 6*mib, "true", 0), s.queue(4, 6*mib, "true", 0))
+}
+
+func TestDownloadOfUnknownSizeMakesRoom(t *testing.T) {
+	s := newSmallSite(t)
+	var requests atomic.Int32
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.Write(bytes.Repeat([]byte("x"), 7*mib))
+	})
+	s.start()
+	for i := range 18 {
+		s.await(s.queue(i, mib, "true", 0))
+	}
+
+	code := agenttest.Code(agenttest.Hello)
+	code["definition.toml"] = strings.Replace(code["definition.toml"], `from = ["upload"]`, `from = ["url"]`, 1)
+	lease := s.c.Lease(code)
+	lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", URL: url + "/x"}}
+	lease.Resources.ScratchBytes = 0
+	s.await(s.c.Queue(lease))
+	if requests.Load() != 1 {
+		t.Errorf("the archive was asked %d times, want once", requests.Load())
+	}
+}
+
+func TestCacheStaysWithoutNeed(t *testing.T) {
+	s := newSmallSite(t)
+	s.start()
+	s.await(s.queue(0, mib, "true", 0))
+	s.c.WaitPhase(s.queue(1, 10, "/bin/echo x >/dev/full; exit 1", 0), "ERROR")
+
+	// The jobs ask for more scratch space than the disk has for all of them, but share their input.
+	gate := filepath.Join(t.TempDir(), "open")
+	var refs []siteapi.AttemptRef
+	for range 4 {
+		refs = append(refs, s.queue(0, mib, "until [ -e "+gate+" ]; do sleep 0.05; done", 8*mib))
+		s.c.Wait(refs[len(refs)-1], "its start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
+	}
+	if err := os.WriteFile(gate, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.await(refs...)
+	if got := s.downloads(0, mib); got != 1 {
+		t.Errorf("the input was downloaded %d times, want once", got)
+	}
 }
 
 func TestCacheCountsAsScratchSpace(t *testing.T) {

@@ -48,6 +48,7 @@ import (
 	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/journal/wal"
+	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
@@ -90,7 +91,9 @@ type Attempt struct {
 	slotWait slotWait
 	noSpace  bool  // see WaitsForDisk
 	placing  int64 // see DiskNeed.Inputs
-	isStuck  bool  // see noteStuck
+	lacked   int64 // bytes of inputs for which the disk had no room; only the preparation uses it
+	claim    staging.Claim
+	isStuck  bool // see noteStuck
 
 	isRecalled bool   // this process has received a recall; guarded by mu
 	moveReason string // of that recall, if it is a move; guarded by mu
@@ -280,6 +283,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 	a.rt.running.Add(1)
 	defer a.rt.running.Add(-1)
 	defer a.releaseFiles()
+	defer a.claim.Release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()

@@ -1,12 +1,18 @@
 package attempt
 
 import (
+	"context"
+	"errors"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
+	"consort/shared/retry"
 )
 
 // This file tells the input cache how much disk space the jobs need.
@@ -44,32 +50,69 @@ func (a *Attempt) diskNeed() DiskNeed {
 	return DiskNeed{Inputs: a.placing, Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
 }
 
-func (a *Attempt) setPlacing(bytes int64) {
+// makeRoomForInput adds to the size of the inputs that the attempt is placing, and makes room for those of all attempts.
+func (a *Attempt) makeRoomForInput(bytes int64) {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.placing = bytes
-}
-
-// makeRoomForInputs makes room for the inputs of all jobs that are being prepared. Call done when this job has its own.
-func (a *Attempt) makeRoomForInputs(bundle *definition.Bundle) (done func()) {
-	began := time.Now()
-	size := a.folderBytes(bundle)
-	for _, in := range a.lease.Inputs {
-		a.rt.Cache.Find(in.SHA256) // so that it stays
-		size += in.Size
-	}
-	a.setPlacing(size)
+	a.placing += bytes
+	a.mu.Unlock()
 
 	need := a.rt.DiskNeed().Inputs
 	if a.rt.Cache.SharesDisk(a.rt.Dir) {
 		need *= 2 // the cached file, and the job's copy
 	}
-	a.rt.Cache.MakeRoom(need, began)
-	return func() { a.setPlacing(0) }
+	a.rt.Cache.MakeRoom(need)
+}
+
+// placeInputsOnDisk calls placeInputs after it has made room.
+//
+// If the disk is full all the same, the attempt frees what it has written. Such attempts try again one at a time, and
+// only when their inputs fit, so that they neither block each other nor repeat their downloads in vain.
+func (a *Attempt) placeInputsOnDisk(
+	ctx context.Context, bundle *definition.Bundle, permission Permission,
+) (*placedInputs, error) {
+	if a.WaitsForDisk() {
+		for !a.rt.retrying.TryLock() {
+			if retry.Sleep(ctx, 100*time.Millisecond) != nil {
+				return nil, context.Cause(ctx)
+			}
+		}
+		defer a.rt.retrying.Unlock()
+		if err := jobfile.TryAllocate(string(a.dir), a.lacked); isDiskFull(err) {
+			return nil, preparationFailure(err)
+		}
+	}
+
+	size := a.claimInputs(bundle)
+	a.makeRoomForInput(size)
+	placed, err := a.placeInputs(ctx, bundle, permission)
+
+	a.mu.Lock()
+	size, a.placing = a.placing, 0
+	a.mu.Unlock()
+	if isDiskFull(err) {
+		a.lacked = size
+		_ = jobfile.RemoveAll(string(a.dir), a.dir.work()) // the next try does that too
+	}
+	return placed, err
+}
+
+// claimInputs keeps the files that are known beforehand in the cache, and returns their size.
+func (a *Attempt) claimInputs(bundle *definition.Bundle) (size int64) {
+	for _, in := range a.lease.Inputs {
+		a.rt.Cache.Claim(&a.claim, in.SHA256)
+		size += in.Size
+	}
+	folder, _ := a.folderOf(bundle) // other codes have none, and placeScript reports a malformed one
+	for _, f := range folder {
+		a.rt.Cache.Claim(&a.claim, f.SHA256)
+		size += f.Size
+	}
+	return size
 }
 
 // makeRoomForRun makes room for the scratch space of all jobs. It is called when this job needs nothing more from the cache.
 func (a *Attempt) makeRoomForRun() {
+	a.claim.Prepared()
 	a.rt.Cache.ClearIfShort()
 	a.makeRoomIn(a.rt.Dir, a.rt.DiskNeed().Scratch)
 }
@@ -77,12 +120,15 @@ func (a *Attempt) makeRoomForRun() {
 // makeRoomIn makes room for so many bytes in a directory.
 func (a *Attempt) makeRoomIn(dir string, bytes int64) {
 	if a.rt.Cache.SharesDisk(dir) {
-		a.rt.Cache.MakeRoom(bytes, time.Now())
+		a.rt.Cache.MakeRoom(bytes)
 	}
 }
 
 // roomInCache returns how much of a folder may enter the cache.
 func (a *Attempt) roomInCache(in *input, list filelist.List) *staging.Room {
+	if a.WaitsForDisk() { // there may be room for one copy, but not for two
+		return &staging.Room{}
+	}
 	if !a.rt.Cache.SharesDisk(a.rt.Dir) {
 		return a.rt.Cache.RoomForFolder(0, 0)
 	}
@@ -96,21 +142,26 @@ func (a *Attempt) roomInCache(in *input, list filelist.List) *staging.Room {
 // clearCacheAfter empties the cache if a write of the agent has failed for lack of space, and the cache can be the cause.
 func (a *Attempt) clearCacheAfter(err error) {
 	if isDiskFull(err) && (a.rt.Cache.IsOwnError(err) || a.rt.Cache.SharesDisk(a.rt.Dir)) {
-		a.rt.Cache.Clear()
+		a.rt.Cache.Clear(errors.Is(err, unix.EDQUOT))
 	}
 }
 
-var saysDiskFull = lazyregexp.New(`(?i)no space left on device|disk quota exceeded`)
+var (
+	saysDiskFull  = lazyregexp.New(`(?i)no space left on device`)
+	saysQuotaFull = lazyregexp.New(`(?i)disk quota exceeded`)
+)
 
-// clearCacheAfterRun makes room for a repetition if the code has met a full disk or quota.
+// clearCacheAfterRun makes room for a repetition if the code has met a full disk or quota. The words about a full disk
+// are not enough, because they can mean another one, such as /tmp of the compute node.
 func (a *Attempt) clearCacheAfterRun(failure error) {
 	if failure == nil || !a.rt.Cache.SharesDisk(a.rt.Dir) {
 		return
 	}
-	log := a.dir.readEnd(a.dir.errorLog(), 0, maxSearched)
-	wasFull := saysDiskFull.MatchString(failure.Error()) || saysDiskFull.Match(log)
-	if wasFull || isDiskFull(a.dir.write(a.dir.ownFile("room"), make([]byte, 64<<10))) {
-		a.rt.Cache.Clear()
+	said := append(a.dir.readEnd(a.dir.errorLog(), 0, maxSearched), failure.Error()...)
+	writeErr := a.dir.write(a.dir.ownFile("room"), make([]byte, 64<<10))
+	isQuota := saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT)
+	isFull := isQuota || isDiskFull(writeErr) || saysDiskFull.Match(said) && a.rt.Cache.IsTight()
+	if isFull && a.rt.Cache.Clear(isQuota) {
 		a.notef("a disk or quota was full, so the site has emptied its input cache; there may be enough space for " +
 			"the job now")
 	}

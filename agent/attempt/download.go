@@ -89,6 +89,9 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 	if got.Size == 0 {
 		f.noteAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
 	}
+	f.rt.Cache.Claim(&f.claim, got.SHA256)
+	f.makeRoomForInput(got.Size)
+
 	in := f.in
 	if in.transfer.Protocol = got.Scheme; f.isSeveral {
 		if in, err = f.nextFile(got.Download); err != nil {

@@ -83,7 +83,6 @@ func (a *Attempt) placeInputs(
 		})
 	}
 
-	defer a.makeRoomForInputs(bundle)()
 	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "fetched", a.inputBytes()+a.folderBytes(bundle))
 	defer stop()
 	a.prefetchInputs(ctx)
@@ -138,6 +137,9 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 		defer transfer.MeterOf(ctx).Add(in.Size)
 		return a.placeCached(ctx, in)
 	}
+	if in.URL == "" && a.WaitsForDisk() && !in.def.Unpack && !a.rt.Cache.Has(in.SHA256) {
+		return a.placePastCache(ctx, in)
+	}
 	if in.URL == "" {
 		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.Size); err != nil {
 			return fmt.Errorf("fetch input %s: %w", in.Name, err)
@@ -155,6 +157,20 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 	}
 
 	return a.download(ctx, in)
+}
+
+// placePastCache is for a disk that may have room for one copy of an input, but not for two.
+func (a *Attempt) placePastCache(ctx context.Context, in *input) error {
+	var fetchErr error
+	err := a.copyInput(in, func(dst *os.File) error {
+		fetchErr = a.fetchPastCache(ctx, dst, in.SHA256, in.Size)
+		return nil
+	})
+	if fetchErr != nil {
+		return fmt.Errorf("fetch input %s: %w", in.Name, fetchErr)
+	}
+	in.transfer.End = now()
+	return placeFailure(ctx, in, err)
 }
 
 // placeCached gives the job a file of the cache.

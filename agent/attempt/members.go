@@ -121,6 +121,7 @@ func (c *folderCopy) fetchSmallMembers(ctx context.Context) error {
 		if sum == ids.EmptySHA256 || c.rt.Stays.Has(sum) {
 			continue
 		}
+		c.rt.Cache.Claim(&c.claim, sum)
 		size, found := c.rt.Cache.Find(sum)
 		m.isCached = found && size == m.size
 		if found {
@@ -242,7 +243,7 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 }
 
 // fetchPastCache downloads a file for this job alone. Without its size, the file comes in one piece.
-func (c *folderCopy) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
+func (a *Attempt) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
 	if err := staging.Rewind(dst); err != nil {
 		return preparationFailure(err)
 	}
@@ -250,7 +251,7 @@ func (c *folderCopy) fetchPastCache(ctx context.Context, dst *os.File, sum strin
 	hash := sha256.New()
 	meter := transfer.MeterOf(ctx)
 	w := io.MultiWriter(&diskWriter{dst}, hash, meter)
-	if err := c.rt.Client.ContentInRanges(ctx, c.Ref(), sum, w, 0, size); err != nil {
+	if err := a.rt.Client.ContentInRanges(ctx, a.Ref(), sum, w, 0, size); err != nil {
 		return err
 	}
 	if hex.EncodeToString(hash.Sum(nil)) == sum {
@@ -261,7 +262,7 @@ func (c *folderCopy) fetchPastCache(ctx context.Context, dst *os.File, sum strin
 		return errors.New("the downloaded data has the wrong SHA-256")
 	}
 	meter.Add(-size)
-	return c.fetchPastCache(ctx, dst, sum, 0)
+	return a.fetchPastCache(ctx, dst, sum, 0)
 }
 
 // diskWriter turns errors of the site's disk into a Failure.

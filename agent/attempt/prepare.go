@@ -104,6 +104,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 			return nil, context.Cause(ctx)
 		}
 		prepared, err = a.prepare(ctx)
+		a.clearCacheAfter(err)
 	}
 	return prepared, err
 }
@@ -139,7 +140,14 @@ func isUnconfirmed(stage journal.Stage) bool {
 // prepare writes everything that the job needs to the attempt's folder: the files of the definition, inputs,
 // configuration, parameters and the wrapper. It can be repeated. The function that it returns adds the results to the
 // journal entry.
-func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
+func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
+	a.claim.Preparing()
+	defer func() {
+		if err != nil {
+			a.claim.Release()
+		}
+	}()
+
 	bundle, err := a.loadDefinition(ctx)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"log/slog"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -92,7 +93,9 @@ type Runtime struct {
 	DiskNeed func() DiskNeed
 
 	running atomic.Int64 // attempts in Run
-	order   submitOrder
+
+	retrying sync.Mutex // see placeInputsOnDisk
+	order    submitOrder
 }
 
 // WrapperOptions are what the wrapper must know about the batch system.

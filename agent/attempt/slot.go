@@ -62,7 +62,7 @@ func (a *Attempt) placeInputsSharingSlot(
 	if err != nil {
 		return nil, err
 	}
-	in, err := a.placeInputs(ctx, bundle, *permission)
+	in, err := a.placeInputsOnDisk(ctx, bundle, *permission)
 	if err != nil {
 		return nil, err
 	}

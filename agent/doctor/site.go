@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent"
+	"consort/agent/jobfile"
 	"consort/agent/policy"
 	"consort/agent/staging"
 	"consort/shared/config"
@@ -96,7 +97,7 @@ func checkDisk(name, dir, state string) Result {
 		detail += fmt.Sprintf(", including %v of input cache that the agent deletes when it needs the space", roundSize(cached))
 	}
 	more := "free some space, or set " + name + " in agent.toml to a directory on another disk"
-	switch err := reserve(dir, min(quotaTest, free/2)); {
+	switch err := jobfile.TryAllocate(dir, min(quotaTest, free/2)); {
 	case free+cached < minFreeBytes:
 		return problem(check, detail, more)
 	case disk.Files > 0 && freeFiles < minFreeFiles:
@@ -115,21 +116,4 @@ func roundSize(bytes int64) config.Size {
 		return config.Size(bytes &^ (1<<20 - 1))
 	}
 	return config.Size(bytes &^ (1<<30 - 1))
-}
-
-// reserve reserves disk space for a moment.
-func reserve(dir string, size int64) error {
-	f, err := os.CreateTemp(dir, ".doctor-")
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := os.Remove(f.Name()); err != nil {
-		return err
-	}
-	err = unix.Fallocate(int(f.Fd()), 0, 0, size)
-	if errors.Is(err, unix.EOPNOTSUPP) { // as on NFS 3; a small file must do
-		_, err = f.Write(make([]byte, 1<<20))
-	}
-	return errors.Join(err, f.Sync())
 }

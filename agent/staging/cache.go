@@ -55,12 +55,13 @@ type Cache struct {
 	locks  keyLocks
 	asked  keyLocks // see FetchMissing
 	stamps stamps
+	claims claims
 
-	used   atomic.Pointer[usage] // changed under mu; too high if files were replaced or removed since evict counted them
-	device atomic.Uint64         // of the file system
+	used   atomic.Pointer[content] // changed under mu; too high if files were replaced or removed since evict counted them
+	device atomic.Uint64           // of the file system
 
 	mu       sync.Mutex
-	shortage time.Time // of the last Clear
+	shortage time.Time // of the last quota error
 }
 
 // OpenCache opens the cache, or creates it. The next Get completes files that were fetched in part.
@@ -81,8 +82,8 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 	if err != nil {
 		return nil, fmt.Errorf("clean the input cache: %w", err)
 	}
-	c.used.Store(&usage{})
-	c.evict(time.Now(), c.configuredLimit)
+	c.used.Store(&content{})
+	c.Recount()
 	return c, nil
 }
 
@@ -239,7 +240,7 @@ func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err 
 	defer os.Remove(f.Name()) // has no effect after the rename
 	defer f.Close()
 
-	w := &verifier{f: f, sum: sha256.New(), size: math.MaxInt64}
+	w := c.newGrowing(f)
 	if err := write(w); err != nil {
 		return "", 0, err
 	}
@@ -312,11 +313,26 @@ type verifier struct {
 	sum  hash.Hash
 	n    int64
 	size int64
+
+	cache   *Cache // that makes room while the file grows; nil: the size was known beforehand
+	checkAt int64  // the size at which it does that next
 }
+
+// newGrowing returns a verifier for a file whose size is not known.
+func (c *Cache) newGrowing(f *os.File) *verifier {
+	return &verifier{f: f, sum: sha256.New(), size: math.MaxInt64, cache: c, checkAt: roomStep}
+}
+
+// roomStep is how many bytes such a file grows between two looks at the free space.
+const roomStep = 4 << 20
 
 func (v *verifier) Write(b []byte) (int, error) {
 	if int64(len(b)) > v.size-v.n {
 		return 0, fmt.Errorf("more than %d bytes: %w", v.size, ErrMismatch)
+	}
+	if v.cache != nil && v.n >= v.checkAt {
+		v.cache.MakeRoom(roomStep)
+		v.checkAt = v.n + roomStep
 	}
 	n, err := v.f.Write(b)
 	v.sum.Write(b[:n])

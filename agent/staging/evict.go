@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,39 +25,58 @@ func (u usage) exceeds(limit usage) bool { return u.bytes > limit.bytes || u.fil
 // without returns the usage with one file less.
 func (u usage) without(size int64) usage { return usage{u.bytes - size, u.files - 1} }
 
+// content is the usage of the cache, with the space that its files take on the disk.
+type content struct {
+	usage
+	onDisk int64
+}
+
+// add counts a file, or with the sign -1 stops counting it.
+func (c *content) add(size, sign int64) {
+	const block = 4 << 10
+	c.bytes += sign * size
+	c.files += sign
+	c.onDisk += sign * ((size + block - 1) / block * block)
+}
+
 // added counts a file that is new or has grown. If the cache is too large then, it evicts other files than this one.
 func (c *Cache) added(name string, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.used.Load()
-	used := usage{before.bytes + bytes, before.files + 1}
+	used := *c.used.Load()
+	used.add(bytes, 1)
 	c.used.Store(&used)
 
-	if used.exceeds(c.configuredLimit(used)) {
-		c.locks.addUsers(name, 1)
-		defer c.locks.addUsers(name, -1)
-		c.evict(time.Now(), c.configuredLimit)
+	if used.exceeds(c.configuredLimit(used.usage)) {
+		c.evict(c.configuredLimit, func(other string) bool { return other == name })
 	}
+}
+
+// Recount corrects the size of the cache, from which a purge of the disk may have removed files.
+func (c *Cache) Recount() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.evict(c.configuredLimit, c.claims.isAwaited)
 }
 
 func (c *Cache) configuredLimit(usage) usage { return usage{c.cfg.MaxBytes, maxCachedFiles} }
 
 // evict counts the complete and partial files. If they exceed their limit, it deletes the least recently used until a
 // tenth of the limit is free, so that the next files need no new count. Files that are being transferred stay, and so
-// do those that were used after keepAfter. The caller holds mu.
-func (c *Cache) evict(keepAfter time.Time, limitFor func(used usage) usage) {
+// do those for which stays is true. It reports whether it has deleted a file. The caller holds mu.
+func (c *Cache) evict(limitFor func(used usage) usage, stays func(name string) bool) (hasDeleted bool) {
 	all, err := c.list()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a purge of the scratch disk has removed the directory
 		c.cfg.Logger.Warn("cannot delete old files from the input cache", "error", err)
-		return
+		return false
 	}
 	c.stamps.retain(all)
 	before := sumOf(all)
 	used := before
 	defer c.used.Store(&used)
-	limit := limitFor(used)
+	limit := limitFor(used.usage)
 	if c.cfg.KeepsAll || !used.exceeds(limit) {
-		return
+		return false
 	}
 
 	goal := usage{limit.bytes / 10 * 9, limit.files - limit.files/10}
@@ -67,12 +85,12 @@ func (c *Cache) evict(keepAfter time.Time, limitFor func(used usage) usage) {
 		if !used.exceeds(goal) {
 			break
 		}
-		if strings.HasPrefix(f.Name(), unnamedPrefix) || c.stamps.wasUsedAfter(f.Name(), keepAfter) {
+		if strings.HasPrefix(f.Name(), unnamedPrefix) || stays(f.Name()) {
 			continue
 		}
 		c.locks.ifUnused(f.Name(), func() {
 			if os.Remove(f.path) == nil {
-				used = used.without(f.Size())
+				used.add(f.Size(), -1)
 			}
 		})
 	}
@@ -80,6 +98,7 @@ func (c *Cache) evict(keepAfter time.Time, limitFor func(used usage) usage) {
 		c.cfg.Logger.Info("deleted the least recently used files from the input cache",
 			"files", before.files-used.files, "bytes", before.bytes-used.bytes)
 	}
+	return used != before
 }
 
 // list returns the complete and partial files, and notes their file system, which can be mounted anew.
@@ -101,13 +120,12 @@ func CachedOnDisk(cacheDir, dir string) (bytes, files int64) {
 		return 0, 0
 	}
 	sum := sumOf(all)
-	return sum.bytes, sum.files
+	return sum.onDisk, sum.files
 }
 
-func sumOf(files []listedFile) usage {
-	sum := usage{files: int64(len(files))}
+func sumOf(files []listedFile) (sum content) {
 	for _, f := range files {
-		sum.bytes += f.Size()
+		sum.add(f.Size(), 1)
 	}
 	return sum
 }

@@ -3,12 +3,10 @@ package staging
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"mime"
 	"net/http"
 	"os"
@@ -118,7 +116,7 @@ func (r *remoteFile) fetch(ctx context.Context) error {
 		return diskError(err)
 	}
 	defer f.Close()
-	r.part = &verifier{f: f, sum: sha256.New(), size: math.MaxInt64}
+	r.part = r.cache.newGrowing(f)
 	if err := r.load(ctx); err != nil {
 		return err
 	}

@@ -17,7 +17,8 @@ import (
 // minFreeFiles is the number of inodes that the agent needs free on a disk.
 const minFreeFiles = 10_000
 
-// shortageTime is how long the cache keeps nothing after Clear, so that a job that is repeated has the whole quota.
+// shortageTime is how long the cache keeps nothing after a quota error. The free space does not show a quota, so a
+// job that is repeated would otherwise reach it again.
 const shortageTime = time.Hour
 
 // IsNearlyFull reports whether a disk has too little room for new jobs.
@@ -62,13 +63,19 @@ func (c *Cache) CountAsFree(dir string, disk *unix.Statfs_t) {
 		return
 	}
 	used := c.used.Load()
-	disk.Bavail += uint64(used.bytes / disk.Bsize)
-	disk.Ffree += uint64(used.files)
+	// The count is too high after a purge of the disk.
+	disk.Bavail += min(uint64(used.onDisk/disk.Bsize), disk.Blocks-disk.Bfree)
+	disk.Ffree += min(uint64(used.files), disk.Files-disk.Ffree)
 }
 
 // MakeRoom deletes the least recently used files until the disk has so many bytes free, beside what the agent needs.
-// Files that were used after keepAfter stay.
-func (c *Cache) MakeRoom(bytes int64, keepAfter time.Time) {
+// Files that are in use stay; see Claim.
+func (c *Cache) MakeRoom(bytes int64) { c.makeRoom(bytes, c.claims.isInUse) }
+
+// KeepMinFree is MakeRoom for what the agent needs. For that, files that jobs share go too.
+func (c *Cache) KeepMinFree() { c.makeRoom(0, c.claims.isAwaited) }
+
+func (c *Cache) makeRoom(bytes int64, stays func(name string) bool) {
 	if c.used.Load().files == 0 {
 		return
 	}
@@ -79,24 +86,25 @@ func (c *Cache) MakeRoom(bytes int64, keepAfter time.Time) {
 	if spare.bytes >= bytes && spare.files >= 0 {
 		return
 	}
-	c.evict(keepAfter, func(used usage) usage {
-		return usage{bytes: used.bytes + spare.bytes - bytes, files: used.files + spare.files}
-	})
+	limit := func(used usage) usage { return usage{used.bytes + spare.bytes - bytes, used.files + spare.files} }
+	c.evict(limit, stays)
 }
 
-// Clear deletes all files that are not being transferred. It is for a write that has failed for lack of space. The free
-// space does not show a quota, so nobody knows how much is needed.
-func (c *Cache) Clear() {
+// Clear deletes all files that no job is about to copy, and reports whether there were any. It is for a write that has
+// failed for lack of space, when nobody knows how much is needed.
+func (c *Cache) Clear(isQuota bool) (hasDeleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.isShort() {
-		c.cfg.Logger.Warn("a disk or quota was full, so the agent empties its input cache, and keeps it empty for an hour")
+	if isQuota && !c.isShort() {
+		c.cfg.Logger.Warn("a quota was full, so the agent empties its input cache, and keeps it empty for an hour")
 	}
-	c.shortage = time.Now()
-	c.deleteAll()
+	if isQuota {
+		c.shortage = time.Now()
+	}
+	return c.deleteAll()
 }
 
-// ClearIfShort deletes the files that have arrived since a recent Clear.
+// ClearIfShort deletes the files that have arrived since a recent quota error.
 func (c *Cache) ClearIfShort() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,10 +113,23 @@ func (c *Cache) ClearIfShort() {
 	}
 }
 
-func (c *Cache) deleteAll() { c.evict(time.Now(), func(usage) usage { return usage{} }) }
+func (c *Cache) deleteAll() (hasDeleted bool) {
+	return c.evict(func(usage) usage { return usage{} }, c.claims.isAwaited)
+}
 
-// isShort reports whether Clear was called recently. The caller holds mu.
+// isShort reports whether there was a quota error recently. The caller holds mu.
 func (c *Cache) isShort() bool { return time.Since(c.shortage) < shortageTime }
+
+// IsTight reports whether the disk is close to the free space that the cache leaves to the agent.
+func (c *Cache) IsTight() bool {
+	var disk unix.Statfs_t
+	if unix.Statfs(c.partDir(), &disk) != nil {
+		return false
+	}
+	disk.Bavail /= 2
+	disk.Ffree /= 2
+	return IsNearlyFull(disk, c.cfg.MinFree)
+}
 
 // IsOwnError reports whether an error is about one of the cache's files.
 func (c *Cache) IsOwnError(err error) bool {

@@ -3,6 +3,7 @@ package staging
 import (
 	"bytes"
 	"log/slog"
+	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -64,14 +65,39 @@ func TestOldestFilesMakeRoom(t *testing.T) {
 		t.Errorf("%d of %d blocks count as free, want all", disk.Bavail, disk.Blocks)
 	}
 
-	c.MakeRoom(2*mib, time.Now())
+	c.MakeRoom(2 * mib)
 	wantCached("a need that fits", true, true, true, true)
-	began := time.Now()
 	c.Find(sums[0])
-	c.MakeRoom(4*mib, time.Now())
+	c.MakeRoom(4 * mib)
 	wantCached("a need of one more file", true, false, true, true)
-	c.MakeRoom(100*mib, began)
-	wantCached("a need that spares the files in use", true, false, false, false)
+
+	var first, second, next Claim
+	first.Prepared()
+	second.Prepared()
+	next.Preparing()
+	c.Claim(&first, sums[0])
+	c.Claim(&second, sums[0])
+	c.Claim(&first, sums[2])
+	c.Claim(&next, sums[3])
+	c.MakeRoom(100 * mib)
+	wantCached("a need that spares a shared and an awaited file", true, false, false, true)
+	c.Clear(false)
+	wantCached("a full disk", false, false, false, true)
+
+	check(t, os.Remove(c.file(sums[3])))
+	check(t, unix.Statfs(dir, &disk))
+	c.CountAsFree(dir, &disk)
+	if disk.Bavail != disk.Blocks {
+		t.Errorf("after a purge, %d of %d blocks count as free, want all", disk.Bavail, disk.Blocks)
+	}
+}
+
+func TestSmallFilesCountWithTheirBlocks(t *testing.T) {
+	c := newCache(t, 0)
+	check(t, c.Put([]byte("x")))
+	if size, _ := CachedOnDisk(c.cfg.Dir, c.cfg.Dir); size != 4096 {
+		t.Errorf("a file of one byte counts as %d bytes, want a block", size)
+	}
 }
 
 func TestCacheStaysEmptyAfterQuotaError(t *testing.T) {
@@ -79,7 +105,7 @@ func TestCacheStaysEmptyAfterQuotaError(t *testing.T) {
 		c := newCache(t, 0)
 		check(t, c.Put([]byte("small")))
 		check(t, c.Put(awaited))
-		c.Clear()
+		c.Clear(true)
 		if c.Has(sha([]byte("small"))) || c.Has(sha(awaited)) {
 			t.Error("a file is left, want an empty cache")
 		}

@@ -69,14 +69,6 @@ func (s *stamps) lastUse(f listedFile) time.Time {
 	return f.ModTime()
 }
 
-// wasUsedAfter ignores the modification time, because the clock of a file server may differ.
-func (s *stamps) wasUsedAfter(sha string, t time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	known := s.bySHA[sha]
-	return known != nil && known.lastUsed.After(t)
-}
-
 // retain forgets all other files.
 func (s *stamps) retain(files []listedFile) {
 	exists := make(map[string]bool, len(files))
