@@ -169,5 +169,5 @@ func TestStatusWithUnknownReads(t *testing.T) {
 	u.ok(run+"fit.sh; "+run+"plot.sh; consort status --check", "up to date")
 	u.ok("consort prov show plot.txt", "reads were not observed")
 	u.update("echo m >notes.md", "unknown: notes.md has changed")
-	u.update("echo 2 >data/b.dat", "data/b.dat is new")
+	u.update("echo 2 >data/b.dat", "data/b.dat is new", "up to date: unless it read an old output such as")
 }

@@ -53,8 +53,14 @@ type Input struct {
 // IsReadData reports whether the file is data that the job has certainly read.
 func (f Input) IsReadData() bool { return f.IsData && f.Access == script.Read }
 
+// IsBlind reports whether the reads are unknown. Then nothing may be concluded from a file that is not marked as read.
+func (in *Inputs) IsBlind() bool { return in.Unobserved != "" }
+
 // IsUsedData reports whether files like f would be new data for the step. If its reads are unknown, all data counts.
-func (in *Inputs) IsUsedData(f Input) bool { return f.IsReadData() || f.IsData && in.Unobserved != "" }
+func (in *Inputs) IsUsedData(f Input) bool { return f.IsReadData() || f.IsData && in.IsBlind() }
+
+// MayHaveUpdated reports whether the step can have continued from a file that it has written again.
+func (in *Inputs) MayHaveUpdated(f Input) bool { return f.IsUpdated || in.IsBlind() }
 
 // Link notes which job has produced an input. resolved is its path without links.
 func (r *Record) Link(f *Input, made Product, path, resolved string) {
@@ -64,11 +70,16 @@ func (r *Record) Link(f *Input, made Product, path, resolved string) {
 		return
 	}
 
-	before := r.LoadInputs(made.Step).Files[path].Writers
-	if i := slices.Index(before, made.key); i >= 0 {
-		before = before[:i]
+	its := r.LoadInputs(made.Step)
+	before := its.Files[path].Writers
+	switch i := slices.Index(before, made.key); {
+	case i < 0:
+		f.Writers = append(slices.Clone(before), made.key)
+	case its.IsBlind(): // it may have kept what the later writers have added
+		f.Writers = slices.Clone(before)
+	default:
+		f.Writers = slices.Clone(before[:i+1])
 	}
-	f.Writers = append(slices.Clone(before), made.key)
 }
 
 // Family is the same for the files of one type in one directory.

@@ -13,14 +13,14 @@ import (
 )
 
 // Origin returns the run that has made the bytes of an input, or nil. The user's copy of an output has no origin, and
-// neither has a file that the reader may only have overwritten or cleared away.
+// neither has a file that the reader has probably only overwritten or cleared away.
 func (r *Record) Origin(reader *Step, path string, in Input) *Step {
 	if in.Writers == nil {
 		return nil
 	}
 	path = delivery.WithoutLinks(path)
 	out, isRewritten := reader.Outputs[path]
-	if out.SHA256 != "" && !in.IsUpdated {
+	if out.SHA256 != "" && !reader.Inputs.MayHaveUpdated(in) {
 		return nil
 	}
 	if last := r.byPath[path]; !isRewritten && last.SHA256 == in.SHA256 { // a newer run can have confirmed the bytes

@@ -41,6 +41,8 @@ func (s Series) NewDirs() (dirs []string) {
 // findSeries looks at the user's own data that a step has read.
 func (s *Step) findSeries() (all []Series) {
 	byPattern := map[string]*Series{}
+	isSeen := map[string]bool{}       // patterns with names
+	hasNamesakes := map[string]bool{} // by pattern
 	for path, f := range s.Inputs.Files {
 		if !s.Inputs.IsUsedData(f) || f.Writers != nil {
 			continue
@@ -57,6 +59,9 @@ func (s *Step) findSeries() (all []Series) {
 			if series.Name != filepath.Base(path) {
 				series.Name = ""
 			}
+			named := filepath.Join(pattern, filepath.Base(path))
+			hasNamesakes[pattern] = hasNamesakes[pattern] || isSeen[named]
+			isSeen[named] = true
 		}
 	}
 
@@ -65,7 +70,8 @@ func (s *Step) findSeries() (all []Series) {
 		slices.Sort(series.Known)
 		series.Known = slices.Compact(series.Known)
 		isUnrelated := series.Name == "" && IsWithin(s.Dir, series.Parent) // data/a.txt and config/b.txt
-		if len(series.Known) > 1 && !isUnrelated {
+		mayHideSeries := s.Inputs.IsBlind() && hasNamesakes[pattern]       // the step may have read only the namesakes
+		if len(series.Known) > 1 && (!isUnrelated || mayHideSeries) {
 			all = append(all, s.withUnreadDirs(series))
 		}
 	}

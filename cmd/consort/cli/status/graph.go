@@ -25,6 +25,11 @@ type task struct {
 	needs    []need
 	isActive bool // it is part of the report
 
+	// See blind.go.
+	oldOutputs  []input // the task has received them, and has written them again
+	laterInputs []input // later steps write them
+	laterNeeds  []need  // these steps
+
 	verdict
 }
 
@@ -195,18 +200,34 @@ func (p *Project) orderWriters() {
 	}
 }
 
-// breakCycles ignores what a task reads from its own later steps. Otherwise each run would outdate another one for ever.
+// breakCycles takes the later steps out of the needs of a task. Otherwise each run would outdate another one for ever.
+// What the task has read from them is ignored only if sites have observed the whole cycle.
 func (p *Project) breakCycles() {
+	isAny := func(*task) bool { return true }
+	isObserved := func(t *task) bool { return !t.isBlind() }
 	for _, t := range p.tasks {
 		isLater := map[*task]bool{t: true}
+		isIgnored := map[*task]bool{t: !t.isBlind()}
 		for _, n := range t.needs {
 			if _, isKnown := isLater[n.task]; isKnown {
 				continue
 			}
-			isLater[n.task] = n.rank > t.rank && n.reaches(t, map[*task]bool{})
-			if isLater[n.task] && !n.isDoubt && !n.isOrder {
+			isLater[n.task] = n.rank > t.rank && n.reaches(t, isAny, map[*task]bool{})
+			isIgnored[n.task] = isLater[n.task] && n.reaches(t, isObserved, map[*task]bool{})
+			if isIgnored[n.task] && !n.isDoubt && !n.isOrder {
 				p.notef("%s reads %s, which a later step writes. Changes to that file are ignored, because the "+
 					"two steps would otherwise keep making each other out of date.", title(t.last()), p.nameOf(n))
+			}
+		}
+
+		for _, n := range t.needs {
+			if isLater[n.task] && !isIgnored[n.task] && !n.isOrder {
+				t.laterNeeds = append(t.laterNeeds, n)
+			}
+		}
+		for _, in := range t.inputs {
+			if isLater[in.maker] && !isIgnored[in.maker] {
+				t.laterInputs = append(t.laterInputs, in)
 			}
 		}
 		t.needs = slices.DeleteFunc(t.needs, func(n need) bool { return isLater[n.task] })
@@ -214,12 +235,13 @@ func (p *Project) breakCycles() {
 	}
 }
 
-func (t *task) reaches(goal *task, seen map[*task]bool) bool {
-	if t == goal || seen[t] {
-		return t == goal
+// reaches follows the needs through the allowed tasks.
+func (t *task) reaches(goal *task, isAllowed func(*task) bool, seen map[*task]bool) bool {
+	if seen[t] || !isAllowed(t) {
+		return false
 	}
 	seen[t] = true
-	return slices.ContainsFunc(t.needs, func(n need) bool { return n.reaches(goal, seen) })
+	return t == goal || slices.ContainsFunc(t.needs, func(n need) bool { return n.reaches(goal, isAllowed, seen) })
 }
 
 // inOrder puts each task after those that it needs.

@@ -25,6 +25,8 @@ type verdict struct {
 	unsent    []string      // new data that needs --with
 
 	hasSharedChange bool // in a file that all rows of a sweep get
+
+	assumption string // under which it is up to date, see blind.go
 }
 
 // bySeverity decides which of several findings is shown.
@@ -88,7 +90,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	case s.HasFailed:
 		t.outdate(Failed, "job "+s.ID+" has not completed")
 	}
-	if s.Inputs.Unobserved != "" && !s.Inputs.IsWhole {
+	if t.isBlind() && !s.Inputs.IsWhole {
 		t.find(Unknown, "reads were not observed: "+s.Inputs.Unobserved)
 	}
 	if s.UsesSite != "" {
@@ -108,6 +110,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	p.judgeNewData(ctx, t)
 	p.judgeRows(t)
 	p.judgeReferences(t)
+	p.judgeUnproven(ctx, t)
 }
 
 func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
@@ -161,7 +164,7 @@ func (p *Project) isRenewable(in input) bool {
 
 // doubt returns the state after the change of a file that the task may have read.
 func (t *task) doubt() State {
-	if t.done.Inputs.Unobserved != "" {
+	if t.isBlind() {
 		return Unknown
 	}
 	return MaybeOutdated

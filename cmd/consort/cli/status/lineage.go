@@ -84,11 +84,11 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 	}
 	reason := fmt.Sprintf("%s has data from before %s changed", p.shown(path), p.shown(source))
 	if !exists(path) {
-		t.outdate(MaybeOutdated, reason)
+		t.outdate(t.doubt(), reason)
 		return false
 	}
 
-	t.find(MaybeOutdated, reason)
+	t.find(t.doubt(), reason)
 	p.stale[p.withoutLinks(path)] = reason
 	return true
 }

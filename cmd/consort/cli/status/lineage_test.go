@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -56,55 +57,114 @@ func TestEarlierRuns(t *testing.T) {
 // model knows the sources that have gone into each file. The source "edited" stands for all that have changed since.
 type model map[string]map[string]bool
 
-// next returns a random event. Each stage has two commands and two files, and reads from itself and the earlier stages.
-func (m model) next(random *rand.Rand) string {
-	source := fmt.Sprint("src", random.IntN(4))
-	if random.IntN(5) == 0 {
-		for _, sources := range m {
-			sources["edited"] = sources["edited"] || sources[source]
-		}
+// next returns a random event. Each stage has two commands and two files. It mostly reads from itself and the earlier
+// stages, and a command often repeats what it has done before.
+func (m model) next(random *rand.Rand, earlier []string) string {
+	source := fmt.Sprint("src", random.IntN(3))
+	file := func(stage int) string { return fmt.Sprintf("f%d%d", stage, random.IntN(2)) }
+	switch random.IntN(10) {
+	case 0, 1:
 		return "edit " + source
+	case 2:
+		return fmt.Sprintf("edit n%d/%c.dat", random.IntN(4), 'a'+random.IntN(2))
+	case 3:
+		return "rm " + file(random.IntN(3))
+	case 4, 5:
+		if earlier != nil {
+			return earlier[random.IntN(len(earlier))]
+		}
 	}
 
 	stage := random.IntN(3)
 	event := fmt.Sprintf("s%d:%d <%s", stage, random.IntN(2), source)
-	sources := map[string]bool{source: true}
-	for range 2 {
-		if file := fmt.Sprintf("f%d%d", random.IntN(stage+1), random.IntN(2)); m[file] != nil {
-			event += " <" + file
+	event += []string{"", "", " <n0/a.dat <n1/a.dat", " =n0/a.dat <n0/b.dat", " =n0/b.dat <n0/a.dat"}[random.IntN(5)]
+	for _, from := range []int{random.IntN(stage + 1), random.IntN(3)} {
+		event += " <" + file(from)
+	}
+	for range random.IntN(3) {
+		event += " >" + file(stage)
+	}
+	return event
+}
+
+// play applies an event, and returns it without the reads of outputs that do not exist.
+func (m model) play(event string) string {
+	words := strings.Fields(event)
+	switch words[0] {
+	case "edit":
+		for _, sources := range m {
+			sources["edited"] = sources["edited"] || sources[words[1]]
+		}
+	case "rm":
+		delete(m, words[1])
+	}
+
+	words = slices.DeleteFunc(words, func(word string) bool { return strings.HasPrefix(word, "<f") && m[word[1:]] == nil })
+	sources := map[string]bool{}
+	for _, word := range words[1:] {
+		switch file := word[1:]; {
+		case word[0] == '>':
+			m[file] = maps.Clone(sources)
+		case m[file] == nil:
+			sources[file] = true
+		default:
 			for name, isUsed := range m[file] {
 				sources[name] = sources[name] || isUsed
 			}
 		}
 	}
-	for range random.IntN(3) {
-		file := fmt.Sprintf("f%d%d", stage, random.IntN(2))
-		event += " >" + file
-		m[file] = maps.Clone(sources)
-	}
-	return event
+	return strings.Join(words, " ")
 }
 
+// hasAssumption reports whether a line says that it is up to date only if a file was not read.
+func hasAssumption(r *Report) bool {
+	return slices.ContainsFunc(r.Entries, func(e Entry) bool { return strings.HasPrefix(e.Reason, "unless") })
+}
+
+// upToDate returns the files with that state.
+func upToDate(r *Report) (files []string) {
+	for _, e := range r.Entries {
+		if e.State == UpToDate {
+			files = append(files, e.Files...)
+		}
+	}
+	return files
+}
+
+// ignoresCycle reports whether breakCycles has warned.
+func ignoresCycle(r *Report) bool {
+	return strings.Contains(fmt.Sprint(r.Warnings), "which a later step writes")
+}
+
+// Each history is played at a site that observes reads, and at a blind one. Blind jobs receive all files, or only some.
+// In some histories, the jobs of the second project change between both kinds of site.
 func TestUpToDateMeansUnchangedSources(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	for range 60 {
-		w := newWorld(t)
+	for round := range 80 {
+		observed, blind := newWorld(t), newWorld(t)
+		blind.isWithheld = func(string) bool { return random.IntN(3) < round%3 }
 		m := model{}
-		var events string
+		var events []string
+		var played string
 		for range 14 {
-			event := m.next(random)
-			events += event + "; "
-			w.do(event)
+			event := m.play(m.next(random, events))
+			events = append(events, event)
+			observed.do(event)
+			blind.isBlind = round%4 > 0 || random.IntN(2) == 0
+			blind.do(event)
+			played += fmt.Sprintf("%s (blind: %t); ", event, blind.isBlind)
 
-			r, lines := w.report()
-			if strings.Contains(fmt.Sprint(r.Warnings), "which a later step writes") { // see breakCycles
-				continue
+			known, knownLines := observed.report()
+			guessed, lines := blind.report()
+			for _, file := range upToDate(known) {
+				if m[file]["edited"] && !ignoresCycle(known) {
+					t.Fatalf("%s\n%swant another state for %s, because a source has changed", played, knownLines, file)
+				}
 			}
-			for _, e := range r.Entries {
-				for _, file := range e.Files {
-					if e.State == UpToDate && m[file]["edited"] {
-						t.Fatalf("%s\n%swant another state for %s, because a source has changed", events, lines, file)
-					}
+			for _, file := range upToDate(guessed) {
+				isWrong := m[file]["edited"] || !slices.Contains(upToDate(known), file)
+				if isWrong && !ignoresCycle(guessed) && !hasAssumption(guessed) {
+					t.Fatalf("%s\nobserved:\n%sblind:\n%swant another state for %s at the blind site", played, knownLines, lines, file)
 				}
 			}
 		}

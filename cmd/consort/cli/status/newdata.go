@@ -203,8 +203,9 @@ func (p *Project) hasOwnJob(t *task, read []input, path string) bool {
 		if other.done == nil || !isSameScript(other, t) {
 			continue
 		}
-		files := p.record.LoadInputs(other.done).Files
-		if files[path].IsReadData() && slices.ContainsFunc(read, func(in input) bool { return !files[in.path].IsReadData() }) {
+		its := p.record.LoadInputs(other.done)
+		isReplaced := func(in input) bool { return in.IsReadData() && !its.IsUsedData(its.Files[in.path]) }
+		if its.Files[path].IsReadData() && slices.ContainsFunc(read, isReplaced) {
 			return true
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // This file is about steps that update a file in place. A site cannot always tell that from overwriting the file.
 
 // writersBefore returns the tasks that have prepared a file for t, in order. Runs of one script are trials, which
-// prepare nothing, unless the update is certain.
+// prepare nothing, unless the update is certain or the reads are unknown.
 func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 	hasOtherScript := false
 	for _, key := range in.Writers {
@@ -28,7 +28,7 @@ func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 		writers = append(writers, writer)
 		hasOtherScript = hasOtherScript || !isSameScript(writer, t)
 	}
-	if !hasOtherScript && !in.IsUpdated {
+	if !hasOtherScript && !t.done.Inputs.MayHaveUpdated(in) {
 		return nil
 	}
 	return writers
@@ -48,8 +48,11 @@ func (p *Project) addUsedUp(t *task, in input) {
 	}
 
 	isOldOutput := in.maker == nil && in.Job != "" && in.Access != script.Read && !in.IsUpdated
-	if !isOldOutput {
+	switch {
+	case !isOldOutput:
 		t.usedUp = append(t.usedUp, in)
+	case t.isBlind():
+		t.oldOutputs = append(t.oldOutputs, in)
 	}
 }
 

@@ -4,6 +4,7 @@
 //   - server.go: what only the server knows; judge.go: the states
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
+//   - blind.go: the files that a job may have read, and that no other rule compares
 //   - commands.go: the lines to paste, which have no text from a server except valid ids
 package status
 
@@ -118,6 +119,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 
 	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell)}
 	for _, t := range p.tasks {
+		p.inheritFromLater(t)
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
 		p.warnOfRepeats(t)
 	}
@@ -129,6 +131,9 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 func (p *Project) entriesOf(t *task) (entries []Entry) {
 	if t.done != nil {
 		e := p.entry(t.done, t.files, t.state, t.reason)
+		if t.state == UpToDate {
+			e.Reason = cmp.Or(e.Reason, t.assumption)
+		}
 		if t.done.AtSite != "" {
 			e.Files = append(e.Files, t.done.AtSite)
 		}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -24,6 +25,9 @@ type world struct {
 	record  *history.Record
 	scripts map[string][]string
 	clock   int64
+
+	isBlind    bool                   // the site cannot observe reads
+	isWithheld func(path string) bool // which unread files a blind job does not receive; may be nil
 }
 
 func newWorld(t *testing.T) *world {
@@ -39,7 +43,7 @@ func (w *world) write(path string) {
 }
 
 // do plays events: "edit FILE", "rm FILE", or a script with what it does: <read ?maybe >write -remove !fail !blind !detach
-// !partial.
+// !partial, and =argument for a file that counts as read at any site.
 func (w *world) do(events string) {
 	for event := range strings.SplitSeq(events, ";") {
 		switch words := strings.Fields(event); words[0] {
@@ -62,7 +66,13 @@ func (w *world) run(name string, actions []string) {
 	}
 	if main, _, hasArgument := strings.Cut(name, ":"); hasArgument {
 		s.Main = filepath.Join(w.dir, main)
-		w.write(s.Main)
+		if !exists(s.Main) {
+			w.write(s.Main)
+		}
+	}
+	if w.isBlind {
+		in.Unobserved = "noatime"
+		w.receive(s)
 	}
 	w.scripts[name] = nil
 	for _, action := range actions {
@@ -87,6 +97,25 @@ func (w *world) run(name string, actions []string) {
 	w.record.Add(s)
 }
 
+// receive gives a job the files of the directory, as "consort run" does.
+func (w *world) receive(s *history.Step) {
+	for _, path := range w.files() {
+		if w.isWithheld == nil || !w.isWithheld(path) {
+			w.act(s, '?', path)
+		}
+	}
+}
+
+func (w *world) files() (paths []string) {
+	_ = filepath.WalkDir(w.dir, func(path string, e fs.DirEntry, err error) error { // the function returns no error
+		if err == nil && !e.IsDir() {
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths
+}
+
 func (w *world) act(s *history.Step, kind byte, path string) {
 	if kind == '>' || !exists(path) {
 		w.write(path)
@@ -100,13 +129,14 @@ func (w *world) act(s *history.Step, kind byte, path string) {
 		s.Add(path, history.Output{Job: s.Name})
 	default:
 		f := history.Input{Content: content, Access: script.Read, IsData: filepath.Ext(path) != ""}
-		if kind == '?' {
+		if kind == '?' || kind == '<' && w.isBlind {
 			f.Access = script.MaybeRead
 		}
 		for _, made := range w.record.Makers(w.dir, path, content) {
 			w.record.Link(&f, made, path, path)
 		}
 		s.Inputs.Files[path] = f
+		s.Inputs.Present[history.Family(path)] = history.Families(filepath.Dir(path))[history.Family(path)]
 	}
 }
 
