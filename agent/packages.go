@@ -60,7 +60,7 @@ func (a *Agent) removeUnwantedEnvironments(ctx context.Context) {
 		case <-time.After(environmentsGap): // its jobs may have ended while the agent was not running
 		}
 		if p := a.policy.summary().packages; p != nil {
-			a.rt.Environments.RemoveUnwanted(ctx, a.cfg.PackageFolder(p))
+			a.wg.Go(func() { a.rt.Environments.RemoveUnwanted(ctx, a.cfg.PackageFolder(p)) }) // a cancel can take long
 		}
 	}
 }

@@ -17,8 +17,11 @@ import (
 
 // isRubbish reports whether no job will use an installation, unless one has a link to it.
 func (in *Installation) isRubbish() bool {
-	return in.State == Changed || in.State == siteapi.Installing && time.Since(in.Used) > time.Hour
+	return in.State == Changed || in.State == siteapi.Installing && !in.mayHaveBatchJob() && time.Since(in.Used) > time.Hour
 }
+
+// mayHaveBatchJob reports whether only RemoveUnwanted may remove an installation.
+func (in *Installation) mayHaveBatchJob() bool { return in.State == siteapi.Installing && in.Job != "" }
 
 // RemoveRubbish removes what kills have left. What cannot be removed stays for the next time.
 func (f Folder) RemoveRubbish() {
@@ -57,7 +60,8 @@ func (f Folder) makeRoom(next *Installation, limits *packages.Offer) error {
 	var chosen []string
 	for _, in := range all {
 		isFailed, isOld := in.State == siteapi.InstallFailed, time.Since(in.Used) > keepFailures
-		if isFailed && (in.ID == next.ID || isOld) || !isFailed && users[in.Name] == 0 && limits.Excess(bytes, files) != "" {
+		isUnused := !isFailed && users[in.Name] == 0 && !in.mayHaveBatchJob()
+		if isFailed && (in.ID == next.ID || isOld) || isUnused && limits.Excess(bytes, files) != "" {
 			chosen, bytes, files = append(chosen, in.Name), bytes-in.Bytes, files-in.Files
 		}
 	}

@@ -181,3 +181,16 @@ func TestAbandonedInstallationIsRemoved(t *testing.T) {
 		s.want(0)
 	})
 }
+
+func TestInstallationWithBatchJobIsNoRubbish(t *testing.T) {
+	inSite(t, func(s *site) {
+		in := &Installation{Name: "0123abcd-queued", Code: "queued", State: "installing", Job: "j", Bytes: 100}
+		if err := errors.Join(s.save(in), os.Mkdir(s.dir(in.Name), 0o700)); err != nil {
+			s.Fatal(err)
+		}
+		s.start("job", "a")
+		s.end("job")
+		s.start("job", "b")
+		s.want(2, "b", "queued")
+	})
+}

@@ -47,8 +47,8 @@ func (s *Store) giveUp(f Folder, name string) bool {
 	if err != nil || usersErr != nil || in.State != siteapi.Installing || t.waiting.Load() > 0 || users[name] > 0 {
 		return false
 	}
-	s.unwanted.Store(name, true)
-	return true
+	_, isBeingStopped := s.unwanted.LoadOrStore(name, true)
+	return !isBeingStopped
 }
 
 func (s *Store) cancelAndRemove(ctx context.Context, f Folder, name string) {
