@@ -148,8 +148,16 @@ func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
 func TestInputsThatDoNotFitTwice(t *testing.T) {
 	s := newSmallSite(t)
 	s.start()
-	s.await(s.queue(0, 12*mib, "true", 0))
-	s.await(s.queue(1, 6*mib, "true", 0), s.queue(2, 6*mib, "true", 0), s.queue(3, 6*mib, "true", 0), s.queue(4, 6*mib, "true", 0))
+	gate := filepath.Join(t.TempDir(), "open")
+	first := s.queue(0, 12*mib, "until [ -e "+gate+" ]; do sleep 0.05; done", 0)
+	s.c.Wait(first, "its start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
+	second := s.queue(1, 12*mib, "true", 0)
+	s.c.Wait(second, "a full disk", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "is full") })
+
+	if err := os.WriteFile(gate, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.await(first, second)
 }
 
 func TestDownloadOfUnknownSizeMakesRoom(t *testing.T) {
@@ -164,12 +172,7 @@ func TestDownloadOfUnknownSizeMakesRoom(t *testing.T) {
 		s.await(s.queue(i, mib, "true", 0))
 	}
 
-	code := agenttest.Code(agenttest.Hello)
-	code["definition.toml"] = strings.Replace(code["definition.toml"], `from = ["upload"]`, `from = ["url"]`, 1)
-	lease := s.c.Lease(code)
-	lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", URL: url + "/x"}}
-	lease.Resources.ScratchBytes = 0
-	s.await(s.c.Queue(lease))
+	s.await(s.queueURL(url + "/x"))
 	if requests.Load() != 1 {
 		t.Errorf("the archive was asked %d times, want once", requests.Load())
 	}
@@ -209,4 +212,27 @@ func TestCacheCountsAsScratchSpace(t *testing.T) {
 	w.waitPoll("an offer of at least 18 MiB", func(p siteapi.PollRequest) bool {
 		return p.Capabilities.ScratchBytes >= 18<<20
 	})
+}
+
+func TestInputThatCannotFitDoesNotStopTheSite(t *testing.T) {
+	s := newSmallSite(t)
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, _ *http.Request) {
+		w.Write(make([]byte, 12*mib))
+	})
+	s.start()
+	s.c.WaitPhase(s.queue(0, 21*mib, "true", 0), "ERROR")
+
+	twice := s.queueURL(url + "/x") // it needs room for two copies
+	s.c.Wait(twice, "a full disk", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "is full") })
+	s.await(s.queue(1, mib, "true", 0))
+	s.waitPoll("an offer while the job waits", func(p siteapi.PollRequest) bool { return !p.Drain && len(p.Attempts) == 1 })
+}
+
+func (s *smallSite) queueURL(url string) siteapi.AttemptRef {
+	code := agenttest.Code(agenttest.Hello)
+	code["definition.toml"] = strings.Replace(code["definition.toml"], `from = ["upload"]`, `from = ["url"]`, 1)
+	lease := s.c.Lease(code)
+	lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", URL: url}}
+	lease.Resources.ScratchBytes = 0
+	return s.c.Queue(lease)
 }

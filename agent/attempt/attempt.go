@@ -91,7 +91,7 @@ type Attempt struct {
 	slotWait slotWait
 	noSpace  bool  // see WaitsForDisk
 	placing  int64 // see DiskNeed.Inputs
-	lacked   int64 // bytes of inputs for which the disk had no room; only the preparation uses it
+	shortage shortage
 	claim    staging.Claim
 	isStuck  bool // see noteStuck
 

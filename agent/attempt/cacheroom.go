@@ -1,18 +1,14 @@
 package attempt
 
 import (
-	"context"
 	"errors"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
-	"consort/shared/retry"
 )
 
 // This file tells the input cache how much disk space the jobs need.
@@ -63,39 +59,6 @@ func (a *Attempt) makeRoomForInput(bytes int64) {
 	a.rt.Cache.MakeRoom(need)
 }
 
-// placeInputsOnDisk calls placeInputs after it has made room.
-//
-// If the disk is full all the same, the attempt frees what it has written. Such attempts try again one at a time, and
-// only when their inputs fit, so that they neither block each other nor repeat their downloads in vain.
-func (a *Attempt) placeInputsOnDisk(
-	ctx context.Context, bundle *definition.Bundle, permission Permission,
-) (*placedInputs, error) {
-	if a.WaitsForDisk() {
-		for !a.rt.retrying.TryLock() {
-			if retry.Sleep(ctx, 100*time.Millisecond) != nil {
-				return nil, context.Cause(ctx)
-			}
-		}
-		defer a.rt.retrying.Unlock()
-		if err := jobfile.TryAllocate(string(a.dir), a.lacked); isDiskFull(err) {
-			return nil, preparationFailure(err)
-		}
-	}
-
-	size := a.claimInputs(bundle)
-	a.makeRoomForInput(size)
-	placed, err := a.placeInputs(ctx, bundle, permission)
-
-	a.mu.Lock()
-	size, a.placing = a.placing, 0
-	a.mu.Unlock()
-	if isDiskFull(err) {
-		a.lacked = size
-		_ = jobfile.RemoveAll(string(a.dir), a.dir.work()) // the next try does that too
-	}
-	return placed, err
-}
-
 // claimInputs keeps the files that are known beforehand in the cache, and returns their size.
 func (a *Attempt) claimInputs(bundle *definition.Bundle) (size int64) {
 	for _, in := range a.lease.Inputs {
@@ -126,7 +89,7 @@ func (a *Attempt) makeRoomIn(dir string, bytes int64) {
 
 // roomInCache returns how much of a folder may enter the cache.
 func (a *Attempt) roomInCache(in *input, list filelist.List) *staging.Room {
-	if a.WaitsForDisk() { // there may be room for one copy, but not for two
+	if a.hasLackedRoom() {
 		return &staging.Room{}
 	}
 	if !a.rt.Cache.SharesDisk(a.rt.Dir) {

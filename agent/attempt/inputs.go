@@ -137,7 +137,7 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 		defer transfer.MeterOf(ctx).Add(in.Size)
 		return a.placeCached(ctx, in)
 	}
-	if in.URL == "" && a.WaitsForDisk() && !in.def.Unpack && !a.rt.Cache.Has(in.SHA256) {
+	if in.URL == "" && a.hasLackedRoom() && !in.def.Unpack && !a.rt.Cache.Has(in.SHA256) {
 		return a.placePastCache(ctx, in)
 	}
 	if in.URL == "" {

@@ -11,14 +11,11 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
 	"consort/agent/policy"
 	"consort/shared/definition"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -56,60 +53,6 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 	a.auditLease(nil)
 	return nil
 }
-
-// maxDiskWait is how long an attempt waits while the disk is full. Then it fails, and another site can have the job.
-const maxDiskWait = 10 * time.Minute
-
-// WaitsForDisk reports whether the attempt cannot be prepared now, because the disk is full. That can be a quota or a
-// limit on the number of files, which the free space of the disk does not show.
-func (a *Attempt) WaitsForDisk() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.noSpace
-}
-
-func (a *Attempt) setWaitsForDisk(waits bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.noSpace = waits
-}
-
-// prepareOnDisk calls prepare. While the disk is full, it repeats that, and the user sees why.
-func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
-	stopReport := a.reportIfSlow(ctx, "staging", doingStaging)
-	prepared, err := a.prepare(ctx)
-	stopReport()
-	if !isDiskFull(err) {
-		return prepared, err
-	}
-
-	a.logger.Warn("the disk is full; trying again", "error", err)
-	a.clearCacheAfter(err)
-	select {
-	case <-a.confirmed:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	reports := a.startReports(ctx)
-	defer reports.stop()
-	facts := a.facts()
-	facts.Reason = "the site's disk or quota is full"
-	reports.report("staging", facts)
-	a.setWaitsForDisk(true)
-	defer a.setWaitsForDisk(false)
-
-	var pause retry.Backoff
-	for begun := time.Now(); isDiskFull(err) && time.Since(begun) < maxDiskWait; {
-		if err := pause.Wait(ctx, 0); err != nil {
-			return nil, context.Cause(ctx)
-		}
-		prepared, err = a.prepare(ctx)
-		a.clearCacheAfter(err)
-	}
-	return prepared, err
-}
-
-func isDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // Confirm lets the attempt submit its job, because the coordinators have confirmed the lease.
 func (a *Attempt) Confirm() {

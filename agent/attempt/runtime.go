@@ -94,8 +94,8 @@ type Runtime struct {
 
 	running atomic.Int64 // attempts in Run
 
-	retrying sync.Mutex // see placeInputsOnDisk
-	order    submitOrder
+	retryTurn sync.Mutex // see takeRetryTurn
+	order     submitOrder
 }
 
 // WrapperOptions are what the wrapper must know about the batch system.

@@ -9,6 +9,11 @@ import (
 
 // TryAllocate reserves disk space in a directory for a moment, which also shows a quota.
 func TryAllocate(dir string, size int64) error {
+	var disk unix.Statfs_t
+	if unix.Statfs(dir, &disk) == nil && disk.Blocks > 0 && int64(disk.Bavail)*disk.Bsize < size {
+		return unix.ENOSPC // without filling the disk for running jobs
+	}
+
 	f, err := os.CreateTemp(dir, ".room-")
 	if err != nil {
 		return err

@@ -17,9 +17,11 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"consort/shared/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
 func check(t *testing.T, err error) {
 	t.Helper()
