@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"consort/cmd/consort/cli/history"
 	"consort/shared/script"
@@ -16,6 +17,23 @@ import (
 
 func (t *task) isBlind() bool {
 	return t.done != nil && t.done.Inputs != nil && t.done.Inputs.IsBlind()
+}
+
+// rankInCycles decides which step of a cycle is the earlier one. Where reads are unknown, a script that runs with new
+// arguments receives the outputs of all later steps, so it keeps the place of its first run.
+func (p *Project) rankInCycles() map[*task]int {
+	tasks := slices.Clone(p.tasks)
+	if slices.ContainsFunc(tasks, (*task).isBlind) {
+		firstRuns := p.record.FirstRuns()
+		first := func(t *task) time.Time { return cmp.Or(firstRuns[t.last().Main], t.steps[0].First) }
+		slices.SortStableFunc(tasks, func(a, b *task) int { return first(a).Compare(first(b)) })
+	}
+
+	rank := map[*task]int{}
+	for i, t := range tasks {
+		rank[t] = i
+	}
+	return rank
 }
 
 // judgeUnproven looks at the inputs that put a task after no other one.
@@ -54,11 +72,16 @@ func (p *Project) assumeUnread(t *task, in input, problem string) {
 
 func (v *verdict) assume(assumption string) { v.assumption = cmp.Or(v.assumption, assumption) }
 
-// inheritFromLater notes that a later step is not up to date.
-func (p *Project) inheritFromLater(t *task) {
+// inheritAssumptions notes that a later step is not up to date, or that an earlier one may not be.
+func (p *Project) inheritAssumptions(t *task) {
 	for _, n := range t.laterNeeds {
 		if !n.state.IsSettled() {
 			t.assume("unless it read " + p.nameOf(n))
+		}
+	}
+	for _, n := range t.needs {
+		if n.assumption != "" && !n.isOrder {
+			t.assume("unless " + p.nameOf(n) + " is out of date")
 		}
 	}
 }

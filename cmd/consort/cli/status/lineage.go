@@ -83,6 +83,9 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 		return false
 	}
 	reason := fmt.Sprintf("%s has data from before %s changed", p.shown(path), p.shown(source))
+	if source == path {
+		reason = p.shown(path) + " has data from an outdated version of itself"
+	}
 	if !exists(path) {
 		t.outdate(t.doubt(), reason)
 		return false

@@ -116,15 +116,10 @@ func (m model) play(event string) string {
 	return strings.Join(words, " ")
 }
 
-// hasAssumption reports whether a line says that it is up to date only if a file was not read.
-func hasAssumption(r *Report) bool {
-	return slices.ContainsFunc(r.Entries, func(e Entry) bool { return strings.HasPrefix(e.Reason, "unless") })
-}
-
-// upToDate returns the files with that state.
+// upToDate returns the files with that state, except those whose line names an assumption.
 func upToDate(r *Report) (files []string) {
 	for _, e := range r.Entries {
-		if e.State == UpToDate {
+		if e.State == UpToDate && !strings.HasPrefix(e.Reason, "unless") {
 			files = append(files, e.Files...)
 		}
 	}
@@ -163,7 +158,7 @@ func TestUpToDateMeansUnchangedSources(t *testing.T) {
 			}
 			for _, file := range upToDate(guessed) {
 				isWrong := m[file]["edited"] || !slices.Contains(upToDate(known), file)
-				if isWrong && !ignoresCycle(guessed) && !hasAssumption(guessed) {
+				if isWrong && !ignoresCycle(guessed) {
 					t.Fatalf("%s\nobserved:\n%sblind:\n%swant another state for %s at the blind site", played, knownLines, lines, file)
 				}
 			}

@@ -11,7 +11,7 @@ import (
 // This file is about steps that update a file in place. A site cannot always tell that from overwriting the file.
 
 // writersBefore returns the tasks that have prepared a file for t, in order. Runs of one script are trials, which
-// prepare nothing, unless the update is certain or the reads are unknown.
+// prepare nothing, unless the update is certain.
 func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 	hasOtherScript := false
 	for _, key := range in.Writers {
@@ -28,7 +28,7 @@ func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 		writers = append(writers, writer)
 		hasOtherScript = hasOtherScript || !isSameScript(writer, t)
 	}
-	if !hasOtherScript && !t.done.Inputs.MayHaveUpdated(in) {
+	if !hasOtherScript && !in.IsUpdated {
 		return nil
 	}
 	return writers

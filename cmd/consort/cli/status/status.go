@@ -119,7 +119,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 
 	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell)}
 	for _, t := range p.tasks {
-		p.inheritFromLater(t)
+		p.inheritAssumptions(t)
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
 		p.warnOfRepeats(t)
 	}
