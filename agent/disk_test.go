@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -216,13 +217,16 @@ func TestCacheCountsAsScratchSpace(t *testing.T) {
 
 func TestInputThatCannotFitDoesNotStopTheSite(t *testing.T) {
 	s := newSmallSite(t)
-	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, _ *http.Request) {
-		w.Write(make([]byte, 12*mib))
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
+		size, _ := strconv.Atoi(r.URL.Path[1:])
+		w.Write(make([]byte, size*mib))
 	})
 	s.start()
 	s.c.WaitPhase(s.queue(0, 21*mib, "true", 0), "ERROR")
 
-	twice := s.queueURL(url + "/x") // it needs room for two copies
+	s.c.WaitPhase(s.queueURL(url+"/30"), "ERROR")
+
+	twice := s.queueURL(url + "/12") // it needs room for two copies
 	s.c.Wait(twice, "a full disk", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "is full") })
 	s.await(s.queue(1, mib, "true", 0))
 	s.waitPoll("an offer while the job waits", func(p siteapi.PollRequest) bool { return !p.Drain && len(p.Attempts) == 1 })

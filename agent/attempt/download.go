@@ -143,6 +143,7 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)
 	case errors.Is(err, staging.ErrDisk), errors.Is(err, staging.ErrNotCached):
+		f.makeRoomForInput(2 * got.Size) // both copies need at least what has arrived
 		return got, preparationFailure(err)
 	case err != nil:
 		failure := failInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)

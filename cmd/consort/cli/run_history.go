@@ -76,7 +76,6 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	}
 	if _, isFile := step.Inputs.Files[origin.Main]; isFile {
 		step.Main = origin.Main
-		step.ScriptFirst = r.record.FirstRuns()[step.Main]
 	}
 	if origin.AtSite != "" {
 		step.AtSite = r.account.Name + ":" + strings.TrimPrefix(origin.AtSite, r.account.Name+":")

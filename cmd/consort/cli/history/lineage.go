@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"consort/shared/delivery"
 	"consort/shared/script"
@@ -90,17 +89,3 @@ func (r *Record) spareOrigins(unwanted map[*Step]bool) {
 }
 
 func isLog(path string) bool { return filepath.Ext(path) == ".log" || filepath.Base(path) == "log" }
-
-// FirstRuns returns when each script has first run, with any arguments.
-func (r *Record) FirstRuns() map[string]time.Time {
-	first := map[string]time.Time{}
-	for _, s := range r.steps {
-		for _, at := range []time.Time{s.First, s.ScriptFirst} {
-			known, isKnown := first[s.Main]
-			if s.Main != "" && !at.IsZero() && (!isKnown || at.Before(known)) {
-				first[s.Main] = at
-			}
-		}
-	}
-	return first
-}

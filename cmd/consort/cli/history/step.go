@@ -46,8 +46,7 @@ type Step struct {
 	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay
 	UsesSite   string            `json:"usesSite,omitempty"` // at which the script uses files in place
 
-	First       time.Time `json:"first"`                // when a step with this Key has first started
-	ScriptFirst time.Time `json:"scriptFirst,omitzero"` // see Record.FirstRuns, whose steps may be pruned
+	First       time.Time `json:"first"` // when a step with this Key has first started
 	Started     time.Time `json:"started"`
 	IsDelivered bool      `json:"isDelivered,omitempty"`
 	HasFailed   bool      `json:"hasFailed,omitempty"`

@@ -205,7 +205,6 @@ func (p *Project) orderWriters() {
 func (p *Project) breakCycles() {
 	isAny := func(*task) bool { return true }
 	isObserved := func(t *task) bool { return !t.isBlind() }
-	rank := p.rankInCycles()
 	for _, t := range p.tasks {
 		isLater := map[*task]bool{t: true}
 		isIgnored := map[*task]bool{t: !t.isBlind()}
@@ -213,7 +212,7 @@ func (p *Project) breakCycles() {
 			if _, isKnown := isLater[n.task]; isKnown {
 				continue
 			}
-			isLater[n.task] = rank[n.task] > rank[t] && n.reaches(t, isAny, map[*task]bool{})
+			isLater[n.task] = n.rank > t.rank && n.reaches(t, isAny, map[*task]bool{})
 			isIgnored[n.task] = isLater[n.task] && n.reaches(t, isObserved, map[*task]bool{})
 			if isIgnored[n.task] && !n.isDoubt && !n.isOrder {
 				p.notef("%s reads %s, which a later step writes. Changes to that file are ignored, because the "+
