@@ -169,5 +169,9 @@ func TestStatusWithUnknownReads(t *testing.T) {
 	u.ok(run+"fit.sh; "+run+"plot.sh; consort status --check", "up to date")
 	u.ok("consort prov show plot.txt", "reads were not observed")
 	u.update("echo m >notes.md", "unknown: notes.md has changed")
-	u.update("echo 2 >data/b.dat", "data/b.dat is new", "up to date: unless it read an old output such as")
+
+	// The fit has received the old plot. So the commands are due once more, and then nothing changes any more.
+	u.want(1, "echo 2 >data/b.dat; consort status; "+run+"fit.sh; "+run+"plot.sh; consort status --check",
+		"data/b.dat is new", "unknown: plot.txt has changed")
+	u.update("true", "up to date: unless the script continues from old outputs")
 }

@@ -69,9 +69,10 @@ func (s *Step) findSeries() (all []Series) {
 		series := *byPattern[pattern]
 		slices.Sort(series.Known)
 		series.Known = slices.Compact(series.Known)
-		isUnrelated := series.Name == "" && IsWithin(s.Dir, series.Parent) // data/a.txt and config/b.txt
-		mayHideSeries := s.Inputs.IsBlind() && hasNamesakes[pattern]       // the step may have read only the namesakes
-		if len(series.Known) > 1 && (!isUnrelated || mayHideSeries) {
+		isUnrelated := series.Name == "" && IsWithin(s.Dir, series.Parent)                         // data/a.txt and config/b.txt
+		mayHideSeries := s.Inputs.IsBlind() && hasNamesakes[pattern]                               // the step may have read only the namesakes
+		isSeries := len(series.Known) > 1 || s.Inputs.IsBlind() && !IsWithin(s.Dir, series.Parent) // raw/n1 alone
+		if isSeries && (!isUnrelated || mayHideSeries) {
 			all = append(all, s.withUnreadDirs(series))
 		}
 	}

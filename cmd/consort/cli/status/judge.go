@@ -276,14 +276,17 @@ func (p *Project) hasOldInputs(ctx context.Context, t *task, s *history.Step) bo
 	return false
 }
 
-// propagate passes the verdicts on, until no earlier task has to run for a later one.
+// propagate passes the verdicts on, until no later task changes the verdict of an earlier one.
 func (p *Project) propagate() {
 	for again := true; again; {
 		again = false
 		for _, t := range p.tasks {
+			before := t.state
 			for _, n := range t.needs {
 				p.inherit(t, n)
 			}
+			p.inheritFromLater(t)
+			again = again || t.state != before
 			for _, n := range t.needs {
 				isDue := t.mustRun && t.obstacle == ""
 				if isDue && n.isUsedUp && !n.mustRun && !p.isFresh(n) {

@@ -97,10 +97,14 @@ func (p *Project) newProducts(t *task, read []input) (paths []string) {
 	}
 
 	for _, other := range p.byKey {
-		if !isMaker[other] && !isSameScript(other, read[0].maker) {
+		isRelated := isMaker[other] || isSameScript(other, read[0].maker)
+		if !isRelated && (!t.isBlind() || other == t) {
 			continue
 		}
 		for _, path := range other.files {
+			if !isRelated && filepath.Dir(path) == t.done.Dir { // the outputs of later steps are there, too
+				continue
+			}
 			if isRead[path] || other.hasDelivered(path, since) {
 				continue
 			}

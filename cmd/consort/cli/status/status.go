@@ -122,6 +122,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 		p.inheritAssumptions(t)
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
 		p.warnOfRepeats(t)
+		p.warnOfStages(t)
 	}
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
 	r.Warnings = p.warnings
