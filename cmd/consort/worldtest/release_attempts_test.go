@@ -28,7 +28,8 @@ func (c *runningScript) resume(w *scriptWork) {
 
 	w.wantPrinted("cat seen.out", "early\nlate")
 	w.wantStarts(c.job, 1)
-	w.wantReads(c.job, map[string]string{"watch.sh": "read", "early.dat": "read", "late.dat": "read"})
+	// The release's wrapper does not report its file system, so no file is proven to be unread.
+	w.wantReads(c.job, map[string]string{"watch.sh": "read", "early.dat": "read", "late.dat": "read", "unread.dat": "unknown"})
 	w.asAda("prov", "verify", c.job)
 }
 
