@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,7 @@ import (
 )
 
 func newCoordinatorCommand() *cobra.Command {
-	var path, join, level, format string
+	var path, join, joinFile, level, format string
 	cmd := &cobra.Command{
 		Use:   "coordinator",
 		Short: "Run the server of a federation",
@@ -40,7 +41,14 @@ Invite sites with "consort site add". Each site runs consort-agent.`,
   consort coordinator --config /etc/consort/coordinator.toml --join TOKEN`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if join == "" && cmd.Flags().Changed("join") { // a script has lost its token
+			if joinFile != "" {
+				text, err := os.ReadFile(joinFile)
+				if err != nil {
+					return fmt.Errorf("--join-file: %w", err)
+				}
+				join = strings.TrimSpace(string(text))
+			}
+			if join == "" && (joinFile != "" || cmd.Flags().Changed("join")) { // a script has lost its token
 				return errors.New(`--join: the token is empty; get one with "consort cluster invite -q"`)
 			}
 			return runCoordinator(cmd.Context(), path, join, level, format, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -48,6 +56,8 @@ Invite sites with "consort site add". Each site runs consort-agent.`,
 	}
 	cmd.Flags().StringVar(&path, "config", "", "configuration `file`, coordinator.toml (required)")
 	cmd.Flags().StringVar(&join, "join", "", "`token` from \"consort cluster invite\"; needed only at the first start")
+	cmd.Flags().StringVar(&joinFile, "join-file", "", "`file` with that token; other users of this machine can see command lines")
+	cmd.MarkFlagsMutuallyExclusive("join", "join-file")
 	cmd.Flags().StringVar(&level, "log-level", "info", "debug, info, warn or error")
 	cmd.Flags().StringVar(&format, "log-format", "json", "json or text")
 	_ = cmd.MarkFlagRequired("config")
