@@ -150,3 +150,11 @@ func postCluster[A any](ctx context.Context, c *Client, action string, body any)
 	r.repeatable, r.stallAfter = true, clusterTimeout
 	return answer, c.do(ctx, r)
 }
+
+// AllClear is the heading of an AttentionList without problems. It must not contradict the notes below it.
+func AllClear(notes []string) string {
+	if len(notes) > 0 {
+		return "Everything works, but there is something to do"
+	}
+	return "Nothing needs your attention"
+}

@@ -22,7 +22,7 @@ site administrator sees only the problems of that site. To have them sent to you
 		operate(a, call, func(list *userapi.AttentionList) error {
 			text := attentionText(list.Attention)
 			if text == "" {
-				text = "Nothing needs your attention.\n"
+				text = userapi.AllClear(list.Notes) + ".\n"
 			}
 			text += notesText(list.Notes)
 			if len(list.Checked) > 0 {

@@ -3,6 +3,7 @@ package adminpage
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ type federation struct {
 	Cores, FreeCores       int64
 }
 
-type node struct{ ID, Role, Version, State, Free string }
+type node struct{ Name, ID, Role, Version, State, Free string }
 
 type count struct {
 	State, Word string
@@ -73,7 +74,7 @@ func newOverview(found *attention.Overview, root string, all bool) *overview {
 	lines := found.Attention
 	switch len(lines) {
 	case 0:
-		o.Heading = "Nothing needs your attention"
+		o.Heading = userapi.AllClear(found.Notes)
 	case 1:
 		o.Heading = "1 thing needs your attention"
 	default:
@@ -129,7 +130,7 @@ func newFederation(all *attention.Federation) *federation {
 func (f *federation) addNodes(nodes []userapi.Node) {
 	answering, voters, votes := 0, 0, 0
 	for _, n := range nodes {
-		row := node{ID: n.ID, Role: "Joining", Version: n.Version, State: "Silent"}
+		row := node{Name: cmp.Or(n.Address, n.URL, n.ID), ID: n.ID, Role: "Joining", Version: n.Version, State: "Silent"}
 		if n.Voter {
 			row.Role = "Follower"
 			voters++
@@ -146,6 +147,7 @@ func (f *federation) addNodes(nodes []userapi.Node) {
 		}
 		f.Nodes = append(f.Nodes, row)
 	}
+	slices.SortFunc(f.Nodes, func(a, b node) int { return cmp.Compare(a.Name, b.Name) })
 	f.State, f.Answering = "ok", fmt.Sprintf("%d of %d answer.", answering, len(nodes))
 	if answering < len(nodes) {
 		f.State = "bad"
