@@ -36,18 +36,30 @@ export CONSORT_CONDA_PREFIX ?= $(wildcard $(HOME)/.cache/consort/erfa)
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 unexport MAKEFLAGS PKG JOBS ARGS # some tests start make
 
-.PHONY: run build install uninstall release test test-all test-race test-system compile-tests mutants
+# Only the client runs on other systems.
+SYSTEM   := $(shell uname -s)
+PROGRAMS := consort $(if $(filter Linux,$(SYSTEM)),consort-agent)
+ifneq ($(SYSTEM),Linux)
+NEEDS_LINUX := $(filter-out build install uninstall clean,$(or $(MAKECMDGOALS),run))
+$(if $(NEEDS_LINUX),$(error "make $(NEEDS_LINUX)" needs Linux. On this system, "make install" installs the client; \
+  see docs/users/macos-windows.md))
+endif
+
+.PHONY: run federation build install uninstall release test test-all test-race test-system compile-tests mutants
 .PHONY: vet lint vuln generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
 
-build: ## bin/consort and bin/consort-agent, static
-	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
+federation: build ## build, then three coordinators and two sites on loopback; see docs/federation.md
+	@PATH="$(CURDIR)/bin:$$PATH" exec examples/federation/run.sh $(ARGS)
 
-install: build ## both programs into PREFIX/bin
+build: ## bin/consort and bin/consort-agent, static
+	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/ $(addprefix ./cmd/,$(PROGRAMS))
+
+install: build ## the programs into PREFIX/bin
 	install -d "$(TARGET)"
-	install -m 755 bin/consort bin/consort-agent "$(TARGET)"
+	install -m 755 $(addprefix bin/,$(PROGRAMS)) "$(TARGET)"
 	@case ":$$PATH:" in *":$(BINDIR):"*) ;; *) echo 'Add the folder to your PATH: export PATH="$(BINDIR):$$PATH"' ;; esac
 
 uninstall:

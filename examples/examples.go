@@ -17,9 +17,9 @@ var FS embed.FS
 const Sunspots = "periodogram/sunspots.csv"
 
 // pipeline and completeness need codes that are not on every machine, so no server publishes them by itself. portal
-// is a web page.
+// is a web page, and federation a script that starts servers.
 //
-//go:embed pipeline/README.md pipeline/run.sh pipeline/lineage.svg pipeline/*/* completeness portal
+//go:embed pipeline/README.md pipeline/run.sh pipeline/lineage.svg pipeline/*/* completeness portal federation
 var pipeline embed.FS
 
 // Files returns all examples with their data, by their paths in this folder.

@@ -88,8 +88,8 @@ func TestReadmeWorks(t *testing.T) {
 	needReadmeClients(t)
 	dev := startDev(t)
 	for _, page := range []string{
-		"README.md", "docs/tour.md", "docs/users/sweeps.md", "docs/users/json-api.md", "docs/users/virtual-observatory.md",
-		"docs/reference/uws.md",
+		"docs/tour.md", "docs/users/sweeps.md", "docs/users/json-api.md", "docs/users/virtual-observatory.md",
+		"docs/reference/uws.md", "README.md", // last, because it adds a site
 	} {
 		t.Run(page, func(t *testing.T) { runSnippets(t, dev, page) })
 	}
@@ -109,7 +109,6 @@ func runSnippets(t *testing.T, dev *devServer, page string) {
 	var all []string
 	for _, s := range steps {
 		text := strings.ReplaceAll(s.text, "http://127.0.0.1:8080", dev.url)
-		text = strings.ReplaceAll(text, "python3 -m venv", testenv.Python(t)+" -m venv")
 		all = append(all, strings.ReplaceAll(text, "127.0.0.1:8090", second))
 	}
 	sh := startShell(t, dev.dir, append(os.Environ(), "NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1", "HOME="+dev.dir,
@@ -165,6 +164,7 @@ func startDev(t *testing.T, flags ...string) *devServer {
 	d.url, d.metrics = m[1], m[3]
 	script := fmt.Sprintf("#!/bin/sh\nexport CONSORT_SERVER=${CONSORT_SERVER:-%s}\nexec %q \"$@\"\n", d.url, program)
 	d.addScript(t, "consort", script)
+	d.addScript(t, "consort-agent", fmt.Sprintf("#!/bin/sh\nexec %q \"$@\"\n", testenv.Build{}.Programs(t).Agent))
 	return d
 }
 

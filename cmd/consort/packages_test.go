@@ -60,7 +60,6 @@ func TestPackages(t *testing.T) {
 	root.run("ls /usr/share/bash-completion/completions/consort /usr/share/zsh/vendor-completions/_consort", "")
 	root.run("(cd /usr/share/consort/monitoring && cat prometheus-rules.yml grafana-dashboard.json)", `(?s)alert: .*"panels"`)
 	root.run("cat /usr/share/doc/consort/copyright", `(?s)Apache License.*IRAF.*hashicorp/raft@.*Mozilla.*Bigelow`)
-	root.runReadme()
 
 	root.startCoordinator()
 	root.runAsUser(client)
@@ -77,6 +76,7 @@ func TestPackages(t *testing.T) {
 	root.run("consort job submit probe --wait && consort job ls", `probe +COMPLETED +meudon`)
 
 	root.run("cd /run/dist && systemctl stop consort-agent && systemctl stop consort", "")
+	root.runReadme()
 	root.run("dpkg -i --no-triggers consort_*.deb && grep sha256 /etc/consort/coordinator.toml", `"[0-9a-f]{64}"`)
 	root.run("dpkg --purge --no-triggers consort consort-agent && test ! -e /usr/lib/consort", "")
 	root.run("ls /var/lib/consort /var/lib/consort-agent/site", `(?s)FORMAT.*agent\.key`)

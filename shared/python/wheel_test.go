@@ -96,7 +96,7 @@ func TestVersionRises(t *testing.T) {
 		t.Errorf("version %s has the content %q, want %q; after a change of the package, raise the version in "+
 			"pyproject.toml, and add a line to contents", p.Version, got, contents[p.Version])
 	}
-	for _, page := range []string{"README.md", "docs/users/python.md", "docs/users/python.ipynb"} {
+	for _, page := range []string{"docs/users/python.md", "docs/users/python.ipynb"} {
 		if text, err := os.ReadFile(testenv.RepositoryPath(page)); !bytes.Contains(text, []byte(Path+"/"+wheel.Name)) {
 			t.Errorf("%s: error %v, want the address of %s in it", page, err, wheel.Name)
 		}
