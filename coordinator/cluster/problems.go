@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 
 	"consort/shared/userapi"
@@ -72,7 +73,7 @@ func nodeProblems(nodes []node) (problems []userapi.Attention) {
 		}
 		line := userapi.Attention{
 			Kind: KindNode, Urgency: userapi.Now, Node: n.ID, Link: help + "problems-of-a-cluster",
-			Title:  fmt.Sprintf("node %s at %s: %s", n.ID, n.Address, problem),
+			Title:  fmt.Sprintf("node %s: %s", cmp.Or(n.Address, n.ID), problem),
 			Effect: "The node cannot become the leader, so the cluster tolerates fewer failures.",
 			Action: "Read the end of the node's log.",
 		}
@@ -105,7 +106,7 @@ func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []u
 			})
 		}
 		if n.reachable && n.StoreProblem != "" {
-			add("node " + n.ID + " " + n.StoreProblem)
+			add("node " + cmp.Or(n.Address, n.ID) + " " + n.StoreProblem)
 		}
 		if own := s.cfg.Files.String(); n.reachable && n.Store != own {
 			add(fmt.Sprintf("node %s has the file store %q, but node %s has %q; use the same [files] settings on "+
