@@ -52,7 +52,7 @@ run: build ## build, then coordinator, content store and one local site on loopb
 	@exec bin/consort dev $(ARGS)
 
 federation: build ## build, then three coordinators and two sites on loopback; see docs/federation.md
-	@PATH="$(CURDIR)/bin:$$PATH" exec examples/federation/run.sh $(ARGS)
+	@PATH="$(CURDIR)/bin:$$PATH" exec examples/federation/run.sh
 
 build: ## bin/consort and bin/consort-agent, static
 	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/ $(addprefix ./cmd/,$(PROGRAMS))

@@ -94,15 +94,18 @@ func (f *federation) start() {
 	f.start()
 }
 
-// interrupt presses Ctrl-C. Then no process may be left that has the home folder in its arguments or as its directory.
+// interrupt presses Ctrl-C.
 func (f *federation) interrupt() {
-	if f.cmd == nil {
-		return
+	if f.cmd != nil {
+		_ = syscall.Kill(-f.cmd.Process.Pid, syscall.SIGINT)
+		f.awaitEnd()
 	}
-	_ = syscall.Kill(-f.cmd.Process.Pid, syscall.SIGINT)
+}
+
+// awaitEnd waits until no process has the federation's directory in its arguments or as its working directory.
+func (f *federation) awaitEnd() {
 	_ = f.cmd.Wait()
 	f.cmd = nil
-
 	testenv.WaitFor(f.t, "the end of all processes", func() bool {
 		processes, _ := filepath.Glob("/proc/[0-9]*")
 		return !slices.ContainsFunc(processes, func(p string) bool {
@@ -117,7 +120,8 @@ func (f *federation) interrupt() {
 func (f *federation) follow(page string) {
 	f.t.Helper()
 	prefix := strconv.Itoa(f.port / 100)
-	page = strings.NewReplacer("1:81", "1:"+prefix, "lin:9:11:60", "lin:2:3:24").Replace(page)
+	const shorterSweep = "lin:2:3:32; until consort sweep get scan | grep -q EXECUTING; do sleep 0.1; done" // readers are slower
+	page = strings.NewReplacer("1:81", "1:"+prefix, "lin:9:11:60", shorterSweep).Replace(page)
 	steps := snippets(f.t, page)
 	var blocks []string
 	for _, s := range steps {
@@ -141,6 +145,10 @@ func (f *federation) wantRefusal(message string) {
 func TestFederation(t *testing.T) {
 	f := newFederation(t)
 	t.Parallel()
+	f.start()
+	_ = f.cmd.Process.Kill()
+	f.awaitEnd()
+
 	f.start()
 	f.wantRefusal("is already running")
 	f.run(`(?s)Everything works, but.*No backup yet.*>127\.0\.0\.1:8121<.*>127\.0\.0\.1:8122<.*>127\.0\.0\.1:8123<`,

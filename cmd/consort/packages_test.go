@@ -76,6 +76,7 @@ func TestPackages(t *testing.T) {
 	root.run("consort job submit probe --wait && consort job ls", `probe +COMPLETED +meudon`)
 
 	root.run("cd /run/dist && systemctl stop consort-agent && systemctl stop consort", "")
+	root.run("unset CONSORT_TOKEN_FILE", "")
 	root.runReadme()
 	root.run("dpkg -i --no-triggers consort_*.deb && grep sha256 /etc/consort/coordinator.toml", `"[0-9a-f]{64}"`)
 	root.run("dpkg --purge --no-triggers consort consort-agent && test ! -e /usr/lib/consort", "")
