@@ -33,7 +33,7 @@ type federation struct {
 
 func newFederation(t *testing.T) *federation {
 	testenv.Need(t, "bash", "flock", "setpriv", "curl")
-	f := &federation{t: t, home: t.TempDir()}
+	f := &federation{t: t, home: t.TempDir(), port: 8100}
 	bin := filepath.Join(f.home, "my programs")
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		t.Fatal(err)
@@ -135,9 +135,11 @@ func (f *federation) run(want, commands string) {
 	f.follow("<!-- run: " + want + " -->\n```sh\n. ~/.local/state/consort-federation/env\n" + commands + "\n```\n")
 }
 
-func (f *federation) wantRefusal(message string) {
+func (f *federation) wantRefusal(message string, variables ...string) {
 	f.t.Helper()
-	if out, err := f.script().CombinedOutput(); err == nil || !strings.Contains(string(out), message) {
+	cmd := f.script()
+	cmd.Env = append(cmd.Env, variables...)
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), message) {
 		f.t.Errorf("the script gives %v and %q, want an error with %q", err, out, message)
 	}
 }
@@ -145,6 +147,7 @@ func (f *federation) wantRefusal(message string) {
 func TestFederation(t *testing.T) {
 	f := newFederation(t)
 	t.Parallel()
+	f.wantRefusal("contains other files", "FEDERATION=~/examples")
 	f.start()
 	_ = f.cmd.Process.Kill()
 	f.awaitEnd()
