@@ -175,6 +175,9 @@ func TestFederation(t *testing.T) {
 		until consort job get $(cat long) | grep 'phase.*EXECUTING'; do sleep 0.2; done`)
 	f.interrupt()
 
+	f.run("", `cp -a $FEDERATION copy`)
+	f.wantRefusal("works only there", "FEDERATION=copy")
+
 	taken, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", f.port+12))
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,10 @@ enter_directory() {
 	chmod 700 .
 	exec 9>>$lock
 	flock --nonblock 9 || fail "the federation in $PWD is already running, or is still stopping"
+
+	# The sites' settings have absolute paths, so a copy would work on the jobs of the original.
+	[ -s $lock ] || echo "$PWD" >&9
+	[ "$(cat $lock)" = "$PWD" ] || fail "this federation was created in $(cat $lock), and works only there"
 }
 
 check_ports() {
@@ -90,15 +94,22 @@ stop() {
 	done
 }
 
+# is_job /proc/PID SITE reports whether a process runs a job of that site.
+is_job() {
+	local arguments
+	mapfile -d '' arguments <"$1/cmdline" || return
+	((${#arguments[@]} > 0)) && [[ ${arguments[-1]} == "$PWD/$2"/state/attempts/*/meta/wrapper ]]
+}
+
 # Jobs outlive their agent, as they must on a real cluster. Here they end too, as in a power cut.
 stop_all() {
-	local process
+	local process site
 	trap '' INT TERM HUP
 	stop "${sites[@]}"
 	for process in /proc/[0-9]*; do
-		if grep -qzF "$PWD/" "$process/cmdline" && grep -qz '/meta/wrapper$' "$process/cmdline"; then
-			kill -KILL -- "-${process#/proc/}" || true
-		fi
+		for site in "${sites[@]}"; do
+			if is_job "$process" "$site"; then kill -KILL -- "-${process#/proc/}" || true; fi
+		done
 	done 2>/dev/null
 	stop "${nodes[@]/#/node}"
 }
