@@ -98,13 +98,15 @@ func (f *federation) start() {
 func (f *federation) interrupt() {
 	if f.cmd != nil {
 		_ = syscall.Kill(-f.cmd.Process.Pid, syscall.SIGINT)
-		f.awaitEnd()
+		if err := f.awaitEnd(); err != nil {
+			f.t.Errorf("after Ctrl-C the script ends with %v, want success", err)
+		}
 	}
 }
 
 // awaitEnd waits until no process has the federation's directory in its arguments or as its working directory.
-func (f *federation) awaitEnd() {
-	_ = f.cmd.Wait()
+func (f *federation) awaitEnd() error {
+	err := f.cmd.Wait()
 	f.cmd = nil
 	testenv.WaitFor(f.t, "the end of all processes", func() bool {
 		processes, _ := filepath.Glob("/proc/[0-9]*")
@@ -114,6 +116,7 @@ func (f *federation) awaitEnd() {
 			return strings.Contains(string(arguments)+dir, f.home+"/.local")
 		})
 	})
+	return err
 }
 
 // follow runs blocks of the manual in a new terminal, with the ports of this federation.
@@ -150,7 +153,7 @@ func TestFederation(t *testing.T) {
 	f.wantRefusal("contains other files", "FEDERATION=~/examples")
 	f.start()
 	_ = f.cmd.Process.Kill()
-	f.awaitEnd()
+	_ = f.awaitEnd()
 
 	f.start()
 	f.wantRefusal("is already running")
@@ -175,7 +178,7 @@ func TestFederation(t *testing.T) {
 		until consort job get $(cat long) | grep 'phase.*EXECUTING'; do sleep 0.2; done`)
 	f.interrupt()
 
-	f.run("", `cp -a $FEDERATION copy`)
+	f.run("^3$", `cp -a $FEDERATION copy; grep -c '^..allow' copy/nice/policy.toml`) // each code once, after two starts
 	f.wantRefusal("works only there", "FEDERATION=copy")
 
 	taken, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", f.port+12))

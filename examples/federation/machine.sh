@@ -73,6 +73,7 @@ await_node() {
 supervise() {
 	local name
 	while sleep 0.5; do
+		[ -e token ] || fail "$PWD was deleted"
 		for name in "${!pids[@]}"; do
 			if [ ! -e "$name/pid" ] && ! is_running "$name"; then
 				echo "Starting $name again."
@@ -94,23 +95,33 @@ stop() {
 	done
 }
 
-# is_job /proc/PID SITE reports whether a process runs a job of that site.
+# is_job PID reports whether a process is the start script of a job at one of the sites.
 is_job() {
 	local arguments
-	mapfile -d '' arguments <"$1/cmdline" || return
-	((${#arguments[@]} > 0)) && [[ ${arguments[-1]} == "$PWD/$2"/state/attempts/*/meta/wrapper ]]
+	mapfile -d '' arguments <"/proc/$1/cmdline" || return 1 # in a trap, a bare return would report success
+	((${#arguments[@]} > 0)) && [[ ${arguments[-1]} =~ ^"$PWD"/[a-z]+/state/attempts/[^/]+/meta/wrapper$ ]]
 }
 
-# Jobs outlive their agent, as they must on a real cluster. Here they end too, as in a power cut.
+# Jobs outlive their agent, as they must on a real cluster. Here they end too, as in a power cut. Each job has a session
+# of its own, which its start script leads.
+stop_jobs() {
+	local process status session
+	local -A members
+	for process in /proc/[0-9]*; do
+		read -r status <"$process/stat" || continue
+		read -r _ _ _ session _ <<<"${status##*) }"
+		members[$session]+=" ${process#/proc/}"
+	done
+	for session in "${!members[@]}"; do
+		# shellcheck disable=SC2086 # a list of numbers
+		! is_job "$session" || kill -KILL -- "-$session" ${members[$session]} || true
+	done
+}
+
 stop_all() {
-	local process site
 	trap '' INT TERM HUP
 	stop "${sites[@]}"
-	for process in /proc/[0-9]*; do
-		for site in "${sites[@]}"; do
-			if is_job "$process" "$site"; then kill -KILL -- "-${process#/proc/}" || true; fi
-		done
-	done 2>/dev/null
+	stop_jobs 2>/dev/null
 	stop "${nodes[@]/#/node}"
 }
 

@@ -66,9 +66,12 @@ for site in "${sites[@]}"; do
 			quietly consort-agent enroll --server "$CONSORT_SERVER" --token-file - --dir "$site" --batch local --slots 2
 	fi
 	sed -i "s|^servers = .*|servers = ['$CONSORT_SERVER']|" "$site/agent.toml" # PORT may have changed
-	for code in probe periodogram fold; do
-		quietly consort-agent allow $code --config "$site/agent.toml" --yes --wait 0
-	done
+	if [ ! -e "$site/is-set-up" ]; then # afterwards the policy is yours to change
+		for code in probe periodogram fold; do
+			quietly consort-agent allow $code --config "$site/agent.toml" --yes --wait 0
+		done
+		touch "$site/is-set-up"
+	fi
 	start "$site" consort-agent run --config "$PWD/$site/agent.toml"
 done
 
