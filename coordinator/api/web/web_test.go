@@ -91,7 +91,7 @@ func TestJobList(t *testing.T) {
 		t.Error("the newest job is not the first one")
 	}
 	for query, want := range map[string]string{
-		"search=night": one, "search=day": two, "search=" + one[:12]: one, "phase=waiting": two, "phase=draft": one,
+		"search=night": one, "search=day": two, "search=" + one[:20]: one, "phase=waiting": two, "phase=draft": one,
 		"search=3&definition=probe": one,
 	} {
 		page := alice.Open(200, "/jobs?"+query)
