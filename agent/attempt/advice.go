@@ -14,7 +14,7 @@ func (a *Attempt) noteAdvice(d *definition.Definition, message string) {
 	switch {
 	case strings.HasPrefix(message, "ModuleNotFoundError"):
 		a.notef("%s", a.moduleAdvice(d))
-	case cause.LacksTeX(message, a.dir.readEnd(a.dir.errorLog(), 0, maxSearched)):
+	case cause.LacksTeX(message, a.dir.EndOfErrors()):
 		a.notef("%s", a.texAdvice(d))
 	}
 }

@@ -36,11 +36,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
@@ -76,7 +76,7 @@ const (
 type Attempt struct {
 	rt     *Runtime
 	lease  siteapi.Lease
-	dir    folder
+	dir    jobdir.Dir
 	logger *slog.Logger
 
 	mu       sync.Mutex
@@ -185,7 +185,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		close(a.confirmed)
 	}
 
-	a.dir = folder(filepath.Join(rt.Dir, dirName(a.Ref())))
+	a.dir = jobdir.Of(rt.Dir, a.Ref())
 	a.logger = rt.Logger.With("job", a.lease.Job, "epoch", a.lease.Epoch)
 
 	return a, nil
@@ -505,5 +505,5 @@ func (a *Attempt) removeFolder() error {
 		environment.Release(string(a.dir))
 		return nil
 	}
-	return a.dir.removeAll()
+	return a.dir.RemoveAll()
 }

@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/unpack"
@@ -44,7 +45,7 @@ func newAttempt(t *testing.T) *Attempt {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.dir.create(); err != nil {
+	if err := a.dir.Create(); err != nil {
 		t.Fatal(err)
 	}
 	return a
@@ -155,7 +156,7 @@ func TestRemoveFolder(t *testing.T) {
 	if err := errors.Join(os.Symlink(outside, filepath.Join(dir, "link")), os.Chmod(locked, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder(dir).remove(dir); err != nil {
+	if err := jobdir.Dir(dir).Remove(dir); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(outside); err != nil {
@@ -166,15 +167,15 @@ func TestRemoveFolder(t *testing.T) {
 // TestCreateFolderKeepsStartedFile: after a new preparation, the wrapper still does not start the code a second time.
 func TestCreateFolderKeepsStartedFile(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.metaFile(batch.StartedFile), "x")
-	write(t, filepath.Join(a.dir.work(), "old"), "x")
-	if err := a.dir.create(); err != nil {
+	write(t, a.dir.MetaFile(batch.StartedFile), "x")
+	write(t, filepath.Join(a.dir.Work(), "old"), "x")
+	if err := a.dir.Create(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(a.dir.metaFile(batch.StartedFile)); err != nil {
+	if _, err := os.Stat(a.dir.MetaFile(batch.StartedFile)); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(a.dir.work(), "old")); err == nil {
+	if _, err := os.Stat(filepath.Join(a.dir.Work(), "old")); err == nil {
 		t.Error("the working directory was not emptied")
 	}
 }
@@ -225,7 +226,7 @@ func TestFailureOf(t *testing.T) {
 // TestOutputsNotOnDisk: the code was successful, but its outputs could not be written to disk.
 func TestOutputsNotOnDisk(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.metaFile(batch.ExitFile),
+	write(t, a.dir.MetaFile(batch.ExitFile),
 		"consort-exit 1\njob j1\nepoch 1\nid -\nhost n1\npid 5\nboot -\nstatus 0\nerror sync\ncause -\n"+
 			strings.Repeat("0m0.010000s 0m0.000000s\n", 2)+"done\n")
 	err := a.failureOf(batch.Record{Ended: true, Cause: batch.Exited},
@@ -242,14 +243,14 @@ func TestHostileFiles(t *testing.T) {
 	a := newAttempt(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	write(t, secret, "secret")
-	if err := errors.Join(os.Symlink(secret, a.dir.metaFile(stderrFile)),
-		syscall.Mkfifo(a.dir.metaFile(stdoutFile), 0o600), os.Mkdir(a.dir.metaFile(errorFile), 0o700)); err != nil {
+	if err := errors.Join(os.Symlink(secret, a.dir.MetaFile(jobdir.Stderr)),
+		syscall.Mkfifo(a.dir.MetaFile(jobdir.Stdout), 0o600), os.Mkdir(a.dir.MetaFile(jobdir.ErrorFile), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	if got := a.exitMessage(1, &definition.Definition{}); got != noWords {
 		t.Errorf("got %q", got)
 	}
-	if chunk, _, err := a.readChunk(stdoutFile, 0); err != nil || len(chunk) != 0 {
+	if chunk, _, err := a.readChunk(jobdir.Stdout, 0); err != nil || len(chunk) != 0 {
 		t.Errorf("a pipe as a live log: %q, %v", chunk, err)
 	}
 }
@@ -258,18 +259,18 @@ func second(_ int, err error) error { return err }
 
 func TestReadChunk(t *testing.T) {
 	a := newAttempt(t)
-	if chunk, at, err := a.readChunk(stdoutFile, -1); len(chunk) != 0 || at != 0 || err != nil {
+	if chunk, at, err := a.readChunk(jobdir.Stdout, -1); len(chunk) != 0 || at != 0 || err != nil {
 		t.Errorf("no file: %q %d %v", chunk, at, err)
 	}
-	write(t, a.dir.metaFile(stdoutFile), strings.Repeat("x", liveHistory+10))
-	chunk, at, err := a.readChunk(stdoutFile, -1)
+	write(t, a.dir.MetaFile(jobdir.Stdout), strings.Repeat("x", liveHistory+10))
+	chunk, at, err := a.readChunk(jobdir.Stdout, -1)
 	if len(chunk) != siteapi.MaxLiveChunk || at != 10 || err != nil {
 		t.Errorf("first look: %d bytes at %d, %v", len(chunk), at, err)
 	}
-	if chunk, at, err = a.readChunk(stdoutFile, liveHistory); len(chunk) != 10 || at != liveHistory || err != nil {
+	if chunk, at, err = a.readChunk(jobdir.Stdout, liveHistory); len(chunk) != 10 || at != liveHistory || err != nil {
 		t.Errorf("next: %d bytes at %d, %v", len(chunk), at, err)
 	}
-	if chunk, at, err = a.readChunk(stdoutFile, 1<<40); at != 10 || err != nil {
+	if chunk, at, err = a.readChunk(jobdir.Stdout, 1<<40); at != 10 || err != nil {
 		t.Errorf("beyond the end: %d bytes at %d, %v", len(chunk), at, err)
 	}
 }
@@ -328,7 +329,7 @@ func TestLostManifest(t *testing.T) {
 		}
 		t.Cleanup(func() { j.Close() })
 		a.rt.Journal = j
-		write(t, a.dir.ownFile(manifestFile), left)
+		write(t, a.dir.OwnFile(jobdir.ManifestFile), left)
 		if err := a.sendManifestThenCommit(t.Context()); err != nil || a.stage() != journal.Uploading {
 			t.Errorf("%q: stage %s, %v", left, a.stage(), err)
 		}

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"consort/agent/jobfile"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
@@ -34,7 +33,7 @@ func (a *Attempt) provideCache(site *Permission) (own string) {
 
 // openCache prepares the job's cache folder, and returns its path without links.
 func (a *Attempt) openCache(cache policy.Cache) (string, error) {
-	home, err := jobfile.OpenFolder(string(a.dir), string(a.dir))
+	home, err := a.dir.OpenFolder(string(a.dir))
 	if err != nil {
 		return "", err
 	}

@@ -120,8 +120,8 @@ func (a *Attempt) clearCacheAfterRun(failure error) {
 	if failure == nil || !a.rt.Cache.SharesDisk(a.rt.Dir) {
 		return
 	}
-	said := append(a.dir.readEnd(a.dir.errorLog(), 0, maxSearched), failure.Error()...)
-	writeErr := a.dir.write(a.dir.ownFile("room"), make([]byte, 64<<10))
+	said := append(a.dir.EndOfErrors(), failure.Error()...)
+	writeErr := a.dir.Write(a.dir.OwnFile("room"), make([]byte, 64<<10))
 	isQuota := saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT)
 	isFull := isQuota || isDiskFull(writeErr) || saysDiskFull.Match(said) && a.rt.Cache.IsTight()
 	if isFull && a.rt.Cache.Clear(isQuota) {

@@ -118,7 +118,7 @@ func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 			continue
 		}
 		room -= m.Size
-		f, _, err := a.dir.open(filepath.Join(a.work(), m.localPath()))
+		f, _, err := a.dir.Open(filepath.Join(a.work(), m.localPath()))
 		if err == nil {
 			err = errors.Join(a.rt.Cache.Keep(ctx, m.SHA256, m.Size, f), f.Close())
 		}

@@ -123,7 +123,7 @@ func (a *Attempt) placeInputsOnDisk(
 	a.mu.Unlock()
 	if isDiskFull(err) {
 		a.shortage = shortage{bytes: size, tries: a.shortage.tries + 1}
-		_ = jobfile.RemoveAll(string(a.dir), a.dir.work()) // the next try does that too
+		_ = jobfile.RemoveAll(string(a.dir), a.dir.Work()) // the next try does that too
 	}
 	return placed, err
 }

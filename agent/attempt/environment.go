@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/policy"
 	"consort/shared/definition"
 )
@@ -24,26 +25,26 @@ func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSe
 	}
 	var threads, inputs, secrets string
 	if d.Format >= 2 {
-		threads, inputs = cores, a.dir.metaFile(inputsFile)
+		threads, inputs = cores, a.dir.MetaFile(jobdir.InputsFile)
 	}
 	if hasSecrets {
-		secrets = a.dir.metaFile(secretsFile)
+		secrets = a.dir.MetaFile(jobdir.SecretsFile)
 	}
 
 	return map[string]string{
-		"CONSORT_PARAMS":     a.dir.metaFile(paramsFile),
+		"CONSORT_PARAMS":     a.dir.MetaFile(jobdir.ParamsFile),
 		"CONSORT_INPUTS":     inputs,
 		"CONSORT_SECRETS":    secrets,
-		"CONSORT_ERROR_FILE": a.dir.metaFile(errorFile),
+		"CONSORT_ERROR_FILE": a.dir.MetaFile(jobdir.ErrorFile),
 		"CONSORT_CORES":      cores,
 		"CONSORT_MEMORY_MB":  strconv.FormatInt(a.lease.Resources.MemoryBytes>>20, 10),
 
-		"CONSORT_PROGRESS_FILE": a.dir.metaFile(progressFile),
+		"CONSORT_PROGRESS_FILE": a.dir.MetaFile(jobdir.ProgressFile),
 
 		"PATH":              policy.DefaultPath,
-		"HOME":              a.dir.home(),
-		"PWD":               a.dir.work(),
-		"TMPDIR":            a.dir.tmp(), // the wrapper makes it short
+		"HOME":              a.dir.Home(),
+		"PWD":               a.dir.Work(),
+		"TMPDIR":            a.dir.Tmp(), // the wrapper makes it short
 		"XDG_CACHE_HOME":    cache,
 		"USER":              accountName(),
 		"LOGNAME":           accountName(),

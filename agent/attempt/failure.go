@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/cause"
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/staging"
@@ -131,15 +132,15 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteNetwork()
 	a.noteProcessor()
 	a.noteHashSeed()
-	if end.Cause != batch.OutOfMemory && batch.HasNodeRunOut(a.dir.meta()) {
+	if end.Cause != batch.OutOfMemory && batch.HasNodeRunOut(a.dir.Meta()) {
 		a.noteAs(siteapi.NoteDoubt, "the node ran out of memory, and a process was killed; it may have belonged "+
 			"to this job or to another job on that node")
 	}
 	end.Reason = a.general(end.Reason)
-	if doubt := batch.DoubtOfFiles(a.dir.meta()); doubt != "" {
+	if doubt := batch.DoubtOfFiles(a.dir.Meta()); doubt != "" {
 		a.noteAs(siteapi.NoteDoubt, "%s", doubt)
 	}
-	exit, err := batch.ReadExit(a.dir.meta())
+	exit, err := batch.ReadExit(a.dir.Meta())
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
 		return failf(definition.ClassSiteTransient, "%s", a.general(terminal.Text([]byte(exit.Problem()))))
 	}
@@ -194,7 +195,7 @@ func (a *Attempt) failureOfStart(end batch.Record) error {
 	if end.Cause != batch.Exited && end.Cause != batch.OverRunLimit {
 		return nil
 	}
-	_, noStart := batch.ReadStarted(a.dir.meta())
+	_, noStart := batch.ReadStarted(a.dir.Meta())
 	noLaunch := a.checkLaunched()
 	switch {
 	case noStart != nil && a.isAdopted():
@@ -220,7 +221,7 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 	if class == definition.ClassOK {
 		return nil
 	}
-	if d.Run.Launcher != "" && cause.LacksPMI(a.dir.readEnd(stderrFile, 0, maxSearched)) {
+	if d.Run.Launcher != "" && cause.LacksPMI(a.dir.ReadEnd(jobdir.Stderr, 0, jobdir.MaxSearched)) {
 		return a.softwareFailure("srun cannot start programs with this MPI library; the site's administrator must " +
 			"set batch.mpi in agent.toml")
 	}
@@ -242,7 +243,7 @@ func exitStatus(end batch.Record) int {
 
 // noteLeftovers adds a note about processes that the wrapper had to end.
 func (a *Attempt) noteLeftovers() {
-	left := batch.ReadLeftovers(a.dir.meta())
+	left := batch.ReadLeftovers(a.dir.Meta())
 	if left == nil {
 		return
 	}

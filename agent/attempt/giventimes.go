@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
-	"consort/agent/jobfile"
 	"consort/agent/partrecord"
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -24,7 +23,7 @@ const givenGap = time.Millisecond
 // It is just before now, by the clock of the file system: a code may compare an input with a file in a lasting cache.
 // In a later part it is just before the oldest file of the checkpoint, as it was when the code wrote that file.
 func (a *Attempt) chooseInputTime() (time.Time, error) {
-	wrapper, err := os.Lstat(a.dir.metaFile(batch.WrapperFile))
+	wrapper, err := os.Lstat(a.dir.MetaFile(batch.WrapperFile))
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -67,7 +66,7 @@ func (a *Attempt) dateGivenFiles(
 	if previous != nil {
 		inputTime = previous.InputTime
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return inputTime, err
 	}

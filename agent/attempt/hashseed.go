@@ -49,7 +49,7 @@ func (a *Attempt) hashSeed() string {
 	line := a.data.SeedLine
 	a.mu.Unlock()
 	if line == "" {
-		line = string(a.dir.readStart(hashSeedFile, maxLine))
+		line = string(a.dir.ReadStart(hashSeedFile, maxLine))
 	}
 
 	line, isWhole := strings.CutSuffix(line, "\n")

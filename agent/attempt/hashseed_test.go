@@ -12,7 +12,7 @@ import (
 func TestHashSeedAfterLaunch(t *testing.T) {
 	a := newAttempt(t)
 	d := new(definition.Definition)
-	if err := os.MkdirAll(a.dir.meta(), 0o700); err != nil {
+	if err := os.MkdirAll(a.dir.Meta(), 0o700); err != nil {
 		t.Fatal(err)
 	}
 
@@ -24,7 +24,7 @@ func TestHashSeedAfterLaunch(t *testing.T) {
 		"PYTHONHASHSEED=abc": {"abc\n", ""},
 	} {
 		cmd := exec.Command("/bin/sh", "-c", a.hashSeedCommands(d)+"printenv PYTHONHASHSEED")
-		cmd.Dir = a.dir.meta()
+		cmd.Dir = a.dir.Meta()
 		cmd.Env = []string{variable}
 
 		seen, err := cmd.Output()

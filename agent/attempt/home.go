@@ -24,7 +24,7 @@ func isHomeArchive(f sentFile) bool { return f.Output == "" && f.Path == siteapi
 
 // withHomeArchive adds the archive to the outputs, if the script has saved anything. A problem does not fail the job.
 func (a *Attempt) withHomeArchive(ctx context.Context, outputs []sentFile) []sentFile {
-	home, err := jobfile.OpenFolder(string(a.dir), a.dir.home())
+	home, err := a.dir.OpenFolder(a.dir.Home())
 	if err != nil { // the script has removed it
 		return outputs
 	}
@@ -115,7 +115,7 @@ func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, e
 	}
 
 	name := filepath.Join(a.work(), siteapi.HomePath)
-	if err := a.dir.remove(name); err != nil {
+	if err := a.dir.Remove(name); err != nil {
 		return 0, err
 	}
 	f, err := jobfile.Create(string(a.dir), name, 0o600)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -21,20 +22,20 @@ import (
 func TestReplacedFolders(t *testing.T) {
 	a := newAttempt(t)
 	victim := t.TempDir()
-	names := []string{"answer.txt", stdoutFile, stderrFile, errorFile, secretsFile, attemptFile, manifestFile}
+	names := []string{"answer.txt", jobdir.Stdout, jobdir.Stderr, jobdir.ErrorFile, jobdir.SecretsFile, jobdir.AttemptFile, jobdir.ManifestFile}
 	for _, name := range names {
 		write(t, filepath.Join(victim, name), "ours")
 	}
 	if err := os.Chmod(victim, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{a.dir.work(), a.dir.meta()} {
+	for _, dir := range []string{a.dir.Work(), a.dir.Meta()} {
 		if err := errors.Join(os.RemoveAll(dir), os.Symlink(victim, dir)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, file := range []string{attemptFile, manifestFile} {
-		if err := os.Symlink(filepath.Join(victim, file), a.dir.ownFile(file)); err != nil {
+	for _, file := range []string{jobdir.AttemptFile, jobdir.ManifestFile} {
+		if err := os.Symlink(filepath.Join(victim, file), a.dir.OwnFile(file)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -44,14 +45,14 @@ func TestReplacedFolders(t *testing.T) {
 		failure.Class != definition.ClassDefinition {
 		t.Errorf("outputs are looked for in the other folder: %v, %v", all, err)
 	}
-	if hash, err := a.dir.hash(t.Context(), filepath.Join(a.dir.work(), "answer.txt")); err == nil {
+	if hash, err := hashFile(t.Context(), a.dir, filepath.Join(a.dir.Work(), "answer.txt")); err == nil {
 		t.Errorf("a file of the other folder was read: %s", hash)
 	}
 	if said := a.exitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
 	}
 	for _, k := range a.logFiles() {
-		if _, err := a.dir.openPart(k.path, 4, logPart{head: 4}); err == nil {
+		if _, err := openPart(a.dir, k.path, 4, logPart{head: 4}); err == nil {
 			t.Errorf("%s was read", k.name)
 		}
 	}
@@ -59,16 +60,16 @@ func TestReplacedFolders(t *testing.T) {
 		t.Error("the manifest was read")
 	}
 	a.deleteSecrets()
-	if err := errors.Join(a.copyEntry(), a.dir.write(a.dir.ownFile(manifestFile), []byte("[]"))); err != nil {
+	if err := errors.Join(a.copyEntry(), a.dir.Write(a.dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
 		t.Error(err)
 	}
-	if err := a.dir.create(); err == nil {
+	if err := a.dir.Create(); err == nil {
 		t.Error("the other folder counts as one of the attempt")
 	}
 	if _, err := a.writeParameters(&definition.Definition{}, definition.ArgvContext{}); err == nil {
 		t.Error("parameters were written to the other folder")
 	}
-	if err := a.dir.remove(string(a.dir)); err != nil {
+	if err := a.dir.Remove(string(a.dir)); err != nil {
 		t.Error(err)
 	}
 	for _, name := range names {
@@ -85,11 +86,11 @@ func TestReplacedFolders(t *testing.T) {
 func TestReplacedManifest(t *testing.T) {
 	a := newAttempt(t)
 	a.data.ManifestSize = 2
-	write(t, a.dir.ownFile(manifestFile), "[]")
+	write(t, a.dir.OwnFile(jobdir.ManifestFile), "[]")
 	if _, err := a.readManifest(); err != nil {
 		t.Error(err)
 	}
-	write(t, a.dir.ownFile(manifestFile), "["+strings.Repeat(" ", 1000)+"]")
+	write(t, a.dir.OwnFile(jobdir.ManifestFile), "["+strings.Repeat(" ", 1000)+"]")
 	if _, err := a.readManifest(); err == nil {
 		t.Error("all of a longer file was read")
 	}
@@ -105,7 +106,7 @@ func TestReplacedAttemptFolder(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			a := newAttempt(t)
 			victim := t.TempDir()
-			files := []string{"work/answer.txt", "home/file", "tmp/file", "meta/" + stderrFile, "meta/" + secretsFile}
+			files := []string{"work/answer.txt", "home/file", "tmp/file", "meta/" + jobdir.Stderr, "meta/" + jobdir.SecretsFile}
 			for _, name := range files {
 				if err := os.MkdirAll(filepath.Join(victim, filepath.Dir(name)), 0o700); err != nil {
 					t.Fatal(err)
@@ -116,16 +117,16 @@ func TestReplacedAttemptFolder(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if err := a.dir.create(); err == nil {
+			if err := a.dir.Create(); err == nil {
 				t.Error("it counts as the attempt's folder")
 			}
-			if err := a.dir.writeNew(filepath.Join(a.dir.work(), "run.sh"), nil, 0o400); err == nil {
+			if err := a.dir.WriteNew(filepath.Join(a.dir.Work(), "run.sh"), nil, 0o400); err == nil {
 				t.Error("a file of the definition was written")
 			}
 			if err := placeTestInput(t, a); err == nil {
 				t.Error("an input was written")
 			}
-			if hash, err := a.dir.hash(t.Context(), filepath.Join(a.dir.work(), "answer.txt")); err == nil {
+			if hash, err := hashFile(t.Context(), a.dir, filepath.Join(a.dir.Work(), "answer.txt")); err == nil {
 				t.Errorf("a file was read: %s", hash)
 			}
 			if text := a.exitMessage(1, &definition.Definition{}); text != noWords {
@@ -166,6 +167,6 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 	a.rt.Cache = cache
 	return a.placeInput(t.Context(), &input{
 		Input: siteapi.Input{Name: "data", SHA256: sha, Size: size},
-		def:   &definition.Input{}, path: filepath.Join(a.dir.work(), "data.txt"),
+		def:   &definition.Input{}, path: filepath.Join(a.dir.Work(), "data.txt"),
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/inplace"
 	"consort/agent/journal"
@@ -38,7 +39,7 @@ func (a *Attempt) prepareInPlace(d *definition.Definition, inputs map[string][]s
 	a.dropReads("the job ran in place")
 
 	// An earlier claim holds only along with the attempt's folder, whose files would show a start.
-	_, err := os.Stat(a.dir.ownFile(attemptFile))
+	_, err := os.Stat(a.dir.OwnFile(jobdir.AttemptFile))
 	if a.data.Start != nil && err == nil {
 		return a.data.Start, nil
 	}
@@ -108,7 +109,7 @@ func (a *Attempt) collectValues(d *definition.Definition) {
 	to := filepath.Join(a.work(), valuesFile)
 	_ = inplace.CheckDirectory(from) // shows a new file on NFS
 	info, errValues := os.Stat(from)
-	started, errStarted := os.Stat(a.dir.metaFile(batch.StartedFile))
+	started, errStarted := os.Stat(a.dir.MetaFile(batch.StartedFile))
 	_, errOwn := os.Stat(to)
 
 	switch {
@@ -141,9 +142,9 @@ func (a *Attempt) spoolScript(b *definition.Bundle, argv []string) error {
 	if err != nil {
 		return err
 	}
-	argv[i] = a.dir.ownFile("script/" + filepath.Base(name))
-	_ = a.dir.remove(argv[i]) // of an earlier preparation; the next line reports what matters
-	if err := a.dir.writeNew(argv[i], text, 0o700); err != nil {
+	argv[i] = a.dir.OwnFile("script/" + filepath.Base(name))
+	_ = a.dir.Remove(argv[i]) // of an earlier preparation; the next line reports what matters
+	if err := a.dir.WriteNew(argv[i], text, 0o700); err != nil {
 		return preparationFailure(err)
 	}
 	return nil

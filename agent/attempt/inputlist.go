@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -25,7 +26,7 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if !a.hasOpenPaths(d) {
 		return 0, nil
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return 0, err
 	}
@@ -39,7 +40,7 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if err != nil {
 		return 0, err
 	}
-	return int64(len(list)), a.dir.writeBeforeStart(a.dir.ownFile(inputListFile), list)
+	return int64(len(list)), a.dir.WriteBeforeStart(a.dir.OwnFile(jobdir.InputListFile), list)
 }
 
 // inputPaths returns the paths of the inputs, or nil if they are not known.
@@ -57,7 +58,7 @@ func (a *Attempt) inputPaths(d *definition.Definition) map[string]bool {
 	a.mu.Lock()
 	list := make([]byte, a.data.InputListSize)
 	a.mu.Unlock()
-	f, _, err := a.dir.open(a.dir.ownFile(inputListFile))
+	f, _, err := a.dir.Open(a.dir.OwnFile(jobdir.InputListFile))
 	if err != nil { // an older agent has prepared the job
 		return nil
 	}

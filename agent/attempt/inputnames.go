@@ -12,13 +12,13 @@ import (
 	"strings"
 	"unicode"
 
-	"consort/agent/jobfile"
+	"consort/agent/attempt/jobdir"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
 
-// namedInput is a file or folder that the code gets, in format 2. It is an entry of inputsFile.
+// namedInput is a file or folder that the code gets, in format 2. It is an entry of jobdir.InputsFile.
 type namedInput struct {
 	Path string `json:"path"` // in the working directory
 	Name string `json:"name"` // that its source gave it
@@ -32,14 +32,14 @@ type namedInput struct {
 // arrivalPath is where an input is until the names of all are known. That of a download comes with its answer.
 func arrivalPath(number int) string { return fmt.Sprintf("%s/%d", definition.ReservedDir, number) }
 
-// nameInputs moves the inputs from where they arrived to their paths, and writes inputsFile.
+// nameInputs moves the inputs from where they arrived to their paths, and writes jobdir.InputsFile.
 func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *placedInputs) error {
 	given, err := a.placeholderValues(bundle.Definition, a.lease.Parameters, false)
 	if err != nil {
 		return err
 	}
 	named := chooseNames(bundle, all, given.Values)
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 	a.noteChosenPaths(bundle.Definition, named, given.Values)
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
-	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.writeBeforeStart(a.dir.metaFile(inputsFile), text))
+	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.WriteBeforeStart(a.dir.MetaFile(jobdir.InputsFile), text))
 }
 
 // noteChosenPaths names the inputs that are also outputs by the request. A code that does not expect that empties them.
@@ -111,17 +111,17 @@ func (a *Attempt) noteDeliveredInputs(
 			"them; rename them unless the code is meant to keep or edit them", delivered, "")
 }
 
-// maxInputsFile is how many bytes of inputsFile are read back.
+// maxInputsFile is how many bytes of jobdir.InputsFile are read back.
 const maxInputsFile = 128 << 20
 
-// placedPaths returns definition.WorkFolder.Placed. The code can change inputsFile, but so it can its outputs.
+// placedPaths returns definition.WorkFolder.Placed. The code can change jobdir.InputsFile, but so it can its outputs.
 func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
 	isInput := func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }
 	if !d.HasInputInWorkFolder() && !slices.ContainsFunc(d.Outputs, isInput) {
 		return nil
 	}
 	var byInput map[string][]namedInput
-	if err := json.Unmarshal(a.dir.readStart(inputsFile, maxInputsFile), &byInput); err != nil {
+	if err := json.Unmarshal(a.dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
 		a.notef("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
 	}
 	paths := map[string][]string{}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -25,7 +26,7 @@ import (
 // The agent and the script have the same account here, so plain paths are enough.
 type interrupted struct {
 	epoch     uint64
-	dir       folder
+	dir       jobdir.Dir
 	nest      string
 	inputTime time.Time
 }
@@ -40,17 +41,17 @@ func (a *Attempt) findInterrupted(d *definition.Definition) *interrupted {
 	}
 	for epoch := a.lease.Epoch - 1; epoch > 0; epoch-- {
 		ref := siteapi.AttemptRef{Job: a.lease.Job, Epoch: epoch}
-		dir := folder(filepath.Join(a.rt.Dir, dirName(ref)))
-		if !dir.hasStarted() {
+		dir := jobdir.Of(a.rt.Dir, ref)
+		if !dir.HasStarted() {
 			continue
 		}
 
-		entry, _ := dir.readEntry(ref)
+		entry, _ := readEntry(dir, ref)
 		var data entryData
-		if json.Unmarshal(entry.Data, &data) != nil || data.Nest != scriptNest(d.Script) || dir.hasEndedByItself() {
+		if json.Unmarshal(entry.Data, &data) != nil || data.Nest != scriptNest(d.Script) || hasEndedByItself(dir) {
 			return nil
 		}
-		if _, err := os.Stat(filepath.Join(dir.work(), data.Nest)); err != nil { // its owner has taken the files
+		if _, err := os.Stat(filepath.Join(dir.Work(), data.Nest)); err != nil { // its owner has taken the files
 			return nil
 		}
 		return &interrupted{epoch: epoch, dir: dir, nest: data.Nest, inputTime: data.InputTime}
@@ -59,8 +60,8 @@ func (a *Attempt) findInterrupted(d *definition.Definition) *interrupted {
 }
 
 // hasEndedByItself reports whether the script has done all its work, which it must not do to its own outputs again.
-func (dir folder) hasEndedByItself() bool {
-	exit, err := batch.ReadExit(dir.meta())
+func hasEndedByItself(dir jobdir.Dir) bool {
+	exit, err := batch.ReadExit(dir.Meta())
 	return err == nil && (exit.Error != "" || exit.Cause == batch.Exited && exit.Signal() == 0)
 }
 
@@ -69,7 +70,7 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 	if earlier == nil {
 		return nil
 	}
-	before := filepath.Join(earlier.dir.work(), earlier.nest)
+	before := filepath.Join(earlier.dir.Work(), earlier.nest)
 	isAbsent := func(p string) bool {
 		_, err := os.Lstat(filepath.Join(before, p))
 		return errors.Is(err, fs.ErrNotExist)
@@ -84,7 +85,7 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 		}
 	}
 
-	err := copyChanges(ctx, earlier.dir.work(), func(from string) string {
+	err := copyChanges(ctx, earlier.dir.Work(), func(from string) string {
 		stored, _ := filepath.Rel(before, from) // both are absolute
 		if script.IsAbove(stored) {
 			stored = script.ResultPath("", stored)
@@ -97,8 +98,8 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 	if err != nil {
 		return err
 	}
-	err = copyChanges(ctx, earlier.dir.home(), func(from string) string {
-		return a.dir.home() + strings.TrimPrefix(from, earlier.dir.home())
+	err = copyChanges(ctx, earlier.dir.Home(), func(from string) string {
+		return a.dir.Home() + strings.TrimPrefix(from, earlier.dir.Home())
 	})
 	if err != nil {
 		return err

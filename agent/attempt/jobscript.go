@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"consort/agent/jobfile"
+	"consort/agent/attempt/jobdir"
 	"consort/shared/definition"
 	"consort/shared/sbatch"
 )
@@ -31,7 +31,7 @@ func (a *Attempt) scriptCommand(shell string, d *definition.Definition, argv []s
 	run := exportVariables(d.Script) + `exec "$@"`
 	if b := d.JobScript(); b != nil {
 		line := `consort_meta=${PWD%/*}/meta && cd "$1" && export SLURM_SUBMIT_DIR="$PWD" SLURM_JOB_NAME="$2" && shift 2 && ` +
-			linkLog(b.Error, stderrFile, b, argv) + linkLog(b.Output, stdoutFile, b, argv) + run
+			linkLog(b.Error, jobdir.Stderr, b, argv) + linkLog(b.Output, jobdir.Stdout, b, argv) + run
 		if b.Output != "" && cmp.Or(b.Error, b.Output) == b.Output {
 			line += " 2>&1"
 		}
@@ -77,7 +77,7 @@ const logName = "-name"
 
 // linkLog returns commands that make the file of --output or --error a link to a log, because scripts read it.
 func linkLog(pattern, log string, b *definition.ScriptBatch, argv []string) string {
-	if pattern == "" || sbatch.IsDevice(pattern) || log == stderrFile && pattern == b.Output {
+	if pattern == "" || sbatch.IsDevice(pattern) || log == jobdir.Stderr && pattern == b.Output {
 		return ""
 	}
 	name, _ := sbatch.FileName(pattern, b.JobName, argv) // the client has checked it
@@ -90,8 +90,8 @@ func (a *Attempt) copyLogs(d *definition.Definition) {
 	if d.JobScript() == nil {
 		return
 	}
-	for _, log := range []string{stdoutFile, stderrFile} {
-		name := string(a.dir.readStart(log+logName, unix.PathMax))
+	for _, log := range []string{jobdir.Stdout, jobdir.Stderr} {
+		name := string(a.dir.ReadStart(log+logName, unix.PathMax))
 		if name == "" {
 			continue
 		}
@@ -112,7 +112,7 @@ func (a *Attempt) folderOfLog(d *definition.Definition, name string) (*os.Root, 
 	if filepath.IsAbs(name) && d.OwnSite().Name != "" {
 		return os.OpenRoot(filepath.Dir(name))
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (a *Attempt) copyLog(log string, dir *os.Root, name string) error {
 	if target, _ := dir.Readlink(name); target == "" { // the script has replaced or removed it
 		return nil
 	}
-	from, _, err := a.dir.open(a.dir.metaFile(log))
+	from, _, err := a.dir.Open(a.dir.MetaFile(log))
 	if err != nil {
 		return err
 	}

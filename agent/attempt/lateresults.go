@@ -23,7 +23,7 @@ func (a *Attempt) noteLackingResults(d *definition.Definition, values definition
 		return
 	}
 	printed := map[string][]string{}
-	for _, m := range lackingResult.FindAllStringSubmatch(string(a.dir.readEnd(a.dir.errorLog(), 0, maxLackingResults)), -1) {
+	for _, m := range lackingResult.FindAllStringSubmatch(string(a.dir.ReadEnd(a.dir.ErrorLog(), 0, maxLackingResults)), -1) {
 		printed[m[1]] = append(printed[m[1]], m[2])
 	}
 

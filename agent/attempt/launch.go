@@ -8,22 +8,15 @@ import (
 	"strings"
 
 	"consort/agent/attempt/cause"
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/software"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
-// launchFile in meta/ is emptied just before the code starts. So a module, launcher or container that fails is not
-// taken for the code, whose definition may even count that exit code as a success.
-const launchFile = "launching"
-
-// launchedFile in meta/ has a line from each task: the size of standard error just before its start. What is before
-// that comes from modules and containers.
-const launchedFile = "launched"
-
-const markLaunched = `(wc -c <../meta/` + stderrFile + ` >>../meta/` + launchedFile +
-	`) 2>/dev/null; : >../meta/` + launchFile + ` && exec "$@"`
+const markLaunched = `(wc -c <../meta/` + jobdir.Stderr + ` >>../meta/` + jobdir.LaunchedFile +
+	`) 2>/dev/null; : >../meta/` + jobdir.LaunchFile + ` && exec "$@"`
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
 func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
@@ -45,7 +38,7 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 
 	if !launch.IsEmpty() || p.HasTasks {
 		a.keepSeedLine("")
-		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
+		if err := a.dir.Write(a.dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
 			return preparationFailure(err)
 		}
 		p.Args = slices.Concat([]string{site.Setup.Shell(), "-c", a.hashSeedCommands(d) + markLaunched, "consort"}, p.Args)
@@ -64,7 +57,7 @@ func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
 	r := a.lease.Resources
 	mpi := &software.MPI{
 		Launcher:   a.rt.Wrapper.MPI,
-		Task:       batch.Task{Dir: a.dir.meta(), OK: d.Run.Exit.OK},
+		Task:       batch.Task{Dir: a.dir.Meta(), OK: d.Run.Exit.OK},
 		SharesNode: r.TotalTasks() > max(1, r.Nodes),
 	}
 	if a.rt.Wrapper.KeepRunLimit {
@@ -90,16 +83,16 @@ func keptVariables(env []string, d *definition.Definition, site *Permission) (na
 
 // checkLaunched returns a Failure if a job has ended before the start of its code.
 func (a *Attempt) checkLaunched() error {
-	if len(a.dir.readStart(launchFile, 1)) == 0 {
+	if len(a.dir.ReadStart(jobdir.LaunchFile, 1)) == 0 {
 		return nil
 	}
-	return a.softwareFailure(a.general(cause.OfLaunch(a.dir.readEnd(a.dir.errorLog(), 0, maxSearched))))
+	return a.softwareFailure(a.general(cause.OfLaunch(a.dir.EndOfErrors())))
 }
 
 // launchOffset returns where the code's own part of standard error begins.
-func (dir folder) launchOffset() int64 {
+func launchOffset(dir jobdir.Dir) int64 {
 	var sizes []int64
-	for line := range strings.FieldsSeq(string(dir.readStart(launchedFile, maxSearched))) {
+	for line := range strings.FieldsSeq(string(dir.ReadStart(jobdir.LaunchedFile, jobdir.MaxSearched))) {
 		if size, err := strconv.ParseInt(line, 10, 64); err == nil && size >= 0 {
 			sizes = append(sizes, size)
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/shared/siteapi"
 )
@@ -52,7 +53,7 @@ func partOfProvenance(_ io.ReaderAt, full int64) (logPart, error) {
 }
 
 // openPart opens a part of the first full bytes of a file.
-func (dir folder) openPart(path string, full int64, p logPart) (io.ReadCloser, error) {
+func openPart(dir jobdir.Dir, path string, full int64, p logPart) (io.ReadCloser, error) {
 	if p.size() == 0 {
 		return io.NopCloser(strings.NewReader("")), nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
 	"consort/agent/jobfile"
 	"consort/shared/ids"
@@ -31,8 +32,8 @@ type logFile struct {
 // document of the code.
 func (a *Attempt) logFiles() []logFile {
 	return []logFile{
-		{stdoutFile, a.dir.metaFile(stdoutFile), partOfLog},
-		{stderrFile, a.dir.metaFile(stderrFile), partOfLog},
+		{jobdir.Stdout, a.dir.MetaFile(jobdir.Stdout), partOfLog},
+		{jobdir.Stderr, a.dir.MetaFile(jobdir.Stderr), partOfLog},
 		{siteapi.LogProvenance, filepath.Join(a.work(), siteapi.ProvenanceFile), partOfProvenance},
 	}
 }
@@ -68,7 +69,7 @@ func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 
 // storeLog sends one log. An empty one is not sent if there is a proof for that.
 func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) (*siteapi.Log, error) {
-	f, full, err := a.dir.open(k.path)
+	f, full, err := a.dir.Open(k.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -105,7 +106,7 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) 
 	}
 
 	answer, err := a.rt.Client.PutLog(ctx, a.Ref(), k.name, size, full, func() (io.ReadCloser, error) {
-		return a.dir.openPart(k.path, full, part)
+		return openPart(a.dir, k.path, full, part)
 	})
 
 	if isRefusal(err) {
@@ -171,7 +172,7 @@ func (l *liveLogs) start() {
 		l.a.setWatching(true)
 		defer l.a.setWatching(false)
 		var streams sync.WaitGroup
-		for _, name := range []string{stdoutFile, stderrFile} {
+		for _, name := range []string{jobdir.Stdout, jobdir.Stderr} {
 			streams.Go(func() { l.follow(l.ctx, name) })
 		}
 		streams.Wait()

@@ -12,9 +12,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
@@ -31,7 +31,7 @@ const unclaimed journal.Stage = "unclaimed"
 // workIDFile has the id of the work folder.
 const workIDFile = "ID"
 
-// maxEntryFile is how many bytes of attemptFile are read, because the code may have replaced the file.
+// maxEntryFile is how many bytes of jobdir.AttemptFile are read, because the code may have replaced the file.
 const maxEntryFile = 8 << 20
 
 // workIDPattern matches the ids that rand.Text returns.
@@ -95,7 +95,7 @@ func readWorkFolderID(root *os.Root) (string, error) {
 // hasAttemptOf reports whether the work folder has the folder of any of the entries.
 func hasAttemptOf(root *os.Root, entries []journal.Entry) bool {
 	return slices.ContainsFunc(entries, func(e journal.Entry) bool {
-		_, err := root.Lstat(dirName(siteapi.AttemptRef{Job: e.Job, Epoch: e.Epoch}))
+		_, err := root.Lstat(jobdir.Name(siteapi.AttemptRef{Job: e.Job, Epoch: e.Epoch}))
 		return err == nil
 	})
 }
@@ -103,7 +103,7 @@ func hasAttemptOf(root *os.Root, entries []journal.Entry) bool {
 func hasAttempts(dir string) bool {
 	folders, _ := os.ReadDir(dir)
 	return slices.ContainsFunc(folders, func(f fs.DirEntry) bool {
-		_, ok := parseDirName(f.Name())
+		_, ok := jobdir.ParseName(f.Name())
 		return ok
 	})
 }
@@ -112,7 +112,7 @@ func hasAttempts(dir string) bool {
 // journal. The job's name in the batch system and the attempt's folder show whether the code was started. If so, the
 // attempt continues; it is never submitted again. While the batch system does not answer, the step is repeated.
 func (a *Attempt) findLostAttempt(ctx context.Context) error {
-	entry, begun := a.dir.readEntry(a.Ref())
+	entry, begun := readEntry(a.dir, a.Ref())
 	var before entryData
 	hasData := json.Unmarshal(entry.Data, &before) == nil
 	a.setSlurmJob(before.Slurm)
@@ -129,7 +129,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	id := cmp.Or(a.batchJob().Ref().ID, entry.BatchID)
 	a.logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
 	a.setBatchID(id)
-	isHeld := batch.IsHeld(a.dir.meta())
+	isHeld := batch.IsHeld(a.dir.Meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
 		if hasData {
 			*d = before
@@ -179,7 +179,7 @@ func (a *Attempt) copyEntry() error {
 	if err != nil {
 		return fmt.Errorf("encode the copy of the journal entry: %w", err)
 	}
-	if err := a.dir.write(a.dir.ownFile(attemptFile), data); err != nil {
+	if err := a.dir.Write(a.dir.OwnFile(jobdir.AttemptFile), data); err != nil {
 		return fmt.Errorf("write the copy of the journal entry: %w", err)
 	}
 	return nil
@@ -187,13 +187,13 @@ func (a *Attempt) copyEntry() error {
 
 // readEntry returns the journal entry that copyEntry wrote, or an empty one. submitted reports whether the folder
 // shows that the job may have been submitted.
-func (dir folder) readEntry(ref siteapi.AttemptRef) (entry journal.Entry, submitted bool) {
-	files := []string{dir.ownFile(attemptFile), dir.metaFile(batch.StartedFile), dir.metaFile(batch.ExitFile)}
+func readEntry(dir jobdir.Dir, ref siteapi.AttemptRef) (entry journal.Entry, submitted bool) {
+	files := []string{dir.OwnFile(jobdir.AttemptFile), dir.MetaFile(batch.StartedFile), dir.MetaFile(batch.ExitFile)}
 	for _, path := range files {
 		_, err := os.Lstat(path)
 		submitted = submitted || !errors.Is(err, fs.ErrNotExist)
 	}
-	f, _, err := dir.open(dir.ownFile(attemptFile))
+	f, _, err := dir.Open(dir.OwnFile(jobdir.AttemptFile))
 	if err != nil {
 		return entry, submitted
 	}
@@ -209,7 +209,7 @@ func (dir folder) readEntry(ref siteapi.AttemptRef) (entry journal.Entry, submit
 // adopted should find a folder, but only one with its own values and inputs.
 func HasOtherRun(rt *Runtime, lease siteapi.Lease) bool {
 	ref := siteapi.AttemptRef{Job: lease.Job, Epoch: lease.Epoch}
-	entry, _ := folder(filepath.Join(rt.Dir, dirName(ref))).readEntry(ref)
+	entry, _ := readEntry(jobdir.Of(rt.Dir, ref), ref)
 	var found siteapi.Lease
 	if json.Unmarshal(entry.Lease, &found) != nil {
 		return false
@@ -225,7 +225,7 @@ func HasOtherRun(rt *Runtime, lease siteapi.Lease) bool {
 // fromFolder returns an attempt that has no journal entry, with the data in its folder. The batch system may have its
 // job.
 func fromFolder(rt *Runtime, ref siteapi.AttemptRef, stage journal.Stage) (*Attempt, error) {
-	entry, _ := folder(filepath.Join(rt.Dir, dirName(ref))).readEntry(ref)
+	entry, _ := readEntry(jobdir.Of(rt.Dir, ref), ref)
 	entry.Stage = stage
 	entry.BatchID = "" // the job is looked for by its name
 	a, err := FromEntry(rt, entry)
@@ -271,7 +271,7 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 	}
 	var all []*Attempt
 	for _, f := range folders {
-		ref, ok := parseDirName(f.Name())
+		ref, ok := jobdir.ParseName(f.Name())
 		if !ok || known[ref] {
 			continue
 		}
@@ -291,14 +291,6 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 		all = append(all, a)
 	}
 	return all, nil
-}
-
-// parseDirName is the reverse of dirName.
-func parseDirName(name string) (ref siteapi.AttemptRef, ok bool) {
-	job, number, _ := strings.Cut(name, "-")
-	epoch, err := strconv.ParseUint(number, 10, 64)
-	ref = siteapi.AttemptRef{Job: job, Epoch: epoch}
-	return ref, err == nil && epoch > 0 && ids.ValidJob(job) && dirName(ref) == name
 }
 
 // awaitClaim waits for the coordinators' decision about a folder without a journal entry. After Forget, the job is

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -116,28 +117,28 @@ func TestOtherRun(t *testing.T) {
 // TestReadEntry: a code can replace the copy of the entry with anything.
 func TestReadEntry(t *testing.T) {
 	a := newAttempt(t)
-	if _, begun := a.dir.readEntry(a.Ref()); begun {
+	if _, begun := readEntry(a.dir, a.Ref()); begun {
 		t.Error("the folder of an attempt that was only staged counts as one that was handed to the batch system")
 	}
 	a.setBatchID("7")
 	if err := a.copyEntry(); err != nil {
 		t.Fatal(err)
 	}
-	if e, begun := a.dir.readEntry(a.Ref()); !begun || e.BatchID != "7" || len(e.Lease) == 0 {
+	if e, begun := readEntry(a.dir, a.Ref()); !begun || e.BatchID != "7" || len(e.Lease) == 0 {
 		t.Errorf("got %+v, %v", e, begun)
 	}
 	other, _ := json.Marshal(journal.Entry{Job: job, Epoch: 2, BatchID: "8"})
 	for _, text := range []string{"", "[]", "\x00", string(other), strings.Repeat("x", maxEntryFile+1)} {
-		write(t, a.dir.ownFile(attemptFile), text)
-		if e, begun := a.dir.readEntry(a.Ref()); !begun || e.Job != "" || e.BatchID != "" {
+		write(t, a.dir.OwnFile(jobdir.AttemptFile), text)
+		if e, begun := readEntry(a.dir, a.Ref()); !begun || e.Job != "" || e.BatchID != "" {
 			t.Errorf("%.20q: got %+v, %v", text, e, begun)
 		}
 	}
-	if err := errors.Join(os.Remove(a.dir.ownFile(attemptFile)),
-		os.Symlink("/etc/passwd", a.dir.ownFile(attemptFile))); err != nil {
+	if err := errors.Join(os.Remove(a.dir.OwnFile(jobdir.AttemptFile)),
+		os.Symlink("/etc/passwd", a.dir.OwnFile(jobdir.AttemptFile))); err != nil {
 		t.Fatal(err)
 	}
-	if e, begun := a.dir.readEntry(a.Ref()); !begun || e.Job != "" {
+	if e, begun := readEntry(a.dir, a.Ref()); !begun || e.Job != "" {
 		t.Errorf("a link: got %+v, %v", e, begun)
 	}
 }
@@ -145,7 +146,7 @@ func TestReadEntry(t *testing.T) {
 func TestFindUnclaimed(t *testing.T) {
 	rt := &Runtime{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
 	known, other := siteapi.AttemptRef{Job: job, Epoch: 1}, siteapi.AttemptRef{Job: job, Epoch: 2}
-	for _, name := range []string{dirName(known), dirName(other), "notes", job, job + "-0", job + "-02", job + "-x"} {
+	for _, name := range []string{jobdir.Name(known), jobdir.Name(other), "notes", job, job + "-0", job + "-02", job + "-x"} {
 		if err := os.Mkdir(filepath.Join(rt.Dir, name), 0o700); err != nil {
 			t.Fatal(err)
 		}

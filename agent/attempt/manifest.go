@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/journal"
 	"consort/shared/failpoint"
 	"consort/shared/filelist"
@@ -59,7 +60,7 @@ func (a *Attempt) saveSealed(files []sentFile, logs []siteapi.Log) error {
 	inEntry := data
 	if len(data) > maxEntryManifest {
 		// The file is not synced. If a power cut damages it, the outputs are sent again.
-		if err := a.dir.write(a.dir.ownFile(manifestFile), data); err != nil {
+		if err := a.dir.Write(a.dir.OwnFile(jobdir.ManifestFile), data); err != nil {
 			return fmt.Errorf("write the manifest: %w", err)
 		}
 		inEntry = nil
@@ -96,7 +97,7 @@ func (a *Attempt) readManifest() (files []sentFile, err error) {
 		return files, err
 	}
 
-	f, _, err := a.dir.open(a.dir.ownFile(manifestFile))
+	f, _, err := a.dir.Open(a.dir.OwnFile(jobdir.ManifestFile))
 	if err != nil {
 		return nil, err
 	}

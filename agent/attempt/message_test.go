@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 )
@@ -14,7 +15,7 @@ const noWords = "the code ended with exit code 1"
 
 func TestLongMessage(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.metaFile(stderrFile), "start "+strings.Repeat("é", maxMessage))
+	write(t, a.dir.MetaFile(jobdir.Stderr), "start "+strings.Repeat("é", maxMessage))
 	got := a.exitMessage(1, &definition.Definition{})
 	if len(got) > maxMessage || !strings.HasPrefix(got, "start é") || !strings.HasSuffix(got, "é…") {
 		t.Errorf("got %d bytes: %q; want the start of the line and a sign of the cut", len(got), got)
@@ -24,10 +25,10 @@ func TestLongMessage(t *testing.T) {
 // TestLinesBeforeLaunch: what modules and containers print is not the message of a code that prints nothing.
 func TestLinesBeforeLaunch(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.metaFile(stderrFile), "WARNING: underlay needs many mounts\n")
+	write(t, a.dir.MetaFile(jobdir.Stderr), "WARNING: underlay needs many mounts\n")
 	for _, c := range [][2]string{{"true", noWords}, {"echo own >>../meta/stderr", "own"}} {
 		cmd := exec.Command("/bin/sh", "-c", markLaunched, "consort", "sh", "-c", c[0])
-		cmd.Dir = a.dir.work()
+		cmd.Dir = a.dir.Work()
 		if err := cmd.Run(); err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +48,7 @@ func TestBrokenLauncher(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(p.Args[0], p.Args[1:]...)
-	cmd.Dir = a.dir.work()
+	cmd.Dir = a.dir.Work()
 	_ = cmd.Run()
 
 	var f *Failure

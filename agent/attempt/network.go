@@ -25,7 +25,7 @@ func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
 
 // noteNetwork adds a note if the compute node could not cut the network.
 func (a *Attempt) noteNetwork() {
-	if why := a.dir.readStart(software.NetworkFile, 200); len(why) > 0 {
+	if why := a.dir.ReadStart(software.NetworkFile, 200); len(why) > 0 {
 		line, _, _ := strings.Cut(string(why), "\n")
 		a.notef("%sthe node cannot block it (%s)", networkNote, terminal.Text([]byte(line)))
 	}

@@ -55,7 +55,7 @@ func (a *Attempt) judgeNode(end batch.Record, result error) {
 
 // noteProcessor adds the processor that the wrapper has found. The next save writes that to the journal.
 func (a *Attempt) noteProcessor() {
-	model := strings.Join(strings.Fields(terminal.Text(a.dir.readStart("processor", 100))), " ")
+	model := strings.Join(strings.Fields(terminal.Text(a.dir.ReadStart("processor", 100))), " ")
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.data.Facts.Processor = model

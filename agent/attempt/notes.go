@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -118,7 +119,7 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 			fmt.Fprintf(&list, "\nconsort: %s: %s", topic, thing)
 		}
 	}
-	if err := jobfile.Append(string(a.dir), a.dir.metaFile(stderrFile), list.String()+"\n"); err != nil {
+	if err := jobfile.Append(string(a.dir), a.dir.MetaFile(jobdir.Stderr), list.String()+"\n"); err != nil {
 		a.notef("the list of omitted and renamed outputs could not be added to the job's standard error")
 	}
 }

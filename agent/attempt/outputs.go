@@ -101,7 +101,7 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 		return err
 	}
 
-	root, err := jobfile.OpenFolder(string(a.dir), a.work())
+	root, err := a.dir.OpenFolder(a.work())
 	switch {
 	case errors.Is(err, jobfile.ErrIrregular):
 		return failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")

@@ -58,7 +58,7 @@ func (a *Attempt) needsOwnBatchJob(
 // checkLane fails an attempt whose need for a batch job of its own has shown only while it ran. Neither the code nor
 // the node is at fault, so it is repeated as after a preemption. Further jobs of the definition are not packed.
 func (a *Attempt) checkLane(b *definition.Bundle) error {
-	if a.rt.IsLocal || !a.lease.IsFirstRun() || !batch.HasOutgrownLane(a.dir.meta()) {
+	if a.rt.IsLocal || !a.lease.IsFirstRun() || !batch.HasOutgrownLane(a.dir.Meta()) {
 		return nil
 	}
 	a.rt.Definitions.signs.add(b, "srun")
@@ -71,7 +71,7 @@ func (a *Attempt) checkLane(b *definition.Bundle) error {
 func (a *Attempt) excuseLane(end batch.Record, result error) error {
 	failure, failed := errors.AsType[*Failure](result)
 	if !failed || end.Cause != batch.Exited && end.Cause != batch.Unknown || !a.lease.IsFirstRun() ||
-		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.dir.meta()).NodeRanOut {
+		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.dir.Meta()).NodeRanOut {
 		return result
 	}
 	return failf(definition.ClassPreempted, "the job shared a batch job with other jobs, and failed after one of "+
@@ -139,7 +139,7 @@ func (a *Attempt) searchFile(f script.File) findings {
 
 // readSmallInput returns nothing for a large file, a folder, or a link to a data folder.
 func (a *Attempt) readSmallInput(path string) []byte {
-	f, size, err := a.dir.open(filepath.Join(a.work(), path))
+	f, size, err := a.dir.Open(filepath.Join(a.work(), path))
 	if err != nil {
 		return nil
 	}

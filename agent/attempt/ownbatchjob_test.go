@@ -5,18 +5,19 @@ import (
 	"os"
 	"testing"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
 // TestOutgrownLane: a lane has refused a step of the code. The job is repeated, and no further one is packed.
 func TestOutgrownLane(t *testing.T) {
-	a, b := &Attempt{rt: &Runtime{Definitions: &Definitions{}}, dir: folder(t.TempDir())}, &definition.Bundle{Digest: "d"}
+	a, b := &Attempt{rt: &Runtime{Definitions: &Definitions{}}, dir: jobdir.Dir(t.TempDir())}, &definition.Bundle{Digest: "d"}
 	a.lease.Epoch = 1
-	if err := errors.Join(os.Mkdir(a.dir.meta(), 0o700), a.checkLane(b)); err != nil {
+	if err := errors.Join(os.Mkdir(a.dir.Meta(), 0o700), a.checkLane(b)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(a.dir.metaFile("outside-lane"), nil, 0o600); err != nil {
+	if err := os.WriteFile(a.dir.MetaFile("outside-lane"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var failure *Failure
@@ -35,13 +36,13 @@ func TestOutgrownLane(t *testing.T) {
 
 // TestKillBesideLane: only a code that was seen above its memory is blamed when the memory of all lanes runs out.
 func TestKillBesideLane(t *testing.T) {
-	a := &Attempt{dir: folder(t.TempDir())}
+	a := &Attempt{dir: jobdir.Dir(t.TempDir())}
 	a.lease.Epoch = 1
 	failed := failf(definition.ClassDefinition, "failed")
 	if err := a.excuseLane(batch.Record{Cause: batch.Exited}, failed); !errors.Is(err, failed) {
 		t.Errorf("without a kill: %v, want the failure of the code", err)
 	}
-	err := errors.Join(os.Mkdir(a.dir.meta(), 0o700), os.WriteFile(a.dir.metaFile("node-memory"), nil, 0o600))
+	err := errors.Join(os.Mkdir(a.dir.Meta(), 0o700), os.WriteFile(a.dir.MetaFile("node-memory"), nil, 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/environment"
 	"consort/agent/staging"
@@ -132,7 +133,7 @@ func (a *Attempt) installFailure(err error) error {
 		log += fmt.Sprintf("consort: the site will try to install the packages again for jobs that start after %s\n",
 			failure.Until.UTC().Format("15:04 UTC"))
 	}
-	_ = a.dir.write(a.dir.metaFile(stderrFile), []byte(log)) // the disk may be full
+	_ = a.dir.Write(a.dir.MetaFile(jobdir.Stderr), []byte(log)) // the disk may be full
 	result := a.softwareFailure("the job's packages could not be installed: " + failure.Problem)
 	result.PauseSeconds = int64(time.Until(failure.Until).Seconds()) + 1
 	return result

@@ -60,7 +60,7 @@ func (a *Attempt) planPart(d *definition.Definition, site *Permission, previous 
 	a.mu.Lock()
 	a.data.Part = p
 	a.mu.Unlock()
-	if err := batch.RequestNotice(a.dir.meta(), ""); err != nil {
+	if err := batch.RequestNotice(a.dir.Meta(), ""); err != nil {
 		return preparationFailure(err)
 	}
 	return nil
@@ -112,7 +112,7 @@ func (a *Attempt) stopBeforeDowntime() bool {
 		a.facts().Started.Add(p.Limit).Before(start) {
 		return false
 	}
-	err := batch.RequestNotice(a.dir.meta(), batch.NoticeDowntime)
+	err := batch.RequestNotice(a.dir.Meta(), batch.NoticeDowntime)
 	if err != nil {
 		a.logger.Warn("cannot ask a job to stop before the downtime; trying again", "error", err)
 	}
@@ -121,11 +121,11 @@ func (a *Attempt) stopBeforeDowntime() bool {
 
 // noteSignals adds a note if the batch system keeps the signals from working as usual.
 func (a *Attempt) noteSignals() {
-	if batch.IgnoresTerm(a.dir.meta()) {
+	if batch.IgnoresTerm(a.dir.Meta()) {
 		a.notef("the code and its child processes ignore the signal TERM, because this site sends TERM to all of " +
 			`them when it preempts a job. To stop a child process, use KILL, or set signal = "TERM" in [checkpoint]`)
 	}
-	if batch.IsUnwatched(a.dir.meta()) {
+	if batch.IsUnwatched(a.dir.Meta()) {
 		a.notef("the srun step that watches for a preemption failed on the node, so if the job is preempted, the " +
 			"code gets its checkpoint signal only after the grace period, and may have no time to save its state")
 	}
@@ -141,17 +141,17 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return a.endOfScriptPart(end)
 	}
 	a.noteSignals()
-	notice := batch.ReadNotice(a.dir.meta())
+	notice := batch.ReadNotice(a.dir.Meta())
 	if notice == "" && a.hasStoppedItself(end, d) {
 		notice = noticeOfCode
 	}
-	_, notStarted := batch.ReadStarted(a.dir.meta())
+	_, notStarted := batch.ReadStarted(a.dir.Meta())
 	switch {
 	case notStarted != nil, end.Cause == batch.Cancelled, end.Cause == batch.OutOfMemory:
 		return nil
 	case end.Cause == batch.OverRunLimit && a.data.Part.End == "": // the job has no time left
 		return nil
-	case notice == "" && end.Succeeded() && d.Checkpoint.Exit == 0 && batch.MayBePreempted(a.dir.meta()):
+	case notice == "" && end.Succeeded() && d.Checkpoint.Exit == 0 && batch.MayBePreempted(a.dir.Meta()):
 		return a.doubtEnd(d)
 	case notice == "" && end.Cause != batch.Preempted && end.Cause != batch.OverRunLimit:
 		return nil
@@ -204,7 +204,7 @@ func (a *Attempt) hasStoppedItself(end batch.Record, d *definition.Definition) b
 	if d.Checkpoint.Exit == 0 || end.Cause != batch.Exited && end.Cause != batch.Preempted {
 		return false
 	}
-	exit, err := batch.ReadExit(a.dir.meta())
+	exit, err := batch.ReadExit(a.dir.Meta())
 	return err == nil && exit.Status == d.Checkpoint.Exit
 }
 
@@ -215,7 +215,7 @@ func (a *Attempt) doubtEnd(d *definition.Definition) error {
 	if files, _, err := a.findCheckpoint(d); err == nil && len(files) == 0 {
 		return nil
 	}
-	if batch.ReadSamples(a.dir.meta()).HasSteps {
+	if batch.ReadSamples(a.dir.Meta()).HasSteps {
 		return failf(definition.ClassSiteTransient, "%s", doubt)
 	}
 	a.noteAs(siteapi.NoteDoubt, "%s; the code does not seem to use srun steps, so it is treated as finished", doubt)
@@ -243,8 +243,8 @@ func (a *Attempt) whyStopped(end batch.Record, notice string) string {
 // other codes, it returns why their files cannot be trusted.
 func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, notice string) (code int, problem string) {
 	c := d.Checkpoint
-	exit, err := batch.ReadExit(a.dir.meta())
-	left := batch.ReadLeftovers(a.dir.meta())
+	exit, err := batch.ReadExit(a.dir.Meta())
+	left := batch.ReadLeftovers(a.dir.Meta())
 	switch {
 	case notice == "":
 		return 0, "the code was killed before it received the signal " + c.Signal

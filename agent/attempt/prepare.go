@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
@@ -350,13 +351,13 @@ func (a *Attempt) writeParameters(d *definition.Definition, given definition.Arg
 	if err != nil {
 		return false, err
 	}
-	if err := a.dir.writeBeforeStart(a.dir.metaFile(paramsFile), params); err != nil {
+	if err := a.dir.WriteBeforeStart(a.dir.MetaFile(jobdir.ParamsFile), params); err != nil {
 		return false, preparationFailure(err)
 	}
 	if secrets == nil {
 		return false, nil
 	}
-	if err := a.dir.write(a.dir.metaFile(secretsFile), secrets); err != nil {
+	if err := a.dir.Write(a.dir.MetaFile(jobdir.SecretsFile), secrets); err != nil {
 		return false, preparationFailure(err)
 	}
 	return true, nil
@@ -374,7 +375,7 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 		if err != nil {
 			return nil, failf(definition.ClassUser, "%v", err)
 		}
-		if err := a.dir.writeNew(filepath.Join(a.work(), c.File), text, 0o600); err != nil {
+		if err := a.dir.WriteNew(filepath.Join(a.work(), c.File), text, 0o600); err != nil {
 			return nil, preparationFailure(err)
 		}
 		sum := sha256.Sum256(text)
@@ -386,10 +387,10 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 // writeWrapper completes a program that has its commands and variables, and writes it.
 func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvContext, p batch.Program) error {
 	p.Job, p.Epoch, p.Variables = a.lease.Job, a.lease.Epoch, a.rt.Wrapper.Variables
-	p.WorkDir, p.Stdout, p.Stderr = a.dir.work(), a.dir.metaFile(stdoutFile), a.dir.metaFile(stderrFile)
-	p.Home = a.dir.home()
-	if slices.Contains(p.Env, "TMPDIR="+a.dir.tmp()) { // neither the policy nor the definition has chosen another
-		p.TmpDir = a.dir.tmp()
+	p.WorkDir, p.Stdout, p.Stderr = a.dir.Work(), a.dir.MetaFile(jobdir.Stdout), a.dir.MetaFile(jobdir.Stderr)
+	p.Home = a.dir.Home()
+	if slices.Contains(p.Env, "TMPDIR="+a.dir.Tmp()) { // neither the policy nor the definition has chosen another
+		p.TmpDir = a.dir.Tmp()
 	}
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
@@ -398,7 +399,7 @@ func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvCo
 	if stdin := d.Stdin(given); stdin != "" {
 		p.Stdin = filepath.Join(a.work(), stdin)
 	}
-	_, err := batch.WriteWrapper(a.dir.meta(), p)
+	_, err := batch.WriteWrapper(a.dir.Meta(), p)
 	if errors.Is(err, batch.ErrProgram) {
 		return failf(definition.ClassDefinition, "%v", err)
 	}

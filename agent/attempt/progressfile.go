@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
 	"consort/shared/progress"
@@ -13,7 +14,6 @@ import (
 )
 
 const (
-	progressFile = "progress" // in meta/
 	// progressTail is how many bytes are read at the end of the file.
 	progressTail = 4 << 10
 
@@ -58,10 +58,10 @@ func (s *progressSender) run(ctx context.Context) {
 	var failed bool
 	for began := time.Now(); retry.Sleep(ctx, s.pause(time.Since(began), !last.IsZero())) == nil; {
 		// Most codes have no such file. The Tracker refreshes the folder when the wrapper announces it.
-		if last.IsZero() && jobfile.IsMissingCached(s.a.dir.metaFile(progressFile)) {
+		if last.IsZero() && jobfile.IsMissingCached(s.a.dir.MetaFile(jobdir.ProgressFile)) {
 			continue
 		}
-		if report := s.a.dir.readProgress(); !report.IsZero() { // the file is empty while the code rewrites it
+		if report := readProgress(s.a.dir); !report.IsZero() { // the file is empty while the code rewrites it
 			last = report
 		}
 		if last.IsZero() || (failed || last.Equal(sent)) && time.Since(sentAt) < progressRepeat {
@@ -87,8 +87,8 @@ func (s *progressSender) pause(ran time.Duration, reports bool) time.Duration {
 }
 
 // readProgress reads the end of the progress file. A missing or irregular file is no report.
-func (dir folder) readProgress() progress.Report {
-	data := dir.readEnd(progressFile, 0, progressTail)
+func readProgress(dir jobdir.Dir) progress.Report {
+	data := dir.ReadEnd(jobdir.ProgressFile, 0, progressTail)
 	if cut := bytes.IndexAny(data, "\r\n"); len(data) == progressTail && cut >= 0 {
 		data = data[cut:] // the first line has lost its start
 	}

@@ -2,8 +2,6 @@ package attempt
 
 import (
 	"context"
-	"encoding/json"
-	"io"
 	"os"
 	"path"
 	"slices"
@@ -13,21 +11,18 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
 	"consort/agent/batch"
-	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
-const (
-	maxMarksBytes = 256 << 20
-	// maxObservation limits fetching and comparing the content of overwritten files. The rest may have been read.
-	maxObservation = time.Minute
-)
+// maxObservation limits fetching and comparing the content of overwritten files. The rest may have been read.
+const maxObservation = time.Minute
 
-// storedMarks is the content of marksFile.
+// storedMarks is the content of jobdir.MarksFile.
 type storedMarks struct {
 	Marks   observe.Marks   `json:"marks"`
 	Start   string          `json:"start"`             // the script's working directory, in the attempt's folder
@@ -46,7 +41,7 @@ func (a *Attempt) markFiles(
 	if err != nil {
 		return err
 	}
-	root, err := jobfile.OpenFolder(string(a.dir), string(a.dir))
+	root, err := a.dir.OpenFolder(string(a.dir))
 	if err != nil {
 		return err
 	}
@@ -72,7 +67,7 @@ func (a *Attempt) markFiles(
 	a.releaseFiles() // of an earlier preparation
 	marks, held := observe.Mark(ctx, root, "meta", files)
 	a.held = held
-	return a.dir.writeOwn(marksFile, storedMarks{Marks: *marks, Start: start, Earlier: earlier})
+	return a.dir.WriteOwn(jobdir.MarksFile, storedMarks{Marks: *marks, Start: start, Earlier: earlier})
 }
 
 // releaseFiles closes the descriptors that markFiles has opened.
@@ -156,23 +151,23 @@ func (a *Attempt) readsOfInterrupted(ctx context.Context, earlier *interrupted) 
 
 // reportOf returns what the job in a folder has read, or the zero value. The first report replaces the marks, so that
 // the agent's own reads never count, even if the journal is lost.
-func (a *Attempt) reportOf(ctx context.Context, dir folder) observe.Report {
+func (a *Attempt) reportOf(ctx context.Context, dir jobdir.Dir) observe.Report {
 	var report observe.Report
-	if dir.readOwn(readsFile, &report) == nil {
+	if dir.ReadOwn(jobdir.ReadsFile, &report) == nil {
 		return report
 	}
 	var stored storedMarks
-	if dir.readOwn(marksFile, &stored) != nil { // an older agent has prepared the job, or the folder is lost
+	if dir.ReadOwn(jobdir.MarksFile, &stored) != nil { // an older agent has prepared the job, or the folder is lost
 		return observe.Report{}
 	}
-	root, err := jobfile.OpenFolder(string(dir), string(dir))
+	root, err := dir.OpenFolder(string(dir))
 	if err != nil {
 		return observe.Report{}
 	}
 	defer root.Close()
 
 	report = observe.Report{Reads: make(script.Reads, len(stored.Marks.Files))}
-	if dir.hasStarted() {
+	if dir.HasStarted() {
 		ctx, cancel := context.WithTimeout(ctx, maxObservation)
 		defer cancel()
 		report = stored.Marks.Report(ctx, root, a.observedJob(ctx, dir, stored.Start))
@@ -181,29 +176,29 @@ func (a *Attempt) reportOf(ctx context.Context, dir folder) observe.Report {
 		report.Add(*stored.Earlier)
 	}
 
-	if err := dir.writeOwn(readsFile, report); err != nil {
+	if err := dir.WriteOwn(jobdir.ReadsFile, report); err != nil {
 		a.logger.Warn("cannot store which files the job has read", "error", err)
 	}
-	_ = dir.remove(dir.ownFile(marksFile)) // a second report could only have more reads
+	_ = dir.Remove(dir.OwnFile(jobdir.MarksFile)) // a second report could only have more reads
 	return report
 }
 
-func (a *Attempt) observedJob(ctx context.Context, dir folder, start string) observe.Job {
+func (a *Attempt) observedJob(ctx context.Context, dir jobdir.Dir, start string) observe.Job {
 	job := observe.Job{Original: func(sum string, size int64, use func(*os.File) error) error {
 		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), sum, size); err != nil {
 			return err
 		}
 		return a.rt.Cache.Use(sum, use)
 	}}
-	job.OwnReads = sync.OnceValue(dir.ownReads)
+	job.OwnReads = sync.OnceValue(func() observe.OwnReads { return ownReads(dir) })
 	if dir == a.dir {
 		job.Held = a.held
 	}
-	for _, log := range []string{stdoutFile, stderrFile} {
-		if name := string(dir.readStart(log+logName, unix.PathMax)); name != "" && !path.IsAbs(name) {
+	for _, log := range []string{jobdir.Stdout, jobdir.Stderr} {
+		if name := string(dir.ReadStart(log+logName, unix.PathMax)); name != "" && !path.IsAbs(name) {
 			job.Logs = append(job.Logs, path.Join(start, name))
 		}
-		place := batch.ReadLogPlace(dir.meta(), log)
+		place := batch.ReadLogPlace(dir.Meta(), log)
 		if name, isInCopy := strings.CutPrefix(place.Path, string(dir)+"/"); isInCopy && place.Start == 0 {
 			job.Logs = append(job.Logs, name)
 		}
@@ -245,21 +240,4 @@ func (a *Attempt) countPassedOn(b *definition.Bundle, folder script.Folder, outp
 		}
 	}
 	a.setReads(observe.Report{Reads: reads, Unobserved: data.Unobserved})
-}
-
-func (dir folder) writeOwn(name string, value any) error {
-	data, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return dir.write(dir.ownFile(name), data)
-}
-
-func (dir folder) readOwn(name string, into any) error {
-	f, _, err := dir.open(dir.ownFile(name))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return json.NewDecoder(io.LimitReader(f, maxMarksBytes)).Decode(into)
 }

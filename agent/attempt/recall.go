@@ -142,7 +142,7 @@ func (a *Attempt) blockStart() bool {
 		return true
 	}
 
-	isBlocked, err := batch.BlockStart(a.dir.meta())
+	isBlocked, err := batch.BlockStart(a.dir.Meta())
 	if err != nil {
 		a.logger.Warn("the coordinators asked for a waiting job back, but the agent cannot prevent its start, so "+
 			"the job stays at this site", "error", err)

@@ -61,7 +61,7 @@ func (a *Attempt) storeEndOfLog(ctx context.Context, k logFile, full int64) (sit
 	cut := fmt.Sprintf("[consort: the first %d bytes of this log are left out]\n", full-kept)
 	part := logPart{line: cut, tail: kept}
 	return a.rt.Client.PutLog(ctx, a.Ref(), k.name, part.size(), full, func() (io.ReadCloser, error) {
-		return a.dir.openPart(k.path, full, part)
+		return openPart(a.dir, k.path, full, part)
 	})
 }
 

@@ -32,7 +32,7 @@ func (a *Attempt) reportRemoved(folder script.Folder, directory string, removed 
 		}
 	}
 	a.noteListAs(siteapi.NoteRemoved, siteapi.RemovedNotePrefix, quoted, "")
-	if !a.dir.hasStarted() { // the files may never have arrived
+	if !a.dir.HasStarted() { // the files may never have arrived
 		return
 	}
 

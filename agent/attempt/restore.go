@@ -34,7 +34,7 @@ func (a *Attempt) placeCheckpoint(
 	if err := a.checkSaved(d, endings); err != nil {
 		return restored, err
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return restored, preparationFailure(err)
 	}

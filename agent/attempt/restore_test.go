@@ -50,7 +50,7 @@ func TestCheckpointWithoutTimesHasANote(t *testing.T) {
 // TestInputsAreJustOlderThanTheCheckpoint: they must stay newer than what an earlier job has left in a cache.
 func TestInputsAreJustOlderThanTheCheckpoint(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.metaFile(batch.WrapperFile), "")
+	write(t, a.dir.MetaFile(batch.WrapperFile), "")
 	a.lease.Created = time.Now().Add(-3 * time.Hour)
 	first := a.lease.Created.Add(time.Hour)
 	for i, saved := range []time.Time{first.Add(time.Hour), first, time.Unix(1, 0)} {

@@ -144,10 +144,10 @@ var errTooMany = fmt.Errorf("the job has written more than %d files, which is th
 func (a *Attempt) matchRunning(
 	d *definition.Definition, given script.Folder, work definition.WorkFolder, values definition.Values,
 ) (files []writtenFile, _ error) {
-	if info, err := os.Lstat(a.dir.work()); err != nil || !info.IsDir() {
+	if info, err := os.Lstat(a.dir.Work()); err != nil || !info.IsDir() {
 		return nil, jobfile.ErrIrregular
 	}
-	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	root, err := a.dir.OpenFolder(a.dir.Work())
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/script"
 	"consort/shared/siteapi"
@@ -93,7 +92,7 @@ func (a *Attempt) placeScript(ctx context.Context, b *definition.Bundle, all []*
 	if err != nil {
 		return failf(definition.ClassDefinition, "the script's files: %v", err)
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return preparationFailure(err)
 	}

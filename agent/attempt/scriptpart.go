@@ -23,7 +23,7 @@ import (
 
 // endOfScriptPart is endOfPart for a script. After the interruption, no exit status means that it has finished.
 func (a *Attempt) endOfScriptPart(end batch.Record) error {
-	notice := batch.ReadNotice(a.dir.meta())
+	notice := batch.ReadNotice(a.dir.Meta())
 	if notice == "" {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 		return nil
 	}
 
-	exit, err := batch.ReadExit(a.dir.meta())
+	exit, err := batch.ReadExit(a.dir.Meta())
 	if err != nil || exit.Error != "" {
 		return a.lastPart("the job was killed before its files were written to disk")
 	}
@@ -41,7 +41,7 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 	signal := syscall.Signal(exit.Signal())
 	isKilled := signal == syscall.SIGKILL || signal == syscall.SIGTERM || end.Cause == batch.OverRunLimit
 	message := "stopped " + a.whyStopped(end, notice)
-	if isKilled || batch.ReadLeftovers(a.dir.meta()) != nil {
+	if isKilled || batch.ReadLeftovers(a.dir.Meta()) != nil {
 		const killed = "processes were killed before they had closed their files, so a file may be incomplete"
 		a.noteAs(siteapi.NoteDoubt, killed)
 		message += "; " + killed
@@ -54,7 +54,7 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 func (a *Attempt) lastPart(format string, args ...any) *Failure {
 	why := fmt.Sprintf(format, args...)
 	end := *a.end()
-	notice := batch.ReadNotice(a.dir.meta())
+	notice := batch.ReadNotice(a.dir.Meta())
 	if notice != batch.NoticeWallTime && end.Cause != batch.OverRunLimit {
 		return failf(definition.ClassPreempted, "part %d was stopped %s, and %s", a.data.Part.Number, a.whyStopped(end, notice), why)
 	}

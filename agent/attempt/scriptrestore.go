@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"consort/agent/jobfile"
 	"consort/agent/partrecord"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -45,7 +44,7 @@ func (a *Attempt) restorePart(ctx context.Context, previous *partrecord.Record) 
 	if previous == nil {
 		return nil
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return preparationFailure(err)
 	}
@@ -103,7 +102,7 @@ func (a *Attempt) restoreHome(ctx context.Context, archive siteapi.File) error {
 	if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), archive.SHA256, archive.Size); err != nil {
 		return fmt.Errorf("fetch the home directory of the previous part: %w", err)
 	}
-	home, err := jobfile.OpenFolder(string(a.dir), a.dir.home())
+	home, err := a.dir.OpenFolder(a.dir.Home())
 	if err != nil {
 		return preparationFailure(err)
 	}

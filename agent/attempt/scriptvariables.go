@@ -57,7 +57,7 @@ func checkSecrets(d *definition.Definition, scope script.Scope, sent []siteapi.P
 	return nil
 }
 
-// secretsText returns the content of secretsFile, or nil. A published code reads JSON. For a script, the shell of
+// secretsText returns the content of jobdir.SecretsFile, or nil. A published code reads JSON. For a script, the shell of
 // exportVariables reads the file.
 func secretsText(d *definition.Definition, values definition.Values) (text []byte, _ error) {
 	if d.Script == nil {

@@ -6,15 +6,15 @@ import (
 	"io/fs"
 	"slices"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
-	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
 // parametersWithSecrets returns the lease's parameters with the values of the secret ones. The agent fetches these
-// values each time, and writes them to secretsFile only.
+// values each time, and writes them to jobdir.SecretsFile only.
 func (a *Attempt) parametersWithSecrets(ctx context.Context, d *definition.Definition) ([]siteapi.Parameter, error) {
 	isSecret := func(p siteapi.Parameter) bool { return p.Secret }
 	if !slices.ContainsFunc(a.lease.Parameters, isSecret) {
@@ -40,26 +40,8 @@ func (a *Attempt) parametersWithSecrets(ctx context.Context, d *definition.Defin
 
 // deleteSecrets deletes the values of secret parameters after the end of the code.
 func (a *Attempt) deleteSecrets() {
-	if err := a.dir.deleteSecrets(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := a.dir.DeleteSecrets(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		a.logger.Error("cannot delete the secret parameters of an ended job",
-			"file", a.dir.metaFile(secretsFile), "error", err)
+			"file", a.dir.MetaFile(jobdir.SecretsFile), "error", err)
 	}
-}
-
-// deleteSecrets deletes the file with the secrets, even if the code has changed the mode of its folder. It follows no
-// link to another attempt.
-func (dir folder) deleteSecrets() error {
-	if jobfile.IsMissingCached(dir.metaFile(secretsFile)) { // only the agent creates it
-		return nil
-	}
-	root, err := jobfile.OpenFolder(string(dir), string(dir))
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	const path = "meta/" + secretsFile
-	if err = root.Remove(path); errors.Is(err, fs.ErrPermission) {
-		err = errors.Join(root.Chmod("meta", 0o700), root.Remove(path))
-	}
-	return err
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 )
 
@@ -16,15 +17,15 @@ func earlierLog(name string, runs int) string { return name + "-after-" + strcon
 
 // keepEarlierLogs copies the logs of a job that waits for its next start.
 func (a *Attempt) keepEarlierLogs() {
-	for _, name := range []string{stdoutFile, stderrFile} {
-		f, log, err := a.dir.openSlurmLog(name, false)
+	for _, name := range []string{jobdir.Stdout, jobdir.Stderr} {
+		f, log, err := openSlurmLog(a.dir, name, false)
 		if err != nil {
 			continue // copySlurmLogs reports what matters
 		}
 
-		to := earlierLog(name, batch.ReadLogPlace(a.dir.meta(), name).Runs)
-		if info, err := os.Stat(a.dir.metaFile(to)); err != nil || info.Size() < log.Size() {
-			if err := a.dir.writeLog(to, log); err != nil {
+		to := earlierLog(name, batch.ReadLogPlace(a.dir.Meta(), name).Runs)
+		if info, err := os.Stat(a.dir.MetaFile(to)); err != nil || info.Size() < log.Size() {
+			if err := writeLog(a.dir, to, log); err != nil {
 				a.notef("the log from before the requeue could not be kept: %v", err)
 			}
 		}
@@ -33,9 +34,9 @@ func (a *Attempt) keepEarlierLogs() {
 }
 
 // withEarlierLog puts the last copy of the lost runs before a log.
-func (dir folder) withEarlierLog(name string, lostRuns int, log *io.SectionReader) *io.SectionReader {
+func withEarlierLog(dir jobdir.Dir, name string, lostRuns int, log *io.SectionReader) *io.SectionReader {
 	for runs := lostRuns; runs > 0; runs-- {
-		path := dir.metaFile(earlierLog(name, runs))
+		path := dir.MetaFile(earlierLog(name, runs))
 		if info, err := os.Stat(path); err == nil {
 			return io.NewSectionReader(joinedLog{dir, path, info.Size(), log}, 0, info.Size()+log.Size())
 		}
@@ -45,7 +46,7 @@ func (dir folder) withEarlierLog(name string, lostRuns int, log *io.SectionReade
 
 // joinedLog is the file at path, followed by rest.
 type joinedLog struct {
-	dir  folder
+	dir  jobdir.Dir
 	path string
 	size int64
 	rest io.ReaderAt
@@ -55,7 +56,7 @@ func (l joinedLog) ReadAt(p []byte, offset int64) (int, error) {
 	if offset >= l.size {
 		return l.rest.ReadAt(p, offset-l.size)
 	}
-	f, _, err := l.dir.open(l.path)
+	f, _, err := l.dir.Open(l.path)
 	if err != nil {
 		return 0, err
 	}

@@ -28,7 +28,7 @@ func (a *Attempt) noteSlurmEnd(ctx context.Context, end batch.Record) {
 }
 
 func (a *Attempt) noteRequeue() {
-	if a.slurmJob() != nil && batch.WasRequeued(a.dir.meta()) {
+	if a.slurmJob() != nil && batch.WasRequeued(a.dir.Meta()) {
 		a.notef("Slurm has requeued the job, and has started the script again in the same directory")
 	}
 }
@@ -45,7 +45,7 @@ func (a *Attempt) noteLeftJobs(ctx context.Context) {
 	for _, job := range left {
 		id, _, _ := strings.Cut(job.ID, "_") // a whole array
 		ids = append(ids, id)
-		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(a.dir.work())
+		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(a.dir.Work())
 	}
 	slices.Sort(ids)
 	a.noteList("Consort does not track the Slurm jobs that the script submitted", slices.Compact(ids), "")
@@ -89,7 +89,7 @@ func (a *Attempt) failureOfSlurm(end batch.Record) error {
 	switch {
 	case job == nil:
 		return nil
-	case end.Cause == batch.Unknown && !a.dir.hasStarted():
+	case end.Cause == batch.Unknown && !a.dir.HasStarted():
 		return job.failureOfSlurmStart()
 	case end.Cause != batch.OverRunLimit:
 		return nil

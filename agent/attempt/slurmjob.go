@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/batch/slurm"
-	"consort/agent/jobfile"
 	"consort/agent/software"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -154,13 +154,13 @@ func (a *Attempt) slurmCommand(
 			return nil, failf(definition.ClassDefinition, "a job with --chdir cannot have an image; start the container in the script")
 		}
 		steps = `cd "./$1" && shift && ` + steps
-		argv = slices.Concat([]string{strings.TrimPrefix(a.startDir(d), a.dir.work()+"/")}, argv)
+		argv = slices.Concat([]string{strings.TrimPrefix(a.startDir(d), a.dir.Work()+"/")}, argv)
 	}
 
-	if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
+	if err := a.dir.Write(a.dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
 		return nil, preparationFailure(err)
 	}
-	steps += `: >"${CONSORT_PARAMS%/*}/` + launchFile + `" && exec "$@"`
+	steps += `: >"${CONSORT_PARAMS%/*}/` + jobdir.LaunchFile + `" && exec "$@"`
 	return launch.Command(slices.Concat([]string{site.Setup.Shell(), "-c", steps, "consort"}, argv)), nil
 }
 
@@ -185,14 +185,14 @@ func (a *Attempt) createLogDirs() {
 	if job == nil {
 		return
 	}
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	work, err := a.dir.OpenFolder(a.dir.Work())
 	if err != nil {
 		return // failureOfSlurmStart reports a missing directory
 	}
 	defer work.Close()
 
 	for _, log := range job.Logs {
-		dir, isInCopy := strings.CutPrefix(filepath.Dir(log), a.dir.work()+"/")
+		dir, isInCopy := strings.CutPrefix(filepath.Dir(log), a.dir.Work()+"/")
 		if isInCopy && !strings.Contains(dir, "%") {
 			_ = work.MkdirAll(dir, 0o777) // likewise
 		}

@@ -5,19 +5,20 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
 // rerunFiles returns the files with which a job script can run without the attempt's folder, or nil if it cannot.
 func (a *Attempt) rerunFiles(d *definition.Definition, argv, env []string) (files []batch.RerunFile) {
-	hasSecrets := slices.Contains(env, "CONSORT_SECRETS="+a.dir.metaFile(secretsFile))
+	hasSecrets := slices.Contains(env, "CONSORT_SECRETS="+a.dir.MetaFile(jobdir.SecretsFile))
 	needsFolder := hasSecrets || d.Packages != nil || len(a.lease.Inputs) > 0
 	if d.OwnSite().InPlace == nil || needsFolder {
 		return nil
 	}
 
-	for _, path := range slices.Concat(argv, []string{a.dir.metaFile(paramsFile)}) {
+	for _, path := range slices.Concat(argv, []string{a.dir.MetaFile(jobdir.ParamsFile)}) {
 		if !strings.HasPrefix(path, string(a.dir)+"/") {
 			continue
 		}
@@ -35,7 +36,7 @@ func (a *Attempt) allowRerun() {
 	if a.data.Start == nil { // not in place
 		return
 	}
-	if err := batch.AllowRerun(a.dir.meta()); err != nil {
+	if err := batch.AllowRerun(a.dir.Meta()); err != nil {
 		a.notef("you will not be able to restart this job with scontrol requeue: %v", err)
 	}
 }

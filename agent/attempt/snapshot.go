@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
@@ -163,7 +164,7 @@ func (s *snapshot) withFile(use func(*os.File) error) error {
 		s.ownReading.Lock()
 		defer s.ownReading.Unlock()
 	}
-	f, info, err := jobfile.OpenWithoutLinks(string(s.dir), filepath.Join(s.dir.work(), s.file.local))
+	f, info, err := jobfile.OpenWithoutLinks(string(s.dir), filepath.Join(s.dir.Work(), s.file.local))
 	if err == nil {
 		defer f.Close()
 	}
@@ -185,16 +186,16 @@ func (s *snapshot) withFile(use func(*os.File) error) error {
 		return use(f)
 	}
 
-	own := s.dir.ownReads()
+	own := ownReads(s.dir)
 	if own.Record(f, func() { err = use(f) }) {
-		err = errors.Join(err, s.dir.writeOwn(ownReadsFile, own))
+		err = errors.Join(err, s.dir.WriteOwn(jobdir.OwnReadsFile, own))
 	}
 	return err
 }
 
-func (dir folder) ownReads() observe.OwnReads {
+func ownReads(dir jobdir.Dir) observe.OwnReads {
 	var own observe.OwnReads
-	if dir.readOwn(ownReadsFile, &own) != nil || own == nil {
+	if dir.ReadOwn(jobdir.OwnReadsFile, &own) != nil || own == nil {
 		return observe.OwnReads{}
 	}
 	return own

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 )
@@ -35,7 +36,7 @@ func TestCodeThatNeverRan(t *testing.T) {
 			markStarted(t, a)
 		}
 		if c.launches {
-			write(t, a.dir.metaFile(launchFile), "the code has not started\n")
+			write(t, a.dir.MetaFile(jobdir.LaunchFile), "the code has not started\n")
 		}
 		if got, _ := errors.AsType[*Failure](a.failureOf(c.end, c.d)); got == nil || got.Class != c.want {
 			t.Errorf("%s: got %#v, want the class %s", name, got, c.want)
@@ -44,5 +45,5 @@ func TestCodeThatNeverRan(t *testing.T) {
 }
 
 func markStarted(t *testing.T, a *Attempt) {
-	write(t, a.dir.metaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
+	write(t, a.dir.MetaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
 }

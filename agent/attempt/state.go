@@ -42,9 +42,9 @@ type entryData struct {
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
 
-	Manifest      json.RawMessage   `json:"manifest,omitempty"`      // instead of manifestFile, if it is small
+	Manifest      json.RawMessage   `json:"manifest,omitempty"`      // instead of jobdir.ManifestFile, if it is small
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
-	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
+	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of jobdir.InputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
 	InputTime     time.Time         `json:"inputTime,omitzero"`      // see dateGivenFiles
 	Fence         fence             `json:"fence,omitzero"`          // see setFence

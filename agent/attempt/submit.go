@@ -128,7 +128,7 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 	if !a.recovered && !a.unanswered {
 		return false, nil
 	}
-	if a.recovered && batch.IsHeld(a.dir.meta()) { // a preparation was interrupted, and no job could use its files
+	if a.recovered && batch.IsHeld(a.dir.Meta()) { // a preparation was interrupted, and no job could use its files
 		if _, err := a.prepareAgain(ctx); err != nil {
 			return false, err
 		}
@@ -156,8 +156,8 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 // prepareAgain replaces the files of the job. A submit of the earlier process can still arrive, so its job must not
 // start meanwhile. If it has started already, the files stay, and isStarted is true.
 func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) {
-	if err = a.dir.createMissing(); err == nil {
-		isStarted, err = batch.HoldStart(a.dir.meta())
+	if err = a.dir.CreateMissing(); err == nil {
+		isStarted, err = batch.HoldStart(a.dir.Meta())
 	}
 	switch {
 	case isStarted, isDiskFull(err): // after an error, the step is repeated
@@ -174,7 +174,7 @@ func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) 
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
 		return false, err
 	}
-	return false, batch.ReleaseStart(a.dir.meta())
+	return false, batch.ReleaseStart(a.dir.Meta())
 }
 
 // findJob looks for the job in the batch system. That takes long if the batch system does not answer, so the user sees
@@ -202,8 +202,8 @@ func (a *Attempt) batchName() string { return ids.BatchName(a.lease.Job, a.lease
 func (a *Attempt) batchSpec() batch.Spec {
 	return batch.Spec{
 		Name: a.batchName(), Job: a.lease.Job, Epoch: a.lease.Epoch,
-		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
-		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
+		Dir: a.dir.Meta(), WorkDir: a.dir.Work(), TmpDir: a.dir.Tmp(), ReadOnlyDir: a.dir.Own(),
+		Wrapper: a.dir.MetaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
 		Isolate: a.data.Isolate, JobScript: a.data.Slurm.jobScript(),
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,

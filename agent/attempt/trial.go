@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/siteapi"
 )
@@ -47,7 +48,7 @@ func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output str
 	}
 
 	verdict := a.awaitVerdict(ctx, func(v batch.Verdict) bool { return v.Record.Ended || v.Forgotten })
-	if _, err := batch.ReadStarted(a.dir.meta()); err != nil {
+	if _, err := batch.ReadStarted(a.dir.Meta()); err != nil {
 		if err := unstarted(verdict); err != nil {
 			return "", err
 		}
@@ -61,7 +62,7 @@ func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output str
 		return "", err
 	}
 	a.ending(verdict.Record)(&a.data)
-	return string(a.dir.readStart(stdoutFile, maxTrialOutput)), a.failureOf(verdict.Record, bundle.Definition)
+	return string(a.dir.ReadStart(jobdir.Stdout, maxTrialOutput)), a.failureOf(verdict.Record, bundle.Definition)
 }
 
 // OfferTrial is RunTrial up to the answer of the batch system. It cancels a job that was accepted.

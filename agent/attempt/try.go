@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -43,7 +44,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 	defer a.releaseFiles()
 	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
-		_, _ = log.Write(a.dir.readEnd(stderrFile, 0, maxSearched)) // of an installation
+		_, _ = log.Write(a.dir.ReadEnd(jobdir.Stderr, 0, jobdir.MaxSearched)) // of an installation
 		return nil, err
 	}
 	prepared(&a.data)
@@ -66,7 +67,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 // withoutJournal returns an attempt that has the work folder of rt for itself.
 func withoutJournal(rt *Runtime, lease siteapi.Lease) *Attempt {
 	return &Attempt{
-		rt: rt, lease: lease, dir: folder(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
+		rt: rt, lease: lease, dir: jobdir.Dir(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
 	}
 }
 
@@ -101,8 +102,8 @@ func (a *Attempt) copyLogsUntilEnd(ctx context.Context, log io.Writer) batch.Rec
 	job, stop, copied := a.batchJob(), ctx.Done(), map[string]int64{}
 	for {
 		record := job.Verdict().Record
-		for _, name := range []string{stdoutFile, stderrFile} {
-			if f, size, err := a.dir.open(a.dir.metaFile(name)); err == nil { // the wrapper may not have made it yet
+		for _, name := range []string{jobdir.Stdout, jobdir.Stderr} {
+			if f, size, err := a.dir.Open(a.dir.MetaFile(name)); err == nil { // the wrapper may not have made it yet
 				n, _ := io.Copy(log, io.NewSectionReader(f, copied[name], max(0, size-copied[name])))
 				copied[name] += n
 				f.Close()

@@ -6,9 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"consort/agent/batch"
+	"consort/agent/attempt/jobdir"
 	"consort/agent/environment"
-	"consort/agent/jobfile"
 	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -65,7 +64,7 @@ func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
 	}
 	a.mu.Unlock()
 	hasNothingToLose := files.AllSent && (sent.parts == 0 || sent.isCheckpoint)
-	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.dir.hasStarted() {
+	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.dir.HasStarted() {
 		files.KeptIn = a.work()
 	}
 	if files.KeptIn != "" && !files.AllSent && !a.lease.TakesFiles { // otherwise the coordinators say it, with a date
@@ -78,20 +77,9 @@ func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
 	return a.data.Facts
 }
 
-// hasStarted reports whether the code may have written files.
-func (dir folder) hasStarted() bool {
-	_, _ = jobfile.Refresh(dir.meta()) // NFS also remembers that a file is absent
-	_, err := jobfile.Refresh(dir.metaFile(batch.StartedFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false
-	}
-	_, err = os.Lstat(dir.metaFile(stdoutFile)) // the agent also creates the marker, to block a start
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
 // releaseFolder deletes the attempt's folder, unless a personal site must keep it.
 func (a *Attempt) releaseFolder() error {
-	if a.rt.Kept == nil || a.rt.Keep || !a.dir.hasStarted() {
+	if a.rt.Kept == nil || a.rt.Keep || !a.dir.HasStarted() {
 		return a.removeFolder()
 	}
 
@@ -117,8 +105,8 @@ func Rescue(work, to string) (count int, _ error) {
 		return 0, err
 	}
 	for _, e := range entries {
-		dir := folder(filepath.Join(work, e.Name()))
-		if _, isAttempt := parseDirName(e.Name()); !isAttempt || !dir.hasStarted() {
+		dir := jobdir.Dir(filepath.Join(work, e.Name()))
+		if _, isAttempt := jobdir.ParseName(e.Name()); !isAttempt || !dir.HasStarted() {
 			continue
 		}
 		if err := os.MkdirAll(to, 0o700); err != nil {

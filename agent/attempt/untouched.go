@@ -44,7 +44,7 @@ func (a *Attempt) setFence(ctx context.Context, d *definition.Definition, earlie
 		return fence{}
 	}
 
-	marker, err := jobfile.Create(string(a.dir), a.dir.metaFile(batch.FenceFile), 0o600)
+	marker, err := jobfile.Create(string(a.dir), a.dir.MetaFile(batch.FenceFile), 0o600)
 	if err != nil { // the marker of an earlier preparation does no harm, because all files are newer
 		return fence{}
 	}
@@ -94,7 +94,7 @@ func (a *Attempt) untouched(given script.Folder) map[string]bool {
 	if data.Fence.Time.IsZero() {
 		return nil
 	}
-	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	root, err := a.dir.OpenFolder(a.dir.Work())
 	if err != nil { // matchOutputs reports that
 		return nil
 	}
@@ -140,7 +140,7 @@ func (a *Attempt) syncPassedOn(outputs []sentFile) error {
 	}
 
 	for i, name := range passedOn {
-		file, _, err := a.dir.open(name)
+		file, _, err := a.dir.Open(name)
 		if err != nil {
 			continue
 		}
@@ -164,6 +164,6 @@ func (a *Attempt) hasRebooted() bool {
 }
 
 func (a *Attempt) hasEndedBefore(t time.Time) bool {
-	exit, err := os.Lstat(a.dir.metaFile(batch.ExitFile))
+	exit, err := os.Lstat(a.dir.MetaFile(batch.ExitFile))
 	return err == nil && exit.ModTime().Before(t)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -28,10 +29,10 @@ func TestPassedOnAfterPowerCut(t *testing.T) {
 		"written file": {"earlier", 2 * time.Second, time.Second, false},
 		"long job":     {"earlier", time.Hour, -time.Second, false},
 	} {
-		a := &Attempt{rt: &Runtime{}, dir: folder(t.TempDir())}
+		a := &Attempt{rt: &Runtime{}, dir: jobdir.Dir(t.TempDir())}
 		a.data.Fence = fence{Time: time.Now().Add(-c.job), Boot: c.boot}
 		output := filepath.Join(a.work(), "out")
-		err := errors.Join(a.dir.create(), a.dir.write(a.dir.metaFile(batch.ExitFile), nil), a.dir.write(output, nil),
+		err := errors.Join(a.dir.Create(), a.dir.Write(a.dir.MetaFile(batch.ExitFile), nil), a.dir.Write(output, nil),
 			os.Chtimes(output, time.Time{}, a.data.Fence.Time.Add(c.modified)))
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/agent/transfer"
@@ -235,12 +236,12 @@ func (a *Attempt) isUploaded(
 		return false, nil
 	}
 	var err error
-	f.SHA256, err = a.dir.hash(ctx, filepath.Join(a.work(), local))
+	f.SHA256, err = hashFile(ctx, a.dir, filepath.Join(a.work(), local))
 	return f.SHA256 == hash, err
 }
 
-func (dir folder) hash(ctx context.Context, path string) (string, error) {
-	f, _, err := dir.open(path)
+func hashFile(ctx context.Context, dir jobdir.Dir, path string) (string, error) {
+	f, _, err := dir.Open(path)
 	if err != nil {
 		return "", fmt.Errorf("hash an output: %w", err)
 	}

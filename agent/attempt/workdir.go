@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -33,12 +34,12 @@ func scriptNest(s *definition.Script) string {
 func (a *Attempt) work() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return filepath.Join(a.dir.work(), a.data.Nest)
+	return filepath.Join(a.dir.Work(), a.data.Nest)
 }
 
 // createFolder creates the attempt's folder with an empty working directory.
 func (a *Attempt) createFolder(d *definition.Definition) error {
-	if err := a.dir.create(); err != nil || d.Script == nil {
+	if err := a.dir.Create(); err != nil || d.Script == nil {
 		return err
 	}
 	a.mu.Lock()
@@ -57,7 +58,7 @@ func (a *Attempt) spreadAbove(s *definition.Script) error {
 	if s == nil || s.Place == "" && a.lease.Continues == 0 {
 		return nil
 	}
-	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	root, err := a.dir.OpenFolder(a.dir.Work())
 	if err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func moveEntries(root *os.Root, from, to string) error {
 // collectAbove moves everything above a script's working directory into script.AboveDir, where the new and changed
 // files become results. It can be repeated.
 func (a *Attempt) collectAbove() {
-	root, err := jobfile.OpenFolder(string(a.dir), string(a.dir))
+	root, err := a.dir.OpenFolder(string(a.dir))
 	if err != nil { // matchOutputs reports that
 		return
 	}
@@ -117,7 +118,7 @@ func (a *Attempt) collectAbove() {
 		entries, _ := fs.ReadDir(jobfile.FS(root), dir) // without this directory, matchOutputs fails too
 		for _, e := range entries {
 			from := path.Join(dir, e.Name())
-			if from == below || slices.Contains(subfolders, from) {
+			if from == below || slices.Contains(jobdir.Subfolders, from) {
 				continue
 			}
 			stored := script.AbovePath(level, e.Name())
@@ -162,7 +163,7 @@ func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
 // unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there
 // was anything.
 func (a *Attempt) unlockOutputs(matches []definition.Match) (hasUnlocked bool) {
-	work, err := jobfile.OpenFolder(string(a.dir), a.work())
+	work, err := a.dir.OpenFolder(a.work())
 	if err != nil {
 		return false
 	}
