@@ -40,6 +40,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/audit"
 	"consort/agent/batch"
 	"consort/agent/client"
@@ -191,14 +192,14 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	rt.Client, rt.Pusher, rt.Silence = a.client, a.pusher, a.client.Silence
 
 	answered := a.warnIfSilent()
-	rt.Dir, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
-	a.work.ask(rt.Dir, rt.Cache)
+	rt.WorkFolder, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
+	a.work.ask(rt.WorkFolder, rt.Cache)
 	answered()
 	if err != nil {
 		return nil, err
 	}
 
-	if rt.Stays, err = stay.Open(rt.Dir, rt.Logger); err != nil {
+	if rt.Stays, err = stay.Open(rt.WorkFolder, rt.Logger); err != nil {
 		return nil, err
 	}
 
@@ -224,23 +225,23 @@ func (a *Agent) openAll() (_ func() error, err error) {
 
 // newRuntime returns the part of the attempts' runtime that need not be opened.
 func (a *Agent) newRuntime() *attempt.Runtime {
-	return &attempt.Runtime{
-		Downtime: a.downtime.get,
-		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
+	rt := &attempt.Runtime{Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep, SlotFreed: a.updateSlots}
+	rt.Services = job.Services{
+		Downtime: a.downtime.get, Site: a.cfg.Site, ClusterID: a.cfg.Cluster,
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
 		Private:     a.cfg.PrivatePaths(),
 		IgnoreReads: a.cfg.IgnoreReads,
 		IsLocal:     a.cfg.Batch.System == systemLocal,
-		Definitions: &attempt.Definitions{},
+		Definitions: &job.Definitions{},
 		Environments: &environment.Store{
 			IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger, Abandoned: make(chan struct{}, 1),
 		},
 		PackageFolder: a.cfg.CreatePackageFolder,
 		Logger:        a.logger,
-		DiskNeed:      func() attempt.DiskNeed { return attempt.SumDiskNeed(a.allAttempts()) },
-		SlotFreed:     a.updateSlots,
+		DiskNeed:      func() job.DiskNeed { return attempt.SumDiskNeed(a.allAttempts()) },
 		Wrapper:       batchSystems[a.cfg.Batch.System].wrapper, Capabilities: a.capabilities,
 	}
+	return rt
 }
 
 // connect makes the clients for the coordinators. It does not open connections yet.

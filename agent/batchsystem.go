@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/batch/gridengine"
 	"consort/agent/batch/htcondor"
@@ -24,7 +24,7 @@ type batchSystem struct {
 	// open opens it. dir is a folder of its own for what it has to remember.
 	open func(a *Agent, dir string, opened *closers) (batch.System, error)
 	// wrapper is what the batch system leaves to the wrapper.
-	wrapper attempt.WrapperOptions
+	wrapper job.WrapperOptions
 	// checkPlacement returns an error if the batch system does not support what a rule of the policy sets.
 	checkPlacement func(batch.Placement) error
 	// oneNode is whether the adapter gives a job only one node of the cluster, and cannot start MPI programs.
@@ -47,14 +47,14 @@ var batchSystems = map[string]batchSystem{
 	systemLocal: {open: openLocal, checkPlacement: refusePlacement},
 	systemSlurm: {
 		open: openSlurm,
-		wrapper: attempt.WrapperOptions{
+		wrapper: job.WrapperOptions{
 			KeepRunLimit: true, Variables: slurm.Variables, MPI: []string{"srun"},
 		},
 		checkPlacement: func(p batch.Placement) error { return slurm.CheckOptions(p.Options) },
 	},
 	systemHTCondor: {
 		open:           func(*Agent, string, *closers) (batch.System, error) { return htcondor.New() },
-		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: htcondor.Variables},
+		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: htcondor.Variables},
 		checkPlacement: htcondor.CheckPlacement,
 		patience:       siteapi.Soon,
 		oneNode:        true,
@@ -63,21 +63,21 @@ var batchSystems = map[string]batchSystem{
 		open: func(a *Agent, _ string, _ *closers) (batch.System, error) {
 			return gridengine.New(a.cfg.Batch.ParallelEnvironment)
 		},
-		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: gridengine.Variables},
+		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: gridengine.Variables},
 		checkPlacement: gridengine.CheckPlacement,
 		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
 	systemOAR: {
 		open:           func(*Agent, string, *closers) (batch.System, error) { return &oar.System{}, nil },
-		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: oar.Variables},
+		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: oar.Variables},
 		checkPlacement: oar.CheckPlacement,
 		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
 	systemPBS: {
 		open:           func(*Agent, string, *closers) (batch.System, error) { return pbs.New() },
-		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: pbs.Variables},
+		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: pbs.Variables},
 		checkPlacement: pbs.CheckPlacement,
 		patience:       siteapi.Soon,
 	},
@@ -142,7 +142,7 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 		a.rt.Wrapper.MPI = slurmLauncher(a.rt.Wrapper.Srun, a.rt.Wrapper.MPI)
 	}
 	a.batch = batch.NewTracker(batch.TrackerConfig{
-		System: system, Work: a.rt.Dir, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
+		System: system, Work: a.rt.WorkFolder, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
 		Pack: a.cfg.Batch.Pack, WholeNodes: a.cfg.Batch.WholeNodes,
 	})
 	return nil

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/staging"
 )
@@ -40,7 +41,7 @@ func (fourNodes) Capacity(context.Context) (batch.Capacity, error) {
 
 func TestOfferedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rt := &attempt.Runtime{Dir: t.TempDir(), Cache: new(staging.Cache)}
+		rt := &attempt.Runtime{Services: job.Services{WorkFolder: t.TempDir(), Cache: new(staging.Cache)}}
 		a := &Agent{rt: rt, batch: batch.NewTracker(batch.TrackerConfig{System: fourNodes{}})}
 		go a.batch.Run(t.Context())
 		synctest.Wait()

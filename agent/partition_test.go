@@ -9,6 +9,7 @@ import (
 
 	"consort/agent/agenttest"
 	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/environment"
 	"consort/agent/staging"
@@ -39,7 +40,7 @@ func TestPartitionRules(t *testing.T) {
 	testenv.WaitFor(t, "the partitions", func() bool { return len(tracker.Capacity().Partitions) > 0 })
 	a := &Agent{
 		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker,
-		rt:     &attempt.Runtime{Dir: dir, Cache: new(staging.Cache), Environments: new(environment.Store)},
+		rt:     &attempt.Runtime{Services: job.Services{WorkFolder: dir, Cache: new(staging.Cache), Environments: new(environment.Store)}},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),
 	}
 	a.policy.capabilities, a.policy.batchProblem = a.capabilities, tracker.Problem

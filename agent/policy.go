@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/environment"
 	"consort/agent/policy"
@@ -175,7 +176,7 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 	defer p.mu.Unlock()
 	now, err := p.current()
 	if err != nil {
-		return nil, 0, attempt.ErrUndecided // current has logged the reason
+		return nil, 0, job.ErrUndecided // current has logged the reason
 	}
 
 	if !r.Draft { // the drafts of a version differ from each other, and from what is published later
@@ -192,7 +193,7 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 		if err := p.pin(r); err != nil {
 			p.logger.Error("cannot accept a job, because the digest of its definition cannot be pinned (saved in "+
 				"pins.toml, which records the files that this site accepts for each version)", "error", err)
-			return nil, 0, attempt.ErrUndecided
+			return nil, 0, job.ErrUndecided
 		}
 	}
 	return now, number, nil
@@ -207,9 +208,9 @@ func (p *policyFile) pin(r policy.Request) error {
 }
 
 // allowLease decides by the policy whether the job of a lease may run, and with which limits.
-func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) (attempt.Permission, error) {
+func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) (job.Permission, error) {
 	if why := d.Reproduction.Distrust(p.site); why != "" {
-		return attempt.Permission{}, errors.New(why)
+		return job.Permission{}, errors.New(why)
 	}
 
 	var urls []string
@@ -235,7 +236,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Blocked: func(rule *policy.Rule) bool { return p.problem(rule.Subject(), PlacementOf(rule)) != "" },
 	})
 	if err != nil {
-		return attempt.Permission{}, err
+		return job.Permission{}, err
 	}
 
 	permission, err := permissionOf(now, d)
@@ -261,7 +262,7 @@ func (p *policyFile) problem(definition string, where batch.Placement) string {
 }
 
 // permissionOf returns what a policy gives to a code under any rule.
-func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permission, error) {
+func permissionOf(p *policy.Policy, d *definition.Definition) (job.Permission, error) {
 	var names []string
 	for _, s := range softwareOf(d) {
 		names = append(names, s.Name)
@@ -274,7 +275,7 @@ func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permissio
 	}
 	var room stay.Room
 	room.Bytes, room.Seconds = p.Stay.Room()
-	return attempt.Permission{
+	return job.Permission{
 		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
 		Cache: p.Cache, StayRoom: room, Packages: p.Packages, Offer: offer,

@@ -16,6 +16,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/definition"
@@ -168,7 +169,7 @@ func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*attempt.R
 			return err
 		}
 
-		a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (attempt.Permission, error) {
+		a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (job.Permission, error) {
 			permission, err := permissionOf(cmp.Or(t.Policy, new(policy.Policy)), d)
 			permission.Placement = t.Placement
 			return permission, err

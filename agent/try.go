@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"consort/agent/attempt"
+	"consort/agent/attempt/job"
 	"consort/agent/policy"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -50,45 +51,45 @@ type TryFile struct {
 
 // Try runs a job as a site with the batch system local does, but without a sandbox: the code is the caller's own. See
 // attempt.Try for the results.
-func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
-	state := filepath.Join(job.Dir, "state")
+func Try(ctx context.Context, try TryJob) (_ *attempt.Tried, err error) {
+	state := filepath.Join(try.Dir, "state")
 	opened := closers{func() error { return os.RemoveAll(state) }}
 	defer func() { err = errors.Join(err, opened.closeAll()) }()
 
-	cfg := Config{Site: "local", State: state, Work: job.Dir, Batch: Batch{System: systemLocal, Sandbox: SandboxNone}}
+	cfg := Config{Site: "local", State: state, Work: try.Dir, Batch: Batch{System: systemLocal, Sandbox: SandboxNone}}
 	a := &Agent{cfg: cfg.withDefaults()}
 	a.logger = a.cfg.Logger
 
 	// A small machine can try a code that asks for a large node.
-	resources, _ := job.Bundle.Definition.Resources(job.Values) // job.lease reports wrong ones
+	resources, _ := try.Bundle.Definition.Resources(try.Values) // try.lease reports wrong ones
 	asked := siteapi.Resources(resources)
 	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = asked.TotalCores(), max(asked.MemoryBytes, attempt.InstallMemory)
 	a.cfg.Batch.MPI = []string{"mpirun", "-n", strconv.Itoa(asked.TotalTasks())}
-	if err := a.openAlone(ctx, state, job.Dir, &opened); err != nil {
+	if err := a.openAlone(ctx, state, try.Dir, &opened); err != nil {
 		return nil, err
 	}
-	a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (attempt.Permission, error) {
-		return permissionOf(job.Policy, d)
+	a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (job.Permission, error) {
+		return permissionOf(try.Policy, d)
 	}
 
-	lease, err := job.lease(a.rt.Cache)
+	lease, err := try.lease(a.rt.Cache)
 	if err != nil {
 		return nil, err
 	}
-	unlock, err := a.lockEnvironments(ctx, &job)
+	unlock, err := a.lockEnvironments(ctx, &try)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	a.rt.OpenPackage = job.OpenPackage
-	return attempt.Try(ctx, a.rt, *lease, job.Log, unlock)
+	a.rt.OpenPackage = try.OpenPackage
+	return attempt.Try(ctx, a.rt, *lease, try.Log, unlock)
 }
 
 // openAlone opens what an attempt needs that has no coordinators and no journal: a cache and the batch system. The
 // tracker runs until it is closed, because it must still end the code after ctx.
 func (a *Agent) openAlone(ctx context.Context, state, work string, opened *closers) (err error) {
 	a.rt = a.newRuntime()
-	a.rt.Dir, a.rt.SlotFreed = work, func() {}
+	a.rt.WorkFolder, a.rt.SlotFreed = work, func() {}
 	a.cfg.Batch.Pack = false // a runner would outlive the folder
 	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
 		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, KeepsAll: true, Logger: a.logger,

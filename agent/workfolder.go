@@ -59,7 +59,7 @@ func (a *Agent) workSpace() unix.Statfs_t {
 	answered := w.answered
 	w.mu.Unlock()
 	if !answered {
-		w.ask(a.rt.Dir, a.rt.Cache)
+		w.ask(a.rt.WorkFolder, a.rt.Cache)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -70,12 +70,12 @@ func (a *Agent) workSpace() unix.Statfs_t {
 func (a *Agent) workProblem() string {
 	w := &a.work
 	if w.isSilent() {
-		return fmt.Sprintf("%s %s does not respond", siteapi.ProblemWorkFolder, a.rt.Dir)
+		return fmt.Sprintf("%s %s does not respond", siteapi.ProblemWorkFolder, a.rt.WorkFolder)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err != nil {
-		return fmt.Sprintf("%s %s cannot be used: %v", siteapi.ProblemWorkFolder, a.rt.Dir, w.err)
+		return fmt.Sprintf("%s %s cannot be used: %v", siteapi.ProblemWorkFolder, a.rt.WorkFolder, w.err)
 	}
 	return ""
 }
@@ -88,7 +88,7 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 	go func() {
 		defer close(ended)
 		for retry.Sleep(ctx, workCheckGap) == nil {
-			a.work.ask(a.rt.Dir, a.rt.Cache)
+			a.work.ask(a.rt.WorkFolder, a.rt.Cache)
 		}
 	}()
 	return func() {
@@ -111,7 +111,7 @@ func (a *Agent) reportWorkProblems(ctx context.Context) {
 		case problem == before && problem == "":
 			continue
 		case problem == "":
-			a.logger.Info("the work directory can be used again", "folder", a.rt.Dir)
+			a.logger.Info("the work directory can be used again", "folder", a.rt.WorkFolder)
 		case problem != before:
 			a.logger.Error("the site is not accepting new jobs, and the jobs that it already has are waiting", "problem", problem)
 		}

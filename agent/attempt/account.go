@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/inplace"
 	"consort/agent/login"
 	"consort/shared/definition"
@@ -23,8 +24,8 @@ import (
 
 // This file has what a script gets of its owner's account at a personal site; see definition.ScriptSite.
 
-// useAccount adds the owner's login to a Permission, and notes for the record what the job uses.
-func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site *Permission) error {
+// useAccount adds the owner's login to a job.Permission, and notes for the record what the job uses.
+func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site *job.Permission) error {
 	own := d.OwnSite()
 	if d.Script == nil || d.Reproduction != nil || !ids.IsPersonal(a.rt.Site) {
 		return nil
@@ -33,7 +34,7 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 	if d.Packages == nil || own.Conda != "" || len(own.Modules) > 0 || d.JobScript() != nil {
 		e, err := login.Read(ctx, !own.ExportNone || own.Slurm != nil)
 		if err != nil {
-			return cmp.Or[error](context.Cause(ctx), failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err))
+			return cmp.Or[error](context.Cause(ctx), job.Failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err))
 		}
 		site.Login = e
 		site.Setup.UseAccount(e, own)
@@ -42,7 +43,7 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 		}
 		used = append(used, "its owner's home folder and login environment")
 		if e.Warning != "" {
-			a.notef("%s", e.Warning)
+			a.Notes.Add("%s", e.Warning)
 		}
 	}
 	if own.Results != "" || own.InPlace != nil {
@@ -64,7 +65,7 @@ func (a *Attempt) useAccount(ctx context.Context, d *definition.Definition, site
 		}
 	}
 	slices.Sort(used)
-	a.noteListAs(siteapi.NoteUsedSite, ownTopic, used, "")
+	a.Notes.ListAs(siteapi.NoteUsedSite, ownTopic, used, "")
 	return a.checkResultFolder(d)
 }
 
@@ -73,7 +74,7 @@ func (a *Attempt) noteRestartProblem(ctx context.Context) {
 		return
 	}
 	if problem := a.rt.RestartProblem(ctx, time.Minute); problem != "" {
-		a.notef("%s; to repair this, run: consort site connect %s", problem, ids.ShortSite(a.rt.Site))
+		a.Notes.Add("%s; to repair this, run: consort site connect %s", problem, ids.ShortSite(a.rt.Site))
 	}
 }
 
@@ -84,21 +85,21 @@ func (a *Attempt) withHome(text string) string { return inplace.WithHome(a.rt.Si
 // describeSiteFiles records the paths that a job uses in place.
 func (a *Attempt) describeSiteFiles(ctx context.Context, own *definition.ScriptSite) (all []siteapi.SiteFile, _ error) {
 	values := map[string]string{}
-	for _, p := range a.lease.Parameters {
+	for _, p := range a.Lease.Parameters {
 		values[p.Name] = strings.Join(p.Values, "")
 	}
 	var texts, partly []string
 	for _, p := range own.PathsWith(values) {
 		f, isWhole := inplace.Describe(ctx, a.rt.Site, p)
 		if len(f.Path) > definition.MaxSitePath {
-			return nil, failf(definition.ClassDefinition, "the path %.80q… is longer than %d bytes", f.Path, definition.MaxSitePath)
+			return nil, job.Failf(definition.ClassDefinition, "the path %.80q… is longer than %d bytes", f.Path, definition.MaxSitePath)
 		}
 		if all, texts = append(all, f), append(texts, f.Text()); !isWhole {
 			partly = append(partly, strconv.Quote(f.Path))
 		}
 	}
-	a.noteListAs(siteapi.NoteUsedSite, ownTopic, texts, "")
-	a.noteList(fmt.Sprintf("size and modification time are recorded only for the first %d files in each of these paths", siteapi.MaxDescribed), partly, "")
+	a.Notes.ListAs(siteapi.NoteUsedSite, ownTopic, texts, "")
+	a.Notes.List(fmt.Sprintf("size and modification time are recorded only for the first %d files in each of these paths", siteapi.MaxDescribed), partly, "")
 	return all, context.Cause(ctx)
 }
 
@@ -117,7 +118,7 @@ func (a *Attempt) noteSiteFiles(ctx context.Context) {
 			changed = append(changed, strconv.Quote(before.Path))
 		}
 	}
-	a.noteList("these paths were changed while the job waited or ran, by the job or by another program", changed, "")
+	a.Notes.List("these paths were changed while the job waited or ran, by the job or by another program", changed, "")
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.data.Facts.SiteFiles = all
@@ -133,13 +134,13 @@ func (a *Attempt) classOfSite() definition.Class {
 
 func (a *Attempt) resultFolder(d *definition.Definition) *inplace.Folder {
 	here := definition.ScriptSite{Results: a.withHome(d.OwnSite().Results)}
-	row := a.lease.Row
+	row := a.Lease.Row
 	if d.IsArray() {
 		row = ""
 	}
-	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(row)), Job: a.lease.Job, Modes: a.outputModes(nil)}
+	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(row)), Job: a.Lease.Job, Modes: a.outputModes(nil)}
 	if row != "" {
-		to.Sweep = a.lease.Sweep
+		to.Sweep = a.Lease.Sweep
 	}
 	return to
 }
@@ -149,7 +150,7 @@ func (a *Attempt) checkResultFolder(d *definition.Definition) error {
 		return nil
 	}
 	if err := a.resultFolder(d).Check(); err != nil {
-		return failf(definition.ClassSiteConfig, "the outputs cannot be written to %s: %v", a.resultFolder(d).Dir, err)
+		return job.Failf(definition.ClassSiteConfig, "the outputs cannot be written to %s: %v", a.resultFolder(d).Dir, err)
 	}
 	return nil
 }
@@ -169,7 +170,7 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, giv
 	a.noteDelivery(outputs, report)
 	if err != nil {
 		if ctx.Err() == nil {
-			a.noteAs(siteapi.NoteDoubt, "not all outputs could be written to %s, so they were uploaded to the "+
+			a.Notes.AddAs(siteapi.NoteDoubt, "not all outputs could be written to %s, so they were uploaded to the "+
 				"server: %v", to.Dir, err)
 		}
 		return all
@@ -194,7 +195,7 @@ func (a *Attempt) outputsToLeave(directory string, all []sentFile) (outputs []in
 
 func (a *Attempt) noteDelivery(d *delivery.Delivery, report delivery.Report) {
 	if _, err := os.Stat(d.BackupDir()); err == nil { // the report lacks what was done before a restart of the agent
-		a.notef("the job's outputs replaced existing files; the previous versions are in %s", d.BackupDir())
+		a.Notes.Add("the job's outputs replaced existing files; the previous versions are in %s", d.BackupDir())
 	}
 
 	note := func(about string, paths []string) {
@@ -202,7 +203,7 @@ func (a *Attempt) noteDelivery(d *delivery.Delivery, report delivery.Report) {
 		for _, p := range paths {
 			names = append(names, strconv.Quote(strings.TrimPrefix(p, d.Dir+"/")))
 		}
-		a.noteList(about, names, "")
+		a.Notes.List(about, names, "")
 	}
 	note(delivery.BesideProtected.String(), report[delivery.BesideProtected])
 	note(delivery.Leftover.String(), report[delivery.Leftover])

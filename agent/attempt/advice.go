@@ -13,9 +13,9 @@ import (
 func (a *Attempt) noteAdvice(d *definition.Definition, message string) {
 	switch {
 	case strings.HasPrefix(message, "ModuleNotFoundError"):
-		a.notef("%s", a.moduleAdvice(d))
-	case cause.LacksTeX(message, a.dir.EndOfErrors()):
-		a.notef("%s", a.texAdvice(d))
+		a.Notes.Add("%s", a.moduleAdvice(d))
+	case cause.LacksTeX(message, a.Dir.EndOfErrors()):
+		a.Notes.Add("%s", a.texAdvice(d))
 	}
 }
 

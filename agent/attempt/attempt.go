@@ -35,11 +35,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
 	"consort/agent/batch"
@@ -57,9 +57,6 @@ import (
 // ErrLease means that a journal entry has no lease that this program can read.
 var ErrLease = errors.New("this agent cannot read the lease (the description of the job that the coordinators sent)")
 
-// ErrUndecided means that the site's policy neither allows nor refuses a job, because it cannot be read.
-var ErrUndecided = errors.New("the site's policy cannot be read now")
-
 // errEndRequested ends a step because the coordinators cancelled or forgot the attempt.
 var errEndRequested = errors.New("the coordinators ended the attempt")
 
@@ -74,10 +71,8 @@ const (
 
 // Attempt is one attempt. Run runs it; the other methods may be called at any time.
 type Attempt struct {
-	rt     *Runtime
-	lease  siteapi.Lease
-	dir    jobdir.Dir
-	logger *slog.Logger
+	*job.Job
+	rt *Runtime
 
 	mu       sync.Mutex
 	entry    journal.Entry
@@ -162,16 +157,16 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 // FromEntry returns the attempt of a journal entry.
 func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	a := &Attempt{
-		rt: rt, entry: entry, recovered: true,
+		Job: &job.Job{Services: &rt.Services, Notes: new(job.Notes)}, rt: rt, entry: entry, recovered: true,
 		wake: make(chan struct{}, 1), watched: make(chan struct{}, 1), confirmed: make(chan struct{}),
 	}
 
-	if err := json.Unmarshal(entry.Lease, &a.lease); err != nil {
+	if err := json.Unmarshal(entry.Lease, &a.Lease); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrLease, err)
 	}
-	if a.lease.Job != entry.Job || a.lease.Epoch != entry.Epoch {
+	if a.Lease.Job != entry.Job || a.Lease.Epoch != entry.Epoch {
 		return nil, fmt.Errorf("%w: it is for job %s epoch %d, but the journal entry is for job %s epoch %d",
-			ErrLease, a.lease.Job, a.lease.Epoch, entry.Job, entry.Epoch)
+			ErrLease, a.Lease.Job, a.Lease.Epoch, entry.Job, entry.Epoch)
 	}
 
 	if len(entry.Data) > 0 {
@@ -180,20 +175,17 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		}
 	}
 
+	a.Notes.Restore(a.data.Facts.CodedNotes())
+	a.Notes.Limit(entry.Stage == journal.Leased)
 	a.queue = queueFactsOf(&a.data)
 	if !isUnconfirmed(entry.Stage) {
 		close(a.confirmed)
 	}
 
-	a.dir = jobdir.Of(rt.Dir, a.Ref())
-	a.logger = rt.Logger.With("job", a.lease.Job, "epoch", a.lease.Epoch)
+	a.Dir = jobdir.Of(rt.WorkFolder, a.Ref())
+	a.Logger = rt.Logger.With("job", a.Lease.Job, "epoch", a.Lease.Epoch)
 
 	return a, nil
-}
-
-// Ref returns job and epoch.
-func (a *Attempt) Ref() siteapi.AttemptRef {
-	return siteapi.AttemptRef{Job: a.lease.Job, Epoch: a.lease.Epoch}
 }
 
 // Info returns what a poll reports about the attempt.
@@ -202,7 +194,7 @@ func (a *Attempt) Info() siteapi.AttemptInfo {
 	defer a.mu.Unlock()
 
 	info := siteapi.AttemptInfo{
-		Job: a.lease.Job, Epoch: a.lease.Epoch, Stage: string(a.entry.Stage),
+		Job: a.Lease.Job, Epoch: a.Lease.Epoch, Stage: string(a.entry.Stage),
 		Cancelling: a.order != orderNone || a.entry.Stage == journal.Cancelling, Watching: a.watching,
 		Done: isReported(a.entry.Stage), Recallable: a.isRecallable(),
 	}
@@ -322,7 +314,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 			return err
 		}
 
-		a.logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
+		a.Logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
 		noteError(err)
 		a.clearCacheAfter(err)
 		if err := a.waitForRetry(ctx, &pause); err != nil {
@@ -477,7 +469,7 @@ func (a *Attempt) saveCancelling(noReport bool) error {
 
 // handleFailure moves the attempt to the stage Failed after an error that repeating the step cannot correct.
 func (a *Attempt) handleFailure(err error) error {
-	var failure *Failure
+	var failure *job.Failure
 	switch {
 	case client.IsIncomplete(err) && a.resends < maxResends:
 		a.resends++
@@ -486,7 +478,7 @@ func (a *Attempt) handleFailure(err error) error {
 		return errors.Join(err, a.save(journal.Uploading, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil }))
 	case errors.As(err, &failure):
 	case client.IsFinal(err), isLastingRefusal(err):
-		failure = failf(definition.ClassTransfer, "the results of the job were refused: %v", err)
+		failure = job.Failf(definition.ClassTransfer, "the results of the job were refused: %v", err)
 	default:
 		return err
 	}
@@ -502,8 +494,8 @@ func (a *Attempt) currentOrder() order {
 // removeFolder deletes the attempt's folder.
 func (a *Attempt) removeFolder() error {
 	if a.rt.Keep {
-		environment.Release(string(a.dir))
+		environment.Release(string(a.Dir))
 		return nil
 	}
-	return a.dir.RemoveAll()
+	return a.Dir.RemoveAll()
 }

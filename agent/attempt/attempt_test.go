@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -30,22 +31,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Main(m)) }
 
-const job = "j01arz3ndektsv4rrffq69g5fav"
+const jobID = "j01arz3ndektsv4rrffq69g5fav"
 
 // newAttempt returns an attempt with empty directories and without a coordinator.
 func newAttempt(t *testing.T) *Attempt {
 	t.Helper()
-	lease := siteapi.Lease{Job: job, Epoch: 1, Resources: siteapi.Resources{MemoryBytes: 64 << 20}, RunLimitSeconds: 60}
+	lease := siteapi.Lease{Job: jobID, Epoch: 1, Resources: siteapi.Resources{MemoryBytes: 64 << 20}, RunLimitSeconds: 60}
 	data, err := json.Marshal(lease)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rt := &Runtime{Dir: t.TempDir(), Site: "meudon", Logger: slog.New(slog.DiscardHandler)}
-	a, err := FromEntry(rt, journal.Entry{Job: job, Epoch: 1, Stage: journal.Leased, Lease: data})
+	rt := &Runtime{Services: job.Services{WorkFolder: t.TempDir(), Site: "meudon", Definitions: new(job.Definitions), Logger: slog.New(slog.DiscardHandler)}}
+	a, err := FromEntry(rt, journal.Entry{Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: data})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.dir.Create(); err != nil {
+	if err := a.Dir.Create(); err != nil {
 		t.Fatal(err)
 	}
 	return a
@@ -59,12 +60,12 @@ func write(t *testing.T, path, text string) {
 }
 
 func TestFromEntryRefusesOtherEntries(t *testing.T) {
-	rt := &Runtime{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
+	rt := &Runtime{Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
 	for name, e := range map[string]journal.Entry{
-		"no lease":      {Job: job, Epoch: 1, Stage: journal.Leased},
-		"another job":   {Job: job, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"x","epoch":1}`)},
-		"another epoch": {Job: job, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"` + job + `","epoch":2}`)},
-		"broken data": {Job: job, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"` + job + `","epoch":1}`),
+		"no lease":      {Job: jobID, Epoch: 1, Stage: journal.Leased},
+		"another job":   {Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"x","epoch":1}`)},
+		"another epoch": {Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"` + jobID + `","epoch":2}`)},
+		"broken data": {Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"` + jobID + `","epoch":1}`),
 			Data: []byte(`[]`)},
 	} {
 		if _, err := FromEntry(rt, e); !errors.Is(err, ErrLease) {
@@ -86,7 +87,7 @@ func TestFragmentChain(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 5 {
 			wg.Go(func() {
-				f, err := c.Sign(private, siteapi.FragmentPayload{Job: job, Epoch: 1})
+				f, err := c.Sign(private, siteapi.FragmentPayload{Job: jobID, Epoch: 1})
 				if err != nil {
 					t.Error(err)
 					return
@@ -167,15 +168,15 @@ func TestRemoveFolder(t *testing.T) {
 // TestCreateFolderKeepsStartedFile: after a new preparation, the wrapper still does not start the code a second time.
 func TestCreateFolderKeepsStartedFile(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.MetaFile(batch.StartedFile), "x")
-	write(t, filepath.Join(a.dir.Work(), "old"), "x")
-	if err := a.dir.Create(); err != nil {
+	write(t, a.Dir.MetaFile(batch.StartedFile), "x")
+	write(t, filepath.Join(a.Dir.Work(), "old"), "x")
+	if err := a.Dir.Create(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(a.dir.MetaFile(batch.StartedFile)); err != nil {
+	if _, err := os.Stat(a.Dir.MetaFile(batch.StartedFile)); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(a.dir.Work(), "old")); err == nil {
+	if _, err := os.Stat(filepath.Join(a.Dir.Work(), "old")); err == nil {
 		t.Error("the working directory was not emptied")
 	}
 }
@@ -210,7 +211,7 @@ func TestFailureOf(t *testing.T) {
 		a := newAttempt(t)
 		markStarted(t, a)
 		err := a.failureOf(c.end, d)
-		var f *Failure
+		var f *job.Failure
 		if c.class == "" {
 			if err != nil {
 				t.Errorf("%+v: %v", c.end, err)
@@ -226,12 +227,12 @@ func TestFailureOf(t *testing.T) {
 // TestOutputsNotOnDisk: the code was successful, but its outputs could not be written to disk.
 func TestOutputsNotOnDisk(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.MetaFile(batch.ExitFile),
+	write(t, a.Dir.MetaFile(batch.ExitFile),
 		"consort-exit 1\njob j1\nepoch 1\nid -\nhost n1\npid 5\nboot -\nstatus 0\nerror sync\ncause -\n"+
 			strings.Repeat("0m0.010000s 0m0.000000s\n", 2)+"done\n")
 	err := a.failureOf(batch.Record{Ended: true, Cause: batch.Exited},
 		&definition.Definition{Run: definition.Run{Exit: definition.Exit{OK: []int{0}}}})
-	var f *Failure
+	var f *job.Failure
 	if !errors.As(err, &f) || f.Class != "site-transient" ||
 		!strings.Contains(f.Message, "could not be written to the site's disk") {
 		t.Errorf("got %v", err)
@@ -243,8 +244,8 @@ func TestHostileFiles(t *testing.T) {
 	a := newAttempt(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	write(t, secret, "secret")
-	if err := errors.Join(os.Symlink(secret, a.dir.MetaFile(jobdir.Stderr)),
-		syscall.Mkfifo(a.dir.MetaFile(jobdir.Stdout), 0o600), os.Mkdir(a.dir.MetaFile(jobdir.ErrorFile), 0o700)); err != nil {
+	if err := errors.Join(os.Symlink(secret, a.Dir.MetaFile(jobdir.Stderr)),
+		syscall.Mkfifo(a.Dir.MetaFile(jobdir.Stdout), 0o600), os.MkdirAll(a.Dir.MetaFile(jobdir.ErrorFile), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	if got := a.exitMessage(1, &definition.Definition{}); got != noWords {
@@ -262,7 +263,7 @@ func TestReadChunk(t *testing.T) {
 	if chunk, at, err := a.readChunk(jobdir.Stdout, -1); len(chunk) != 0 || at != 0 || err != nil {
 		t.Errorf("no file: %q %d %v", chunk, at, err)
 	}
-	write(t, a.dir.MetaFile(jobdir.Stdout), strings.Repeat("x", liveHistory+10))
+	write(t, a.Dir.MetaFile(jobdir.Stdout), strings.Repeat("x", liveHistory+10))
 	chunk, at, err := a.readChunk(jobdir.Stdout, -1)
 	if len(chunk) != siteapi.MaxLiveChunk || at != 10 || err != nil {
 		t.Errorf("first look: %d bytes at %d, %v", len(chunk), at, err)
@@ -277,7 +278,7 @@ func TestReadChunk(t *testing.T) {
 
 // TestUnpackLimitAllowsRetry: another site may have a higher limit.
 func TestUnpackLimitAllowsRetry(t *testing.T) {
-	var failure *Failure
+	var failure *job.Failure
 	err := placeFailure(t.Context(), &input{}, unpack.ErrTooLarge)
 	if !errors.As(err, &failure) || failure.Class != definition.ClassSiteTransient {
 		t.Errorf("got %#v", err)
@@ -329,7 +330,7 @@ func TestLostManifest(t *testing.T) {
 		}
 		t.Cleanup(func() { j.Close() })
 		a.rt.Journal = j
-		write(t, a.dir.OwnFile(jobdir.ManifestFile), left)
+		write(t, a.Dir.OwnFile(jobdir.ManifestFile), left)
 		if err := a.sendManifestThenCommit(t.Context()); err != nil || a.stage() != journal.Uploading {
 			t.Errorf("%q: stage %s, %v", left, a.stage(), err)
 		}
@@ -337,16 +338,16 @@ func TestLostManifest(t *testing.T) {
 }
 
 func FuzzRecover(f *testing.F) {
-	f.Add([]byte(`{"job":"`+job+`","epoch":1}`), []byte(`{"facts":{}}`))
+	f.Add([]byte(`{"job":"`+jobID+`","epoch":1}`), []byte(`{"facts":{}}`))
 	f.Add([]byte(`{"job":"../../x","epoch":1}`), []byte(`{}`))
 	f.Fuzz(func(t *testing.T, lease, data []byte) {
-		rt := &Runtime{Dir: "/nonexistent", Logger: slog.New(slog.DiscardHandler)}
-		a, err := FromEntry(rt, journal.Entry{Job: job, Epoch: 1, Stage: journal.Leased, Lease: lease, Data: data})
+		rt := &Runtime{Services: job.Services{WorkFolder: "/nonexistent", Logger: slog.New(slog.DiscardHandler)}}
+		a, err := FromEntry(rt, journal.Entry{Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: lease, Data: data})
 		if err != nil {
 			return
 		}
-		if filepath.Dir(string(a.dir)) != rt.Dir {
-			t.Errorf("the attempt's directory is %s", a.dir)
+		if filepath.Dir(string(a.Dir)) != rt.WorkFolder {
+			t.Errorf("the attempt's directory is %s", a.Dir)
 		}
 		_ = a.Info()
 		_, _ = a.SlotUse()
@@ -380,8 +381,8 @@ func TestDefinitionLimits(t *testing.T) {
 		"no run limit":  {func(l *siteapi.Lease) { l.RunLimitSeconds = 0 }, false},
 	} {
 		a := newAttempt(t)
-		c.change(&a.lease)
-		var failure *Failure
+		c.change(&a.Lease)
+		var failure *job.Failure
 		if err := a.checkDefinitionLimits(d); errors.As(err, &failure) == c.allowed {
 			t.Errorf("%s: %v", what, err)
 		}

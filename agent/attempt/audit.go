@@ -9,9 +9,9 @@ import (
 func (a *Attempt) auditEvent() audit.Event {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	d := a.lease.Definition
+	d := a.Lease.Definition
 	return audit.Event{
-		Job: a.lease.Job, Epoch: a.lease.Epoch, Owner: a.lease.Owner,
+		Job: a.Lease.Job, Epoch: a.Lease.Epoch, Owner: a.Lease.Owner,
 		Definition: d.Name, Version: d.Version, Digest: d.Digest,
 		Rule: a.data.Rule, Arguments: a.data.Argv, BatchID: a.entry.BatchID,
 	}

@@ -162,7 +162,7 @@ func (a *Attempt) saveEnd(end batch.Record) error {
 // ending returns the change that stores how the job ended, and the versions of the software that it used. It reads
 // their files first: a change runs with mu held, which polls need, and the file server may hang.
 func (a *Attempt) ending(end batch.Record) func(*entryData) {
-	versions := readVersions(a.dir.Meta(), a.data.AskedVersions)
+	versions := readVersions(a.Dir.Meta(), a.data.AskedVersions)
 	return func(d *entryData) {
 		d.End = &end
 		addRecord(&d.Facts, end)

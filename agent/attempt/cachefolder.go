@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"consort/agent/attempt/job"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
@@ -12,14 +13,14 @@ import (
 
 // provideCache replaces the site's cache folder in a Permission by the job's. It returns that folder if it is the
 // owner's own. A code can run without a cache, so a problem is only noted.
-func (a *Attempt) provideCache(site *Permission) (own string) {
+func (a *Attempt) provideCache(site *job.Permission) (own string) {
 	if site.Cache.Path == "" {
 		return ""
 	}
 	path, err := a.openCache(site.Cache)
 	if err != nil {
-		a.logger.Warn("cannot use the cache directory that the policy names", "folder", site.Cache.Path, "error", err)
-		a.notef("site %s cannot use its cache directory, so the code runs with an empty cache", a.rt.Site)
+		a.Logger.Warn("cannot use the cache directory that the policy names", "folder", site.Cache.Path, "error", err)
+		a.Notes.Add("site %s cannot use its cache directory, so the code runs with an empty cache", a.rt.Site)
 		site.Cache = policy.Cache{}
 		return ""
 	}
@@ -33,7 +34,7 @@ func (a *Attempt) provideCache(site *Permission) (own string) {
 
 // openCache prepares the job's cache folder, and returns its path without links.
 func (a *Attempt) openCache(cache policy.Cache) (string, error) {
-	home, err := a.dir.OpenFolder(string(a.dir))
+	home, err := a.Dir.OpenFolder(string(a.Dir))
 	if err != nil {
 		return "", err
 	}
@@ -57,7 +58,7 @@ func (a *Attempt) openCache(cache policy.Cache) (string, error) {
 	}
 
 	// Without its folder, astropy leaves a link to the HOME of one job, and then never uses the cache.
-	name := policy.OwnerFolder(a.lease.Owner)
+	name := policy.OwnerFolder(a.Lease.Owner)
 	for _, dir := range []string{name, filepath.Join(name, "astropy")} {
 		if info, err := root.Lstat(dir); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 			_ = root.Remove(dir) // another attempt may have been faster

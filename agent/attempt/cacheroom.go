@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -13,20 +14,14 @@ import (
 
 // This file tells the input cache how much disk space the jobs need.
 
-// DiskNeed is how many bytes attempts may still write to the work folder.
-type DiskNeed struct {
-	Inputs  int64 // while they are placed
-	Scratch int64 // until the code has ended
-}
-
 // SumDiskNeed returns what some attempts need together. The default scratch space counts only once: most codes that do not
 // name their need use almost none, and a site with many slots could otherwise cache nothing.
-func SumDiskNeed(attempts []*Attempt) (sum DiskNeed) {
+func SumDiskNeed(attempts []*Attempt) (sum job.DiskNeed) {
 	var byDefault int64
 	for _, a := range attempts {
 		need := a.diskNeed()
 		sum.Inputs += need.Inputs
-		if a.lease.Resources.ScratchBytes == definition.DefaultSize {
+		if a.Lease.Resources.ScratchBytes == definition.DefaultSize {
 			byDefault = max(byDefault, need.Scratch)
 		} else {
 			sum.Scratch += need.Scratch
@@ -36,14 +31,14 @@ func SumDiskNeed(attempts []*Attempt) (sum DiskNeed) {
 	return sum
 }
 
-func (a *Attempt) diskNeed() DiskNeed {
+func (a *Attempt) diskNeed() job.DiskNeed {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.queue.ended.IsZero() || isReported(a.entry.Stage) {
-		return DiskNeed{}
+		return job.DiskNeed{}
 	}
-	r := a.lease.Resources
-	return DiskNeed{Inputs: a.placing, Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
+	r := a.Lease.Resources
+	return job.DiskNeed{Inputs: a.placing, Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
 }
 
 // makeRoomForInput adds to the size of the inputs that the attempt is placing, and makes room for those of all attempts.
@@ -53,7 +48,7 @@ func (a *Attempt) makeRoomForInput(bytes int64) {
 	a.mu.Unlock()
 
 	need := a.rt.DiskNeed().Inputs
-	if a.rt.Cache.SharesDisk(a.rt.Dir) {
+	if a.rt.Cache.SharesDisk(a.rt.WorkFolder) {
 		need *= 2 // the cached file, and the job's copy
 	}
 	a.rt.Cache.MakeRoom(need)
@@ -61,7 +56,7 @@ func (a *Attempt) makeRoomForInput(bytes int64) {
 
 // claimInputs keeps the files that are known beforehand in the cache, and returns their size.
 func (a *Attempt) claimInputs(bundle *definition.Bundle) (size int64) {
-	for _, in := range a.lease.Inputs {
+	for _, in := range a.Lease.Inputs {
 		a.rt.Cache.Claim(&a.claim, in.SHA256)
 		size += in.Size
 	}
@@ -77,7 +72,7 @@ func (a *Attempt) claimInputs(bundle *definition.Bundle) (size int64) {
 func (a *Attempt) makeRoomForRun() {
 	a.claim.Prepared()
 	a.rt.Cache.ClearIfShort()
-	a.makeRoomIn(a.rt.Dir, a.rt.DiskNeed().Scratch)
+	a.makeRoomIn(a.rt.WorkFolder, a.rt.DiskNeed().Scratch)
 }
 
 // makeRoomIn makes room for so many bytes in a directory.
@@ -92,7 +87,7 @@ func (a *Attempt) roomInCache(in *input, list filelist.List) *staging.Room {
 	if a.hasLackedRoom() {
 		return &staging.Room{}
 	}
-	if !a.rt.Cache.SharesDisk(a.rt.Dir) {
+	if !a.rt.Cache.SharesDisk(a.rt.WorkFolder) {
 		return a.rt.Cache.RoomForFolder(0, 0)
 	}
 	var size int64
@@ -104,7 +99,7 @@ func (a *Attempt) roomInCache(in *input, list filelist.List) *staging.Room {
 
 // clearCacheAfter empties the cache if a write of the agent has failed for lack of space, and the cache can be the cause.
 func (a *Attempt) clearCacheAfter(err error) {
-	if isDiskFull(err) && (a.rt.Cache.IsOwnError(err) || a.rt.Cache.SharesDisk(a.rt.Dir)) {
+	if job.IsDiskFull(err) && (a.rt.Cache.IsOwnError(err) || a.rt.Cache.SharesDisk(a.rt.WorkFolder)) {
 		a.rt.Cache.Clear(errors.Is(err, unix.EDQUOT))
 	}
 }
@@ -117,15 +112,15 @@ var (
 // clearCacheAfterRun makes room for a repetition if the code has met a full disk or quota. The words about a full disk
 // are not enough, because they can mean another one, such as /tmp of the compute node.
 func (a *Attempt) clearCacheAfterRun(failure error) {
-	if failure == nil || !a.rt.Cache.SharesDisk(a.rt.Dir) {
+	if failure == nil || !a.rt.Cache.SharesDisk(a.rt.WorkFolder) {
 		return
 	}
-	said := append(a.dir.EndOfErrors(), failure.Error()...)
-	writeErr := a.dir.Write(a.dir.OwnFile("room"), make([]byte, 64<<10))
+	said := append(a.Dir.EndOfErrors(), failure.Error()...)
+	writeErr := a.Dir.Write(a.Dir.OwnFile("room"), make([]byte, 64<<10))
 	isQuota := saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT)
-	isFull := isQuota || isDiskFull(writeErr) || saysDiskFull.Match(said) && a.rt.Cache.IsTight()
+	isFull := isQuota || job.IsDiskFull(writeErr) || saysDiskFull.Match(said) && a.rt.Cache.IsTight()
 	if isFull && a.rt.Cache.Clear(isQuota) {
-		a.notef("a disk or quota was full, so the site has emptied its input cache; there may be enough space for " +
+		a.Notes.Add("a disk or quota was full, so the site has emptied its input cache; there may be enough space for " +
 			"the job now")
 	}
 }

@@ -6,28 +6,29 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
 // checkCapabilities returns a Failure if the job needs something that its part of the batch system does not have, or
 // another version of a software. The coordinators know both from the polls, so this is a second check.
-func (a *Attempt) checkCapabilities(d *definition.Definition, p *Permission) error {
+func (a *Attempt) checkCapabilities(d *definition.Definition, p *job.Permission) error {
 	has, class := a.rt.Capabilities(p.Placement), definition.ClassSiteConfig
 	if own := d.OwnSite(); own.AsWritten || own.QOS != "" || own.Partition != "" && has.NodeCores == 0 {
 		return nil // the batch system decides: a QoS can lift limits, and a partition can be hidden
 	}
-	missing := cmp.Or(MissingCapability(d, &a.lease, has), wrongVersion(d, p.Software))
+	missing := cmp.Or(MissingCapability(d, &a.Lease, has), wrongVersion(d, p.Software))
 	if missing == "" {
 		return nil
 	}
 
 	// Kinds change when a node is drained, and old coordinators ignore kinds and limits. Another site may take the job.
 	has.Kinds, has.Limits = nil, siteapi.JobLimits{}
-	if cmp.Or(MissingCapability(d, &a.lease, has), wrongVersion(d, p.Software)) == "" {
+	if cmp.Or(MissingCapability(d, &a.Lease, has), wrongVersion(d, p.Software)) == "" {
 		class = definition.ClassSiteTransient
 	}
-	return failf(class, "site %s cannot run the job: %s", a.rt.Site, missing)
+	return job.Failf(class, "site %s cannot run the job: %s", a.rt.Site, missing)
 }
 
 // wrongVersion returns which software the job needs in another version than the installed one, for people.
@@ -45,7 +46,7 @@ func wrongVersion(d *definition.Definition, installed []siteapi.Software) string
 // checkDefinitionLimits returns a Failure if the lease exceeds the maxima of the definition. The coordinators do not
 // allow this to users. So it protects the site from an attacker who controls a coordinator.
 func (a *Attempt) checkDefinitionLimits(d *definition.Definition) error {
-	r, l := a.lease.Resources, d.Limits
+	r, l := a.Lease.Resources, d.Limits
 	for _, c := range []struct {
 		what      string
 		has, most int64
@@ -58,13 +59,13 @@ func (a *Attempt) checkDefinitionLimits(d *definition.Definition) error {
 		{"bytes of scratch space", r.ScratchBytes, int64(l.Scratch.Max)},
 	} {
 		if c.has > c.most {
-			return failf(definition.ClassSiteConfig, "site %s: the job requests %d %s; the definition allows %d",
+			return job.Failf(definition.ClassSiteConfig, "site %s: the job requests %d %s; the definition allows %d",
 				a.rt.Site, c.has, c.what, c.most)
 		}
 	}
 
 	if limit, most := a.runLimit(), d.Duration.Max.Std(); limit <= 0 || limit > most {
-		return failf(definition.ClassSiteConfig, "site %s: the job's time limit is %v; the definition allows %v",
+		return job.Failf(definition.ClassSiteConfig, "site %s: the job's time limit is %v; the definition allows %v",
 			a.rt.Site, limit, most)
 	}
 	return nil

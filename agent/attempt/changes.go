@@ -30,12 +30,12 @@ func (a *Attempt) noteChanges(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	a.noteListAs(siteapi.NoteDoubt,
+	a.Notes.ListAs(siteapi.NoteDoubt,
 		siteapi.DoubtNotePrefix+"the site's copies of these inputs changed while the job waited or ran, so the "+
 			"data that the code read may not match the recorded SHA-256", slices.Compact(changed), "")
 	if imageErr != nil {
-		a.logger.Warn("a job's container image has changed", "image", a.data.Image.Path, "error", imageErr)
-		a.noteAs(siteapi.NoteDoubt, "the site's copy of the container image has changed, so the image that the "+
+		a.Logger.Warn("a job's container image has changed", "image", a.data.Image.Path, "error", imageErr)
+		a.Notes.AddAs(siteapi.NoteDoubt, "the site's copy of the container image has changed, so the image that the "+
 			"job used may not have been %s",
 			a.data.Image.Digest)
 	}

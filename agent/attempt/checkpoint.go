@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/client"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -102,7 +103,7 @@ func (a *Attempt) readStates(work fs.FS, lines []sentFile) (isWritten bool) {
 
 // sendCheckpoint sends the checkpoint of a part that has ended. An error means that the caller tries again later. If
 // that is of no use, the manifest is empty, and the failure gets the reason.
-func (a *Attempt) sendCheckpoint(ctx context.Context, stop *Failure) (manifest, error) {
+func (a *Attempt) sendCheckpoint(ctx context.Context, stop *job.Failure) (manifest, error) {
 	if !stop.HasCheckpoint {
 		return manifest{}, nil
 	}
@@ -112,7 +113,7 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *Failure) (manifest, 
 		if client.IsIncomplete(err) {
 			a.incompleteTries++
 		}
-		var failure *Failure
+		var failure *job.Failure
 		if ctx.Err() != nil || client.IsStale(err) || !errors.As(err, &failure) && !isLastingRefusal(err) {
 			return sent, err
 		}
@@ -125,8 +126,8 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *Failure) (manifest, 
 	return manifest{}, nil
 }
 
-func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *Failure) (manifest, error) {
-	bundle, err := a.loadDefinition(ctx)
+func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *job.Failure) (manifest, error) {
+	bundle, err := a.Definition(ctx)
 	if err != nil {
 		return manifest{}, err
 	}
@@ -135,7 +136,7 @@ func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *Failure) (manifes
 	}
 	files, _, err := a.findCheckpoint(bundle.Definition)
 	if err != nil {
-		return manifest{}, failf(definition.ClassLost, "%v", err)
+		return manifest{}, job.Failf(definition.ClassLost, "%v", err)
 	}
 	if files, err = a.sendAndKeep(ctx, files); err != nil { // the next part may run here
 		return manifest{}, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/retry"
 )
@@ -30,14 +31,14 @@ func (a *Attempt) endWithoutContact() (again time.Duration, err error) {
 }
 
 func (a *Attempt) silenceLimit() time.Duration {
-	return time.Duration(a.lease.SilenceSeconds) * time.Second
+	return time.Duration(a.Lease.SilenceSeconds) * time.Second
 }
 
 // cancelWithoutContact saves why the job ends, and cancels it.
 func (a *Attempt) cancelWithoutContact() error {
 	if limit := a.silenceLimit(); a.endedByAgent() == nil {
-		a.logger.Warn("cancelling the job, because the coordinators have been unreachable for too long", "limit", limit)
-		failure := failf(definition.ClassLost,
+		a.Logger.Warn("cancelling the job, because the coordinators have been unreachable for too long", "limit", limit)
+		failure := job.Failf(definition.ClassLost,
 			"site %s stopped the job because it had no contact with the coordinators for %s", a.rt.Site, limit)
 		if err := a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) { d.EndedByAgent = failure }); err != nil {
 			return err
@@ -69,7 +70,7 @@ func (a *Attempt) whileInContact(ctx context.Context) (_ context.Context, stop f
 }
 
 // endedByAgent returns why the agent cancelled the job, or nil.
-func (a *Attempt) endedByAgent() *Failure {
+func (a *Attempt) endedByAgent() *job.Failure {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.data.EndedByAgent

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -22,7 +23,7 @@ func (a *Attempt) credentialOf(ctx context.Context, in *input) (*siteapi.Credent
 	c, err := a.rt.Client.Credential(ctx, a.Ref(), in.Credential)
 	switch {
 	case client.IsFinal(err) && !client.IsStale(err):
-		return nil, failf(definition.ClassTransfer,
+		return nil, job.Failf(definition.ClassTransfer,
 			"the coordinators refused to send the credential %s to site %s: %v", in.Credential, a.rt.Site, err)
 	case err != nil:
 		return nil, err
@@ -39,7 +40,7 @@ func (f *fetcher) linkedSource(ctx context.Context, answer source, link string) 
 	c, err := f.rt.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutAccess(link))
 	switch {
 	case client.IsFinal(err) && !client.IsStale(err):
-		return s, failInputf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)
+		return s, job.FailInputf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)
 	case err != nil:
 		return s, err
 	case c.Name != "":
@@ -63,7 +64,7 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 	}
 	addSecrets(&f.secrets, c)
 	addSecrets(&f.logins, c)
-	held := failInputf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem)
+	held := job.FailInputf(definition.ClassCredential, "input %s: %s", f.in.Name, c.Problem)
 	why, _, _ := strings.Cut(c.Problem, ";") // advice follows
 	if c.Problem == "" {
 		f.noteLinkedLogin(s)
@@ -78,11 +79,11 @@ func (f *fetcher) getWithLogin(ctx context.Context, s source) (got fetched, err 
 
 	s.credential, s.afterLogin = nil, false
 	public, err := f.get(ctx, s)
-	if failure, ok := errors.AsType[*Failure](err); mayLackLogin(err) ||
+	if failure, ok := errors.AsType[*job.Failure](err); mayLackLogin(err) ||
 		ok && s.isLastTry && failure.Class == definition.ClassTransfer {
 		return got, held
 	} else if err == nil {
-		f.noteAs(siteapi.NoteInput,
+		f.Notes.AddAs(siteapi.NoteInput,
 			"input %s was downloaded without the credential %s, so any rows or files that need a login are missing: %s",
 			f.in.Name, c.Name, why)
 	}
@@ -96,7 +97,7 @@ func (f *fetcher) noteLinkedLogin(s source) {
 		if c.RequesterPays {
 			cost = ", whose account is charged for the download"
 		}
-		f.noteAs(siteapi.NoteInput,
+		f.Notes.AddAs(siteapi.NoteInput,
 			"input %s: its DataLink response links to a URL that uses the credential %s%s", f.in.Name, c.Name, cost)
 	}
 }
@@ -104,14 +105,14 @@ func (f *fetcher) noteLinkedLogin(s source) {
 // mayLackLogin reports whether a download may have failed for lack of a login. Archives also say that by 404, by a fault
 // in a DataLink answer, or by a redirect to a page.
 func mayLackLogin(err error) bool {
-	failure, ok := errors.AsType[*Failure](err)
+	failure, ok := errors.AsType[*job.Failure](err)
 	return ok && !errors.Is(err, staging.ErrTooLarge) && (failure.Class == definition.ClassUser ||
 		failure.Class == definition.ClassCredential || errors.Is(err, staging.ErrNotAllowed))
 }
 
 // credentialFailure returns the Failure of an input whose server has not accepted the credential. The advice is first,
 // because the end of a long message is cut.
-func credentialFailure(name string, err error) *Failure {
+func credentialFailure(name string, err error) *job.Failure {
 	advice := "the credential %s may have expired, or may not have the needed permission. Renew it on your " +
 		"account page, or with consort credential renew %[1]s; %v"
 	if errors.Is(err, staging.ErrNotExpired) {
@@ -120,7 +121,7 @@ func credentialFailure(name string, err error) *Failure {
 		advice = "the archive redirects to a login form on another host, which a site cannot fill in. Check the " +
 			"kind and the header of the credential %s; if it has worked before, it needs a new secret; %v"
 	}
-	return failf(definition.ClassCredential, advice, name, err)
+	return job.Failf(definition.ClassCredential, advice, name, err)
 }
 
 // errOtherLogin is the cause of a login page at another host than that of the file.

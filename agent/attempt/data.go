@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
 	"consort/agent/policy"
 	"consort/agent/staging"
@@ -31,7 +32,7 @@ func (a *Attempt) openData(in *input) (f *os.File, folder string, err error) {
 		}
 	}
 
-	a.logger.Warn("cannot use a file in a data directory", "folder", path, "name", name, "error", err)
+	a.Logger.Warn("cannot use a file in a data directory", "folder", path, "name", name, "error", err)
 	if u, err := siteapi.ParseURL(in.URL); err == nil && siteapi.URLAllowed(in.permission.URLs, u) {
 		return nil, "", nil
 	}
@@ -40,7 +41,7 @@ func (a *Attempt) openData(in *input) (f *os.File, folder string, err error) {
 		problem = "has no local copy of"
 	}
 	// Another site may have the file, or may fetch it.
-	return nil, "", failInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and is not allowed to "+
+	return nil, "", job.FailInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and is not allowed to "+
 		"download it",
 		in.Name, a.rt.Site, problem, prov.PublicURL(in.URL))
 }
@@ -49,10 +50,10 @@ func (a *Attempt) openData(in *input) (f *os.File, folder string, err error) {
 func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder string) error {
 	info, err := f.Stat()
 	if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	if most := int64(in.def.MaxSize); most > 0 && info.Size() > most {
-		return failInputf(definition.ClassUser, "input %s: the file has %d bytes; the limit is %d", in.Name, info.Size(), most)
+		return job.FailInputf(definition.ClassUser, "input %s: the file has %d bytes; the limit is %d", in.Name, info.Size(), most)
 	}
 
 	in.transfer.SHA256, in.transfer.Bytes, err = a.rt.Cache.HashData(ctx, f)
@@ -69,14 +70,14 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 		err = a.copyInput(in, func(dst *os.File) error { return staging.CopyVerified(ctx, dst, f, in.transfer.SHA256) })
 	default:
 		in.dataFolder, in.dataFile = folder, f.Name()
-		err = jobfile.Link(string(a.dir), in.path, f.Name())
+		err = jobfile.Link(string(a.Dir), in.path, f.Name())
 	}
 	return placeFailure(ctx, in, err)
 }
 
 // readOnlyFolders returns the folders that a sandbox protects: the linked ones, and all others of the policy. A path
 // of the policy that has links is returned too, so that no job can replace these links.
-func (a *Attempt) readOnlyFolders(linked []string, site *Permission) []string {
+func (a *Attempt) readOnlyFolders(linked []string, site *job.Permission) []string {
 	if !a.rt.Sandboxed {
 		return linked
 	}
@@ -118,12 +119,12 @@ func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 			continue
 		}
 		room -= m.Size
-		f, _, err := a.dir.Open(filepath.Join(a.work(), m.localPath()))
+		f, _, err := a.Dir.Open(filepath.Join(a.work(), m.localPath()))
 		if err == nil {
 			err = errors.Join(a.rt.Cache.Keep(ctx, m.SHA256, m.Size, f), f.Close())
 		}
 		if err != nil {
-			a.logger.Info("cannot keep the outputs in the cache; a later job that needs them must download them", "error", err)
+			a.Logger.Info("cannot keep the outputs in the cache; a later job that needs them must download them", "error", err)
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -36,7 +37,7 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 	if err != nil || links == nil {
 		return nil, placeFailure(ctx, in, err)
 	}
-	bundle, err := f.loadDefinition(ctx)
+	bundle, err := f.Definition(ctx)
 	if err != nil || readsDataLink(in.def) {
 		return nil, err
 	}
@@ -45,7 +46,7 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 	switch {
 	case bundle.Definition.Format < 2: // a published definition may be one that reads such tables
 		if len(links.Files) > 0 {
-			f.noteAs(siteapi.NoteInput,
+			f.Notes.AddAs(siteapi.NoteInput,
 				"input %s is a DataLink response, not the file itself; only definitions with format = 2 follow "+
 					"such links, and this code's definition has an older format. If you wanted the file, use %.300s",
 				in.Name, f.shown(links.Files[0]))
@@ -55,10 +56,10 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 	case links.IsTransient:
 		return nil, fmt.Errorf("%w: %s", errTransientFault, links.Gap)
 	case len(links.Files) > 0 && !in.def.Multiplicity.Many():
-		f.noteAs(siteapi.NoteInput,
+		f.Notes.AddAs(siteapi.NoteInput,
 			"input %s: the DataLink response links to a file, but %s", in.Name, f.secrets.Remove(links.Gap))
 	default:
-		return nil, failInputf(definition.ClassUser, "input %s: %s is a DataLink response, but %s",
+		return nil, job.FailInputf(definition.ClassUser, "input %s: %s is a DataLink response, but %s",
 			in.Name, prov.PublicURL(address), links.Gap)
 	}
 	return links.Files, nil
@@ -67,7 +68,7 @@ func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Downl
 // followLinks fetches and places the files of a DataLink answer.
 func (f *fetcher) followLinks(ctx context.Context, answer source, links []string) error {
 	if answer.depth == maxDataLinks {
-		return failInputf(definition.ClassUser,
+		return job.FailInputf(definition.ClassUser,
 			"input %s: more than %d DataLink responses in a row link to another DataLink response", f.in.Name, maxDataLinks)
 	}
 	if err := checkLinkedFiles(f.in.def, len(f.files)+len(links)); err != nil {
@@ -77,7 +78,7 @@ func (f *fetcher) followLinks(ctx context.Context, answer source, links []string
 	for i := range links {
 		s, got, err := f.getLink(ctx, answer, links, i)
 		if !f.isSeveral {
-			f.noteAs(siteapi.NoteInput, "input %s is the main file (#this) of a DataLink response: %.300s", f.in.Name, f.shown(links[i]))
+			f.Notes.AddAs(siteapi.NoteInput, "input %s is the main file (#this) of a DataLink response: %.300s", f.in.Name, f.shown(links[i]))
 		}
 		if err == nil {
 			err = f.place(ctx, s, got)
@@ -128,7 +129,7 @@ func checkLinkedFiles(def *definition.Input, files int) error {
 		most = filelist.MaxFiles
 	}
 	if files > most {
-		return failInputf(definition.ClassUser,
+		return job.FailInputf(definition.ClassUser,
 			"input %s: a DataLink response lists several main files (#this). With these, the input would have %d "+
 				"files, but it accepts at most %d; give the access_url of each file that you want", def.Name, files, most)
 	}
@@ -153,7 +154,7 @@ func checkFileCounts(all []*input) error {
 func (f *fetcher) nextFile(got staging.Download) (*input, error) {
 	in := f.in
 	if in.transfer.Bytes += got.Size; in.transfer.Bytes > in.permission.MaxInput {
-		return nil, failInputf(definition.ClassSiteConfig,
+		return nil, job.FailInputf(definition.ClassSiteConfig,
 			"input %s: the files in its DataLink response are too large in total; the limit is %d bytes", in.Name, in.permission.MaxInput)
 	}
 	file, name := *in, baseName(got.Name, in.Name)
@@ -174,11 +175,11 @@ func (f *fetcher) recordFiles() error {
 	}
 	list, err := filelist.New(f.files)
 	if err != nil {
-		return failInputf(definition.ClassUser, "input %s: the files in its DataLink response: %v", f.in.Name, err)
+		return job.FailInputf(definition.ClassUser, "input %s: the files in its DataLink response: %v", f.in.Name, err)
 	}
 	f.in.transfer.SHA256, f.in.transfer.Files, f.in.transfer.End = list.Hash(), int64(len(list)), now()
 	about := fmt.Sprintf("input %s consists of the %d main files (#this) of a DataLink response", f.in.Name, len(list))
-	f.noteListAs(siteapi.NoteInput, about, names, "")
+	f.Notes.ListAs(siteapi.NoteInput, about, names, "")
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/retry"
@@ -35,8 +36,6 @@ func (s shortage) pause() time.Duration { return time.Second / 16 << min(2*s.tri
 // hasLackedRoom reports whether the disk may have room for one copy of the inputs, but not for two.
 func (a *Attempt) hasLackedRoom() bool { return a.shortage.tries > 0 }
 
-func isDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
-
 // WaitsForDisk reports whether the attempt has found a disk too full for any job. That can be a quota or a limit on the
 // number of files, which the free space of the disk does not show.
 func (a *Attempt) WaitsForDisk() bool {
@@ -56,11 +55,11 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	stopReport := a.reportIfSlow(ctx, "staging", doingStaging)
 	prepared, err := a.prepare(ctx)
 	stopReport()
-	if !isDiskFull(err) {
+	if !job.IsDiskFull(err) {
 		return prepared, err
 	}
 
-	a.logger.Warn("the disk is full; trying again", "error", err)
+	a.Logger.Warn("the disk is full; trying again", "error", err)
 	a.clearCacheAfter(err)
 	select {
 	case <-a.confirmed:
@@ -75,7 +74,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	defer a.setWaitsForDisk(false)
 
 	var pause retry.Backoff
-	for begun := time.Now(); isDiskFull(err) && time.Since(begun) < maxDiskWait && a.mayEverFit(); {
+	for begun := time.Now(); job.IsDiskFull(err) && time.Since(begun) < maxDiskWait && a.mayEverFit(); {
 		a.setWaitsForDisk(!a.hasLackedRoom() || a.lacksRoomForUsualJob())
 		if retry.Sleep(ctx, max(pause.Next(), a.shortage.pause())) != nil {
 			return nil, context.Cause(ctx)
@@ -86,32 +85,32 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 		a.clearCacheAfter(err)
 	}
 
-	if _, isFailure := errors.AsType[*Failure](err); isDiskFull(err) && !isFailure {
-		err = preparationFailure(err)
+	if _, isFailure := errors.AsType[*job.Failure](err); job.IsDiskFull(err) && !isFailure {
+		err = job.PreparationFailure(err)
 	}
 	return prepared, err
 }
 
 func (a *Attempt) lacksRoomForUsualJob() bool {
-	return isDiskFull(jobfile.TryAllocate(a.rt.Dir, min(a.shortage.bytes, usualInputs)))
+	return job.IsDiskFull(jobfile.TryAllocate(a.rt.WorkFolder, min(a.shortage.bytes, usualInputs)))
 }
 
 // mayEverFit is false if the inputs are larger than the disk.
 func (a *Attempt) mayEverFit() bool {
 	var disk unix.Statfs_t
-	return unix.Statfs(a.rt.Dir, &disk) != nil || disk.Blocks == 0 || a.shortage.bytes < int64(disk.Blocks)*disk.Bsize
+	return unix.Statfs(a.rt.WorkFolder, &disk) != nil || disk.Blocks == 0 || a.shortage.bytes < int64(disk.Blocks)*disk.Bsize
 }
 
 // placeInputsOnDisk calls placeInputs after it has made room. If the disk is full all the same, the attempt frees what it
 // has written, so that attempts do not block each other.
 func (a *Attempt) placeInputsOnDisk(
-	ctx context.Context, bundle *definition.Bundle, permission Permission,
+	ctx context.Context, bundle *definition.Bundle, permission job.Permission,
 ) (*placedInputs, error) {
 	size := a.claimInputs(bundle)
 	if a.hasLackedRoom() {
 		defer a.rt.takeRetryTurn(ctx)()
-		if err := jobfile.TryAllocate(a.rt.Dir, a.shortage.bytes+a.rt.DiskNeed().Inputs); isDiskFull(err) {
-			return nil, preparationFailure(err) // the download would be in vain
+		if err := jobfile.TryAllocate(a.rt.WorkFolder, a.shortage.bytes+a.rt.DiskNeed().Inputs); job.IsDiskFull(err) {
+			return nil, job.PreparationFailure(err) // the download would be in vain
 		}
 	}
 	a.makeRoomForInput(size)
@@ -121,9 +120,9 @@ func (a *Attempt) placeInputsOnDisk(
 	size = a.placing
 	a.placing = 0
 	a.mu.Unlock()
-	if isDiskFull(err) {
+	if job.IsDiskFull(err) {
 		a.shortage = shortage{bytes: size, tries: a.shortage.tries + 1}
-		_ = jobfile.RemoveAll(string(a.dir), a.dir.Work()) // the next try does that too
+		_ = jobfile.RemoveAll(string(a.Dir), a.Dir.Work()) // the next try does that too
 	}
 	return placed, err
 }
@@ -132,12 +131,12 @@ func (a *Attempt) placeInputsOnDisk(
 // can wait for an archive for hours.
 func (rt *Runtime) takeRetryTurn(ctx context.Context) (end func()) {
 	const longestTurn = 10 * time.Second
-	for !rt.retryTurn.TryLock() {
+	for !rt.RetryTurn.TryLock() {
 		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return func() {}
 		}
 	}
-	end = sync.OnceFunc(rt.retryTurn.Unlock)
+	end = sync.OnceFunc(rt.RetryTurn.Unlock)
 	time.AfterFunc(longestTurn, end)
 	return end
 }

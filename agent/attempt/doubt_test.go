@@ -25,9 +25,9 @@ func TestEndInDoubt(t *testing.T) {
 	} {
 		a := newAttempt(t)
 		markStarted(t, a)
-		write(t, a.dir.MetaFile("unanswered"), "")
-		write(t, a.dir.MetaFile("usage"), c.usage)
-		write(t, filepath.Join(a.dir.Work(), c.file), "saved")
+		write(t, a.Dir.MetaFile("unanswered"), "")
+		write(t, a.Dir.MetaFile("usage"), c.usage)
+		write(t, filepath.Join(a.Dir.Work(), c.file), "saved")
 
 		err := a.failureOf(batch.Record{Ended: true, Cause: batch.Exited}, d)
 		isNoted := strings.Contains(strings.Join(a.facts().Notes, ""), "squeue failed")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -22,7 +23,7 @@ type fetchLimits struct {
 	declared bool // MaxBytes comes from the definition, not from the site's policy
 }
 
-func fetchLimitsOf(def *definition.Input, permission *Permission) fetchLimits {
+func fetchLimitsOf(def *definition.Input, permission *job.Permission) fetchLimits {
 	l := fetchLimits{Rules: staging.Rules{URLs: permission.URLs, MaxBytes: permission.MaxInput}}
 	if most := int64(def.MaxSize); most > 0 && most <= l.MaxBytes {
 		l.MaxBytes, l.declared = most, true
@@ -74,7 +75,7 @@ func (a *Attempt) download(ctx context.Context, in *input) error {
 	if err == nil && f.isSeveral {
 		err = f.recordFiles()
 	}
-	if failure, ok := errors.AsType[*Failure](err); ok {
+	if failure, ok := errors.AsType[*job.Failure](err); ok {
 		redacted := *failure // other inputs may have the same error
 		redacted.Message, err = f.secrets.Remove(failure.Message), &redacted
 	}
@@ -87,7 +88,7 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 		return f.followLinks(ctx, s, got.links)
 	}
 	if got.Size == 0 {
-		f.noteAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
+		f.Notes.AddAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
 	}
 	f.rt.Cache.Claim(&f.claim, got.SHA256)
 	f.makeRoomForInput(got.Size)
@@ -114,7 +115,7 @@ const roomForLinks = 1 << 20
 // get fetches one URL into the cache, and finds out what it is.
 func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	limits := fetchLimitsOf(f.in.def, f.in.permission)
-	limits.Credential, limits.Owner, limits.AfterLogin, limits.Via = s.credential, f.lease.Owner, s.afterLogin, s.via
+	limits.Credential, limits.Owner, limits.AfterLogin, limits.Via = s.credential, f.Lease.Owner, s.afterLogin, s.via
 	most := limits.MaxBytes
 	limits.MaxBytes = min(max(most, roomForLinks), f.in.permission.MaxInput)
 	var linksErr error
@@ -144,10 +145,10 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 		return got, context.Cause(ctx)
 	case errors.Is(err, staging.ErrDisk), errors.Is(err, staging.ErrNotCached):
 		f.makeRoomForInput(2 * got.Size) // both copies need at least what has arrived
-		return got, preparationFailure(err)
+		return got, job.PreparationFailure(err)
 	case err != nil:
-		failure := failInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)
-		failure.cause = err
+		failure := job.FailInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)
+		failure.Cause = err
 		return got, failure
 	case linksErr != nil || got.links != nil:
 		return got, linksErr
@@ -209,7 +210,7 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 			return fmt.Errorf("%w, and asks the site to wait for %v; a site waits at most an hour", err, asked)
 		}
 
-		a.logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)
+		a.Logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)
 		observe(retry.Expected(fmt.Sprintf("waits for input %s, and tries again until %s UTC: %v",
 			input, end.UTC().Format("15:04"), err)))
 		if err := retry.Sleep(ctx, max(min(pause.Next(), left), asked)); err != nil {

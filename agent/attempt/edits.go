@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"consort/agent/attempt/job"
 	"consort/agent/inplace"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -46,20 +47,20 @@ func (a *Attempt) waitingInPlace() map[string]string {
 func (a *Attempt) putEdits(ctx context.Context, d *definition.Definition, files script.Folder) error {
 	modes, err := a.editModes(d.OwnSite().InPlace.Private)
 	if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 
-	to := &inplace.Folder{Dir: filepath.Clean(a.startDir(d)), Job: a.lease.Job, Modes: modes}
+	to := &inplace.Folder{Dir: filepath.Clean(a.startDir(d)), Job: a.Lease.Job, Modes: modes}
 	backups, err := to.PutEdits(ctx, a.work(), files, d.OwnSite().InPlace.Private)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if err != nil {
-		return failf(definition.ClassUser, "the job did not start, because a file given with --with cannot be "+
+		return job.Failf(definition.ClassUser, "the job did not start, because a file given with --with cannot be "+
 			"written: %v", err)
 	}
 	if _, err := os.Stat(backups); err == nil {
-		a.notef("the files given with --with replaced existing files; the previous versions are in %s", backups)
+		a.Notes.Add("the files given with --with replaced existing files; the previous versions are in %s", backups)
 	}
 	return nil
 }
@@ -96,6 +97,6 @@ func (a *Attempt) noteChangedEdits(ctx context.Context, d *definition.Definition
 			changed = append(changed, strconv.Quote(path))
 		}
 	}
-	a.noteList("these files given with --with were changed at the site, so the job may not have read the versions "+
+	a.Notes.List("these files given with --with were changed at the site, so the job may not have read the versions "+
 		"that you uploaded", changed, "")
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/policy"
 	"consort/shared/definition"
@@ -19,32 +20,32 @@ import (
 // defaultVariables returns the table of variables in docs/reference/definition-toml.md, except those that the wrapper and the
 // batch system set, and PYTHONHASHSEED. A variable with an empty value is not set.
 func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSecrets bool) map[string]string {
-	cores := strconv.Itoa(a.lease.Resources.NodeCores()) // without a launcher, the code has all cores of its node
+	cores := strconv.Itoa(a.Lease.Resources.NodeCores()) // without a launcher, the code has all cores of its node
 	if d.Run.Launcher != "" || d.Script != nil {         // a script starts its tasks itself
-		cores = strconv.Itoa(max(1, a.lease.Resources.Cores))
+		cores = strconv.Itoa(max(1, a.Lease.Resources.Cores))
 	}
 	var threads, inputs, secrets string
 	if d.Format >= 2 {
-		threads, inputs = cores, a.dir.MetaFile(jobdir.InputsFile)
+		threads, inputs = cores, a.Dir.MetaFile(jobdir.InputsFile)
 	}
 	if hasSecrets {
-		secrets = a.dir.MetaFile(jobdir.SecretsFile)
+		secrets = a.Dir.MetaFile(jobdir.SecretsFile)
 	}
 
 	return map[string]string{
-		"CONSORT_PARAMS":     a.dir.MetaFile(jobdir.ParamsFile),
+		"CONSORT_PARAMS":     a.Dir.MetaFile(jobdir.ParamsFile),
 		"CONSORT_INPUTS":     inputs,
 		"CONSORT_SECRETS":    secrets,
-		"CONSORT_ERROR_FILE": a.dir.MetaFile(jobdir.ErrorFile),
+		"CONSORT_ERROR_FILE": a.Dir.MetaFile(jobdir.ErrorFile),
 		"CONSORT_CORES":      cores,
-		"CONSORT_MEMORY_MB":  strconv.FormatInt(a.lease.Resources.MemoryBytes>>20, 10),
+		"CONSORT_MEMORY_MB":  strconv.FormatInt(a.Lease.Resources.MemoryBytes>>20, 10),
 
-		"CONSORT_PROGRESS_FILE": a.dir.MetaFile(jobdir.ProgressFile),
+		"CONSORT_PROGRESS_FILE": a.Dir.MetaFile(jobdir.ProgressFile),
 
 		"PATH":              policy.DefaultPath,
-		"HOME":              a.dir.Home(),
-		"PWD":               a.dir.Work(),
-		"TMPDIR":            a.dir.Tmp(), // the wrapper makes it short
+		"HOME":              a.Dir.Home(),
+		"PWD":               a.Dir.Work(),
+		"TMPDIR":            a.Dir.Tmp(), // the wrapper makes it short
 		"XDG_CACHE_HOME":    cache,
 		"USER":              accountName(),
 		"LOGNAME":           accountName(),
@@ -52,7 +53,7 @@ func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSe
 		"LANG":              "C.UTF-8",
 		"LC_ALL":            "C.UTF-8",
 		"TZ":                "UTC",
-		"SOURCE_DATE_EPOCH": strconv.FormatInt(a.jobForCode(d).Created.Unix(), 10),
+		"SOURCE_DATE_EPOCH": strconv.FormatInt(a.ForCode(d).Created.Unix(), 10),
 		"PYTHONUNBUFFERED":  "1",
 
 		// OpenBLAS, MKL and BLIS follow OMP_NUM_THREADS. Their own variables would defeat a code that changes it.
@@ -77,11 +78,11 @@ var accountName = sync.OnceValue(func() string {
 // environment returns all environment variables of the code. Those of the site replace the defaults, and those of the
 // definition replace both. Neither can have CONSORT_*, and users of a published code cannot set any.
 func (a *Attempt) environment(
-	d *definition.Definition, given definition.ArgvContext, site *Permission, secrets bool,
+	d *definition.Definition, given definition.ArgvContext, site *job.Permission, secrets bool,
 ) ([]string, error) {
 	own, err := d.Environment(given)
 	if err != nil {
-		return nil, failf(definition.ClassDefinition, "%v", err)
+		return nil, job.Failf(definition.ClassDefinition, "%v", err)
 	}
 
 	env := a.defaultVariables(d, site.Cache.Path, secrets)
@@ -94,7 +95,7 @@ func (a *Attempt) environment(
 	if d.OwnSite().InPlace != nil {
 		env["CONSORT_VALUES"] = filepath.Join(a.work(), valuesFile)
 	}
-	if job := a.jobForCode(d); job.HadDefaultSeed {
+	if job := a.ForCode(d); job.HadDefaultSeed {
 		env[definition.HashSeedVariable] = job.HashSeed()
 	}
 	for _, v := range own {
@@ -110,16 +111,4 @@ func (a *Attempt) environment(
 		list = append(list, name+"="+env[name])
 	}
 	return list, nil
-}
-
-// jobForCode returns the job of the lease, or the job that it reproduces.
-func (a *Attempt) jobForCode(d *definition.Definition) definition.Original {
-	for _, p := range a.lease.Parameters {
-		if d.Reproduction != nil && p.Name == definition.OriginalParameter {
-			if original, ok := definition.ParseOriginal(strings.Join(p.Values, "")); ok {
-				return original
-			}
-		}
-	}
-	return definition.Original{Job: a.lease.Job, Created: a.lease.Created, Label: a.lease.Label}
 }

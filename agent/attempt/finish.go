@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -128,7 +129,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 			outcome = outcomeStopped
 			incomplete.isCheckpoint = true
 		}
-	} else if !slices.Contains(a.lease.RetryClasses, failure.Class) { // otherwise another attempt follows
+	} else if !slices.Contains(a.Lease.RetryClasses, failure.Class) { // otherwise another attempt follows
 		incomplete, err = a.sendIncompleteOutputs(ctx)
 	}
 	if err != nil {
@@ -155,7 +156,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	return message, err
 }
 
-func (a *Attempt) failure() *Failure {
+func (a *Attempt) failure() *job.Failure {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.data.Failure
@@ -175,7 +176,7 @@ func (a *Attempt) forget(ctx context.Context) error {
 		return err
 	}
 	a.forgetParts(a.stage() == journal.Committed)
-	if err := a.rt.Journal.Delete(a.lease.Job, a.lease.Epoch); err != nil {
+	if err := a.rt.Journal.Delete(a.Lease.Job, a.Lease.Epoch); err != nil {
 		return err
 	}
 	return errForgotten
@@ -221,7 +222,7 @@ func (a *Attempt) awaitForget(ctx context.Context) error {
 
 // reportEndAgain returns to the stage before the last message.
 func (a *Attempt) reportEndAgain() error {
-	a.logger.Warn("the coordinators have no record that the attempt ended; the agent reports its end again")
+	a.Logger.Warn("the coordinators have no record that the attempt ended; the agent reports its end again")
 	stage := journal.Cancelling
 	switch {
 	case a.stage() == journal.Committed:

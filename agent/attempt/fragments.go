@@ -123,11 +123,11 @@ func (a *Attempt) signFragment(outcome, manifestHash string, facts siteapi.Facts
 	facts.Files = signedFiles(facts.Files)
 	facts.NoteCodes = nil
 	p := siteapi.FragmentPayload{
-		Site: a.rt.Site, ClusterID: a.rt.ClusterID, Job: a.lease.Job, Epoch: a.lease.Epoch,
-		Digest: a.lease.Definition.Digest, Outcome: outcome, Argv: a.shortArgv(), ManifestHash: manifestHash, Facts: facts,
-		Time: now(), Request: a.lease.RequestHash(),
+		Site: a.rt.Site, ClusterID: a.rt.ClusterID, Job: a.Lease.Job, Epoch: a.Lease.Epoch,
+		Digest: a.Lease.Definition.Digest, Outcome: outcome, Argv: a.shortArgv(), ManifestHash: manifestHash, Facts: facts,
+		Time: now(), Request: a.Lease.RequestHash(),
 	}
-	for _, in := range a.lease.Inputs {
+	for _, in := range a.Lease.Inputs {
 		if in.URL != "" { // its hash is in the facts
 			continue
 		}

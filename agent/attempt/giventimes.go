@@ -23,7 +23,7 @@ const givenGap = time.Millisecond
 // It is just before now, by the clock of the file system: a code may compare an input with a file in a lasting cache.
 // In a later part it is just before the oldest file of the checkpoint, as it was when the code wrote that file.
 func (a *Attempt) chooseInputTime() (time.Time, error) {
-	wrapper, err := os.Lstat(a.dir.MetaFile(batch.WrapperFile))
+	wrapper, err := os.Lstat(a.Dir.MetaFile(batch.WrapperFile))
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -31,7 +31,7 @@ func (a *Attempt) chooseInputTime() (time.Time, error) {
 	if a.hasSavedStates() {
 		restored = oldest
 	}
-	beforeJob := a.lease.Created.Add(-24 * time.Hour) // the code has copied such a time; no clock is that wrong
+	beforeJob := a.Lease.Created.Add(-24 * time.Hour) // the code has copied such a time; no clock is that wrong
 	for _, saved := range a.restoredTimes(restored) {
 		if saved.Before(oldest) && saved.After(beforeJob) {
 			oldest = saved
@@ -66,7 +66,7 @@ func (a *Attempt) dateGivenFiles(
 	if previous != nil {
 		inputTime = previous.InputTime
 	}
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
 		return inputTime, err
 	}

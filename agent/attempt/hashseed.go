@@ -17,7 +17,7 @@ const hashSeedFile = "hashseed"
 
 // hashSeedCommands returns the shell commands that set and record the seed, after modules and inside the container.
 func (a *Attempt) hashSeedCommands(d *definition.Definition) string {
-	return `export PYTHONHASHSEED="${PYTHONHASHSEED-` + a.jobForCode(d).HashSeed() + `}"; ` +
+	return `export PYTHONHASHSEED="${PYTHONHASHSEED-` + a.ForCode(d).HashSeed() + `}"; ` +
 		`echo "$PYTHONHASHSEED" 2>/dev/null >../meta/` + hashSeedFile + `; `
 }
 
@@ -25,7 +25,7 @@ func (a *Attempt) hashSeedCommands(d *definition.Definition) string {
 func (a *Attempt) setHashSeed(p *batch.Program, d *definition.Definition) {
 	const prefix = definition.HashSeedVariable + "="
 
-	seed := a.jobForCode(d).HashSeed()
+	seed := a.ForCode(d).HashSeed()
 	if i := slices.IndexFunc(p.Env, func(v string) bool { return strings.HasPrefix(v, prefix) }); i >= 0 {
 		seed = strings.TrimPrefix(p.Env[i], prefix)
 	} else {
@@ -49,7 +49,7 @@ func (a *Attempt) hashSeed() string {
 	line := a.data.SeedLine
 	a.mu.Unlock()
 	if line == "" {
-		line = string(a.dir.ReadStart(hashSeedFile, maxLine))
+		line = string(a.Dir.ReadStart(hashSeedFile, maxLine))
 	}
 
 	line, isWhole := strings.CutSuffix(line, "\n")

@@ -12,11 +12,11 @@ import (
 func TestHashSeedAfterLaunch(t *testing.T) {
 	a := newAttempt(t)
 	d := new(definition.Definition)
-	if err := os.MkdirAll(a.dir.Meta(), 0o700); err != nil {
+	if err := os.MkdirAll(a.Dir.Meta(), 0o700); err != nil {
 		t.Fatal(err)
 	}
 
-	byDefault := a.jobForCode(d).HashSeed()
+	byDefault := a.ForCode(d).HashSeed()
 	for variable, want := range map[string][2]string{
 		"OTHER=1":            {byDefault + "\n", byDefault},
 		"PYTHONHASHSEED=0":   {"0\n", "0"},
@@ -24,7 +24,7 @@ func TestHashSeedAfterLaunch(t *testing.T) {
 		"PYTHONHASHSEED=abc": {"abc\n", ""},
 	} {
 		cmd := exec.Command("/bin/sh", "-c", a.hashSeedCommands(d)+"printenv PYTHONHASHSEED")
-		cmd.Dir = a.dir.Meta()
+		cmd.Dir = a.Dir.Meta()
 		cmd.Env = []string{variable}
 
 		seen, err := cmd.Output()

@@ -24,7 +24,7 @@ func isHomeArchive(f sentFile) bool { return f.Output == "" && f.Path == siteapi
 
 // withHomeArchive adds the archive to the outputs, if the script has saved anything. A problem does not fail the job.
 func (a *Attempt) withHomeArchive(ctx context.Context, outputs []sentFile) []sentFile {
-	home, err := a.dir.OpenFolder(a.dir.Home())
+	home, err := a.Dir.OpenFolder(a.Dir.Home())
 	if err != nil { // the script has removed it
 		return outputs
 	}
@@ -59,7 +59,7 @@ func (a *Attempt) noteLostHome(ctx context.Context, err error) {
 		err = withPath.Err
 	}
 	a.leaveBehind()
-	a.notef("the files that the script has saved in its temporary home directory are not stored: %v", err)
+	a.Notes.Add("the files that the script has saved in its temporary home directory are not stored: %v", err)
 }
 
 // savedFiles returns the regular files of a home directory without caches, hidden ones last.
@@ -107,7 +107,7 @@ func isCache(home *os.Root, dir string) bool {
 
 // packHome writes the archive, and returns its size. expected are all outputs with an estimate for the archive.
 func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, expected []sentFile) (int64, error) {
-	if !a.lease.TakesFiles {
+	if !a.Lease.TakesFiles {
 		return 0, errors.New("storing them needs coordinators with feature level 13")
 	}
 	if err := a.checkOutputLimits(expected); err != nil {
@@ -115,10 +115,10 @@ func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, e
 	}
 
 	name := filepath.Join(a.work(), siteapi.HomePath)
-	if err := a.dir.Remove(name); err != nil {
+	if err := a.Dir.Remove(name); err != nil {
 		return 0, err
 	}
-	f, err := jobfile.Create(string(a.dir), name, 0o600)
+	f, err := jobfile.Create(string(a.Dir), name, 0o600)
 	if err != nil {
 		return 0, err
 	}

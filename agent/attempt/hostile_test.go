@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -29,30 +30,30 @@ func TestReplacedFolders(t *testing.T) {
 	if err := os.Chmod(victim, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{a.dir.Work(), a.dir.Meta()} {
+	for _, dir := range []string{a.Dir.Work(), a.Dir.Meta()} {
 		if err := errors.Join(os.RemoveAll(dir), os.Symlink(victim, dir)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, file := range []string{jobdir.AttemptFile, jobdir.ManifestFile} {
-		if err := os.Symlink(filepath.Join(victim, file), a.dir.OwnFile(file)); err != nil {
+		if err := os.Symlink(filepath.Join(victim, file), a.Dir.OwnFile(file)); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	var failure *Failure
+	var failure *job.Failure
 	if all, _, err := a.matchOutputs(&definition.Definition{}); !errors.As(err, &failure) ||
 		failure.Class != definition.ClassDefinition {
 		t.Errorf("outputs are looked for in the other folder: %v, %v", all, err)
 	}
-	if hash, err := hashFile(t.Context(), a.dir, filepath.Join(a.dir.Work(), "answer.txt")); err == nil {
+	if hash, err := hashFile(t.Context(), a.Dir, filepath.Join(a.Dir.Work(), "answer.txt")); err == nil {
 		t.Errorf("a file of the other folder was read: %s", hash)
 	}
 	if said := a.exitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
 	}
 	for _, k := range a.logFiles() {
-		if _, err := openPart(a.dir, k.path, 4, logPart{head: 4}); err == nil {
+		if _, err := openPart(a.Dir, k.path, 4, logPart{head: 4}); err == nil {
 			t.Errorf("%s was read", k.name)
 		}
 	}
@@ -60,16 +61,16 @@ func TestReplacedFolders(t *testing.T) {
 		t.Error("the manifest was read")
 	}
 	a.deleteSecrets()
-	if err := errors.Join(a.copyEntry(), a.dir.Write(a.dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
+	if err := errors.Join(a.copyEntry(), a.Dir.Write(a.Dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
 		t.Error(err)
 	}
-	if err := a.dir.Create(); err == nil {
+	if err := a.Dir.Create(); err == nil {
 		t.Error("the other folder counts as one of the attempt")
 	}
 	if _, err := a.writeParameters(&definition.Definition{}, definition.ArgvContext{}); err == nil {
 		t.Error("parameters were written to the other folder")
 	}
-	if err := a.dir.Remove(string(a.dir)); err != nil {
+	if err := a.Dir.Remove(string(a.Dir)); err != nil {
 		t.Error(err)
 	}
 	for _, name := range names {
@@ -86,11 +87,11 @@ func TestReplacedFolders(t *testing.T) {
 func TestReplacedManifest(t *testing.T) {
 	a := newAttempt(t)
 	a.data.ManifestSize = 2
-	write(t, a.dir.OwnFile(jobdir.ManifestFile), "[]")
+	write(t, a.Dir.OwnFile(jobdir.ManifestFile), "[]")
 	if _, err := a.readManifest(); err != nil {
 		t.Error(err)
 	}
-	write(t, a.dir.OwnFile(jobdir.ManifestFile), "["+strings.Repeat(" ", 1000)+"]")
+	write(t, a.Dir.OwnFile(jobdir.ManifestFile), "["+strings.Repeat(" ", 1000)+"]")
 	if _, err := a.readManifest(); err == nil {
 		t.Error("all of a longer file was read")
 	}
@@ -113,20 +114,20 @@ func TestReplacedAttemptFolder(t *testing.T) {
 				}
 				write(t, filepath.Join(victim, name), "ours")
 			}
-			if err := errors.Join(os.RemoveAll(string(a.dir)), put(victim, string(a.dir))); err != nil {
+			if err := errors.Join(os.RemoveAll(string(a.Dir)), put(victim, string(a.Dir))); err != nil {
 				t.Fatal(err)
 			}
 
-			if err := a.dir.Create(); err == nil {
+			if err := a.Dir.Create(); err == nil {
 				t.Error("it counts as the attempt's folder")
 			}
-			if err := a.dir.WriteNew(filepath.Join(a.dir.Work(), "run.sh"), nil, 0o400); err == nil {
+			if err := a.Dir.WriteNew(filepath.Join(a.Dir.Work(), "run.sh"), nil, 0o400); err == nil {
 				t.Error("a file of the definition was written")
 			}
 			if err := placeTestInput(t, a); err == nil {
 				t.Error("an input was written")
 			}
-			if hash, err := hashFile(t.Context(), a.dir, filepath.Join(a.dir.Work(), "answer.txt")); err == nil {
+			if hash, err := hashFile(t.Context(), a.Dir, filepath.Join(a.Dir.Work(), "answer.txt")); err == nil {
 				t.Errorf("a file was read: %s", hash)
 			}
 			if text := a.exitMessage(1, &definition.Definition{}); text != noWords {
@@ -137,7 +138,7 @@ func TestReplacedAttemptFolder(t *testing.T) {
 				t.Error(err)
 			}
 
-			if _, err := os.Lstat(string(a.dir)); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Lstat(string(a.Dir)); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("it was not removed: %v", err)
 			}
 			left := 0
@@ -167,6 +168,6 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 	a.rt.Cache = cache
 	return a.placeInput(t.Context(), &input{
 		Input: siteapi.Input{Name: "data", SHA256: sha, Size: size},
-		def:   &definition.Input{}, path: filepath.Join(a.dir.Work(), "data.txt"),
+		def:   &definition.Input{}, path: filepath.Join(a.Dir.Work(), "data.txt"),
 	})
 }

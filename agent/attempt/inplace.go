@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/inplace"
@@ -28,7 +29,7 @@ func (a *Attempt) prepareInPlace(d *definition.Definition, inputs map[string][]s
 		return nil, nil
 	}
 	if err := inplace.CheckDirectory(a.startDir(d)); err != nil {
-		return nil, failf(definition.ClassUser, "site %s: %v", a.rt.Site, err)
+		return nil, job.Failf(definition.ClassUser, "site %s: %v", a.rt.Site, err)
 	}
 
 	for _, paths := range inputs {
@@ -39,11 +40,11 @@ func (a *Attempt) prepareInPlace(d *definition.Definition, inputs map[string][]s
 	a.dropReads("the job ran in place")
 
 	// An earlier claim holds only along with the attempt's folder, whose files would show a start.
-	_, err := os.Stat(a.dir.OwnFile(jobdir.AttemptFile))
+	_, err := os.Stat(a.Dir.OwnFile(jobdir.AttemptFile))
 	if a.data.Start != nil && err == nil {
 		return a.data.Start, nil
 	}
-	values := slices.DeleteFunc(slices.Clone(a.lease.Parameters), func(p siteapi.Parameter) bool { return p.Secret })
+	values := slices.DeleteFunc(slices.Clone(a.Lease.Parameters), func(p siteapi.Parameter) bool { return p.Secret })
 	return inplace.NewStart(place, script.Request(d, values, nil), a.Ref()), nil
 }
 
@@ -52,7 +53,7 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	if a.data.Start == nil {
 		return nil
 	}
-	b, err := a.loadDefinition(ctx)
+	b, err := a.Definition(ctx)
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 	place := b.Definition.OwnSite().InPlace
 	err = a.rt.Numbers.Claim(place, *a.data.Start, a.mayStillRun)
 	if errors.Is(err, inplace.ErrRefused) {
-		return failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
+		return job.Failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
 			"command; to rerun completed rows of a sweep, add --again", a.rt.Site, err)
 	}
 	if err != nil {
@@ -76,7 +77,7 @@ func (a *Attempt) claimPlace(ctx context.Context) error {
 		Put: func() error { return a.putEdits(ctx, b.Definition, files) },
 	})
 	if errors.Is(err, inplace.ErrConflict) {
-		return failf(definition.ClassUser, "%v", err)
+		return job.Failf(definition.ClassUser, "%v", err)
 	}
 	return err
 }
@@ -109,20 +110,20 @@ func (a *Attempt) collectValues(d *definition.Definition) {
 	to := filepath.Join(a.work(), valuesFile)
 	_ = inplace.CheckDirectory(from) // shows a new file on NFS
 	info, errValues := os.Stat(from)
-	started, errStarted := os.Stat(a.dir.MetaFile(batch.StartedFile))
+	started, errStarted := os.Stat(a.Dir.MetaFile(batch.StartedFile))
 	_, errOwn := os.Stat(to)
 
 	switch {
 	case errValues != nil || errStarted != nil || errOwn == nil:
 	case !info.Mode().IsRegular() || info.ModTime().Before(started.ModTime()):
-	case a.lease.Row != "":
-		a.notef("%s is not shown in the sweep's table, because all rows share that file; write the values to the "+
+	case a.Lease.Row != "":
+		a.Notes.Add("%s is not shown in the sweep's table, because all rows share that file; write the values to the "+
 			"file $CONSORT_VALUES", from)
 	case info.Size() > most || info.ModTime().After(a.facts().Ended.Add(writtenGap)):
-		a.notef("the values in %s are not returned, because the file is too large or has changed since the job ended", from)
+		a.Notes.Add("the values in %s are not returned, because the file is too large or has changed since the job ended", from)
 	default:
 		if err := copyWithTime(from, to, info); err != nil {
-			a.notef("%s is not returned: %v", from, err)
+			a.Notes.Add("%s is not returned: %v", from, err)
 		}
 	}
 }
@@ -135,17 +136,17 @@ func (a *Attempt) spoolScript(b *definition.Bundle, argv []string) error {
 	}
 	i := slices.Index(argv, name)
 	if i < 0 || b.File(name) == nil {
-		return failf(definition.ClassDefinition, "the job script %s is missing from the definition", name)
+		return job.Failf(definition.ClassDefinition, "the job script %s is missing from the definition", name)
 	}
 
 	text, err := b.File(name).Bytes()
 	if err != nil {
 		return err
 	}
-	argv[i] = a.dir.OwnFile("script/" + filepath.Base(name))
-	_ = a.dir.Remove(argv[i]) // of an earlier preparation; the next line reports what matters
-	if err := a.dir.WriteNew(argv[i], text, 0o700); err != nil {
-		return preparationFailure(err)
+	argv[i] = a.Dir.OwnFile("script/" + filepath.Base(name))
+	_ = a.Dir.Remove(argv[i]) // of an earlier preparation; the next line reports what matters
+	if err := a.Dir.WriteNew(argv[i], text, 0o700); err != nil {
+		return job.PreparationFailure(err)
 	}
 	return nil
 }

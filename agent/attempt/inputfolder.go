@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -15,7 +16,7 @@ import (
 
 // fetchList returns the list of an input that is a folder or a collection.
 func (a *Attempt) fetchList(ctx context.Context, in *input) (filelist.List, error) {
-	if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.ListSize); err != nil {
+	if err := a.Fetch(ctx, in.SHA256, in.ListSize); err != nil {
 		return nil, fmt.Errorf("fetch input %s: %w", in.Name, err)
 	}
 	var text strings.Builder
@@ -25,7 +26,7 @@ func (a *Attempt) fetchList(ctx context.Context, in *input) (filelist.List, erro
 	}
 	list, err := filelist.Parse(text.String())
 	if err != nil {
-		return nil, failInputf(definition.ClassTransfer, "input %s: %v", in.Name, err)
+		return nil, job.FailInputf(definition.ClassTransfer, "input %s: %v", in.Name, err)
 	}
 	return list, nil
 }
@@ -44,7 +45,7 @@ func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
 			in.items = append(in.items, strings.TrimSuffix(item[0].Path[len(left):], "/"))
 		}
 	}
-	root, err := jobfile.CreateFolder(string(a.dir), in.path)
+	root, err := jobfile.CreateFolder(string(a.Dir), in.path)
 	if err != nil {
 		return placeFailure(ctx, in, err)
 	}

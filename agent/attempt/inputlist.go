@@ -14,7 +14,7 @@ import (
 
 // hasOpenPaths reports whether the job has inputs whose paths the definition does not fix.
 func (a *Attempt) hasOpenPaths(d *definition.Definition) bool {
-	return slices.ContainsFunc(a.lease.Inputs, func(in siteapi.Input) bool {
+	return slices.ContainsFunc(a.Lease.Inputs, func(in siteapi.Input) bool {
 		def := d.Input(in.Name)
 		return def != nil && (in.ListSize > 0 || def.Unpack || def.KeepEnding || def.KeepsNames())
 	})
@@ -26,7 +26,7 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if !a.hasOpenPaths(d) {
 		return 0, nil
 	}
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
 		return 0, err
 	}
@@ -40,14 +40,14 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if err != nil {
 		return 0, err
 	}
-	return int64(len(list)), a.dir.WriteBeforeStart(a.dir.OwnFile(jobdir.InputListFile), list)
+	return int64(len(list)), a.Dir.WriteBeforeStart(a.Dir.OwnFile(jobdir.InputListFile), list)
 }
 
 // inputPaths returns the paths of the inputs, or nil if they are not known.
 func (a *Attempt) inputPaths(d *definition.Definition) map[string]bool {
 	paths := map[string]bool{}
 	if !a.hasOpenPaths(d) {
-		for _, in := range a.lease.Inputs {
+		for _, in := range a.Lease.Inputs {
 			if def := d.Input(in.Name); def != nil {
 				paths[def.File] = true
 			}
@@ -58,7 +58,7 @@ func (a *Attempt) inputPaths(d *definition.Definition) map[string]bool {
 	a.mu.Lock()
 	list := make([]byte, a.data.InputListSize)
 	a.mu.Unlock()
-	f, _, err := a.dir.Open(a.dir.OwnFile(jobdir.InputListFile))
+	f, _, err := a.Dir.Open(a.Dir.OwnFile(jobdir.InputListFile))
 	if err != nil { // an older agent has prepared the job
 		return nil
 	}

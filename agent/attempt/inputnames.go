@@ -34,12 +34,12 @@ func arrivalPath(number int) string { return fmt.Sprintf("%s/%d", definition.Res
 
 // nameInputs moves the inputs from where they arrived to their paths, and writes jobdir.InputsFile.
 func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *placedInputs) error {
-	given, err := a.placeholderValues(bundle.Definition, a.lease.Parameters, false)
+	given, err := a.Values(bundle.Definition, a.Lease.Parameters, false)
 	if err != nil {
 		return err
 	}
 	named := chooseNames(bundle, all, given.Values)
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
 		return err
 	}
@@ -63,12 +63,12 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
 		}
 	}
-	a.noteListAs(siteapi.NoteInput, "inputs were renamed, because their names are unsafe or already in use", renamed,
+	a.Notes.ListAs(siteapi.NoteInput, "inputs were renamed, because their names are unsafe or already in use", renamed,
 		"; $CONSORT_INPUTS lists them all for the code")
 	a.noteChosenPaths(bundle.Definition, named, given.Values)
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
-	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.WriteBeforeStart(a.dir.MetaFile(jobdir.InputsFile), text))
+	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.Dir.WriteBeforeStart(a.Dir.MetaFile(jobdir.InputsFile), text))
 }
 
 // noteChosenPaths names the inputs that are also outputs by the request. A code that does not expect that empties them.
@@ -77,7 +77,7 @@ func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput,
 		o := &d.Outputs[i]
 		chosen := d.ChosenName(o, values)
 		if slices.ContainsFunc(named, func(n *namedInput) bool { return n.Path == chosen && n.def.Writable }) {
-			a.noteAs(siteapi.NoteInput, "input %q is also the file of output %s, because the parameter %s gives "+
+			a.Notes.AddAs(siteapi.NoteInput, "input %q is also the file of output %s, because the parameter %s gives "+
 				"that output the same file name; choose another name unless the code is meant to change the input "+
 				"in place", chosen, o.Name, o.NameFrom)
 		}
@@ -106,7 +106,7 @@ func (a *Attempt) noteDeliveredInputs(
 			}
 		}
 	}
-	a.noteListAs(siteapi.NoteInput,
+	a.Notes.ListAs(siteapi.NoteInput,
 		"inputs that have the same path as an output were delivered as results, and the code may have overwritten "+
 			"them; rename them unless the code is meant to keep or edit them", delivered, "")
 }
@@ -121,8 +121,8 @@ func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
 		return nil
 	}
 	var byInput map[string][]namedInput
-	if err := json.Unmarshal(a.dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
-		a.notef("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
+	if err := json.Unmarshal(a.Dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
+		a.Notes.Add("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
 	}
 	paths := map[string][]string{}
 	for name, files := range byInput {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/agent/transfer"
@@ -39,7 +40,7 @@ type placedInputs struct {
 type input struct {
 	siteapi.Input
 	def        *definition.Input
-	permission *Permission
+	permission *job.Permission
 	budget     *unpack.Budget
 	path       string // in the working directory, absolute
 
@@ -61,16 +62,16 @@ func (in *input) mode() os.FileMode {
 
 // placeInputs puts the inputs into the working directory.
 func (a *Attempt) placeInputs(
-	ctx context.Context, bundle *definition.Bundle, permission Permission,
+	ctx context.Context, bundle *definition.Bundle, permission job.Permission,
 ) (*placedInputs, error) {
 	placed := &placedInputs{paths: map[string][]string{}, endings: map[string]string{}}
 	var all []*input
 	budget := &unpack.Budget{MaxBytes: permission.MaxUnpacked, Compose: bundle.Definition.Format >= 2}
-	for i, in := range a.lease.Inputs {
+	for i, in := range a.Lease.Inputs {
 		def := bundle.Definition.Input(in.Name)
 		if def == nil {
 			return nil,
-				failf(definition.ClassSiteTransient, "the coordinators sent the job with an input %q, but the "+
+				job.Failf(definition.ClassSiteTransient, "the coordinators sent the job with an input %q, but the "+
 					"code's definition does not declare that input", in.Name)
 		}
 		at := arrivalPath(i)
@@ -87,7 +88,7 @@ func (a *Attempt) placeInputs(
 	defer stop()
 	a.prefetchInputs(ctx)
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelFetches)
+	g.SetLimit(job.ParallelFetches)
 	if bundle.Definition.Script != nil {
 		g.Go(func() error { return a.placeScript(gctx, bundle, all, placed) })
 	}
@@ -104,13 +105,13 @@ func (a *Attempt) placeInputs(
 	}
 	if bundle.Definition.Format >= 2 {
 		if err := a.nameInputs(bundle, all, placed); err != nil {
-			return nil, preparationFailure(err)
+			return nil, job.PreparationFailure(err)
 		}
 	}
 	placed.seenFrom(bundle.Definition.Script)
 	var err error
 	if placed.listSize, err = a.writeInputList(bundle.Definition); err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 
 	for _, in := range all {
@@ -141,7 +142,7 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 		return a.placePastCache(ctx, in)
 	}
 	if in.URL == "" {
-		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.Size); err != nil {
+		if err := a.Fetch(ctx, in.SHA256, in.Size); err != nil {
 			return fmt.Errorf("fetch input %s: %w", in.Name, err)
 		}
 		return a.placeCached(ctx, in)
@@ -193,7 +194,7 @@ func (a *Attempt) placeCached(ctx context.Context, in *input) error {
 }
 
 func (a *Attempt) copyInput(in *input, fill func(dst *os.File) error) error {
-	dst, err := jobfile.Create(string(a.dir), in.path, 0o600)
+	dst, err := jobfile.Create(string(a.Dir), in.path, 0o600)
 	if err != nil {
 		return err
 	}
@@ -201,7 +202,7 @@ func (a *Attempt) copyInput(in *input, fill func(dst *os.File) error) error {
 }
 
 func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) error {
-	dst, err := jobfile.CreateFolder(string(a.dir), in.path)
+	dst, err := jobfile.CreateFolder(string(a.Dir), in.path)
 	if err != nil {
 		return err
 	}
@@ -223,9 +224,9 @@ func placeFailure(ctx context.Context, in *input, err error) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.Is(err, unpack.ErrInvalid):
-		return failInputf(definition.ClassUser, "%v", err)
+		return job.FailInputf(definition.ClassUser, "%v", err)
 	case errors.Is(err, unpack.ErrTooLarge): // another site may have a higher limit
-		return failf(definition.ClassSiteTransient, "%v", err).withCode(siteapi.FailureInputTooLarge)
+		return job.Failf(definition.ClassSiteTransient, "%v", err).WithCode(siteapi.FailureInputTooLarge)
 	}
-	return preparationFailure(err)
+	return job.PreparationFailure(err)
 }

@@ -39,9 +39,9 @@ func (a *Attempt) findInterrupted(d *definition.Definition) *interrupted {
 	if d.OwnSite().InPlace != nil || d.Checkpoint != nil {
 		return nil
 	}
-	for epoch := a.lease.Epoch - 1; epoch > 0; epoch-- {
-		ref := siteapi.AttemptRef{Job: a.lease.Job, Epoch: epoch}
-		dir := jobdir.Of(a.rt.Dir, ref)
+	for epoch := a.Lease.Epoch - 1; epoch > 0; epoch-- {
+		ref := siteapi.AttemptRef{Job: a.Lease.Job, Epoch: epoch}
+		dir := jobdir.Of(a.rt.WorkFolder, ref)
 		if !dir.HasStarted() {
 			continue
 		}
@@ -99,13 +99,13 @@ func (a *Attempt) continueFrom(ctx context.Context, earlier *interrupted, given 
 		return err
 	}
 	err = copyChanges(ctx, earlier.dir.Home(), func(from string) string {
-		return a.dir.Home() + strings.TrimPrefix(from, earlier.dir.Home())
+		return a.Dir.Home() + strings.TrimPrefix(from, earlier.dir.Home())
 	})
 	if err != nil {
 		return err
 	}
 
-	a.noteAs(siteapi.NoteDoubt, "attempt %d was interrupted, and the script was restarted with the files that it "+
+	a.Notes.AddAs(siteapi.NoteDoubt, "attempt %d was interrupted, and the script was restarted with the files that it "+
 		"had written until then", earlier.epoch)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/shared/definition"
 	"consort/shared/sbatch"
@@ -61,7 +62,7 @@ func (a *Attempt) ownArguments(d *definition.Definition, argv []string) error {
 		}
 		if err == nil && filepath.IsAbs(word) && info.Size() < maxSearchedInput {
 			if text, _ := os.ReadFile(word); bytes.Contains(append([]byte("\n"), text...), []byte("\n#SBATCH")) {
-				return failf(definition.ClassDefinition, "the #SBATCH lines in %s are ignored unless the script "+
+				return job.Failf(definition.ClassDefinition, "the #SBATCH lines in %s are ignored unless the script "+
 					"runs in place; add --chdir, or use consort sbatch", word)
 			}
 		}
@@ -91,7 +92,7 @@ func (a *Attempt) copyLogs(d *definition.Definition) {
 		return
 	}
 	for _, log := range []string{jobdir.Stdout, jobdir.Stderr} {
-		name := string(a.dir.ReadStart(log+logName, unix.PathMax))
+		name := string(a.Dir.ReadStart(log+logName, unix.PathMax))
 		if name == "" {
 			continue
 		}
@@ -100,7 +101,7 @@ func (a *Attempt) copyLogs(d *definition.Definition) {
 			err = errors.Join(a.copyLog(log, dir, filepath.Base(name)), dir.Close())
 		}
 		if err != nil {
-			a.notef("the log could not be written to %.200q: %v", name, err)
+			a.Notes.Add("the log could not be written to %.200q: %v", name, err)
 		}
 	}
 }
@@ -112,7 +113,7 @@ func (a *Attempt) folderOfLog(d *definition.Definition, name string) (*os.Root, 
 	if filepath.IsAbs(name) && d.OwnSite().Name != "" {
 		return os.OpenRoot(filepath.Dir(name))
 	}
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
 		return nil, err
 	}
@@ -124,12 +125,12 @@ func (a *Attempt) copyLog(log string, dir *os.Root, name string) error {
 	if target, _ := dir.Readlink(name); target == "" { // the script has replaced or removed it
 		return nil
 	}
-	from, _, err := a.dir.Open(a.dir.MetaFile(log))
+	from, _, err := a.Dir.Open(a.Dir.MetaFile(log))
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	part := definition.ReservedDir + "-" + a.lease.Job + ".log"
+	part := definition.ReservedDir + "-" + a.Lease.Job + ".log"
 	_ = dir.Remove(part) // the next line reports what matters
 	to, err := dir.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {

@@ -23,7 +23,7 @@ func (a *Attempt) noteLackingResults(d *definition.Definition, values definition
 		return
 	}
 	printed := map[string][]string{}
-	for _, m := range lackingResult.FindAllStringSubmatch(string(a.dir.ReadEnd(a.dir.ErrorLog(), 0, maxLackingResults)), -1) {
+	for _, m := range lackingResult.FindAllStringSubmatch(string(a.Dir.ReadEnd(a.Dir.ErrorLog(), 0, maxLackingResults)), -1) {
 		printed[m[1]] = append(printed[m[1]], m[2])
 	}
 
@@ -38,5 +38,5 @@ func (a *Attempt) noteLackingResults(d *definition.Definition, values definition
 			lacking = append(lacking, strconv.Quote(filepath.Base(file))+" of result "+o.Name)
 		}
 	}
-	a.noteList("not delivered, because the path is outside the working directory", lacking, "")
+	a.Notes.List("not delivered, because the path is outside the working directory", lacking, "")
 }

@@ -8,27 +8,27 @@ import (
 	"strings"
 
 	"consort/agent/attempt/cause"
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/software"
 	"consort/shared/definition"
-	"consort/shared/siteapi"
 )
 
 const markLaunched = `(wc -c <../meta/` + jobdir.Stderr + ` >>../meta/` + jobdir.LaunchedFile +
 	`) 2>/dev/null; : >../meta/` + jobdir.LaunchFile + ` && exec "$@"`
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
-func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
-	job := software.Job{
-		Dir: string(a.dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.lease.Resources.GPUs > 0,
+func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *job.Permission) error {
+	needs := software.Job{
+		Dir: string(a.Dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.Lease.Resources.GPUs > 0,
 		Cache: site.Cache, CutNetwork: a.cutsNetworkOnNode(d),
 	}
 	p.HasTasks, p.Srun = d.Run.Launcher != "", a.rt.Wrapper.Srun
 	if p.HasTasks {
-		job.MPI = a.mpi(d)
+		needs.MPI = a.mpi(d)
 	}
-	launch, err := site.Setup.Launch(ctx, job)
+	launch, err := site.Setup.Launch(ctx, needs)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -38,8 +38,8 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 
 	if !launch.IsEmpty() || p.HasTasks {
 		a.keepSeedLine("")
-		if err := a.dir.Write(a.dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
-			return preparationFailure(err)
+		if err := a.Dir.Write(a.Dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
+			return job.PreparationFailure(err)
 		}
 		p.Args = slices.Concat([]string{site.Setup.Shell(), "-c", a.hashSeedCommands(d) + markLaunched, "consort"}, p.Args)
 	} else {
@@ -54,10 +54,10 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 
 // mpi returns how the tasks of a code with a launcher are started.
 func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
-	r := a.lease.Resources
+	r := a.Lease.Resources
 	mpi := &software.MPI{
 		Launcher:   a.rt.Wrapper.MPI,
-		Task:       batch.Task{Dir: a.dir.Meta(), OK: d.Run.Exit.OK},
+		Task:       batch.Task{Dir: a.Dir.Meta(), OK: d.Run.Exit.OK},
 		SharesNode: r.TotalTasks() > max(1, r.Nodes),
 	}
 	if a.rt.Wrapper.KeepRunLimit {
@@ -70,7 +70,7 @@ func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
 }
 
 // keptVariables returns the names of the variables that the definition or the agent has set.
-func keptVariables(env []string, d *definition.Definition, site *Permission) (names []string) {
+func keptVariables(env []string, d *definition.Definition, site *job.Permission) (names []string) {
 	for _, v := range env {
 		name, value, _ := strings.Cut(v, "=")
 		_, isDefined := d.Run.Environment[name]
@@ -83,10 +83,10 @@ func keptVariables(env []string, d *definition.Definition, site *Permission) (na
 
 // checkLaunched returns a Failure if a job has ended before the start of its code.
 func (a *Attempt) checkLaunched() error {
-	if len(a.dir.ReadStart(jobdir.LaunchFile, 1)) == 0 {
+	if len(a.Dir.ReadStart(jobdir.LaunchFile, 1)) == 0 {
 		return nil
 	}
-	return a.softwareFailure(a.general(cause.OfLaunch(a.dir.EndOfErrors())))
+	return a.softwareFailure(a.general(cause.OfLaunch(a.Dir.EndOfErrors())))
 }
 
 // launchOffset returns where the code's own part of standard error begins.
@@ -103,8 +103,9 @@ func launchOffset(dir jobdir.Dir) int64 {
 	return slices.Min(sizes)
 }
 
-// softwareFailure allows another attempt, because another node or site may have the software.
-func (a *Attempt) softwareFailure(reason string) *Failure {
-	message := siteapi.SoftwareFailure(a.rt.Site) + reasonSuffix(reason)
-	return &Failure{Class: a.classOfSite(), Code: siteapi.FailureSoftware, Message: message}
+// softwareFailure allows another attempt, unless no other site can run the job.
+func (a *Attempt) softwareFailure(reason string) *job.Failure {
+	failure := a.SoftwareFailure(reason)
+	failure.Class = a.classOfSite()
+	return failure
 }

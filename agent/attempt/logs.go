@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
 	"consort/agent/jobfile"
@@ -32,8 +33,8 @@ type logFile struct {
 // document of the code.
 func (a *Attempt) logFiles() []logFile {
 	return []logFile{
-		{jobdir.Stdout, a.dir.MetaFile(jobdir.Stdout), partOfLog},
-		{jobdir.Stderr, a.dir.MetaFile(jobdir.Stderr), partOfLog},
+		{jobdir.Stdout, a.Dir.MetaFile(jobdir.Stdout), partOfLog},
+		{jobdir.Stderr, a.Dir.MetaFile(jobdir.Stderr), partOfLog},
 		{siteapi.LogProvenance, filepath.Join(a.work(), siteapi.ProvenanceFile), partOfProvenance},
 	}
 }
@@ -43,7 +44,7 @@ func (a *Attempt) logFiles() []logFile {
 func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 	files := a.logFiles()
 	stored := make([]*siteapi.Log, len(files))
-	proofs := a.lease.EmptyLogs
+	proofs := a.Lease.EmptyLogs
 	if a.recovered || a.logsStored { // the coordinators may have lost the empty file
 		proofs = nil
 	}
@@ -69,7 +70,7 @@ func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 
 // storeLog sends one log. An empty one is not sent if there is a proof for that.
 func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) (*siteapi.Log, error) {
-	f, full, err := a.dir.Open(k.path)
+	f, full, err := a.Dir.Open(k.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -77,7 +78,7 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) 
 	var part logPart
 	switch {
 	case errors.Is(err, jobfile.ErrIrregular):
-		a.logger.Warn("cannot store a file that the code wrote", "file", k.name, "error", err)
+		a.Logger.Warn("cannot store a file that the code wrote", "file", k.name, "error", err)
 		if k.name != siteapi.LogProvenance {
 			return nil, nil
 		}
@@ -98,18 +99,18 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) 
 
 	size := part.size()
 	if part.line != "" {
-		a.notef("%s has %d bytes, but logs are limited to %d MiB, so %d bytes were removed from its middle",
+		a.Notes.Add("%s has %d bytes, but logs are limited to %d MiB, so %d bytes were removed from its middle",
 			k.name, full, siteapi.MaxLog>>20, full-part.head-part.tail)
 	}
 	if size < full {
-		a.logger.Warn("a file that the code wrote is too large; only part of it is stored", "file", k.name, "bytes", full, "kept", size)
+		a.Logger.Warn("a file that the code wrote is too large; only part of it is stored", "file", k.name, "bytes", full, "kept", size)
 	}
 
 	answer, err := a.rt.Client.PutLog(ctx, a.Ref(), k.name, size, full, func() (io.ReadCloser, error) {
-		return openPart(a.dir, k.path, full, part)
+		return openPart(a.Dir, k.path, full, part)
 	})
 
-	if isRefusal(err) {
+	if job.IsRefusal(err) {
 		return a.handleRefusedLog(ctx, k, size, full, err)
 	}
 
@@ -187,7 +188,7 @@ func (l *liveLogs) follow(ctx context.Context, name string) {
 	for retry.Sleep(ctx, liveInterval) == nil {
 		chunk, at, err := l.a.readChunk(name, offset)
 		if err != nil {
-			l.a.logger.Warn("cannot read a log", "stream", name, "error", err)
+			l.a.Logger.Warn("cannot read a log", "stream", name, "error", err)
 			return
 		}
 		offset = at

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/jobfile"
@@ -112,7 +113,7 @@ func hasAttempts(dir string) bool {
 // journal. The job's name in the batch system and the attempt's folder show whether the code was started. If so, the
 // attempt continues; it is never submitted again. While the batch system does not answer, the step is repeated.
 func (a *Attempt) findLostAttempt(ctx context.Context) error {
-	entry, begun := readEntry(a.dir, a.Ref())
+	entry, begun := readEntry(a.Dir, a.Ref())
 	var before entryData
 	hasData := json.Unmarshal(entry.Data, &before) == nil
 	a.setSlurmJob(before.Slurm)
@@ -127,9 +128,10 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	}
 
 	id := cmp.Or(a.batchJob().Ref().ID, entry.BatchID)
-	a.logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
+	a.Logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
 	a.setBatchID(id)
-	isHeld := batch.IsHeld(a.dir.Meta())
+	a.Notes.Restore(before.Facts.CodedNotes())
+	isHeld := batch.IsHeld(a.Dir.Meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
 		if hasData {
 			*d = before
@@ -145,14 +147,14 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 // returnLease ends an attempt without any trace here. If its files would have to be in this work folder, the code
 // never started, and the lease is returned. Otherwise the attempt fails as lost.
 func (a *Attempt) returnLease(ctx context.Context) error {
-	if a.lease.WorkFolderID != a.rt.WorkFolderID {
-		lost := failf(definition.ClassLost,
+	if a.Lease.WorkFolderID != a.rt.WorkFolderID {
+		lost := job.Failf(definition.ClassLost,
 			"site %s has lost the job: the directory with the job's files is gone", a.rt.Site)
 		lost.Elsewhere = true
 		return lost
 	}
 	if ids.IsPersonal(a.rt.Site) && a.rt.Numbers.HasClaim(a.Ref()) {
-		return failf(definition.ClassLost, "site %s has lost track of the job, which may have run; check the "+
+		return job.Failf(definition.ClassLost, "site %s has lost track of the job, which may have run; check the "+
 			"job's directory for results before you run it again", a.rt.Site)
 	}
 	answer, err := a.rt.Client.Return(ctx, a.Ref(),
@@ -179,7 +181,7 @@ func (a *Attempt) copyEntry() error {
 	if err != nil {
 		return fmt.Errorf("encode the copy of the journal entry: %w", err)
 	}
-	if err := a.dir.Write(a.dir.OwnFile(jobdir.AttemptFile), data); err != nil {
+	if err := a.Dir.Write(a.Dir.OwnFile(jobdir.AttemptFile), data); err != nil {
 		return fmt.Errorf("write the copy of the journal entry: %w", err)
 	}
 	return nil
@@ -209,7 +211,7 @@ func readEntry(dir jobdir.Dir, ref siteapi.AttemptRef) (entry journal.Entry, sub
 // adopted should find a folder, but only one with its own values and inputs.
 func HasOtherRun(rt *Runtime, lease siteapi.Lease) bool {
 	ref := siteapi.AttemptRef{Job: lease.Job, Epoch: lease.Epoch}
-	entry, _ := readEntry(jobdir.Of(rt.Dir, ref), ref)
+	entry, _ := readEntry(jobdir.Of(rt.WorkFolder, ref), ref)
 	var found siteapi.Lease
 	if json.Unmarshal(entry.Lease, &found) != nil {
 		return false
@@ -225,7 +227,7 @@ func HasOtherRun(rt *Runtime, lease siteapi.Lease) bool {
 // fromFolder returns an attempt that has no journal entry, with the data in its folder. The batch system may have its
 // job.
 func fromFolder(rt *Runtime, ref siteapi.AttemptRef, stage journal.Stage) (*Attempt, error) {
-	entry, _ := readEntry(jobdir.Of(rt.Dir, ref), ref)
+	entry, _ := readEntry(jobdir.Of(rt.WorkFolder, ref), ref)
 	entry.Stage = stage
 	entry.BatchID = "" // the job is looked for by its name
 	a, err := FromEntry(rt, entry)
@@ -265,7 +267,7 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 	for _, e := range entries {
 		known[siteapi.AttemptRef{Job: e.Job, Epoch: e.Epoch}] = true
 	}
-	folders, err := os.ReadDir(rt.Dir)
+	folders, err := os.ReadDir(rt.WorkFolder)
 	if err != nil {
 		return nil, fmt.Errorf("list the folders of attempts: %w", err)
 	}
@@ -275,13 +277,13 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 		if !ok || known[ref] {
 			continue
 		}
-		if rt.Kept != nil && rt.Kept.Find(filepath.Join(rt.Dir, f.Name()), ref) {
+		if rt.Kept != nil && rt.Kept.Find(filepath.Join(rt.WorkFolder, f.Name()), ref) {
 			continue
 		}
 		if len(all) == maxUnclaimed {
 			rt.Logger.Warn("the work directory has too many directories of unknown attempts; the agent will "+
 				"examine the remaining directories at its next start",
-				"folder", rt.Dir, "limit", maxUnclaimed)
+				"folder", rt.WorkFolder, "limit", maxUnclaimed)
 			break
 		}
 		a, err := fromFolder(rt, ref, unclaimed)

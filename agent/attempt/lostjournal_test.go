@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -78,12 +79,12 @@ func TestReplacedWorkFolderID(t *testing.T) {
 				t.Fatal(err)
 			}
 			file := filepath.Join(dir, workIDFile)
-			if err := errors.Join(os.Mkdir(filepath.Join(dir, job+"-1"), 0o700), os.Remove(file), put(file)); err != nil {
+			if err := errors.Join(os.Mkdir(filepath.Join(dir, jobID+"-1"), 0o700), os.Remove(file), put(file)); err != nil {
 				t.Fatal(err)
 			}
 
 			for range 2 {
-				id, err := EnsureWorkFolderID(dir, before, []journal.Entry{{Job: job, Epoch: 1}})
+				id, err := EnsureWorkFolderID(dir, before, []journal.Entry{{Job: jobID, Epoch: 1}})
 				if err != nil || id != before {
 					t.Errorf("got %q instead of %q, %v", id, before, err)
 				}
@@ -97,12 +98,12 @@ func TestReplacedWorkFolderID(t *testing.T) {
 
 func TestOtherRun(t *testing.T) {
 	a := newAttempt(t)
-	fresh, adopted := a.lease, a.lease
+	fresh, adopted := a.Lease, a.Lease
 	adopted.Adopt = true
 	changed := adopted
 	changed.Parameters = []siteapi.Parameter{{Name: "n", Values: []string{"another value"}}}
 
-	unreadable := &Runtime{Dir: os.DevNull}
+	unreadable := &Runtime{Services: job.Services{WorkFolder: os.DevNull}}
 	if HasOtherRun(a.rt, fresh) || HasOtherRun(unreadable, fresh) {
 		t.Error("a folder that was only staged, or that cannot be read, counts as that of another run")
 	}
@@ -117,47 +118,47 @@ func TestOtherRun(t *testing.T) {
 // TestReadEntry: a code can replace the copy of the entry with anything.
 func TestReadEntry(t *testing.T) {
 	a := newAttempt(t)
-	if _, begun := readEntry(a.dir, a.Ref()); begun {
+	if _, begun := readEntry(a.Dir, a.Ref()); begun {
 		t.Error("the folder of an attempt that was only staged counts as one that was handed to the batch system")
 	}
 	a.setBatchID("7")
 	if err := a.copyEntry(); err != nil {
 		t.Fatal(err)
 	}
-	if e, begun := readEntry(a.dir, a.Ref()); !begun || e.BatchID != "7" || len(e.Lease) == 0 {
+	if e, begun := readEntry(a.Dir, a.Ref()); !begun || e.BatchID != "7" || len(e.Lease) == 0 {
 		t.Errorf("got %+v, %v", e, begun)
 	}
-	other, _ := json.Marshal(journal.Entry{Job: job, Epoch: 2, BatchID: "8"})
+	other, _ := json.Marshal(journal.Entry{Job: jobID, Epoch: 2, BatchID: "8"})
 	for _, text := range []string{"", "[]", "\x00", string(other), strings.Repeat("x", maxEntryFile+1)} {
-		write(t, a.dir.OwnFile(jobdir.AttemptFile), text)
-		if e, begun := readEntry(a.dir, a.Ref()); !begun || e.Job != "" || e.BatchID != "" {
+		write(t, a.Dir.OwnFile(jobdir.AttemptFile), text)
+		if e, begun := readEntry(a.Dir, a.Ref()); !begun || e.Job != "" || e.BatchID != "" {
 			t.Errorf("%.20q: got %+v, %v", text, e, begun)
 		}
 	}
-	if err := errors.Join(os.Remove(a.dir.OwnFile(jobdir.AttemptFile)),
-		os.Symlink("/etc/passwd", a.dir.OwnFile(jobdir.AttemptFile))); err != nil {
+	if err := errors.Join(os.Remove(a.Dir.OwnFile(jobdir.AttemptFile)),
+		os.Symlink("/etc/passwd", a.Dir.OwnFile(jobdir.AttemptFile))); err != nil {
 		t.Fatal(err)
 	}
-	if e, begun := readEntry(a.dir, a.Ref()); !begun || e.Job != "" {
+	if e, begun := readEntry(a.Dir, a.Ref()); !begun || e.Job != "" {
 		t.Errorf("a link: got %+v, %v", e, begun)
 	}
 }
 
 func TestFindUnclaimed(t *testing.T) {
-	rt := &Runtime{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
-	known, other := siteapi.AttemptRef{Job: job, Epoch: 1}, siteapi.AttemptRef{Job: job, Epoch: 2}
-	for _, name := range []string{jobdir.Name(known), jobdir.Name(other), "notes", job, job + "-0", job + "-02", job + "-x"} {
-		if err := os.Mkdir(filepath.Join(rt.Dir, name), 0o700); err != nil {
+	rt := &Runtime{Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	known, other := siteapi.AttemptRef{Job: jobID, Epoch: 1}, siteapi.AttemptRef{Job: jobID, Epoch: 2}
+	for _, name := range []string{jobdir.Name(known), jobdir.Name(other), "notes", jobID, jobID + "-0", jobID + "-02", jobID + "-x"} {
+		if err := os.Mkdir(filepath.Join(rt.WorkFolder, name), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	all, err := FindUnclaimed(rt, []journal.Entry{{Job: job, Epoch: 1}})
+	all, err := FindUnclaimed(rt, []journal.Entry{{Job: jobID, Epoch: 1}})
 	if err != nil || len(all) != 1 || all[0].Ref() != other || !all[0].Info().Done {
 		t.Errorf("got %v, %v", all, err)
 	}
 
 	for i := range maxUnclaimed {
-		if err := os.Mkdir(filepath.Join(rt.Dir, fmt.Sprintf("%s-%d", job, i+3)), 0o700); err != nil {
+		if err := os.Mkdir(filepath.Join(rt.WorkFolder, fmt.Sprintf("%s-%d", jobID, i+3)), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -170,7 +171,7 @@ func TestFindUnclaimed(t *testing.T) {
 func TestUnknownEndOfAdoptedJob(t *testing.T) {
 	a := newAttempt(t)
 	a.data.Adopted = true
-	var failure *Failure
+	var failure *job.Failure
 	err := a.failureOf(batch.Record{Ended: true, Cause: batch.Unknown}, &definition.Definition{})
 	if !errors.As(err, &failure) || failure.Class != "lost" {
 		t.Errorf("got %v", err)

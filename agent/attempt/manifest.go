@@ -60,7 +60,7 @@ func (a *Attempt) saveSealed(files []sentFile, logs []siteapi.Log) error {
 	inEntry := data
 	if len(data) > maxEntryManifest {
 		// The file is not synced. If a power cut damages it, the outputs are sent again.
-		if err := a.dir.Write(a.dir.OwnFile(jobdir.ManifestFile), data); err != nil {
+		if err := a.Dir.Write(a.Dir.OwnFile(jobdir.ManifestFile), data); err != nil {
 			return fmt.Errorf("write the manifest: %w", err)
 		}
 		inEntry = nil
@@ -97,7 +97,7 @@ func (a *Attempt) readManifest() (files []sentFile, err error) {
 		return files, err
 	}
 
-	f, _, err := a.dir.Open(a.dir.OwnFile(jobdir.ManifestFile))
+	f, _, err := a.Dir.Open(a.Dir.OwnFile(jobdir.ManifestFile))
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (a *Attempt) readManifest() (files []sentFile, err error) {
 func (a *Attempt) sendManifestThenCommit(ctx context.Context) error {
 	files, err := a.readManifest()
 	if err != nil {
-		a.logger.Warn("cannot read the manifest (the list of the job's output files); sending the outputs again", "error", err)
+		a.Logger.Warn("cannot read the manifest (the list of the job's output files); sending the outputs again", "error", err)
 		return a.save(journal.Uploading, a.rt.Journal.PutUnsynced, nil)
 	}
 	sent, err := a.sendManifest(ctx, files)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/job"
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/agent/transfer"
@@ -166,7 +167,7 @@ func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
 // bypassCache lets the job continue after the cache's disk has refused a file.
 func (c *folderCopy) bypassCache(cause error) {
 	c.room.Close()
-	c.logger.Warn("cannot keep inputs in the cache; a later job that needs them must download them again", "error", cause)
+	c.Logger.Warn("cannot keep inputs in the cache; a later job that needs them must download them again", "error", cause)
 	c.clearCacheAfter(cause)
 }
 
@@ -226,8 +227,8 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 		return c.fetchPastCache(ctx, dst, m.sum, m.size)
 	}
 
-	err := fetchContent(ctx, c.rt.Client, c.rt.Cache, c.Ref(), m.sum, m.size)
-	if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk || isDiskFull(err) {
+	err := c.Fetch(ctx, m.sum, m.size)
+	if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk || job.IsDiskFull(err) {
 		c.bypassCache(err)
 		return c.fetchPastCache(ctx, dst, m.sum, m.size)
 	}
@@ -245,7 +246,7 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 // fetchPastCache downloads a file for this job alone. Without its size, the file comes in one piece.
 func (a *Attempt) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
 	if err := staging.Rewind(dst); err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 
 	hash := sha256.New()
@@ -271,7 +272,7 @@ type diskWriter struct{ io.Writer }
 func (w *diskWriter) Write(p []byte) (int, error) {
 	n, err := w.Writer.Write(p)
 	if err != nil {
-		err = preparationFailure(err)
+		err = job.PreparationFailure(err)
 	}
 	return n, err
 }

@@ -23,14 +23,14 @@ func (a *Attempt) exitMessage(status int, d *definition.Definition) string {
 		Status:   status,
 		IsListed: slices.Contains(d.Run.Exit.User, status) || slices.Contains(d.Run.Exit.Transient, status),
 	}
-	if d.Run.Launcher != "" && batch.HasTaskFailed(a.dir.Meta(), status) {
+	if d.Run.Launcher != "" && batch.HasTaskFailed(a.Dir.Meta(), status) {
 		stderr, errors := batch.TaskFiles(status)
-		exit.ErrorFile, exit.Stderr = a.dir.ReadStart(errors, 2*maxMessage), a.dir.ReadEnd(stderr, 0, jobdir.MaxSearched)
+		exit.ErrorFile, exit.Stderr = a.Dir.ReadStart(errors, 2*maxMessage), a.Dir.ReadEnd(stderr, 0, jobdir.MaxSearched)
 	} else {
 		exit.IsMPI = d.Run.Launcher != ""
-		exit.ErrorFile = a.dir.ReadStart(jobdir.ErrorFile, 2*maxMessage)
-		exit.IsMerged = a.dir.ErrorLog() == jobdir.Stdout
-		exit.Stderr = a.dir.ReadEnd(a.dir.ErrorLog(), launchOffset(a.dir), jobdir.MaxSearched)
+		exit.ErrorFile = a.Dir.ReadStart(jobdir.ErrorFile, 2*maxMessage)
+		exit.IsMerged = a.Dir.ErrorLog() == jobdir.Stdout
+		exit.Stderr = a.Dir.ReadEnd(a.Dir.ErrorLog(), launchOffset(a.Dir), jobdir.MaxSearched)
 	}
 	return a.general(exit.Message())
 }
@@ -41,10 +41,10 @@ func (a *Attempt) general(message string) string {
 		return ""
 	}
 	facts := a.facts()
-	job := cause.Job{ID: a.lease.Job, Dirs: []string{string(a.dir)}, Nodes: facts.Node}
+	job := cause.Job{ID: a.Lease.Job, Dirs: []string{string(a.Dir)}, Nodes: facts.Node}
 	job.End = cmp.Or(facts.Ended, time.Now())
 	job.Start = cmp.Or(facts.Started, job.End)
-	if dir, err := filepath.EvalSymlinks(string(a.dir)); err == nil {
+	if dir, err := filepath.EvalSymlinks(string(a.Dir)); err == nil {
 		job.Dirs = append(job.Dirs, dir)
 		slices.SortFunc(job.Dirs, func(a, b string) int { return len(b) - len(a) })
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
@@ -15,7 +16,7 @@ const noWords = "the code ended with exit code 1"
 
 func TestLongMessage(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.MetaFile(jobdir.Stderr), "start "+strings.Repeat("é", maxMessage))
+	write(t, a.Dir.MetaFile(jobdir.Stderr), "start "+strings.Repeat("é", maxMessage))
 	got := a.exitMessage(1, &definition.Definition{})
 	if len(got) > maxMessage || !strings.HasPrefix(got, "start é") || !strings.HasSuffix(got, "é…") {
 		t.Errorf("got %d bytes: %q; want the start of the line and a sign of the cut", len(got), got)
@@ -25,10 +26,10 @@ func TestLongMessage(t *testing.T) {
 // TestLinesBeforeLaunch: what modules and containers print is not the message of a code that prints nothing.
 func TestLinesBeforeLaunch(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.MetaFile(jobdir.Stderr), "WARNING: underlay needs many mounts\n")
+	write(t, a.Dir.MetaFile(jobdir.Stderr), "WARNING: underlay needs many mounts\n")
 	for _, c := range [][2]string{{"true", noWords}, {"echo own >>../meta/stderr", "own"}} {
 		cmd := exec.Command("/bin/sh", "-c", markLaunched, "consort", "sh", "-c", c[0])
-		cmd.Dir = a.dir.Work()
+		cmd.Dir = a.Dir.Work()
 		if err := cmd.Run(); err != nil {
 			t.Fatal(err)
 		}
@@ -44,14 +45,14 @@ func TestBrokenLauncher(t *testing.T) {
 	a, d := newAttempt(t), &definition.Definition{}
 	a.rt.Wrapper.MPI, d.Run.Launcher = []string{"sh", "-c", "echo " + said + " >>../meta/stderr; exit 1"}, "mpi"
 	p := batch.Program{Args: []string{"true"}}
-	if err := a.addLaunch(t.Context(), &p, d, &Permission{}); err != nil {
+	if err := a.addLaunch(t.Context(), &p, d, &job.Permission{}); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(p.Args[0], p.Args[1:]...)
-	cmd.Dir = a.dir.Work()
+	cmd.Dir = a.Dir.Work()
 	_ = cmd.Run()
 
-	var f *Failure
+	var f *job.Failure
 	err := a.failureOf(batch.Record{Cause: batch.Exited, ExitCode: 1}, d)
 	if !errors.As(err, &f) || f.Class != definition.ClassSiteTransient || !strings.HasSuffix(f.Message, said) {
 		t.Errorf("got %#v, want the class site-transient and the launcher's error", err)

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
-	"consort/agent/journal"
 	"consort/agent/unpack"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -28,7 +28,7 @@ func TestFailuresHaveCodeAndReleasedWords(t *testing.T) {
 		siteapi.FailureInput:         placeFailure(t.Context(), &input{}, unpack.ErrInvalid),
 		siteapi.FailureInputTooLarge: placeFailure(t.Context(), &input{}, unpack.ErrTooLarge),
 	} {
-		f, ok := errors.AsType[*Failure](err)
+		f, ok := errors.AsType[*job.Failure](err)
 		if !ok || f.Code != want || siteapi.FailureCode("", f.Message, a.rt.Site) != want {
 			t.Errorf("got %#v, want a failure with the code %q and its frozen words", err, want)
 		}
@@ -37,11 +37,10 @@ func TestFailuresHaveCodeAndReleasedWords(t *testing.T) {
 
 func TestManyInputNotesDoNotDisplaceADoubt(t *testing.T) {
 	a := newAttempt(t)
-	a.entry.Stage = journal.Leased
-	for i := range maxInputNotes + 1 {
-		a.noteAs(siteapi.NoteInput, "input %d is empty", i)
+	for i := range 20 {
+		a.Notes.AddAs(siteapi.NoteInput, "input %d is empty", i)
 	}
-	a.noteAs(siteapi.NoteDoubt, "a file has changed")
+	a.Notes.AddAs(siteapi.NoteDoubt, "a file has changed")
 
 	facts := a.facts()
 	want := siteapi.Note{Code: siteapi.NoteDoubt, Text: "check the results: a file has changed"}

@@ -17,7 +17,7 @@ import (
 func (a *Attempt) noteUmask(ctx context.Context, own *definition.ScriptSite, isInJob bool) {
 	e, err := login.Read(ctx, !own.ExportNone)
 	if err != nil {
-		a.notef("the permissions of the outputs follow the agent's umask instead of the umask of your login, "+
+		a.Notes.Add("the permissions of the outputs follow the agent's umask instead of the umask of your login, "+
 			"because %v", err)
 		return
 	}

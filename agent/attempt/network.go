@@ -16,8 +16,8 @@ func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
 	if !d.CutsNetwork() || a.rt.CutsNetwork {
 		return false
 	}
-	if d.Run.Launcher != "" || a.lease.Resources.Nodes > 1 {
-		a.notef("%sthe tasks of a parallel job need the network to reach each other", networkNote)
+	if d.Run.Launcher != "" || a.Lease.Resources.Nodes > 1 {
+		a.Notes.Add("%sthe tasks of a parallel job need the network to reach each other", networkNote)
 		return false
 	}
 	return true
@@ -25,9 +25,9 @@ func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
 
 // noteNetwork adds a note if the compute node could not cut the network.
 func (a *Attempt) noteNetwork() {
-	if why := a.dir.ReadStart(software.NetworkFile, 200); len(why) > 0 {
+	if why := a.Dir.ReadStart(software.NetworkFile, 200); len(why) > 0 {
 		line, _, _ := strings.Cut(string(why), "\n")
-		a.notef("%sthe node cannot block it (%s)", networkNote, terminal.Text([]byte(line)))
+		a.Notes.Add("%sthe node cannot block it (%s)", networkNote, terminal.Text([]byte(line)))
 	}
 }
 

@@ -22,13 +22,13 @@ func (a *Attempt) maySignalItself(b *definition.Bundle, folder script.Folder) bo
 			return true
 		}
 	}
-	for _, p := range a.lease.Parameters {
+	for _, p := range a.Lease.Parameters {
 		if slices.ContainsFunc(p.Values, controlsJob.MatchString) {
 			return true
 		}
 	}
 	for _, f := range folder[:min(len(folder), maxSearchedFiles)] {
-		if a.searchFile(f).controlsJob {
+		if a.searchFile(f).ControlsJob {
 			return true
 		}
 	}

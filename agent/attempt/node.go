@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/suspect"
@@ -15,7 +16,7 @@ import (
 
 // onNode describes the job for the search for broken nodes. The caller holds mu.
 func (a *Attempt) onNode(ran time.Duration) (job suspect.Job, hasOneNode bool) {
-	l, where := &a.lease, a.data.Placement
+	l, where := &a.Lease, a.data.Placement
 	return suspect.Job{
 		ID: l.Job, Owner: l.Owner, Code: l.Definition.Name, Partition: where.Partition, Node: a.data.Facts.Node,
 		Work: fmt.Sprint(l.Definition.Digest, l.Resources, where.Key()), Ran: max(0, ran),
@@ -35,7 +36,7 @@ func (a *Attempt) Running() (job suspect.Job, ok bool) {
 // judgeNode passes on what the result of checkResult says about the job's node. Limits, cancels and exit codes that
 // mean wrong input say nothing, and the batch system knows of a node that has failed.
 func (a *Attempt) judgeNode(end batch.Record, result error) {
-	failure, failed := errors.AsType[*Failure](result)
+	failure, failed := errors.AsType[*job.Failure](result)
 	mayBeNode := failed && (end.Cause == batch.Exited || end.Cause == batch.Unknown) &&
 		(failure.Class == definition.ClassDefinition || failure.Class == definition.ClassSiteTransient)
 	if a.rt.Suspects == nil || result != nil && !mayBeNode {
@@ -55,7 +56,7 @@ func (a *Attempt) judgeNode(end batch.Record, result error) {
 
 // noteProcessor adds the processor that the wrapper has found. The next save writes that to the journal.
 func (a *Attempt) noteProcessor() {
-	model := strings.Join(strings.Fields(terminal.Text(a.dir.ReadStart("processor", 100))), " ")
+	model := strings.Join(strings.Fields(terminal.Text(a.Dir.ReadStart("processor", 100))), " ")
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.data.Facts.Processor = model

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"consort/agent/attempt/job"
 	"consort/agent/client"
 	"consort/agent/jobfile"
 	"consort/agent/policy"
@@ -31,7 +32,7 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
 		return a.foundOutputs, nil
 	}
 
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := a.Definition(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +43,7 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
 	}
 
 	if missing != nil {
-		return nil, failf(definition.ClassDefinition, "%v", missing)
+		return nil, job.Failf(definition.ClassDefinition, "%v", missing)
 	}
 
 	if err := a.checkOutputLimits(all); err != nil {
@@ -74,7 +75,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 		return nil, nil, err
 	}
 	if errors.Is(missing, definition.ErrUnreadable) {
-		return nil, nil, failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, missing)
+		return nil, nil, job.Failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, missing)
 	}
 	a.noteOutputs(matches)
 
@@ -96,19 +97,19 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 
 // readWork calls read with the working directory and the values of the parameters.
 func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFolder, definition.Values)) error {
-	given, err := a.placeholderValues(d, a.lease.Parameters, false)
+	given, err := a.Values(d, a.Lease.Parameters, false)
 	if err != nil {
 		return err
 	}
 
-	root, err := a.dir.OpenFolder(a.work())
+	root, err := a.Dir.OpenFolder(a.work())
 	switch {
 	case errors.Is(err, jobfile.ErrIrregular):
-		return failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")
+		return job.Failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")
 	case errors.Is(err, fs.ErrNotExist):
-		return failf(definition.ClassLost, "the directory with the job's files is gone from site %s", a.rt.Site)
+		return job.Failf(definition.ClassLost, "the directory with the job's files is gone from site %s", a.rt.Site)
 	case err != nil:
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	defer root.Close()
 
@@ -135,20 +136,20 @@ func (a *Attempt) checkOutputLimits(all []sentFile) error {
 	}
 
 	files := definition.MaxOutputFiles
-	if a.lease.MaxFiles > 0 {
-		files = min(files, a.lease.MaxFiles)
+	if a.Lease.MaxFiles > 0 {
+		files = min(files, a.Lease.MaxFiles)
 	}
 
 	if count > files {
-		return failf(definition.ClassQuota, "the job produced %d files; the limit is %d", count, files)
+		return job.Failf(definition.ClassQuota, "the job produced %d files; the limit is %d", count, files)
 	}
 
-	if most := a.lease.MaxBytes; most > 0 && bytes > most {
-		return failf(definition.ClassQuota, "the job's outputs have %d bytes; the limit is %d", bytes, most)
+	if most := a.Lease.MaxBytes; most > 0 && bytes > most {
+		return job.Failf(definition.ClassQuota, "the job's outputs have %d bytes; the limit is %d", bytes, most)
 	}
 
 	if rule, most := a.policyOutputLimit(); most > 0 && bytes > most {
-		return a.policyFailure(policy.TooLarge(rule, bytes, most))
+		return a.PolicyFailure(policy.TooLarge(rule, bytes, most))
 	}
 	return nil
 }
@@ -178,18 +179,18 @@ func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (manifest, error) {
 	}
 
 	a.incompleteTries++
-	var failure *Failure
+	var failure *job.Failure
 	if errors.As(err, &failure) || isLastingRefusal(err) || a.incompleteTries == maxIncompleteTries {
-		a.notef("the outputs are not stored: %v", err)
+		a.Notes.Add("the outputs are not stored: %v", err)
 		a.incompleteTries = maxIncompleteTries
-		a.logger.Warn("cannot upload the outputs of an unsuccessful job; reporting its end without them", "error", err)
+		a.Logger.Warn("cannot upload the outputs of an unsuccessful job; reporting its end without them", "error", err)
 		return manifest{}, nil
 	}
 	return manifest{}, err
 }
 
 func (a *Attempt) trySendIncomplete(ctx context.Context) (manifest, error) {
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := a.Definition(ctx)
 	if err != nil {
 		return manifest{}, err
 	}

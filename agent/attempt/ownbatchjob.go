@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/sharing"
 	"consort/agent/batch"
 	"consort/agent/staging"
@@ -27,7 +28,7 @@ const (
 // needsOwnBatchJob reports whether sharing a batch job could change the result of the code, or delay it past a downtime.
 // A later attempt does not share one either, because its neighbours may have caused the failure of the earlier attempt.
 func (a *Attempt) needsOwnBatchJob(
-	b *definition.Bundle, folder script.Folder, given definition.ArgvContext, site *Permission,
+	b *definition.Bundle, folder script.Folder, given definition.ArgvContext, site *job.Permission,
 ) (bool, error) {
 	if a.rt.IsLocal {
 		return false, nil
@@ -37,52 +38,52 @@ func (a *Attempt) needsOwnBatchJob(
 		return true, nil // its code can be anywhere at the site, and its options are for a whole batch job
 	}
 
-	sign, err := a.rt.Definitions.signs.of(b)
+	sign, err := a.signInCode(b)
 	if err != nil {
 		return false, err
 	}
 	if sharing.IsFolder(sign) && site.Image == "" { // a container has its own /tmp
-		a.notef("the code seems to use a fixed file name in %s, so it may clash with other jobs on the same node; "+
+		a.Notes.Add("the code seems to use a fixed file name in %s, so it may clash with other jobs on the same node; "+
 			"its author should use $TMPDIR", sign)
 	}
 	if sign == "" {
 		sign = cmp.Or(a.signInRequest(given, site), a.signInFolder(folder))
 	}
 	if sign != "" {
-		a.logger.Info("the job cannot share a batch job", "found", sign)
+		a.Logger.Info("the job cannot share a batch job", "found", sign)
 	}
 	run := b.Definition.Run
-	return sign != "" || run.Launcher != "" || !run.MayPack() || !a.lease.IsFirstRun() || a.isNearDowntime(), nil
+	return sign != "" || run.Launcher != "" || !run.MayPack() || !a.Lease.IsFirstRun() || a.isNearDowntime(), nil
 }
 
 // checkLane fails an attempt whose need for a batch job of its own has shown only while it ran. Neither the code nor
 // the node is at fault, so it is repeated as after a preemption. Further jobs of the definition are not packed.
 func (a *Attempt) checkLane(b *definition.Bundle) error {
-	if a.rt.IsLocal || !a.lease.IsFirstRun() || !batch.HasOutgrownLane(a.dir.Meta()) {
+	if a.rt.IsLocal || !a.Lease.IsFirstRun() || !batch.HasOutgrownLane(a.Dir.Meta()) {
 		return nil
 	}
-	a.rt.Definitions.signs.add(b, "srun")
-	return failf(definition.ClassPreempted, "the site stopped the job, because it shared a batch job with other "+
+	a.Definitions.Signs.Set(b.Digest, maxKeptSigns, "srun")
+	return job.Failf(definition.ClassPreempted, "the site stopped the job, because it shared a batch job with other "+
 		"jobs, and its srun call would have used their cores, memory or GPUs; the next attempt gets its own batch job")
 }
 
 // excuseLane replaces a failure that a neighbour may have caused: the memory that the lanes share has run out, and the
 // code was not seen above its own. It is repeated like in checkLane, and the attempt without neighbours decides.
 func (a *Attempt) excuseLane(end batch.Record, result error) error {
-	failure, failed := errors.AsType[*Failure](result)
-	if !failed || end.Cause != batch.Exited && end.Cause != batch.Unknown || !a.lease.IsFirstRun() ||
-		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.dir.Meta()).NodeRanOut {
+	failure, failed := errors.AsType[*job.Failure](result)
+	if !failed || end.Cause != batch.Exited && end.Cause != batch.Unknown || !a.Lease.IsFirstRun() ||
+		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.Dir.Meta()).NodeRanOut {
 		return result
 	}
-	return failf(definition.ClassPreempted, "the job shared a batch job with other jobs, and failed after one of "+
+	return job.Failf(definition.ClassPreempted, "the job shared a batch job with other jobs, and failed after one of "+
 		"their processes, or one of its own, was killed for using too much memory; the next attempt gets its own "+
 		"batch job")
 }
 
 // signInRequest searches what the code gets in addition to its own files.
-func (a *Attempt) signInRequest(given definition.ArgvContext, site *Permission) string {
+func (a *Attempt) signInRequest(given definition.ArgvContext, site *job.Permission) string {
 	texts := slices.Collect(maps.Values(site.Variables))
-	for _, p := range a.lease.Parameters {
+	for _, p := range a.Lease.Parameters {
 		texts = append(texts, p.Values...)
 	}
 	for _, text := range texts {
@@ -107,28 +108,22 @@ func (a *Attempt) signInFolder(folder script.Folder) string {
 		if i == maxSearchedFiles || f.Executable && f.Size > maxSearchedInput {
 			return "a large folder or program"
 		}
-		if sign := a.searchFile(f).sign; sign != "" {
+		if sign := a.searchFile(f).Sign; sign != "" {
 			return sign
 		}
 	}
 	return ""
 }
 
-// findings is what a file of a script says about its batch job.
-type findings struct {
-	sign        string // of package sharing
-	controlsJob bool
-}
-
 // searchFile reads a content once for all rows and all edits of a script.
-func (a *Attempt) searchFile(f script.File) findings {
+func (a *Attempt) searchFile(f script.File) sharing.Findings {
 	const keptFindings = 20 * maxSearchedFiles
 	if filelist.IsFolder(f.Path) || f.Size > maxSearchedInput {
-		return findings{}
+		return sharing.Findings{}
 	}
-	found, _ := a.rt.Definitions.searched.get(strings.Clone(f.SHA256), keptFindings, func() (findings, error) {
+	found, _ := a.rt.Definitions.Searched.Get(strings.Clone(f.SHA256), keptFindings, func() (sharing.Findings, error) {
 		data := a.readSmallInput(script.ResultPath("", f.Path))
-		found := findings{sign: sharing.SignInProgram(data), controlsJob: controlsJob.Match(data)}
+		found := sharing.Findings{Sign: sharing.SignInProgram(data), ControlsJob: controlsJob.Match(data)}
 		if filelist.Hash(data) != f.SHA256 { // unreadable, or changed by an interrupted attempt: only valid for this job
 			return found, staging.ErrMismatch
 		}
@@ -139,7 +134,7 @@ func (a *Attempt) searchFile(f script.File) findings {
 
 // readSmallInput returns nothing for a large file, a folder, or a link to a data folder.
 func (a *Attempt) readSmallInput(path string) []byte {
-	f, size, err := a.dir.Open(filepath.Join(a.work(), path))
+	f, size, err := a.Dir.Open(filepath.Join(a.work(), path))
 	if err != nil {
 		return nil
 	}
@@ -151,14 +146,12 @@ func (a *Attempt) readSmallInput(path string) []byte {
 	return data
 }
 
-// signs remembers what package sharing has found in the files of definitions. The zero value is ready.
-type signs struct{ byDigest memo[string] }
-
 // maxKeptSigns is how many definitions are remembered.
 const maxKeptSigns = 1000
 
-func (s *signs) of(b *definition.Bundle) (string, error) {
-	return s.byDigest.get(b.Digest, maxKeptSigns, func() (string, error) {
+// signInCode searches the files of a definition, once for all its jobs.
+func (a *Attempt) signInCode(b *definition.Bundle) (string, error) {
+	return a.Definitions.Signs.Get(b.Digest, maxKeptSigns, func() (string, error) {
 		for _, f := range b.Files {
 			data, err := f.Bytes()
 			if err != nil {
@@ -171,6 +164,3 @@ func (s *signs) of(b *definition.Bundle) (string, error) {
 		return "", nil
 	})
 }
-
-// add remembers a sign that is not in the files.
-func (s *signs) add(b *definition.Bundle, sign string) { s.byDigest.set(b.Digest, maxKeptSigns, sign) }

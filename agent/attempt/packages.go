@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/environment"
@@ -29,19 +30,19 @@ const (
 
 // providePackages waits for the environment of a code, and adds it to a Permission. It returns the folder of the
 // installation, or "" for a code without packages.
-func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition, site *Permission) (string, error) {
+func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition, site *job.Permission) (string, error) {
 	if d.Packages == nil {
 		return "", nil
 	}
 	if d.Lock == nil {
-		return "", failf(definition.ClassDefinition, "the code lists dependencies, but has no lock file %s", packages.LockFile)
+		return "", job.Failf(definition.ClassDefinition, "the code lists dependencies, but has no lock file %s", packages.LockFile)
 	}
 	if why := site.Offer.Refusal(d.Lock); why != "" { // the policy may have changed since the poll
-		return "", failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", a.rt.Site, why)
+		return "", job.Failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", a.rt.Site, why)
 	}
 	folder, err := a.rt.PackageFolder(site.Packages)
 	if err != nil {
-		return "", preparationFailure(err)
+		return "", job.PreparationFailure(err)
 	}
 
 	a.notePackageWait(time.Now())
@@ -49,7 +50,7 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 	e := d.Lock.For(site.Offer.Platform)
 	dir, err := a.rt.Environments.Provide(ctx, environment.Request{
 		Folder: folder, Environment: e, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
-		Code: d.Name + "@" + a.lease.Definition.Version, Attempt: string(a.dir), Job: a.installJob(d, site),
+		Code: d.Name + "@" + a.Lease.Definition.Version, Attempt: string(a.Dir), Job: a.installJob(d, site),
 		MakeRoom:    func(bytes int64) { a.makeRoomIn(folder.Dir, bytes) },
 		Fetch:       a.fetchPackage,
 		Working:     a.noteInstalling,
@@ -79,8 +80,8 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 }
 
 // installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
-func (a *Attempt) installJob(d *definition.Definition, site *Permission) batch.Spec {
-	has, asked := a.rt.Capabilities(site.Placement), a.lease.Resources
+func (a *Attempt) installJob(d *definition.Definition, site *job.Permission) batch.Spec {
+	has, asked := a.rt.Capabilities(site.Placement), a.Lease.Resources
 	where := site.Placement
 	where.Request, where.AsWritten = nil, false // they can ask for many nodes
 	longest := cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)
@@ -111,7 +112,7 @@ func (a *Attempt) fetchPackage(ctx context.Context, p packages.Package, w io.Wri
 		return copyFrom(src)
 	}
 	for { // in a small cache, one package can evict another
-		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), p.SHA256, p.Size); err != nil {
+		if err := a.Fetch(ctx, p.SHA256, p.Size); err != nil {
 			return fmt.Errorf("fetch %s: %w", p.File, err)
 		}
 		if err := a.rt.Cache.Use(p.SHA256, copyFrom); hasBegun || !errors.Is(err, staging.ErrNotCached) {
@@ -124,7 +125,7 @@ func (a *Attempt) fetchPackage(ctx context.Context, p packages.Package, w io.Wri
 func (a *Attempt) installFailure(err error) error {
 	failure, hasFailed := errors.AsType[*environment.Failure](err)
 	if _, isOfDisk := errors.AsType[syscall.Errno](err); isOfDisk {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	} else if !hasFailed {
 		return err
 	}
@@ -133,14 +134,14 @@ func (a *Attempt) installFailure(err error) error {
 		log += fmt.Sprintf("consort: the site will try to install the packages again for jobs that start after %s\n",
 			failure.Until.UTC().Format("15:04 UTC"))
 	}
-	_ = a.dir.Write(a.dir.MetaFile(jobdir.Stderr), []byte(log)) // the disk may be full
+	_ = a.Dir.Write(a.Dir.MetaFile(jobdir.Stderr), []byte(log)) // the disk may be full
 	result := a.softwareFailure("the job's packages could not be installed: " + failure.Problem)
 	result.PauseSeconds = int64(time.Until(failure.Until).Seconds()) + 1
 	return result
 }
 
 // hiddenPackages returns the folder of all environments if a sandbox must hide it from the job, or "".
-func (a *Attempt) hiddenPackages(site *Permission) string {
+func (a *Attempt) hiddenPackages(site *job.Permission) string {
 	if site.Packages == nil || !a.rt.Sandboxed {
 		return ""
 	}
@@ -151,7 +152,7 @@ func (a *Attempt) hiddenPackages(site *Permission) string {
 // checkPackages looks whether the packages of an ended job have changed. Then its results get a note. A failure of the
 // code becomes one of the site, so that another attempt gets a new installation.
 func (a *Attempt) checkPackages(result error) error {
-	failure, _ := errors.AsType[*Failure](result)
+	failure, _ := errors.AsType[*job.Failure](result)
 	mayBeCause := failure != nil && slices.Contains(
 		[]definition.Class{definition.ClassDefinition, definition.ClassUser, definition.ClassSiteTransient}, failure.Class)
 	if a.data.Packages == "" || !errors.Is(a.rt.Environments.Check(a.data.Packages, mayBeCause), environment.ErrChanged) {
@@ -160,8 +161,8 @@ func (a *Attempt) checkPackages(result error) error {
 	const changed = "some files in the code's packages were changed or deleted at the site, so the site will " +
 		"reinstall the packages"
 	if mayBeCause {
-		return failf(definition.ClassSiteTransient, "%s; the job failed with: %s", changed, failure.Message)
+		return job.Failf(definition.ClassSiteTransient, "%s; the job failed with: %s", changed, failure.Message)
 	}
-	a.noteAs(siteapi.NoteDoubt, "%s", changed)
+	a.Notes.AddAs(siteapi.NoteDoubt, "%s", changed)
 	return result
 }

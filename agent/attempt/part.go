@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/partrecord"
@@ -32,16 +33,16 @@ func LeastWallTime(d *definition.Definition, lease *siteapi.Lease) time.Duration
 
 // planPart decides for how long the code may run here: no longer than the policy and the batch system allow. Before a
 // downtime, the time of one more notice is left for the upload.
-func (a *Attempt) planPart(d *definition.Definition, site *Permission, previous *partrecord.Record) error {
+func (a *Attempt) planPart(d *definition.Definition, site *job.Permission, previous *partrecord.Record) error {
 	if d.Checkpoint == nil {
 		return nil
 	}
-	p := part{Limit: time.Duration(a.lease.RunLimitSeconds) * time.Second, Notice: d.Checkpoint.Notice.Std()}
+	p := part{Limit: time.Duration(a.Lease.RunLimitSeconds) * time.Second, Notice: d.Checkpoint.Notice.Std()}
 	wall := time.Duration(a.rt.Capabilities(site.Placement).MaxSeconds) * time.Second
 	if most := siteapi.Lower(wall, site.MaxDuration); most > 0 && most < p.Limit {
 		p.Limit, p.End = most, batch.NoticeWallTime
 	}
-	if start := a.downtime(); !start.IsZero() {
+	if start := a.NextDowntime(); !start.IsZero() {
 		if most := max(time.Until(start)-p.Notice, d.ShortestPart()).Truncate(time.Second); most < p.Limit {
 			p.Limit, p.End = most, batch.NoticeDowntime
 		}
@@ -60,17 +61,10 @@ func (a *Attempt) planPart(d *definition.Definition, site *Permission, previous 
 	a.mu.Lock()
 	a.data.Part = p
 	a.mu.Unlock()
-	if err := batch.RequestNotice(a.dir.Meta(), ""); err != nil {
-		return preparationFailure(err)
+	if err := batch.RequestNotice(a.Dir.Meta(), ""); err != nil {
+		return job.PreparationFailure(err)
 	}
 	return nil
-}
-
-func (a *Attempt) downtime() time.Time {
-	if a.rt.Downtime == nil {
-		return time.Time{}
-	}
-	return a.rt.Downtime()
 }
 
 // step returns how often agent and wrapper look whether the code must stop.
@@ -87,7 +81,7 @@ func (a *Attempt) notice(d *definition.Definition) batch.Notice {
 		return batch.Notice{}
 	}
 	p := a.data.Part
-	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.step(), Limit: p.Limit, Downtime: a.downtime()}
+	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.step(), Limit: p.Limit, Downtime: a.NextDowntime()}
 	n.ToGroup = d.Script != nil
 	n.Latest = n.Downtime.Add(-p.Notice)
 	if p.End != "" {
@@ -107,26 +101,26 @@ func (a *Attempt) downtimeChecks() <-chan time.Time {
 // stopBeforeDowntime requests the notice if the code would run into a downtime: that was announced after the plan of
 // the part, or the job has waited in the batch queue. It reports whether it has made the request.
 func (a *Attempt) stopBeforeDowntime() bool {
-	p, start := a.data.Part, a.downtime()
+	p, start := a.data.Part, a.NextDowntime()
 	if start.IsZero() || a.stage() != journal.Running || time.Until(start) > 2*p.Notice ||
 		a.facts().Started.Add(p.Limit).Before(start) {
 		return false
 	}
-	err := batch.RequestNotice(a.dir.Meta(), batch.NoticeDowntime)
+	err := batch.RequestNotice(a.Dir.Meta(), batch.NoticeDowntime)
 	if err != nil {
-		a.logger.Warn("cannot ask a job to stop before the downtime; trying again", "error", err)
+		a.Logger.Warn("cannot ask a job to stop before the downtime; trying again", "error", err)
 	}
 	return err == nil
 }
 
 // noteSignals adds a note if the batch system keeps the signals from working as usual.
 func (a *Attempt) noteSignals() {
-	if batch.IgnoresTerm(a.dir.Meta()) {
-		a.notef("the code and its child processes ignore the signal TERM, because this site sends TERM to all of " +
+	if batch.IgnoresTerm(a.Dir.Meta()) {
+		a.Notes.Add("the code and its child processes ignore the signal TERM, because this site sends TERM to all of " +
 			`them when it preempts a job. To stop a child process, use KILL, or set signal = "TERM" in [checkpoint]`)
 	}
-	if batch.IsUnwatched(a.dir.Meta()) {
-		a.notef("the srun step that watches for a preemption failed on the node, so if the job is preempted, the " +
+	if batch.IsUnwatched(a.Dir.Meta()) {
+		a.Notes.Add("the srun step that watches for a preemption failed on the node, so if the job is preempted, the " +
 			"code gets its checkpoint signal only after the grace period, and may have no time to save its state")
 	}
 }
@@ -141,17 +135,17 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return a.endOfScriptPart(end)
 	}
 	a.noteSignals()
-	notice := batch.ReadNotice(a.dir.Meta())
+	notice := batch.ReadNotice(a.Dir.Meta())
 	if notice == "" && a.hasStoppedItself(end, d) {
 		notice = noticeOfCode
 	}
-	_, notStarted := batch.ReadStarted(a.dir.Meta())
+	_, notStarted := batch.ReadStarted(a.Dir.Meta())
 	switch {
 	case notStarted != nil, end.Cause == batch.Cancelled, end.Cause == batch.OutOfMemory:
 		return nil
 	case end.Cause == batch.OverRunLimit && a.data.Part.End == "": // the job has no time left
 		return nil
-	case notice == "" && end.Succeeded() && d.Checkpoint.Exit == 0 && batch.MayBePreempted(a.dir.Meta()):
+	case notice == "" && end.Succeeded() && d.Checkpoint.Exit == 0 && batch.MayBePreempted(a.Dir.Meta()):
 		return a.doubtEnd(d)
 	case notice == "" && end.Cause != batch.Preempted && end.Cause != batch.OverRunLimit:
 		return nil
@@ -168,32 +162,32 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	case problem != "" && (end.Cause == batch.NodeFailed || end.Cause == batch.Unknown):
 		return nil
 	case problem != "":
-		return failf(definition.ClassStopped, "%s, without a checkpoint: %s", stopped, problem).withCode(code)
+		return job.Failf(definition.ClassStopped, "%s, without a checkpoint: %s", stopped, problem).WithCode(code)
 	}
 
 	files, leftOut, err := a.findCheckpoint(d)
 	if c := d.Checkpoint; c.Exit != 0 && exit != c.Exit { // the code has finished, or has forgotten its exit code
 		if len(files) > 0 {
-			a.notef("the code received the signal %s and wrote a checkpoint, but exited with %d instead of %d, so "+
+			a.Notes.Add("the code received the signal %s and wrote a checkpoint, but exited with %d instead of %d, so "+
 				"it is treated as finished", c.Signal, exit, c.Exit)
 		}
 		return nil
 	}
 	if err == nil && len(files) > 0 {
-		return &Failure{Class: definition.ClassStopped, Code: code, Message: stopped + leftOut, HasCheckpoint: true}
+		return &job.Failure{Class: definition.ClassStopped, Code: code, Message: stopped + leftOut, HasCheckpoint: true}
 	}
-	if err == nil && notice == noticeOfCode && len(a.lease.Checkpoint) == 0 { // nothing would be lost
-		a.notef("the exit code %d means that the code has saved its state, but %v", exit, errNothingSaved)
+	if err == nil && notice == noticeOfCode && len(a.Lease.Checkpoint) == 0 { // nothing would be lost
+		a.Notes.Add("the exit code %d means that the code has saved its state, but %v", exit, errNothingSaved)
 		return nil
 	}
 	if err == nil && d.Checkpoint.Exit == 0 && a.hasAllOutputs(d) {
-		a.notef("the code received the signal %s, wrote no checkpoint, and ended with all its outputs written, so "+
+		a.Notes.Add("the code received the signal %s, wrote no checkpoint, and ended with all its outputs written, so "+
 			"it is treated as finished",
 			d.Checkpoint.Signal)
 		return nil
 	}
-	return failf(definition.ClassStopped, "%s, without a checkpoint: %v%s", stopped,
-		cmp.Or(err, errNothingSaved), leftOut).withCode(code)
+	return job.Failf(definition.ClassStopped, "%s, without a checkpoint: %v%s", stopped,
+		cmp.Or(err, errNothingSaved), leftOut).WithCode(code)
 }
 
 // noticeOfCode is used as the notice of a code that has ended its part without one.
@@ -204,7 +198,7 @@ func (a *Attempt) hasStoppedItself(end batch.Record, d *definition.Definition) b
 	if d.Checkpoint.Exit == 0 || end.Cause != batch.Exited && end.Cause != batch.Preempted {
 		return false
 	}
-	exit, err := batch.ReadExit(a.dir.Meta())
+	exit, err := batch.ReadExit(a.Dir.Meta())
 	return err == nil && exit.Status == d.Checkpoint.Exit
 }
 
@@ -215,10 +209,10 @@ func (a *Attempt) doubtEnd(d *definition.Definition) error {
 	if files, _, err := a.findCheckpoint(d); err == nil && len(files) == 0 {
 		return nil
 	}
-	if batch.ReadSamples(a.dir.Meta()).HasSteps {
-		return failf(definition.ClassSiteTransient, "%s", doubt)
+	if batch.ReadSamples(a.Dir.Meta()).HasSteps {
+		return job.Failf(definition.ClassSiteTransient, "%s", doubt)
 	}
-	a.noteAs(siteapi.NoteDoubt, "%s; the code does not seem to use srun steps, so it is treated as finished", doubt)
+	a.Notes.AddAs(siteapi.NoteDoubt, "%s; the code does not seem to use srun steps, so it is treated as finished", doubt)
 	return nil
 }
 
@@ -243,8 +237,8 @@ func (a *Attempt) whyStopped(end batch.Record, notice string) string {
 // other codes, it returns why their files cannot be trusted.
 func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, notice string) (code int, problem string) {
 	c := d.Checkpoint
-	exit, err := batch.ReadExit(a.dir.Meta())
-	left := batch.ReadLeftovers(a.dir.Meta())
+	exit, err := batch.ReadExit(a.Dir.Meta())
+	left := batch.ReadLeftovers(a.Dir.Meta())
 	switch {
 	case notice == "":
 		return 0, "the code was killed before it received the signal " + c.Signal

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/jobfile"
@@ -24,7 +25,7 @@ import (
 // submitted and nothing is reported, because another site may have the lease.
 func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 	prepared, err := a.prepareOnDisk(ctx)
-	var failure *Failure
+	var failure *job.Failure
 	if err != nil && !errors.As(err, &failure) {
 		return err
 	}
@@ -92,7 +93,7 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		}
 	}()
 
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := a.Definition(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -105,12 +106,12 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		a.rt.order.remove(a)
 	}
 	a.rt.Batch.LearnCapacity(ctx) // after a restart, a lease can be there before the first answer
-	permission, err := a.rt.Allow(bundle.Definition, &a.lease)
-	if errors.Is(err, ErrUndecided) {
-		return nil, failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)
+	permission, err := a.rt.Allow(bundle.Definition, &a.Lease)
+	if errors.Is(err, job.ErrUndecided) {
+		return nil, job.Failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)
 	}
 	if err != nil {
-		return nil, a.policyFailure(err)
+		return nil, a.PolicyFailure(err)
 	}
 	a.notePlacement(permission.Placement, bundle.Definition.OwnSite().Name != "")
 	if err := a.checkCapabilities(bundle.Definition, &permission); err != nil {
@@ -122,14 +123,14 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		return nil, err
 	}
 	if err := a.createFolder(bundle.Definition); err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 
 	parameters, err := a.parametersWithSecrets(ctx, bundle.Definition)
 	if err != nil {
 		return nil, err
 	}
-	values, err := a.placeholderValues(bundle.Definition, parameters, true)
+	values, err := a.Values(bundle.Definition, parameters, true)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +145,7 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 	}
 
 	for _, doubt := range bundle.Definition.Doubts(values.Values) {
-		a.notef("parameter %v", doubt)
+		a.Notes.Add("parameter %v", doubt)
 	}
 
 	if err := a.placeDefinitionFiles(bundle); err != nil {
@@ -176,13 +177,13 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 	earlier := a.findInterrupted(bundle.Definition)
 	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder, earlier, previous)
 	if err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 	if err := a.restorePart(ctx, previous); err != nil {
 		return nil, err
 	}
 	if err := a.spreadAbove(bundle.Definition.Script); err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 	a.createLogDirs()
 	earlierReads := a.readsOfInterrupted(ctx, earlier)
@@ -191,7 +192,7 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		return nil, context.Cause(ctx)
 	}
 	if err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 	restored, err := a.placeCheckpoint(ctx, bundle.Definition, in.endings)
 	if err != nil {
@@ -209,7 +210,7 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		return nil, context.Cause(ctx)
 	}
 	if err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 
 	a.makeRoomForRun()
@@ -239,41 +240,9 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 	}, nil
 }
 
-func (a *Attempt) loadDefinition(ctx context.Context) (*definition.Bundle, error) {
-	return a.rt.Definitions.get(ctx, a.rt.Client, a.rt.Cache, &a.lease)
-}
-
 // runLimit returns how long the code may run in this attempt.
 func (a *Attempt) runLimit() time.Duration {
-	return cmp.Or(a.data.Part.Limit, time.Duration(a.lease.RunLimitSeconds)*time.Second)
-}
-
-// placeholderValues returns the values of the definition's placeholders, except the inputs. If complete is false,
-// secret parameters may be missing.
-func (a *Attempt) placeholderValues(
-	d *definition.Definition, parameters []siteapi.Parameter, complete bool,
-) (definition.ArgvContext, error) {
-	given := map[string][]string{}
-	for _, p := range parameters {
-		given[p.Name] = append(given[p.Name], p.Values...)
-	}
-	values, problems := d.CheckStored(given, complete)
-	if len(problems) > 0 {
-		return definition.ArgvContext{}, failf(definition.ClassUser, "%v", problems[0])
-	}
-	for _, in := range a.lease.Inputs {
-		values = values.WithoutText(in.Name)
-	}
-	r, job := a.lease.Resources, a.jobForCode(d)
-	return definition.ArgvContext{
-		Job:    definition.JobFacts{ID: job.Job, Label: job.Label, RunLimit: a.lease.RunLimitSeconds},
-		Values: values,
-		Script: d.Run.Script,
-		Resources: definition.Resources{
-			Nodes: r.Nodes, Tasks: r.Tasks, Cores: r.Cores, GPUs: r.GPUs,
-			MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
-		},
-	}, nil
+	return cmp.Or(a.data.Part.Limit, time.Duration(a.Lease.RunLimitSeconds)*time.Second)
 }
 
 // placeDefinitionFiles writes the files of the definition to the working directory.
@@ -288,12 +257,12 @@ func (a *Attempt) placeDefinitionFiles(bundle *definition.Bundle) error {
 		} else if isProgram {
 			mode = 0o500
 		}
-		file, err := jobfile.Create(string(a.dir), filepath.Join(a.work(), f.Path), mode)
+		file, err := jobfile.Create(string(a.Dir), filepath.Join(a.work(), f.Path), mode)
 		if err == nil {
 			err = errors.Join(f.CopyTo(file), file.Close())
 		}
 		if err != nil {
-			return preparationFailure(err)
+			return job.PreparationFailure(err)
 		}
 	}
 	return nil
@@ -302,12 +271,12 @@ func (a *Attempt) placeDefinitionFiles(bundle *definition.Bundle) error {
 // writeJobFiles writes configuration, parameters and the wrapper. It returns the command line of the code, and what
 // provenance stores about the configuration.
 func (a *Attempt) writeJobFiles(
-	ctx context.Context, bundle *definition.Bundle, given definition.ArgvContext, site *Permission, reports [][]string,
+	ctx context.Context, bundle *definition.Bundle, given definition.ArgvContext, site *job.Permission, reports [][]string,
 ) ([]string, []siteapi.Config, error) {
 	d := bundle.Definition
 	argv, err := d.Argv(given)
 	if err != nil {
-		return nil, nil, failf(definition.ClassUser, "%v", err)
+		return nil, nil, job.Failf(definition.ClassUser, "%v", err)
 	}
 
 	if err := a.ownArguments(d, argv); err != nil {
@@ -351,14 +320,14 @@ func (a *Attempt) writeParameters(d *definition.Definition, given definition.Arg
 	if err != nil {
 		return false, err
 	}
-	if err := a.dir.WriteBeforeStart(a.dir.MetaFile(jobdir.ParamsFile), params); err != nil {
-		return false, preparationFailure(err)
+	if err := a.Dir.WriteBeforeStart(a.Dir.MetaFile(jobdir.ParamsFile), params); err != nil {
+		return false, job.PreparationFailure(err)
 	}
 	if secrets == nil {
 		return false, nil
 	}
-	if err := a.dir.Write(a.dir.MetaFile(jobdir.SecretsFile), secrets); err != nil {
-		return false, preparationFailure(err)
+	if err := a.Dir.Write(a.Dir.MetaFile(jobdir.SecretsFile), secrets); err != nil {
+		return false, job.PreparationFailure(err)
 	}
 	return true, nil
 }
@@ -369,14 +338,14 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 	for _, c := range bundle.Definition.Config {
 		template := bundle.File(c.Template)
 		if template == nil {
-			return nil, failf(definition.ClassDefinition, "the template %s is not among the definition's files", c.Template)
+			return nil, job.Failf(definition.ClassDefinition, "the template %s is not among the definition's files", c.Template)
 		}
 		text, err := bundle.Definition.RenderConfig(c, template.Data, given)
 		if err != nil {
-			return nil, failf(definition.ClassUser, "%v", err)
+			return nil, job.Failf(definition.ClassUser, "%v", err)
 		}
-		if err := a.dir.WriteNew(filepath.Join(a.work(), c.File), text, 0o600); err != nil {
-			return nil, preparationFailure(err)
+		if err := a.Dir.WriteNew(filepath.Join(a.work(), c.File), text, 0o600); err != nil {
+			return nil, job.PreparationFailure(err)
 		}
 		sum := sha256.Sum256(text)
 		configs = append(configs, siteapi.Config{Name: c.File, SHA256: hex.EncodeToString(sum[:]), Size: int64(len(text))})
@@ -386,11 +355,11 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 
 // writeWrapper completes a program that has its commands and variables, and writes it.
 func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvContext, p batch.Program) error {
-	p.Job, p.Epoch, p.Variables = a.lease.Job, a.lease.Epoch, a.rt.Wrapper.Variables
-	p.WorkDir, p.Stdout, p.Stderr = a.dir.Work(), a.dir.MetaFile(jobdir.Stdout), a.dir.MetaFile(jobdir.Stderr)
-	p.Home = a.dir.Home()
-	if slices.Contains(p.Env, "TMPDIR="+a.dir.Tmp()) { // neither the policy nor the definition has chosen another
-		p.TmpDir = a.dir.Tmp()
+	p.Job, p.Epoch, p.Variables = a.Lease.Job, a.Lease.Epoch, a.rt.Wrapper.Variables
+	p.WorkDir, p.Stdout, p.Stderr = a.Dir.Work(), a.Dir.MetaFile(jobdir.Stdout), a.Dir.MetaFile(jobdir.Stderr)
+	p.Home = a.Dir.Home()
+	if slices.Contains(p.Env, "TMPDIR="+a.Dir.Tmp()) { // neither the policy nor the definition has chosen another
+		p.TmpDir = a.Dir.Tmp()
 	}
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
@@ -399,12 +368,12 @@ func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvCo
 	if stdin := d.Stdin(given); stdin != "" {
 		p.Stdin = filepath.Join(a.work(), stdin)
 	}
-	_, err := batch.WriteWrapper(a.dir.Meta(), p)
+	_, err := batch.WriteWrapper(a.Dir.Meta(), p)
 	if errors.Is(err, batch.ErrProgram) {
-		return failf(definition.ClassDefinition, "%v", err)
+		return job.Failf(definition.ClassDefinition, "%v", err)
 	}
 	if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (r *reporter) send(ctx context.Context, report siteapi.Report) {
 		case err == nil, ctx.Err() != nil:
 			return
 		}
-		r.a.logger.Debug("cannot send a progress report", "state", report.State, "error", err)
+		r.a.Logger.Debug("cannot send a progress report", "state", report.State, "error", err)
 		if client.IsFinal(err) || pause.Wait(ctx, client.RetryAfter(err)) != nil {
 			return
 		}

@@ -58,10 +58,10 @@ func (s *progressSender) run(ctx context.Context) {
 	var failed bool
 	for began := time.Now(); retry.Sleep(ctx, s.pause(time.Since(began), !last.IsZero())) == nil; {
 		// Most codes have no such file. The Tracker refreshes the folder when the wrapper announces it.
-		if last.IsZero() && jobfile.IsMissingCached(s.a.dir.MetaFile(jobdir.ProgressFile)) {
+		if last.IsZero() && jobfile.IsMissingCached(s.a.Dir.MetaFile(jobdir.ProgressFile)) {
 			continue
 		}
-		if report := readProgress(s.a.dir); !report.IsZero() { // the file is empty while the code rewrites it
+		if report := readProgress(s.a.Dir); !report.IsZero() { // the file is empty while the code rewrites it
 			last = report
 		}
 		if last.IsZero() || (failed || last.Equal(sent)) && time.Since(sentAt) < progressRepeat {
@@ -70,7 +70,7 @@ func (s *progressSender) run(ctx context.Context) {
 
 		err := s.a.rt.Client.Progress(ctx, s.a.Ref(), siteapi.ProgressRequest(last))
 		if err != nil { // coordinators of an older version refuse each report
-			s.a.logger.Debug("cannot report the code's progress", "error", err)
+			s.a.Logger.Debug("cannot report the code's progress", "error", err)
 		}
 		sent, sentAt, failed = last, time.Now(), err != nil
 	}

@@ -88,8 +88,8 @@ func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
 	defer a.mu.Unlock()
 
 	job = outlook.Job{
-		ID: a.Ref(), Code: a.lease.Definition.Digest + a.lease.Owner,
-		Demand: a.lease.Resources.Demand(), RunLimit: a.lease.RunLimitSeconds,
+		ID: a.Ref(), Code: a.Lease.Definition.Digest + a.Lease.Owner,
+		Demand: a.Lease.Resources.Demand(), RunLimit: a.Lease.RunLimitSeconds,
 	}
 	if a.queue.started.IsZero() {
 		if a.expectsStart() {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
 	"consort/agent/batch"
@@ -31,7 +32,7 @@ type storedMarks struct {
 
 // markFiles begins the observation of a script's reads. It must be the last step of the preparation that uses its files.
 func (a *Attempt) markFiles(
-	ctx context.Context, b *definition.Bundle, argv []string, site *Permission, earlier *observe.Report,
+	ctx context.Context, b *definition.Bundle, argv []string, site *job.Permission, earlier *observe.Report,
 ) error {
 	s := b.Definition.Script
 	if s == nil || a.rt.IgnoreReads || b.Definition.OwnSite().InPlace != nil {
@@ -41,7 +42,7 @@ func (a *Attempt) markFiles(
 	if err != nil {
 		return err
 	}
-	root, err := a.dir.OpenFolder(string(a.dir))
+	root, err := a.Dir.OpenFolder(string(a.Dir))
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (a *Attempt) markFiles(
 	a.releaseFiles() // of an earlier preparation
 	marks, held := observe.Mark(ctx, root, "meta", files)
 	a.held = held
-	return a.dir.WriteOwn(jobdir.MarksFile, storedMarks{Marks: *marks, Start: start, Earlier: earlier})
+	return a.Dir.WriteOwn(jobdir.MarksFile, storedMarks{Marks: *marks, Start: start, Earlier: earlier})
 }
 
 // releaseFiles closes the descriptors that markFiles has opened.
@@ -89,7 +90,7 @@ func pathsOfArguments(start string, argv []string) map[string]bool {
 
 // sharesCompiledModules reports whether Python may find modules that another job has compiled. Only in containers do
 // the files of two jobs have the same paths.
-func sharesCompiledModules(d *definition.Definition, site *Permission) bool {
+func sharesCompiledModules(d *definition.Definition, site *job.Permission) bool {
 	const variable = "PYTHONPYCACHEPREFIX"
 	_, isDefined := d.Run.Environment[variable]
 	return site.Image != "" && (isDefined || site.Variables[variable] != "")
@@ -109,7 +110,7 @@ func (a *Attempt) observeReads(ctx context.Context) {
 	defer a.releaseFiles()
 	a.ownReading.Lock()
 	defer a.ownReading.Unlock()
-	switch report := a.reportOf(ctx, a.dir); {
+	switch report := a.reportOf(ctx, a.Dir); {
 	case report.Reads != nil:
 		if a.hasRebooted() {
 			report.Doubt("the site's machine has restarted, and may have lost access times")
@@ -132,7 +133,7 @@ func (a *Attempt) dropReads(reason string) {
 func (a *Attempt) setReads(report observe.Report) {
 	encoded, isExact := report.Reads.EncodeWithin(siteapi.MaxReads)
 	if !isExact {
-		a.notef(`the script read too many files to list them all; some are recorded as "may have been read"`)
+		a.Notes.Add(`the script read too many files to list them all; some are recorded as "may have been read"`)
 	}
 
 	a.mu.Lock()
@@ -177,7 +178,7 @@ func (a *Attempt) reportOf(ctx context.Context, dir jobdir.Dir) observe.Report {
 	}
 
 	if err := dir.WriteOwn(jobdir.ReadsFile, report); err != nil {
-		a.logger.Warn("cannot store which files the job has read", "error", err)
+		a.Logger.Warn("cannot store which files the job has read", "error", err)
 	}
 	_ = dir.Remove(dir.OwnFile(jobdir.MarksFile)) // a second report could only have more reads
 	return report
@@ -185,13 +186,13 @@ func (a *Attempt) reportOf(ctx context.Context, dir jobdir.Dir) observe.Report {
 
 func (a *Attempt) observedJob(ctx context.Context, dir jobdir.Dir, start string) observe.Job {
 	job := observe.Job{Original: func(sum string, size int64, use func(*os.File) error) error {
-		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), sum, size); err != nil {
+		if err := a.Fetch(ctx, sum, size); err != nil {
 			return err
 		}
 		return a.rt.Cache.Use(sum, use)
 	}}
 	job.OwnReads = sync.OnceValue(func() observe.OwnReads { return ownReads(dir) })
-	if dir == a.dir {
+	if dir == a.Dir {
 		job.Held = a.held
 	}
 	for _, log := range []string{jobdir.Stdout, jobdir.Stderr} {

@@ -142,9 +142,9 @@ func (a *Attempt) blockStart() bool {
 		return true
 	}
 
-	isBlocked, err := batch.BlockStart(a.dir.Meta())
+	isBlocked, err := batch.BlockStart(a.Dir.Meta())
 	if err != nil {
-		a.logger.Warn("the coordinators asked for a waiting job back, but the agent cannot prevent its start, so "+
+		a.Logger.Warn("the coordinators asked for a waiting job back, but the agent cannot prevent its start, so "+
 			"the job stays at this site", "error", err)
 	}
 	return isBlocked
@@ -188,6 +188,6 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return err
 	}
 
-	a.logger.Info("gave a waiting job back to the coordinators, as they had asked")
+	a.Logger.Info("gave a waiting job back to the coordinators, as they had asked")
 	return a.saveCancelling(true)
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/agent/staging"
@@ -26,12 +27,9 @@ const (
 	bareReportPause = 5 * time.Minute
 )
 
-// isRefusal reports whether a request was refused for good, although the attempt is still the job's current one.
-func isRefusal(err error) bool { return client.IsFinal(err) && !client.IsStale(err) }
-
 // isLastingRefusal reports whether outputs were refused, and sending them again is useless.
 func isLastingRefusal(err error) bool {
-	return isRefusal(err) && !client.IsIncomplete(err) || errors.Is(err, staging.ErrOverLimit)
+	return job.IsRefusal(err) && !client.IsIncomplete(err) || errors.Is(err, staging.ErrOverLimit)
 }
 
 // handleRefusedLog handles a log of size bytes that was refused for good: the results are more important. If it is too
@@ -43,16 +41,16 @@ func (a *Attempt) handleRefusedLog(
 	if client.IsTooLarge(refusal) && k.name != siteapi.LogProvenance && size > shortLog {
 		var stored siteapi.StoredLog
 		if stored, err = a.storeEndOfLog(ctx, k, full); err == nil {
-			a.notef("only the last %d KiB of %s are stored: %v", shortLog>>10, k.name, refusal)
+			a.Notes.Add("only the last %d KiB of %s are stored: %v", shortLog>>10, k.name, refusal)
 			return &siteapi.Log{
 				Name: k.name, SHA256: stored.SHA256, Size: stored.Size, FullSize: full, Proof: stored.Proof,
 			}, nil
 		}
 	}
-	if !isRefusal(err) {
+	if !job.IsRefusal(err) {
 		return nil, err
 	}
-	a.notef("%s is not stored: %v", k.name, err)
+	a.Notes.Add("%s is not stored: %v", k.name, err)
 	return nil, nil
 }
 
@@ -61,7 +59,7 @@ func (a *Attempt) storeEndOfLog(ctx context.Context, k logFile, full int64) (sit
 	cut := fmt.Sprintf("[consort: the first %d bytes of this log are left out]\n", full-kept)
 	part := logPart{line: cut, tail: kept}
 	return a.rt.Client.PutLog(ctx, a.Ref(), k.name, part.size(), full, func() (io.ReadCloser, error) {
-		return openPart(a.dir, k.path, full, part)
+		return openPart(a.Dir, k.path, full, part)
 	})
 }
 
@@ -77,7 +75,7 @@ func (a *Attempt) storeLogsIfPossible(ctx context.Context) ([]siteapi.Log, error
 	if a.logTries++; a.logTries < maxLogTries {
 		return nil, err
 	}
-	a.notef("the logs are not stored: %v", err)
+	a.Notes.Add("the logs are not stored: %v", err)
 	return nil, nil
 }
 
@@ -86,10 +84,10 @@ func (a *Attempt) storeLogsIfPossible(ctx context.Context) ([]siteapi.Log, error
 // it is repeated from time to time, because nothing else can end the job.
 func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err error) error {
 	switch {
-	case !isRefusal(err):
+	case !job.IsRefusal(err):
 		return err
 	case a.reportsBare:
-		a.logger.Error("the coordinators refused the report of how the attempt ended; trying again", "error", err)
+		a.Logger.Error("the coordinators refused the report of how the attempt ended; trying again", "error", err)
 		observe := retry.Observe(ctx)
 		defer observe(nil)
 		observe(retry.Expected("cannot report the end of the job: " + err.Error()))
@@ -97,7 +95,7 @@ func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err er
 	case client.IsIncomplete(err) && a.incompleteTries < maxIncompleteTries:
 		a.incompleteTries++
 	default:
-		a.notef("outputs and logs are not stored: %v", err)
+		a.Notes.Add("outputs and logs are not stored: %v", err)
 		a.reportsBare, a.incompleteTries = true, maxIncompleteTries
 	}
 	return errors.Join(err, a.save(stage, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil }))

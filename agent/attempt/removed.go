@@ -31,8 +31,8 @@ func (a *Attempt) reportRemoved(folder script.Folder, directory string, removed 
 			quoted = append(quoted, strconv.Quote(script.ResultPath(directory, p)))
 		}
 	}
-	a.noteListAs(siteapi.NoteRemoved, siteapi.RemovedNotePrefix, quoted, "")
-	if !a.dir.HasStarted() { // the files may never have arrived
+	a.Notes.ListAs(siteapi.NoteRemoved, siteapi.RemovedNotePrefix, quoted, "")
+	if !a.Dir.HasStarted() { // the files may never have arrived
 		return
 	}
 

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -28,28 +29,28 @@ import (
 func (a *Attempt) placeCheckpoint(
 	ctx context.Context, d *definition.Definition, endings map[string]string,
 ) (restored time.Time, err error) {
-	if len(a.lease.Checkpoint) == 0 {
+	if len(a.Lease.Checkpoint) == 0 {
 		return restored, nil
 	}
 	if err := a.checkSaved(d, endings); err != nil {
 		return restored, err
 	}
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
-		return restored, preparationFailure(err)
+		return restored, job.PreparationFailure(err)
 	}
 	defer work.Close()
 
 	if a.hasSavedStates() { // an older agent may have given the inputs other names
 		if restored, err = removeCovered(work, d, endings); err != nil {
-			return restored, preparationFailure(err)
+			return restored, job.PreparationFailure(err)
 		}
 	}
-	if err := a.placeAllSaved(ctx, work, a.lease.Checkpoint); err != nil {
+	if err := a.placeAllSaved(ctx, work, a.Lease.Checkpoint); err != nil {
 		return restored, err
 	}
 	if err := a.restoreStates(work, restored); err != nil {
-		return restored, preparationFailure(err)
+		return restored, job.PreparationFailure(err)
 	}
 	return restored, nil
 }
@@ -57,22 +58,22 @@ func (a *Attempt) placeCheckpoint(
 // checkSaved refuses a checkpoint that the definition cannot have made, and notes what it lacks.
 func (a *Attempt) checkSaved(d *definition.Definition, endings map[string]string) error {
 	var paths, unmatched []string
-	for _, f := range a.lease.Checkpoint {
+	for _, f := range a.Lease.Checkpoint {
 		if err := filelist.CheckPath(strings.TrimSuffix(f.Path, "/")); err != nil {
-			return a.policyFailure(fmt.Errorf("the file %.200q of the checkpoint: %w", f.Path, err))
+			return a.PolicyFailure(fmt.Errorf("the file %.200q of the checkpoint: %w", f.Path, err))
 		}
 		paths = append(paths, f.Path)
 	}
 	if err := d.CheckCheckpointPaths(paths, endings); err != nil {
-		return a.policyFailure(err)
+		return a.PolicyFailure(err)
 	}
 
 	for _, entry := range d.Checkpoint.Unmatched(paths) {
 		unmatched = append(unmatched, strconv.Quote(entry))
 	}
-	a.noteList("these entries in checkpoint.files matched no file, so the code continued without them", unmatched, "")
+	a.Notes.List("these entries in checkpoint.files matched no file, so the code continued without them", unmatched, "")
 	if !a.hasSavedStates() {
-		a.notef("the checkpoint files lost their modification times and permissions, because they were saved by " +
+		a.Notes.Add("the checkpoint files lost their modification times and permissions, because they were saved by " +
 			"an older agent or before the coordinators were upgraded; a code that picks its newest file by time " +
 			"may have picked the wrong one")
 	}
@@ -80,7 +81,7 @@ func (a *Attempt) checkSaved(d *definition.Definition, endings map[string]string
 }
 
 func (a *Attempt) hasSavedStates() bool {
-	return slices.ContainsFunc(a.lease.Checkpoint, func(f siteapi.SavedFile) bool { return f.Mode != 0 })
+	return slices.ContainsFunc(a.Lease.Checkpoint, func(f siteapi.SavedFile) bool { return f.Mode != 0 })
 }
 
 // removeCovered removes the writable inputs that a checkpoint would have, so that those which the code has deleted do
@@ -111,7 +112,7 @@ func (a *Attempt) placeAllSaved(ctx context.Context, work *os.Root, saved []site
 	}
 	ctx, stop := a.rt.Client.ShowTransfer(ctx, a.Ref(), "checkpoint: fetched", total)
 	defer stop()
-	prefetch(ctx, a.rt.Client, a.rt.Cache, a.Ref(), files)
+	a.Prefetch(ctx, files)
 
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelMembers)
@@ -123,12 +124,12 @@ func (a *Attempt) placeAllSaved(ctx context.Context, work *os.Root, saved []site
 
 func (a *Attempt) placeSaved(ctx context.Context, work *os.Root, f siteapi.File) error {
 	if err := work.MkdirAll(path.Dir(f.Path), 0o700); err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	if filelist.IsFolder(f.Path) {
 		return nil
 	}
-	if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), f.SHA256, f.Size); err != nil {
+	if err := a.Fetch(ctx, f.SHA256, f.Size); err != nil {
 		return fmt.Errorf("fetch %s of the checkpoint: %w", f.Path, err)
 	}
 
@@ -149,13 +150,13 @@ func restoreFailure(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	return preparationFailure(err)
+	return job.PreparationFailure(err)
 }
 
 // restoreStates gives the files and folders of the checkpoint their times and modes, each folder after its content.
 func (a *Attempt) restoreStates(work *os.Root, restored time.Time) error {
 	modes, times := map[string]uint32{}, a.restoredTimes(restored)
-	for _, f := range a.lease.Checkpoint {
+	for _, f := range a.Lease.Checkpoint {
 		modes[f.Path] = f.Mode
 	}
 	for _, p := range slices.Backward(slices.Sorted(maps.Keys(times))) {
@@ -177,14 +178,14 @@ func (a *Attempt) restoreStates(work *os.Root, restored time.Time) error {
 // All are before restored, the time of the file system before the code starts: the clock of the earlier site may have
 // been ahead. Their order stays. If restored is zero, the times are not known, and all get the job's time of creation.
 func (a *Attempt) restoredTimes(restored time.Time) map[string]time.Time {
-	newestFirst := slices.Clone(a.lease.Checkpoint)
+	newestFirst := slices.Clone(a.Lease.Checkpoint)
 	slices.SortFunc(newestFirst, func(x, y siteapi.SavedFile) int { return cmp.Compare(y.ModifiedNs, x.ModifiedNs) })
 
 	times, later := map[string]time.Time{}, restored
 	for i, f := range newestFirst {
 		switch saved := time.Unix(0, f.ModifiedNs); {
 		case restored.IsZero():
-			later = a.lease.Created
+			later = a.Lease.Created
 		case i > 0 && f.ModifiedNs == newestFirst[i-1].ModifiedNs:
 		case saved.Before(later):
 			later = saved

@@ -15,9 +15,9 @@ import (
 
 func TestRestoredTimes(t *testing.T) {
 	a, at := newAttempt(t), func(ms int64) time.Time { return time.UnixMilli(1e12 + ms) }
-	a.lease.Created = at(-5000)
+	a.Lease.Created = at(-5000)
 	for name, ms := range map[string]int64{"old": 0, "d/a": 9001, "d/b": 9002, "d/e/": 9002} {
-		a.lease.Checkpoint = append(a.lease.Checkpoint, siteapi.SavedFile{
+		a.Lease.Checkpoint = append(a.Lease.Checkpoint, siteapi.SavedFile{
 			File: siteapi.File{Path: name}, FileState: siteapi.FileState{Mode: 0o600, ModifiedNs: at(ms).UnixNano()},
 		})
 	}
@@ -38,7 +38,7 @@ func TestRestoredTimes(t *testing.T) {
 
 func TestCheckpointWithoutTimesHasANote(t *testing.T) {
 	a := newAttempt(t)
-	a.lease.Checkpoint = []siteapi.SavedFile{{File: siteapi.File{Path: "state/"}}}
+	a.Lease.Checkpoint = []siteapi.SavedFile{{File: siteapi.File{Path: "state/"}}}
 	d := &definition.Definition{Format: 2, Checkpoint: &definition.Checkpoint{Files: []string{"state"}}}
 	restored, err := a.placeCheckpoint(t.Context(), d, nil)
 	notes := a.facts().Notes
@@ -50,11 +50,11 @@ func TestCheckpointWithoutTimesHasANote(t *testing.T) {
 // TestInputsAreJustOlderThanTheCheckpoint: they must stay newer than what an earlier job has left in a cache.
 func TestInputsAreJustOlderThanTheCheckpoint(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.dir.MetaFile(batch.WrapperFile), "")
-	a.lease.Created = time.Now().Add(-3 * time.Hour)
-	first := a.lease.Created.Add(time.Hour)
+	write(t, a.Dir.MetaFile(batch.WrapperFile), "")
+	a.Lease.Created = time.Now().Add(-3 * time.Hour)
+	first := a.Lease.Created.Add(time.Hour)
 	for i, saved := range []time.Time{first.Add(time.Hour), first, time.Unix(1, 0)} {
-		a.lease.Checkpoint = append(a.lease.Checkpoint, siteapi.SavedFile{
+		a.Lease.Checkpoint = append(a.Lease.Checkpoint, siteapi.SavedFile{
 			File: siteapi.File{Path: strconv.Itoa(i)}, FileState: siteapi.FileState{Mode: 0o600, ModifiedNs: saved.UnixNano()},
 		})
 	}

@@ -98,7 +98,7 @@ func (a *Attempt) visibleFiles(ctx context.Context, q siteapi.JobQuestion) ([]wr
 }
 
 func (a *Attempt) searchWritten(ctx context.Context) (files []writtenFile, _ error) {
-	b, err := a.loadDefinition(ctx)
+	b, err := a.Definition(ctx)
 	if err != nil {
 		return nil, a.withoutDetails("cannot load the job's definition", err)
 	}
@@ -130,7 +130,7 @@ func (a *Attempt) searchWritten(ctx context.Context) (files []writtenFile, _ err
 
 // withoutDetails logs an error, and returns a text for all readers of the job, who need not know the site's paths.
 func (a *Attempt) withoutDetails(problem string, err error) error {
-	a.logger.Warn(problem, "error", err)
+	a.Logger.Warn(problem, "error", err)
 	var number syscall.Errno
 	if errors.As(err, &number) {
 		return fmt.Errorf("%s: %w", problem, number)
@@ -144,10 +144,10 @@ var errTooMany = fmt.Errorf("the job has written more than %d files, which is th
 func (a *Attempt) matchRunning(
 	d *definition.Definition, given script.Folder, work definition.WorkFolder, values definition.Values,
 ) (files []writtenFile, _ error) {
-	if info, err := os.Lstat(a.dir.Work()); err != nil || !info.IsDir() {
+	if info, err := os.Lstat(a.Dir.Work()); err != nil || !info.IsDir() {
 		return nil, jobfile.ErrIrregular
 	}
-	root, err := a.dir.OpenFolder(a.dir.Work())
+	root, err := a.Dir.OpenFolder(a.Dir.Work())
 	if err != nil {
 		return nil, err
 	}

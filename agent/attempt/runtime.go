@@ -1,136 +1,39 @@
 package attempt
 
 import (
-	"context"
 	"crypto/ed25519"
-	"log/slog"
-	"os"
-	"sync"
 	"sync/atomic"
-	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/audit"
 	"consort/agent/batch"
-	"consort/agent/client"
-	"consort/agent/environment"
-	"consort/agent/inplace"
 	"consort/agent/journal"
 	"consort/agent/kept"
-	"consort/agent/login"
-	"consort/agent/partrecord"
-	"consort/agent/policy"
-	"consort/agent/software"
-	"consort/agent/staging"
-	"consort/agent/stay"
 	"consort/agent/suspect"
-	"consort/shared/definition"
-	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
 
-// Pusher sends outputs to a coordinator, as staging.Uploader does.
-type Pusher interface {
-	Push(ctx context.Context, up staging.Upload) ([]staging.ManifestFile, error)
-}
-
 // Runtime is what all attempts of an agent share. Every field without a default is required.
 type Runtime struct {
-	// RestartProblem is as in agent.Config.
-	RestartProblem func(ctx context.Context, maxAge time.Duration) string
+	job.Services
 
-	Dir          string // absolute path of the work folder, which has the attempts' folders
-	WorkFolderID string // id of the work folder, see EnsureWorkFolderID
-	Site         string
-	ClusterID    string
+	WorkFolderID string             // id of the work folder, see EnsureWorkFolderID
 	Key          ed25519.PrivateKey // signs fragments
 	Version      string             // of the agent
 	System       string             // name of the batch system: local, slurm, …
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
-	IgnoreReads  bool               // do not observe which files scripts read
-	Wrapper      WrapperOptions     // what the batch system leaves to the wrapper
-	IsLocal      bool               // the batch system is local: it takes each job at once, and uses its name as the id
-	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
-	CutsNetwork  bool               // the batch system supports batch.Spec.CutNetwork
-	Isolates     bool               // the batch system supports batch.Spec.Isolate
-	Private      []string           // files and folders that no data folder may overlap
 
-	Journal     *journal.Journal
-	Audit       *audit.Log
-	Batch       *batch.Tracker
-	Client      *client.Client
-	Pusher      Pusher
-	Cache       *staging.Cache
-	Stays       *stay.Store
-	Kept        *kept.Folders // nil at a shared site
-	Numbers     *inplace.Numbers
-	Parts       partrecord.Store
-	Downloader  *staging.Downloader
-	Fragments   *FragmentChain
-	Definitions *Definitions
-	Suspects    *suspect.Watch // nil: the site has only one machine
-	Logger      *slog.Logger
+	Journal   *journal.Journal
+	Audit     *audit.Log
+	Kept      *kept.Folders // nil at a shared site
+	Fragments *FragmentChain
+	Suspects  *suspect.Watch // nil: the site has only one machine
 
-	// Allow decides by the site's policy whether a job may run. The error names the clause that refuses, or is
-	// ErrUndecided.
-	Allow        func(d *definition.Definition, lease *siteapi.Lease) (Permission, error)
-	Environments *environment.Store
-	// PackageFolder creates and returns the site's folder for environments.
-	PackageFolder func(*policy.Packages) (environment.Folder, error)
-	// OpenPackage replaces the coordinators as the source of packages. It may be nil.
-	OpenPackage func(packages.Package) (*os.File, error)
-
-	// Silence returns for how long no coordinator has answered. Its clock stops while the machine is suspended.
-	Silence func() time.Duration
-	// Capabilities returns what one attempt may use in a part of the batch system.
-	Capabilities func(batch.Placement) siteapi.Capabilities
 	// Submitted gets the answer to each submit: nil, or the error. It may be nil.
 	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)
-	// Downtime returns when the site's next planned downtime begins, or zero. It may be nil.
-	Downtime func() time.Time
 	// SlotFreed reports that the attempt needs no slot any more, or another change of its Slot.
 	SlotFreed func()
-	// DiskNeed returns SumDiskNeed of all attempts of the site.
-	DiskNeed func() DiskNeed
 
 	running atomic.Int64 // attempts in Run
-
-	retryTurn sync.Mutex // see takeRetryTurn
-	order     submitOrder
-}
-
-// WrapperOptions are what the wrapper must know about the batch system.
-type WrapperOptions struct {
-	KeepRunLimit bool            // the wrapper ends the code at its run limit; the batch system gives it more time
-	Variables    batch.Variables // what the batch system sets for the code
-	MPI          []string        // command that starts a program once for each task; empty: there is none
-	Srun         string          // as in batch.Program
-}
-
-// Permission is the site's policy for one attempt.
-type Permission struct {
-	Variables map[string]string // environment variables that the site sets: PATH and more
-	Rule      int               // number of the rule that allows the attempt, from 1
-	MaxOutput int64             // bytes of all outputs; 0: no limit
-	URLs      []string          // patterns of the URLs that inputs may be fetched from
-	MaxInput  int64             // bytes of one input that is fetched by its URL
-
-	MaxDuration time.Duration // of one attempt; 0: no limit
-	Data        []policy.Data // folders with inputs that need not be fetched
-	MaxUnpacked int64         // bytes of all inputs that are unpacked
-	ReadOnly    []string      // folders with data and software that no job may change
-	Cache       policy.Cache  // where the code keeps what it downloads
-	StayRoom    stay.Room     // for results that stay at the site
-
-	Software  []siteapi.Software // installed versions of what the code needs, for provenance
-	Setup     software.Setup     // how the code gets its software
-	Placement batch.Placement    // where the batch system runs the job
-	Image     string             // digest of the container image that the code runs in, for provenance
-
-	Packages *policy.Packages // nil: the site installs none
-	Offer    *packages.Offer  // only for a code with packages
-
-	Login *login.Environment // of the owner of a personal site, if the script gets it
-
-	// VariablesOver returns Variables for a script that has those of a login.
-	VariablesOver func(login map[string]string) map[string]string
+	order   submitOrder
 }

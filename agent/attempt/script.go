@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/script"
 	"consort/shared/siteapi"
@@ -30,10 +31,10 @@ func (a *Attempt) folderOf(b *definition.Bundle) (script.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.rt.Definitions.folders.get(b.Digest, keptFolders, func() (script.Folder, error) {
+	return a.rt.Definitions.Folders.Get(b.Digest, keptFolders, func() (script.Folder, error) {
 		folder, err := script.ReadFolder(b.Definition.Script, text)
 		if err != nil {
-			return nil, failf(definition.ClassDefinition, "%v", err)
+			return nil, job.Failf(definition.ClassDefinition, "%v", err)
 		}
 		return slices.Clip(folder), nil
 	})
@@ -53,7 +54,7 @@ func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (scrip
 	for _, f := range folder {
 		known[f.Path] = true
 	}
-	for _, in := range a.lease.Inputs {
+	for _, in := range a.Lease.Inputs {
 		if !isOfRow(b.Definition, b.Definition.Input(in.Name)) {
 			continue
 		}
@@ -90,11 +91,11 @@ func (a *Attempt) placeScript(ctx context.Context, b *definition.Bundle, all []*
 	}
 	list, err := placed.folder.List()
 	if err != nil {
-		return failf(definition.ClassDefinition, "the script's files: %v", err)
+		return job.Failf(definition.ClassDefinition, "the script's files: %v", err)
 	}
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	defer work.Close()
 

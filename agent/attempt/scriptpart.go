@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/partrecord"
 	"consort/shared/config"
@@ -23,7 +24,7 @@ import (
 
 // endOfScriptPart is endOfPart for a script. After the interruption, no exit status means that it has finished.
 func (a *Attempt) endOfScriptPart(end batch.Record) error {
-	notice := batch.ReadNotice(a.dir.Meta())
+	notice := batch.ReadNotice(a.Dir.Meta())
 	if notice == "" {
 		return nil
 	}
@@ -31,7 +32,7 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 		return nil
 	}
 
-	exit, err := batch.ReadExit(a.dir.Meta())
+	exit, err := batch.ReadExit(a.Dir.Meta())
 	if err != nil || exit.Error != "" {
 		return a.lastPart("the job was killed before its files were written to disk")
 	}
@@ -41,29 +42,29 @@ func (a *Attempt) endOfScriptPart(end batch.Record) error {
 	signal := syscall.Signal(exit.Signal())
 	isKilled := signal == syscall.SIGKILL || signal == syscall.SIGTERM || end.Cause == batch.OverRunLimit
 	message := "stopped " + a.whyStopped(end, notice)
-	if isKilled || batch.ReadLeftovers(a.dir.Meta()) != nil {
+	if isKilled || batch.ReadLeftovers(a.Dir.Meta()) != nil {
 		const killed = "processes were killed before they had closed their files, so a file may be incomplete"
-		a.noteAs(siteapi.NoteDoubt, killed)
+		a.Notes.AddAs(siteapi.NoteDoubt, killed)
 		message += "; " + killed
 	}
-	return &Failure{Class: definition.ClassStopped, Message: message, HasCheckpoint: true}
+	return &job.Failure{Class: definition.ClassStopped, Message: message, HasCheckpoint: true}
 }
 
 // lastPart returns the Failure of a part from which the script cannot continue. A part that the site has cut short is
 // repeated instead, like any preempted job.
-func (a *Attempt) lastPart(format string, args ...any) *Failure {
+func (a *Attempt) lastPart(format string, args ...any) *job.Failure {
 	why := fmt.Sprintf(format, args...)
 	end := *a.end()
-	notice := batch.ReadNotice(a.dir.Meta())
+	notice := batch.ReadNotice(a.Dir.Meta())
 	if notice != batch.NoticeWallTime && end.Cause != batch.OverRunLimit {
-		return failf(definition.ClassPreempted, "part %d was stopped %s, and %s", a.data.Part.Number, a.whyStopped(end, notice), why)
+		return job.Failf(definition.ClassPreempted, "part %d was stopped %s, and %s", a.data.Part.Number, a.whyStopped(end, notice), why)
 	}
-	return failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+" of %s in part %d, and %s",
-		config.Duration(a.runLimit()).Text(), a.data.Part.Number, why).withCode(siteapi.FailureRunLimit)
+	return job.RunLimitFailure(" of %s in part %d, and %s",
+		config.Duration(a.runLimit()).Text(), a.data.Part.Number, why)
 }
 
 // sendScriptPart sends all that the script has written, and records it. If no part can follow, it replaces stop.
-func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop *Failure) (manifest, error) {
+func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop *job.Failure) (manifest, error) {
 	d := b.Definition
 	given, _, err := a.scriptFolder(ctx, b)
 	if err != nil {
@@ -88,9 +89,9 @@ func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop
 	case progress == "" || progress == a.data.Part.Progress:
 		*stop = *a.lastPart("that part did not change any file that matches --checkpoint %s", typedPatterns(d))
 	case a.data.Part.Number >= d.Checkpoint.Parts:
-		*stop = *failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+": part %d was %s, and --max-parts "+
+		*stop = *job.RunLimitFailure(": part %d was %s, and --max-parts "+
 			"allows no further part",
-			a.data.Part.Number, stop.Message).withCode(siteapi.FailureRunLimit)
+			a.data.Part.Number, stop.Message)
 	default:
 		return sent, a.recordPart(d, given, files, progress)
 	}
@@ -127,13 +128,13 @@ func typedPatterns(d *definition.Definition) string {
 
 // signedRequest returns partrecord.Record.Request.
 func (a *Attempt) signedRequest(d *definition.Definition) string {
-	return a.lease.Definition.Digest + " " + script.Request(d, a.lease.Parameters, a.lease.Inputs) + " " + a.lease.Owner
+	return a.Lease.Definition.Digest + " " + script.Request(d, a.Lease.Parameters, a.Lease.Inputs) + " " + a.Lease.Owner
 }
 
 func (a *Attempt) recordPart(d *definition.Definition, given script.Folder, written []sentFile, progress string) error {
 	r := &partrecord.Record{
 		Request: a.signedRequest(d), Part: a.data.Part.Number, Progress: progress,
-		InputTime: a.data.InputTime, Folder: string(a.dir),
+		InputTime: a.data.InputTime, Folder: string(a.Dir),
 	}
 	written, home := cutHomeArchive(written)
 	if home != nil {
@@ -153,7 +154,7 @@ func (a *Attempt) recordPart(d *definition.Definition, given script.Folder, writ
 	if err != nil {
 		return err
 	}
-	return a.rt.Parts.Put(a.Ref(), a.lease.Continues, r)
+	return a.rt.Parts.Put(a.Ref(), a.Lease.Continues, r)
 }
 
 func findLinks(work fs.FS) map[string]string {

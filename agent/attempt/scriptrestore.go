@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/partrecord"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -22,19 +23,19 @@ func (a *Attempt) previousPart(d *definition.Definition) (*partrecord.Record, er
 	if d.Script == nil {
 		return nil, nil
 	}
-	if len(a.lease.Checkpoint) > 0 {
-		return nil, a.policyFailure(fmt.Errorf("the server sent a checkpoint for the script to continue from, but %w", partrecord.ErrUnknown))
+	if len(a.Lease.Checkpoint) > 0 {
+		return nil, a.PolicyFailure(fmt.Errorf("the server sent a checkpoint for the script to continue from, but %w", partrecord.ErrUnknown))
 	}
-	if a.lease.Continues == 0 {
+	if a.Lease.Continues == 0 {
 		return nil, nil
 	}
 
-	previous, err := a.rt.Parts.Get(siteapi.AttemptRef{Job: a.lease.Job, Epoch: a.lease.Continues}, a.signedRequest(d))
+	previous, err := a.rt.Parts.Get(siteapi.AttemptRef{Job: a.Lease.Job, Epoch: a.Lease.Continues}, a.signedRequest(d))
 	if errors.Is(err, partrecord.ErrUnknown) {
-		return nil, a.policyFailure(fmt.Errorf("the script cannot continue from attempt %d, because %w", a.lease.Continues, err))
+		return nil, a.PolicyFailure(fmt.Errorf("the script cannot continue from attempt %d, because %w", a.Lease.Continues, err))
 	}
 	if err != nil {
-		return nil, preparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 	return previous, nil
 }
@@ -44,15 +45,15 @@ func (a *Attempt) restorePart(ctx context.Context, previous *partrecord.Record) 
 	if previous == nil {
 		return nil
 	}
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	defer work.Close()
 
 	for _, p := range previous.Removed {
 		if err := work.RemoveAll(path.Clean(p)); err != nil {
-			return preparationFailure(err)
+			return job.PreparationFailure(err)
 		}
 	}
 
@@ -67,11 +68,11 @@ func (a *Attempt) restorePart(ctx context.Context, previous *partrecord.Record) 
 	for _, f := range previous.Files {
 		name := path.Clean(string(f.Name))
 		if err := errors.Join(work.Chtimes(name, time.Now(), time.Unix(0, f.Modified)), work.Chmod(name, f.Mode)); err != nil {
-			return preparationFailure(err)
+			return job.PreparationFailure(err)
 		}
 	}
 	if err := a.restoreLinks(work, previous); err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	return a.restoreHome(ctx, previous.Home)
 }
@@ -79,7 +80,7 @@ func (a *Attempt) restorePart(ctx context.Context, previous *partrecord.Record) 
 func (a *Attempt) restoreLinks(work *os.Root, previous *partrecord.Record) error {
 	for name, target := range previous.Links {
 		if below, isInside := strings.CutPrefix(target, previous.Folder+"/"); isInside {
-			target = string(a.dir) + "/" + below
+			target = string(a.Dir) + "/" + below
 		}
 		if err := work.MkdirAll(path.Dir(name), 0o700); err != nil {
 			return err
@@ -99,12 +100,12 @@ func (a *Attempt) restoreHome(ctx context.Context, archive siteapi.File) error {
 	if archive.SHA256 == "" {
 		return nil
 	}
-	if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), archive.SHA256, archive.Size); err != nil {
+	if err := a.Fetch(ctx, archive.SHA256, archive.Size); err != nil {
 		return fmt.Errorf("fetch the home directory of the previous part: %w", err)
 	}
-	home, err := a.dir.OpenFolder(a.dir.Home())
+	home, err := a.Dir.OpenFolder(a.Dir.Home())
 	if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	defer home.Close()
 
@@ -147,7 +148,7 @@ func (a *Attempt) forgetParts(hasCompleted bool) {
 		return
 	}
 	if hasCompleted {
-		a.rt.Parts.Remove(a.lease.Job)
+		a.rt.Parts.Remove(a.Lease.Job)
 	}
 	a.rt.Parts.Prune(time.Now())
 }

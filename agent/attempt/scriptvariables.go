@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/script"
 	"consort/shared/shellword"
@@ -46,12 +47,12 @@ func checkSecrets(d *definition.Definition, scope script.Scope, sent []siteapi.P
 			return ok && p.Name == parameter && secret.IsSigned(d.Key, scope, variable)
 		}
 		if !slices.ContainsFunc(sent, isSigned) {
-			return failf(definition.ClassDefinition, "the secret %s is not signed for this version of the script; %s",
+			return job.Failf(definition.ClassDefinition, "the secret %s is not signed for this version of the script; %s",
 				variable, script.SecretAdvice)
 		}
 	}
 	if len(sent) != len(d.Script.Secrets) {
-		return failf(definition.ClassDefinition, "the job has secrets that the script's owner has not signed; "+
+		return job.Failf(definition.ClassDefinition, "the job has secrets that the script's owner has not signed; "+
 			"submit it again with consort run")
 	}
 	return nil

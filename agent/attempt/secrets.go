@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
 	"consort/shared/definition"
@@ -17,12 +18,12 @@ import (
 // values each time, and writes them to jobdir.SecretsFile only.
 func (a *Attempt) parametersWithSecrets(ctx context.Context, d *definition.Definition) ([]siteapi.Parameter, error) {
 	isSecret := func(p siteapi.Parameter) bool { return p.Secret }
-	if !slices.ContainsFunc(a.lease.Parameters, isSecret) {
-		return a.lease.Parameters, nil
+	if !slices.ContainsFunc(a.Lease.Parameters, isSecret) {
+		return a.Lease.Parameters, nil
 	}
 	secrets, err := a.rt.Client.Secrets(ctx, a.Ref())
 	if client.IsFinal(err) && !client.IsStale(err) {
-		return nil, failf(definition.ClassTransfer,
+		return nil, job.Failf(definition.ClassTransfer,
 			"the coordinators refused to send the job's secret parameters to site %s: %v", a.rt.Site, err)
 	}
 	if err != nil {
@@ -30,18 +31,18 @@ func (a *Attempt) parametersWithSecrets(ctx context.Context, d *definition.Defin
 	}
 
 	if d.Script != nil {
-		scope := script.Scope{Federation: a.rt.ClusterID, Owner: a.lease.Owner, Digest: a.lease.Definition.Digest}
+		scope := script.Scope{Federation: a.rt.ClusterID, Owner: a.Lease.Owner, Digest: a.Lease.Definition.Digest}
 		if err := checkSecrets(d, scope, secrets); err != nil {
 			return nil, err
 		}
 	}
-	return append(slices.DeleteFunc(slices.Clone(a.lease.Parameters), isSecret), secrets...), nil
+	return append(slices.DeleteFunc(slices.Clone(a.Lease.Parameters), isSecret), secrets...), nil
 }
 
 // deleteSecrets deletes the values of secret parameters after the end of the code.
 func (a *Attempt) deleteSecrets() {
-	if err := a.dir.DeleteSecrets(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		a.logger.Error("cannot delete the secret parameters of an ended job",
-			"file", a.dir.MetaFile(jobdir.SecretsFile), "error", err)
+	if err := a.Dir.DeleteSecrets(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		a.Logger.Error("cannot delete the secret parameters of an ended job",
+			"file", a.Dir.MetaFile(jobdir.SecretsFile), "error", err)
 	}
 }

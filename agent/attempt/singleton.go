@@ -62,7 +62,7 @@ func (o *submitOrder) nextChange(a *Attempt) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for other, names := range o.names {
-		isEarlier := other.lease.Created.Before(a.lease.Created)
+		isEarlier := other.Lease.Created.Before(a.Lease.Created)
 		if !isEarlier || names != nil && !sbatch.ShareName(names, o.names[a]) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -51,7 +52,7 @@ type Slot struct {
 // placeInputsSharingSlot provides packages and inputs. If that takes long, the attempt releases its slot, and waits for
 // another one afterwards.
 func (a *Attempt) placeInputsSharingSlot(
-	ctx context.Context, bundle *definition.Bundle, permission *Permission,
+	ctx context.Context, bundle *definition.Bundle, permission *job.Permission,
 ) (*placedInputs, error) {
 	slow := time.AfterFunc(maxSlotHold, func() {
 		a.releaseSlot()
@@ -88,7 +89,7 @@ func (a *Attempt) Slot() Slot {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	resources := a.lease.Resources
+	resources := a.Lease.Resources
 	if a.data.IsEstimated {
 		resources = siteapi.Resources{}
 	}

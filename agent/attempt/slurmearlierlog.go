@@ -18,15 +18,15 @@ func earlierLog(name string, runs int) string { return name + "-after-" + strcon
 // keepEarlierLogs copies the logs of a job that waits for its next start.
 func (a *Attempt) keepEarlierLogs() {
 	for _, name := range []string{jobdir.Stdout, jobdir.Stderr} {
-		f, log, err := openSlurmLog(a.dir, name, false)
+		f, log, err := openSlurmLog(a.Dir, name, false)
 		if err != nil {
 			continue // copySlurmLogs reports what matters
 		}
 
-		to := earlierLog(name, batch.ReadLogPlace(a.dir.Meta(), name).Runs)
-		if info, err := os.Stat(a.dir.MetaFile(to)); err != nil || info.Size() < log.Size() {
-			if err := writeLog(a.dir, to, log); err != nil {
-				a.notef("the log from before the requeue could not be kept: %v", err)
+		to := earlierLog(name, batch.ReadLogPlace(a.Dir.Meta(), name).Runs)
+		if info, err := os.Stat(a.Dir.MetaFile(to)); err != nil || info.Size() < log.Size() {
+			if err := writeLog(a.Dir, to, log); err != nil {
+				a.Notes.Add("the log from before the requeue could not be kept: %v", err)
 			}
 		}
 		f.Close()

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/siteapi"
 )
 
 // noteSlurmEnd takes the logs of a slurmJob, and notes what has happened to it. The next save writes the notes.
@@ -28,8 +28,8 @@ func (a *Attempt) noteSlurmEnd(ctx context.Context, end batch.Record) {
 }
 
 func (a *Attempt) noteRequeue() {
-	if a.slurmJob() != nil && batch.WasRequeued(a.dir.Meta()) {
-		a.notef("Slurm has requeued the job, and has started the script again in the same directory")
+	if a.slurmJob() != nil && batch.WasRequeued(a.Dir.Meta()) {
+		a.Notes.Add("Slurm has requeued the job, and has started the script again in the same directory")
 	}
 }
 
@@ -37,7 +37,7 @@ func (a *Attempt) noteRequeue() {
 func (a *Attempt) noteLeftJobs(ctx context.Context) {
 	left, err := a.batchJob().LeftJobs(ctx)
 	if err != nil {
-		a.notef("the site could not check whether the script has submitted other batch jobs: %v", err)
+		a.Notes.Add("the site could not check whether the script has submitted other batch jobs: %v", err)
 	}
 
 	var ids []string
@@ -45,16 +45,16 @@ func (a *Attempt) noteLeftJobs(ctx context.Context) {
 	for _, job := range left {
 		id, _, _ := strings.Cut(job.ID, "_") // a whole array
 		ids = append(ids, id)
-		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(a.dir.Work())
+		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(a.Dir.Work())
 	}
 	slices.Sort(ids)
-	a.noteList("Consort does not track the Slurm jobs that the script submitted", slices.Compact(ids), "")
+	a.Notes.List("Consort does not track the Slurm jobs that the script submitted", slices.Compact(ids), "")
 	if usesCopy {
 		shared := *a.slurmJob()
 		shared.SharesCopy = true
 		a.setSlurmJob(&shared)
 		a.leaveBehind()
-		a.notef("these Slurm jobs run in the job's copy of your files, so their outputs remain at the site, in "+
+		a.Notes.Add("these Slurm jobs run in the job's copy of your files, so their outputs remain at the site, in "+
 			"%s; use --chdir to run such a script in a directory on the cluster", shared.Script.StartDir)
 	}
 }
@@ -79,24 +79,24 @@ func (a *Attempt) withoutLaterFiles(all []sentFile) (own []sentFile) {
 			own = append(own, f)
 		}
 	}
-	a.noteList("not delivered, because these files changed after the script ended", later, "")
+	a.Notes.List("not delivered, because these files changed after the script ended", later, "")
 	return own
 }
 
 // failureOfSlurm returns the Failure of a slurmJob if it differs from that of other jobs, or nil.
 func (a *Attempt) failureOfSlurm(end batch.Record) error {
-	job := a.slurmJob()
+	slurm := a.slurmJob()
 	switch {
-	case job == nil:
+	case slurm == nil:
 		return nil
-	case end.Cause == batch.Unknown && !a.dir.HasStarted():
-		return job.failureOfSlurmStart()
+	case end.Cause == batch.Unknown && !a.Dir.HasStarted():
+		return slurm.failureOfSlurmStart()
 	case end.Cause != batch.OverRunLimit:
 		return nil
 	case end.TimeLimit == 0:
-		return failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+" in Slurm").withCode(siteapi.FailureRunLimit)
+		return job.RunLimitFailure(" in Slurm")
 	}
-	return failf(definition.ClassRunLimit, siteapi.RunLimitPrefix+" of %s", end.TimeLimit).withCode(siteapi.FailureRunLimit)
+	return job.RunLimitFailure(" of %s", end.TimeLimit)
 }
 
 // failureOfSlurmStart looks for the file that has kept Slurm from starting the script. Slurm names it only in the log of
@@ -104,14 +104,14 @@ func (a *Attempt) failureOfSlurm(end batch.Record) error {
 func (s *slurmJob) failureOfSlurmStart() error {
 	for _, log := range s.Logs {
 		if err := checkWritable(log); err != nil {
-			return failf(definition.ClassDefinition, "Slurm could not open the log %s (%v), so the script did not start; "+
+			return job.Failf(definition.ClassDefinition, "Slurm could not open the log %s (%v), so the script did not start; "+
 				"create its directory, or change --output and --error", log, err)
 		}
 	}
 	if err := unix.Access(s.Input, unix.R_OK); s.Input != "" && err != nil {
-		return failf(definition.ClassDefinition, "Slurm could not open --input %s (%v), so the script did not start", s.Input, err)
+		return job.Failf(definition.ClassDefinition, "Slurm could not open --input %s (%v), so the script did not start", s.Input, err)
 	}
-	return failf(definition.ClassSiteTransient, "the batch job ended before the script started; check that the "+
+	return job.Failf(definition.ClassSiteTransient, "the batch job ended before the script started; check that the "+
 		"compute nodes can write the log %s and can access the site's work directory", s.Logs[0])
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/batch/slurm"
@@ -52,10 +53,10 @@ func (a *Attempt) setSlurmJob(s *slurmJob) {
 
 // writeSlurmJob writes the wrapper, and stores the call of sbatch. env is the result of Attempt.environment.
 func (a *Attempt) writeSlurmJob(
-	ctx context.Context, d *definition.Definition, site *Permission, argv, env []string,
+	ctx context.Context, d *definition.Definition, site *job.Permission, argv, env []string,
 ) error {
 	if site.Login == nil || d.JobScript() == nil {
-		return failf(definition.ClassDefinition, "only a job script at a personal site can have [script.site.slurm]")
+		return job.Failf(definition.ClassDefinition, "only a job script at a personal site can have [script.site.slurm]")
 	}
 	submitted, onNode := splitSlurmVariables(d, env)
 	args, err := a.slurmCommand(ctx, d, site, argv, slices.Concat(submitted, onNode))
@@ -65,10 +66,10 @@ func (a *Attempt) writeSlurmJob(
 
 	request := a.slurmRequest(d)
 	job := &slurmJob{Script: batch.JobScript{
-		StartDir: filepath.Clean(a.startDir(d)), SubmitDir: a.submitDir(d), Sweep: a.lease.Sweep,
+		StartDir: filepath.Clean(a.startDir(d)), SubmitDir: a.submitDir(d), Sweep: a.Lease.Sweep,
 		Header:    slurm.ScriptHeader(request.Header, d.JobScript().JobName, site.Placement),
 		Arguments: request.Arguments, Overrides: a.slurmOverrides(d),
-		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.lease.Job}),
+		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.Lease.Job}),
 		Umask: site.Login.Umask, Limits: site.Login.Limits,
 		IsDeferred: a.isDeferred(),
 	}}
@@ -87,7 +88,7 @@ func (a *Attempt) writeSlurmJob(
 
 // isDeferred reports whether "consort sbatch" has returned, so that it cannot show a refusal any more.
 func (a *Attempt) isDeferred() bool {
-	return a.lease.Deferred || a.lease.Sweep != "" || time.Since(a.lease.Created) > siteapi.SbatchPatience
+	return a.Lease.Deferred || a.Lease.Sweep != "" || time.Since(a.Lease.Created) > siteapi.SbatchPatience
 }
 
 func isOptionOfSbatch(variable string) bool { return strings.HasPrefix(variable, "SBATCH_") }
@@ -111,7 +112,7 @@ func splitSlurmVariables(d *definition.Definition, env []string) (submitted, onN
 }
 
 // loginVariables returns the environment of a login, with the variables of the site's policy.
-func loginVariables(site *Permission) []string {
+func loginVariables(site *job.Permission) []string {
 	env := slices.Clone(site.Login.FunctionVariables)
 	for _, name := range slices.Sorted(maps.Keys(site.Variables)) {
 		env = append(env, name+"="+site.Variables[name])
@@ -133,10 +134,10 @@ func (a *Attempt) slurmOverrides(d *definition.Definition) []string {
 
 // slurmCommand puts modules, packages and secrets before the script's command, if it has any. env are its own variables.
 func (a *Attempt) slurmCommand(
-	ctx context.Context, d *definition.Definition, site *Permission, argv, env []string,
+	ctx context.Context, d *definition.Definition, site *job.Permission, argv, env []string,
 ) ([]string, error) {
 	launch, err := site.Setup.Launch(ctx, software.Job{
-		Dir: string(a.dir), Env: env, Keep: keptVariables(env, d, site), GPUs: a.lease.Resources.GPUs > 0, Cache: site.Cache,
+		Dir: string(a.Dir), Env: env, Keep: keptVariables(env, d, site), GPUs: a.Lease.Resources.GPUs > 0, Cache: site.Cache,
 	})
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -151,14 +152,14 @@ func (a *Attempt) slurmCommand(
 	}
 	if len(launch.Enter) > 0 { // a container starts in work/
 		if d.OwnSite().InPlace != nil {
-			return nil, failf(definition.ClassDefinition, "a job with --chdir cannot have an image; start the container in the script")
+			return nil, job.Failf(definition.ClassDefinition, "a job with --chdir cannot have an image; start the container in the script")
 		}
 		steps = `cd "./$1" && shift && ` + steps
-		argv = slices.Concat([]string{strings.TrimPrefix(a.startDir(d), a.dir.Work()+"/")}, argv)
+		argv = slices.Concat([]string{strings.TrimPrefix(a.startDir(d), a.Dir.Work()+"/")}, argv)
 	}
 
-	if err := a.dir.Write(a.dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
-		return nil, preparationFailure(err)
+	if err := a.Dir.Write(a.Dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
+		return nil, job.PreparationFailure(err)
 	}
 	steps += `: >"${CONSORT_PARAMS%/*}/` + jobdir.LaunchFile + `" && exec "$@"`
 	return launch.Command(slices.Concat([]string{site.Setup.Shell(), "-c", steps, "consort"}, argv)), nil
@@ -185,14 +186,14 @@ func (a *Attempt) createLogDirs() {
 	if job == nil {
 		return
 	}
-	work, err := a.dir.OpenFolder(a.dir.Work())
+	work, err := a.Dir.OpenFolder(a.Dir.Work())
 	if err != nil {
 		return // failureOfSlurmStart reports a missing directory
 	}
 	defer work.Close()
 
 	for _, log := range job.Logs {
-		dir, isInCopy := strings.CutPrefix(filepath.Dir(log), a.dir.Work()+"/")
+		dir, isInCopy := strings.CutPrefix(filepath.Dir(log), a.Dir.Work()+"/")
 		if isInCopy && !strings.Contains(dir, "%") {
 			_ = work.MkdirAll(dir, 0o777) // likewise
 		}

@@ -20,9 +20,9 @@ import (
 // openLog opens a growing log. The caller closes the file.
 func (a *Attempt) openLog(name string) (*os.File, *io.SectionReader, error) {
 	if a.slurmJob() != nil {
-		return openSlurmLog(a.dir, name, false)
+		return openSlurmLog(a.Dir, name, false)
 	}
-	f, size, err := a.dir.Open(a.dir.MetaFile(name))
+	f, size, err := a.Dir.Open(a.Dir.MetaFile(name))
 	return f, io.NewSectionReader(f, 0, size), err
 }
 
@@ -54,10 +54,10 @@ func openSlurmLog(dir jobdir.Dir, name string, endsWithScript bool) (*os.File, *
 
 // copySlurmLogs copies the logs of an ended job. If Slurm has ended it, Slurm's explanation can follow the script's end.
 func (a *Attempt) copySlurmLogs(end batch.Record) {
-	for _, name := range slices.Compact([]string{jobdir.Stdout, a.dir.ErrorLog()}) {
-		if path := batch.ReadLogPlace(a.dir.Meta(), name).Path; path != "" {
-			if err := copySlurmLog(a.dir, name, end.Cause == batch.Exited); err != nil {
-				a.notef("the log %.300q could not be copied to the server: %v", path, err)
+	for _, name := range slices.Compact([]string{jobdir.Stdout, a.Dir.ErrorLog()}) {
+		if path := batch.ReadLogPlace(a.Dir.Meta(), name).Path; path != "" {
+			if err := copySlurmLog(a.Dir, name, end.Cause == batch.Exited); err != nil {
+				a.Notes.Add("the log %.300q could not be copied to the server: %v", path, err)
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func (a *Attempt) submitDir(d *definition.Definition) string {
 // slurmRequest returns what this job asks of sbatch. The definition must have such a table.
 func (a *Attempt) slurmRequest(d *definition.Definition) definition.ScriptSlurm {
 	request := *d.OwnSite().Slurm
-	values, _ := a.placeholderValues(d, a.lease.Parameters, false) // the preparation has checked all three
+	values, _ := a.Values(d, a.Lease.Parameters, false) // the preparation has checked all three
 	variables, _ := d.Environment(values)
 	argv, _ := d.Argv(values)
 	task := sbatch.TaskOf(slices.Concat(argv, variables))

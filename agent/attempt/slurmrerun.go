@@ -12,14 +12,14 @@ import (
 
 // rerunFiles returns the files with which a job script can run without the attempt's folder, or nil if it cannot.
 func (a *Attempt) rerunFiles(d *definition.Definition, argv, env []string) (files []batch.RerunFile) {
-	hasSecrets := slices.Contains(env, "CONSORT_SECRETS="+a.dir.MetaFile(jobdir.SecretsFile))
-	needsFolder := hasSecrets || d.Packages != nil || len(a.lease.Inputs) > 0
+	hasSecrets := slices.Contains(env, "CONSORT_SECRETS="+a.Dir.MetaFile(jobdir.SecretsFile))
+	needsFolder := hasSecrets || d.Packages != nil || len(a.Lease.Inputs) > 0
 	if d.OwnSite().InPlace == nil || needsFolder {
 		return nil
 	}
 
-	for _, path := range slices.Concat(argv, []string{a.dir.MetaFile(jobdir.ParamsFile)}) {
-		if !strings.HasPrefix(path, string(a.dir)+"/") {
+	for _, path := range slices.Concat(argv, []string{a.Dir.MetaFile(jobdir.ParamsFile)}) {
+		if !strings.HasPrefix(path, string(a.Dir)+"/") {
 			continue
 		}
 		text, err := os.ReadFile(path)
@@ -36,7 +36,7 @@ func (a *Attempt) allowRerun() {
 	if a.data.Start == nil { // not in place
 		return
 	}
-	if err := batch.AllowRerun(a.dir.Meta()); err != nil {
-		a.notef("you will not be able to restart this job with scontrol requeue: %v", err)
+	if err := batch.AllowRerun(a.Dir.Meta()); err != nil {
+		a.Notes.Add("you will not be able to restart this job with scontrol requeue: %v", err)
 	}
 }

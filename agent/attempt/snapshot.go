@@ -105,7 +105,7 @@ func (s *snapshot) send(ctx context.Context, upload uint64) (*siteapi.SentSnapsh
 	}
 
 	pushed, err := s.rt.Pusher.Push(ctx, staging.Upload{
-		Job: s.lease.Job, Epoch: upload, Reached: func(node string) { sent.Node = node },
+		Job: s.Lease.Job, Epoch: upload, Reached: func(node string) { sent.Node = node },
 		Files: []staging.File{{Unnamed: copied, Remote: siteapi.SnapshotName, Size: s.file.Size}},
 	})
 	if err != nil {
@@ -164,7 +164,7 @@ func (s *snapshot) withFile(use func(*os.File) error) error {
 		s.ownReading.Lock()
 		defer s.ownReading.Unlock()
 	}
-	f, info, err := jobfile.OpenWithoutLinks(string(s.dir), filepath.Join(s.dir.Work(), s.file.local))
+	f, info, err := jobfile.OpenWithoutLinks(string(s.Dir), filepath.Join(s.Dir.Work(), s.file.local))
 	if err == nil {
 		defer f.Close()
 	}
@@ -186,9 +186,9 @@ func (s *snapshot) withFile(use func(*os.File) error) error {
 		return use(f)
 	}
 
-	own := ownReads(s.dir)
+	own := ownReads(s.Dir)
 	if own.Record(f, func() { err = use(f) }) {
-		err = errors.Join(err, s.dir.WriteOwn(jobdir.OwnReadsFile, own))
+		err = errors.Join(err, s.Dir.WriteOwn(jobdir.OwnReadsFile, own))
 	}
 	return err
 }

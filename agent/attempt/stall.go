@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/shared/definition"
 )
 
@@ -50,7 +51,7 @@ func (a *Attempt) watchStall(ctx context.Context, stop context.CancelCauseFunc) 
 		defer ticker.Stop()
 		for ctx.Err() == nil {
 			if a.uploadStall.check(a.rt.Silence()) {
-				stop(failf(definition.ClassTransfer, "site %s could not upload any of the outputs to the "+
+				stop(job.Failf(definition.ClassTransfer, "site %s could not upload any of the outputs to the "+
 					"coordinators for %.0f hours",
 					a.rt.Site, maxUploadStall.Hours()))
 				return

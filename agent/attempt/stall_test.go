@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/siteapi"
 )
@@ -34,7 +35,7 @@ func TestStallMeter(t *testing.T) {
 		}
 		_, err := a.pushFiles(t.Context(), []sentFile{{ManifestFile: siteapi.ManifestFile{Path: "answer.txt"}}}, []int{0})
 		took := time.Since(begun)
-		var failure *Failure
+		var failure *job.Failure
 		if !errors.As(err, &failure) || failure.Class != "transfer" {
 			t.Errorf("got %v", err)
 		}

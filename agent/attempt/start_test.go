@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
@@ -36,14 +37,14 @@ func TestCodeThatNeverRan(t *testing.T) {
 			markStarted(t, a)
 		}
 		if c.launches {
-			write(t, a.dir.MetaFile(jobdir.LaunchFile), "the code has not started\n")
+			write(t, a.Dir.MetaFile(jobdir.LaunchFile), "the code has not started\n")
 		}
-		if got, _ := errors.AsType[*Failure](a.failureOf(c.end, c.d)); got == nil || got.Class != c.want {
+		if got, _ := errors.AsType[*job.Failure](a.failureOf(c.end, c.d)); got == nil || got.Class != c.want {
 			t.Errorf("%s: got %#v, want the class %s", name, got, c.want)
 		}
 	}
 }
 
 func markStarted(t *testing.T, a *Attempt) {
-	write(t, a.dir.MetaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
+	write(t, a.Dir.MetaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
 }

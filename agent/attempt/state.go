@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/inplace"
 	"consort/agent/journal"
@@ -21,7 +22,7 @@ type entryData struct {
 	Facts         siteapi.Facts   `json:"facts"`
 	MayRun        bool            `json:"mayRun,omitempty"`        // the batch system may have a job of the attempt
 	Adopted       bool            `json:"adopted,omitempty"`       // the journal was lost, and the attempt was found again
-	EndedByAgent  *Failure        `json:"endedByAgent,omitempty"`  // why the agent cancelled the job
+	EndedByAgent  *job.Failure    `json:"endedByAgent,omitempty"`  // why the agent cancelled the job
 	Argv          []string        `json:"argv,omitempty"`          // command line of the code; never has secrets
 	Rule          int             `json:"rule,omitempty"`          // number of the policy's rule that allows the attempt
 	MaxOutput     int64           `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
@@ -38,7 +39,7 @@ type entryData struct {
 	NoArray       bool            `json:"noArray,omitempty"`       // see batch.Spec
 	Umask         string          `json:"umask,omitempty"`         // of the owner's login, in octal
 	JobHasUmask   bool            `json:"jobHasUmask,omitempty"`   // the job starts with it
-	Failure       *Failure        `json:"failure,omitempty"`
+	Failure       *job.Failure    `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
 
@@ -92,7 +93,9 @@ func (a *Attempt) isAdopted() bool {
 func (a *Attempt) facts() siteapi.Facts {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.data.Facts
+	facts := a.data.Facts
+	facts.SetNotes(a.Notes.All())
+	return facts
 }
 
 // save changes the attempt's data and moves it to a stage. The parameter write is the journal's Put, for data that
@@ -104,6 +107,7 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 		change(&rec)
 	}
 	a.queue.update(&rec)
+	rec.Facts.SetNotes(a.Notes.All())
 
 	data, err := json.Marshal(rec)
 	entry := a.entry
@@ -118,12 +122,12 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 		return err
 	}
 	a.mu.Lock()
-	rec.Facts.SetNotes(a.data.Facts.CodedNotes()) // see notef
 	a.entry, a.data = entry, rec
 	a.mu.Unlock()
 
+	a.Notes.Limit(stage == journal.Leased)
 	if stage != before {
-		a.logger.Debug("attempt", "stage", stage)
+		a.Logger.Debug("attempt", "stage", stage)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -27,7 +28,7 @@ func (a *Attempt) submit(ctx context.Context) error {
 		a.setBatchID(a.batchJob().Ref().ID)
 		a.rt.Audit.Submitted(a.auditEvent())
 		if warning := a.batchJob().Warning(); warning != "" {
-			a.notef("sbatch: %s", warning)
+			a.Notes.Add("sbatch: %s", warning)
 		}
 	}
 
@@ -63,10 +64,10 @@ func (a *Attempt) expectSubmit() (done func()) {
 
 // submitNew submits a new job. While the batch system takes none, the user sees why.
 func (a *Attempt) submitNew(ctx context.Context) error {
-	if err := a.copyEntry(); isDiskFull(err) {
+	if err := a.copyEntry(); job.IsDiskFull(err) {
 		return err // the step is repeated
 	} else if err != nil {
-		return preparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 	if err := a.claimPlace(ctx); err != nil {
 		return err
@@ -89,17 +90,17 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		return a.cancelWithoutContact()
 	}
 	if a.rt.Submitted != nil && a.slurmJob() == nil { // the options of a job script say nothing about the site
-		asked := a.lease
+		asked := a.Lease
 		asked.RunLimitSeconds = int64(a.runLimit().Seconds())
 		a.rt.Submitted(&asked, a.data.Placement, err)
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
-		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the batch settings of `+
+		a.Logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the batch settings of `+
 			"each rule in the policy", "error", err)
-		return refusedf(a.classOfSite(), "site %s: %v", a.rt.Site, err)
+		return job.Refusedf(a.classOfSite(), "site %s: %v", a.rt.Site, err)
 	}
 	if errors.Is(err, batch.ErrDeleted) {
-		return failf(definition.ClassSiteTransient, "%v", err)
+		return job.Failf(definition.ClassSiteTransient, "%v", err)
 	}
 	if err != nil {
 		a.unanswered = true // the batch system may have the job: look for it before the next try
@@ -114,7 +115,7 @@ func (a *Attempt) submitAgain() error {
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, nil); err != nil {
 		return err
 	}
-	a.logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
+	a.Logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
 	a.renewBatchJob()
 	a.setBatchID("")
 	a.isSubmitted, a.submittedAgain = false, true
@@ -128,7 +129,7 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 	if !a.recovered && !a.unanswered {
 		return false, nil
 	}
-	if a.recovered && batch.IsHeld(a.dir.Meta()) { // a preparation was interrupted, and no job could use its files
+	if a.recovered && batch.IsHeld(a.Dir.Meta()) { // a preparation was interrupted, and no job could use its files
 		if _, err := a.prepareAgain(ctx); err != nil {
 			return false, err
 		}
@@ -156,14 +157,14 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 // prepareAgain replaces the files of the job. A submit of the earlier process can still arrive, so its job must not
 // start meanwhile. If it has started already, the files stay, and isStarted is true.
 func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) {
-	if err = a.dir.CreateMissing(); err == nil {
-		isStarted, err = batch.HoldStart(a.dir.Meta())
+	if err = a.Dir.CreateMissing(); err == nil {
+		isStarted, err = batch.HoldStart(a.Dir.Meta())
 	}
 	switch {
-	case isStarted, isDiskFull(err): // after an error, the step is repeated
+	case isStarted, job.IsDiskFull(err): // after an error, the step is repeated
 		return isStarted, err
 	case err != nil:
-		return false, preparationFailure(err)
+		return false, job.PreparationFailure(err)
 	}
 
 	defer a.expectSubmit()()
@@ -174,7 +175,7 @@ func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) 
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
 		return false, err
 	}
-	return false, batch.ReleaseStart(a.dir.Meta())
+	return false, batch.ReleaseStart(a.Dir.Meta())
 }
 
 // findJob looks for the job in the batch system. That takes long if the batch system does not answer, so the user sees
@@ -191,24 +192,24 @@ func (a *Attempt) findJob(ctx context.Context) (bool, error) {
 // isNearDowntime reports whether the batch system might hold a shared batch job back until after a planned downtime,
 // because its wall time is longer than the attempt needs.
 func (a *Attempt) isNearDowntime() bool {
-	start := a.downtime()
+	start := a.NextDowntime()
 	return !start.IsZero() && time.Until(start) < a.runLimit()+time.Hour
 }
 
 // batchName returns the name of the job in the batch system.
-func (a *Attempt) batchName() string { return ids.BatchName(a.lease.Job, a.lease.Epoch) }
+func (a *Attempt) batchName() string { return ids.BatchName(a.Lease.Job, a.Lease.Epoch) }
 
 // batchSpec describes the job to the batch system. The caller holds mu.
 func (a *Attempt) batchSpec() batch.Spec {
 	return batch.Spec{
-		Name: a.batchName(), Job: a.lease.Job, Epoch: a.lease.Epoch,
-		Dir: a.dir.Meta(), WorkDir: a.dir.Work(), TmpDir: a.dir.Tmp(), ReadOnlyDir: a.dir.Own(),
-		Wrapper: a.dir.MetaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
-		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
+		Name: a.batchName(), Job: a.Lease.Job, Epoch: a.Lease.Epoch,
+		Dir: a.Dir.Meta(), WorkDir: a.Dir.Work(), TmpDir: a.Dir.Tmp(), ReadOnlyDir: a.Dir.Own(),
+		Wrapper: a.Dir.MetaFile(batch.WrapperFile), Owner: a.Lease.Owner, DataFolders: a.data.DataFolders,
+		Resources: a.Lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
 		Isolate: a.data.Isolate, JobScript: a.data.Slurm.jobScript(),
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
 		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir, NoArray: a.data.NoArray,
-		Row:    batch.Row{Sweep: a.lease.Sweep, Name: a.lease.Row, Created: a.lease.Created},
-		NoLane: !slices.Contains(a.lease.RetryClasses, definition.ClassPreempted), // see checkLane
+		Row:    batch.Row{Sweep: a.Lease.Sweep, Name: a.Lease.Row, Created: a.Lease.Created},
+		NoLane: !slices.Contains(a.Lease.RetryClasses, definition.ClassPreempted), // see checkLane
 	}
 }

@@ -48,7 +48,7 @@ func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output str
 	}
 
 	verdict := a.awaitVerdict(ctx, func(v batch.Verdict) bool { return v.Record.Ended || v.Forgotten })
-	if _, err := batch.ReadStarted(a.dir.Meta()); err != nil {
+	if _, err := batch.ReadStarted(a.Dir.Meta()); err != nil {
 		if err := unstarted(verdict); err != nil {
 			return "", err
 		}
@@ -57,12 +57,12 @@ func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output str
 		return "", fmt.Errorf("the trial job did not end in time: %s", describeStatus(verdict.Status))
 	}
 
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := a.Definition(ctx)
 	if err != nil {
 		return "", err
 	}
 	a.ending(verdict.Record)(&a.data)
-	return string(a.dir.ReadStart(jobdir.Stdout, maxTrialOutput)), a.failureOf(verdict.Record, bundle.Definition)
+	return string(a.Dir.ReadStart(jobdir.Stdout, maxTrialOutput)), a.failureOf(verdict.Record, bundle.Definition)
 }
 
 // OfferTrial is RunTrial up to the answer of the batch system. It cancels a job that was accepted.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/definition"
@@ -44,7 +45,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 	defer a.releaseFiles()
 	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
-		_, _ = log.Write(a.dir.ReadEnd(jobdir.Stderr, 0, jobdir.MaxSearched)) // of an installation
+		_, _ = log.Write(a.Dir.ReadEnd(jobdir.Stderr, 0, jobdir.MaxSearched)) // of an installation
 		return nil, err
 	}
 	prepared(&a.data)
@@ -57,7 +58,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 	end := a.copyLogsUntilEnd(ctx, log)
 	a.ending(end)(&a.data)
 	tried := &Tried{WorkDir: a.work(), Command: a.data.Argv, Software: a.data.Facts.Software}
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := a.Definition(ctx)
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return tried, err
 	}
@@ -66,9 +67,9 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 
 // withoutJournal returns an attempt that has the work folder of rt for itself.
 func withoutJournal(rt *Runtime, lease siteapi.Lease) *Attempt {
-	return &Attempt{
-		rt: rt, lease: lease, dir: jobdir.Dir(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
-	}
+	dir := jobdir.Dir(filepath.Join(rt.WorkFolder, "job"))
+	j := &job.Job{Services: &rt.Services, Lease: lease, Dir: dir, Notes: new(job.Notes), Logger: rt.Logger}
+	return &Attempt{Job: j, rt: rt, wake: make(chan struct{}, 1)}
 }
 
 // checkTried adds the outputs that exist, and decides as checkResult does.
@@ -103,7 +104,7 @@ func (a *Attempt) copyLogsUntilEnd(ctx context.Context, log io.Writer) batch.Rec
 	for {
 		record := job.Verdict().Record
 		for _, name := range []string{jobdir.Stdout, jobdir.Stderr} {
-			if f, size, err := a.dir.Open(a.dir.MetaFile(name)); err == nil { // the wrapper may not have made it yet
+			if f, size, err := a.Dir.Open(a.Dir.MetaFile(name)); err == nil { // the wrapper may not have made it yet
 				n, _ := io.Copy(log, io.NewSectionReader(f, copied[name], max(0, size-copied[name])))
 				copied[name] += n
 				f.Close()
@@ -122,3 +123,6 @@ func (a *Attempt) copyLogsUntilEnd(ctx context.Context, log io.Writer) batch.Rec
 		}
 	}
 }
+
+// Failure is the error of a job that would have failed.
+type Failure = job.Failure

@@ -64,22 +64,22 @@ func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
 	}
 	a.mu.Unlock()
 	hasNothingToLose := files.AllSent && (sent.parts == 0 || sent.isCheckpoint)
-	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.dir.HasStarted() {
+	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.Dir.HasStarted() {
 		files.KeptIn = a.work()
 	}
-	if files.KeptIn != "" && !files.AllSent && !a.lease.TakesFiles { // otherwise the coordinators say it, with a date
-		a.notef("files that were not delivered are kept at the site, in %s", files.KeptIn)
+	if files.KeptIn != "" && !files.AllSent && !a.Lease.TakesFiles { // otherwise the coordinators say it, with a date
+		a.Notes.Add("files that were not delivered are kept at the site, in %s", files.KeptIn)
 	}
 
 	a.mu.Lock()
-	defer a.mu.Unlock()
 	a.data.Facts.Files = files
-	return a.data.Facts
+	a.mu.Unlock()
+	return a.facts()
 }
 
 // releaseFolder deletes the attempt's folder, unless a personal site must keep it.
 func (a *Attempt) releaseFolder() error {
-	if a.rt.Kept == nil || a.rt.Keep || !a.dir.HasStarted() {
+	if a.rt.Kept == nil || a.rt.Keep || !a.Dir.HasStarted() {
 		return a.removeFolder()
 	}
 
@@ -93,8 +93,8 @@ func (a *Attempt) releaseFolder() error {
 	}
 
 	// Even after a commit, only the coordinators know that they have the files: they may come from a backup by now.
-	environment.Release(string(a.dir))
-	return a.rt.Kept.Keep(string(a.dir), a.Ref(), allSent)
+	environment.Release(string(a.Dir))
+	return a.rt.Kept.Keep(string(a.Dir), a.Ref(), allSent)
 }
 
 // Rescue moves the folders of all attempts that may have undelivered files out of a work folder that is about to be

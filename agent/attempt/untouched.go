@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/observe"
 	"consort/agent/batch"
 	"consort/agent/jobfile"
@@ -38,13 +39,13 @@ type fence struct {
 
 // setFence must be the last step of the preparation. With the zero fence, all files are synced and hashed.
 func (a *Attempt) setFence(ctx context.Context, d *definition.Definition, earlier *interrupted) fence {
-	isGivenData := d.Script != nil || len(a.lease.Inputs) > 0
+	isGivenData := d.Script != nil || len(a.Lease.Inputs) > 0
 	continuesWork := earlier != nil || d.Checkpoint != nil // such given files are results too
 	if !isGivenData || continuesWork || d.OwnSite().InPlace != nil {
 		return fence{}
 	}
 
-	marker, err := jobfile.Create(string(a.dir), a.dir.MetaFile(batch.FenceFile), 0o600)
+	marker, err := jobfile.Create(string(a.Dir), a.Dir.MetaFile(batch.FenceFile), 0o600)
 	if err != nil { // the marker of an earlier preparation does no harm, because all files are newer
 		return fence{}
 	}
@@ -94,7 +95,7 @@ func (a *Attempt) untouched(given script.Folder) map[string]bool {
 	if data.Fence.Time.IsZero() {
 		return nil
 	}
-	root, err := a.dir.OpenFolder(a.dir.Work())
+	root, err := a.Dir.OpenFolder(a.Dir.Work())
 	if err != nil { // matchOutputs reports that
 		return nil
 	}
@@ -135,12 +136,12 @@ func (a *Attempt) syncPassedOn(outputs []sentFile) error {
 	}
 	mayBeDamage := passedOn != nil || hasRemoved
 	if mayBeDamage && a.hasRebooted() && a.hasEndedBefore(set.Time.Add(maxWriteback)) {
-		return failf(definition.ClassLost, "the machine of site %s has restarted, and may not have written the job's "+
+		return job.Failf(definition.ClassLost, "the machine of site %s has restarted, and may not have written the job's "+
 			"input files to disk", a.rt.Site)
 	}
 
 	for i, name := range passedOn {
-		file, _, err := a.dir.Open(name)
+		file, _, err := a.Dir.Open(name)
 		if err != nil {
 			continue
 		}
@@ -148,7 +149,7 @@ func (a *Attempt) syncPassedOn(outputs []sentFile) error {
 			_ = unix.Syncfs(int(file.Fd())) // only for speed, as in batch/refused.sh
 		}
 		if err := errors.Join(file.Sync(), file.Close()); err != nil {
-			return failf(definition.ClassSiteTransient, "site %s cannot write an output to disk: %v", a.rt.Site, err)
+			return job.Failf(definition.ClassSiteTransient, "site %s cannot write an output to disk: %v", a.rt.Site, err)
 		}
 	}
 	return nil
@@ -164,6 +165,6 @@ func (a *Attempt) hasRebooted() bool {
 }
 
 func (a *Attempt) hasEndedBefore(t time.Time) bool {
-	exit, err := os.Lstat(a.dir.MetaFile(batch.ExitFile))
+	exit, err := os.Lstat(a.Dir.MetaFile(batch.ExitFile))
 	return err == nil && exit.ModTime().Before(t)
 }

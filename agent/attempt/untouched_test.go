@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -29,17 +29,17 @@ func TestPassedOnAfterPowerCut(t *testing.T) {
 		"written file": {"earlier", 2 * time.Second, time.Second, false},
 		"long job":     {"earlier", time.Hour, -time.Second, false},
 	} {
-		a := &Attempt{rt: &Runtime{}, dir: jobdir.Dir(t.TempDir())}
+		a := newAttempt(t)
 		a.data.Fence = fence{Time: time.Now().Add(-c.job), Boot: c.boot}
 		output := filepath.Join(a.work(), "out")
-		err := errors.Join(a.dir.Create(), a.dir.Write(a.dir.MetaFile(batch.ExitFile), nil), a.dir.Write(output, nil),
+		err := errors.Join(a.Dir.Create(), a.Dir.Write(a.Dir.MetaFile(batch.ExitFile), nil), a.Dir.Write(output, nil),
 			os.Chtimes(output, time.Time{}, a.data.Fence.Time.Add(c.modified)))
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		err = a.syncPassedOn([]sentFile{{ManifestFile: siteapi.ManifestFile{Path: "out"}}})
-		failure, failed := errors.AsType[*Failure](err)
+		failure, failed := errors.AsType[*job.Failure](err)
 		if (err != nil) != c.isLost || failed && failure.Class != definition.ClassLost {
 			t.Errorf("%s: got %v; want a lost attempt: %v", name, err, c.isLost)
 		}

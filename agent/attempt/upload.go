@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
 	"consort/agent/staging"
@@ -57,11 +58,11 @@ func (a *Attempt) upload(ctx context.Context) error {
 
 // asLostOutputs turns a Failure for missing outputs into one of the site: when the job ended, they were complete.
 func (a *Attempt) asLostOutputs(err error) error {
-	var failure *Failure
+	var failure *job.Failure
 	if !errors.As(err, &failure) || failure.Class != definition.ClassDefinition {
 		return err
 	}
-	return failf(definition.ClassLost, "site %s has lost outputs of the job: %s", a.rt.Site, failure.Message)
+	return job.Failf(definition.ClassLost, "site %s has lost outputs of the job: %s", a.rt.Site, failure.Message)
 }
 
 // sendOutputs sends and seals the files, and adds the transfer to the facts.
@@ -73,7 +74,7 @@ func (a *Attempt) sendOutputs(ctx context.Context, lines []sentFile) ([]sentFile
 	defer observe(nil)
 	for errors.Is(err, staging.ErrMoved) || client.IsAway(err) {
 		observe(err)
-		a.logger.Warn("sending the outputs to another coordinator", "reason", err)
+		a.Logger.Warn("sending the outputs to another coordinator", "reason", err)
 		if client.IsAway(err) {
 			a.awayNode = a.uploadNode()
 		}
@@ -165,7 +166,7 @@ func (a *Attempt) pushAndSeal(ctx context.Context, outputs []sentFile, resume bo
 			return files, nil
 		}
 		if tries == maxResends {
-			return nil, failf(definition.ClassTransfer, "output %q was uploaded %d times, but never arrived "+
+			return nil, job.Failf(definition.ClassTransfer, "output %q was uploaded %d times, but never arrived "+
 				"intact (%s)",
 				bad[0].Path, tries, bad[0].Problem)
 		}
@@ -184,7 +185,7 @@ func (a *Attempt) refusedFiles(bad []siteapi.BadFile, index map[string]int) ([]i
 			return nil, fmt.Errorf("the coordinator reports a problem with the file %q, although the agent has "+
 				"not sent such a file: %s", b.Path, b.Problem)
 		}
-		a.logger.Warn("the coordinator refused an output; sending it again", "path", b.Path, "problem", b.Problem)
+		a.Logger.Warn("the coordinator refused an output; sending it again", "path", b.Path, "problem", b.Problem)
 		again = append(again, i)
 	}
 	return again, nil
@@ -236,7 +237,7 @@ func (a *Attempt) isUploaded(
 		return false, nil
 	}
 	var err error
-	f.SHA256, err = hashFile(ctx, a.dir, filepath.Join(a.work(), local))
+	f.SHA256, err = hashFile(ctx, a.Dir, filepath.Join(a.work(), local))
 	return f.SHA256 == hash, err
 }
 
@@ -263,7 +264,7 @@ func hashFile(ctx context.Context, dir jobdir.Dir, path string) (string, error) 
 
 // pushFiles sends some of the outputs over SFTP.
 func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int) ([]staging.ManifestFile, error) {
-	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch, Node: a.uploadNode(), Avoid: a.awayNode}
+	up := staging.Upload{Job: a.Lease.Job, Epoch: a.Lease.Epoch, Node: a.uploadNode(), Avoid: a.awayNode}
 	a.awayNode = "" // only once: the site may reach no other node
 	var total, left int64
 	for _, o := range outputs {
@@ -273,7 +274,7 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int
 		o := outputs[i]
 		left += o.Size
 		up.Files = append(up.Files, staging.File{
-			Folder: string(a.dir), Local: filepath.Join(a.work(), o.localPath()), Remote: o.Path, Size: o.Size,
+			Folder: string(a.Dir), Local: filepath.Join(a.work(), o.localPath()), Remote: o.Path, Size: o.Size,
 		})
 	}
 	verb := "sent"
@@ -301,7 +302,7 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int
 	case errors.Is(err, staging.ErrChanged) && a.sharesCopy():
 		a.foundOutputs = nil // the step is repeated without that file
 	case errors.Is(err, staging.ErrChanged):
-		return nil, failf(definition.ClassDefinition, "an output changed after the code had ended: %v", err)
+		return nil, job.Failf(definition.ClassDefinition, "an output changed after the code had ended: %v", err)
 	case err != nil && ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case errors.Is(err, staging.ErrNoLease):

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/journal"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -126,7 +127,7 @@ func TestPageInPlaceOfData(t *testing.T) {
 	} {
 		in := &input{Input: siteapi.Input{Name: "in", URL: "https://a.example/" + c.path}, def: &c.def}
 		err := newAttempt(t).pageFailure(in, c.got, c.format)
-		var f *Failure
+		var f *job.Failure
 		isRefused := errors.As(err, &f) && f.Class == definition.ClassUser && strings.Contains(f.Message, c.want)
 		if c.want == "" && err != nil || c.want != "" && !isRefused {
 			t.Errorf("%s, %+v, format %d: got %v, want %q", c.path, c.got, c.format, err, c.want)

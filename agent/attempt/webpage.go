@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/prov"
@@ -17,7 +18,7 @@ func (a *Attempt) checkPage(ctx context.Context, in *input, got staging.Download
 	if got.Page == staging.NoPage {
 		return nil
 	}
-	bundle, err := a.loadDefinition(ctx)
+	bundle, err := a.Definition(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,7 +41,7 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 	case isMeant && (got.Target == "" || !isLogin):
 		return nil
 	case mayBeMeant:
-		a.noteAs(siteapi.NoteInput, "input %s is a web page; if you expected data, check its URL", in.Name)
+		a.Notes.AddAs(siteapi.NoteInput, "input %s is a web page; if you expected data, check its URL", in.Name)
 		return nil
 	}
 
@@ -52,14 +53,14 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 		what = "redirects to " + got.Target + ", which " + what
 	}
 	if in.Credential != "" && (isLogin || got.Target != "") {
-		failure := failInputf(definition.ClassCredential, "input %s: %s %s", in.Name, prov.PublicURL(in.URL), what)
-		failure.cause = staging.ErrCredential
+		failure := job.FailInputf(definition.ClassCredential, "input %s: %s %s", in.Name, prov.PublicURL(in.URL), what)
+		failure.Cause = staging.ErrCredential
 		if isLogin && got.Target != "" && !strings.Contains(got.Target, "//"+asked.Host+"/") {
-			failure.cause = errOtherLogin
+			failure.Cause = errOtherLogin
 		}
 		return failure
 	}
-	return failInputf(definition.ClassUser, "input %s: %s %s, not data; give the URL of the file itself, or store "+
+	return job.FailInputf(definition.ClassUser, "input %s: %s %s, not data; give the URL of the file itself, or store "+
 		"a credential if the file needs a login", in.Name, prov.PublicURL(in.URL), what)
 }
 

@@ -34,19 +34,19 @@ func scriptNest(s *definition.Script) string {
 func (a *Attempt) work() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return filepath.Join(a.dir.Work(), a.data.Nest)
+	return filepath.Join(a.Dir.Work(), a.data.Nest)
 }
 
 // createFolder creates the attempt's folder with an empty working directory.
 func (a *Attempt) createFolder(d *definition.Definition) error {
-	if err := a.dir.Create(); err != nil || d.Script == nil {
+	if err := a.Dir.Create(); err != nil || d.Script == nil {
 		return err
 	}
 	a.mu.Lock()
 	a.data.Nest = scriptNest(d.Script)
 	a.mu.Unlock()
 
-	work, err := jobfile.CreateFolder(string(a.dir), a.work())
+	work, err := jobfile.CreateFolder(string(a.Dir), a.work())
 	if err != nil {
 		return err
 	}
@@ -55,10 +55,10 @@ func (a *Attempt) createFolder(d *definition.Definition) error {
 
 // spreadAbove moves the rest of a script's project from script.AboveDir to its places. collectAbove is the reverse.
 func (a *Attempt) spreadAbove(s *definition.Script) error {
-	if s == nil || s.Place == "" && a.lease.Continues == 0 {
+	if s == nil || s.Place == "" && a.Lease.Continues == 0 {
 		return nil
 	}
-	root, err := a.dir.OpenFolder(a.dir.Work())
+	root, err := a.Dir.OpenFolder(a.Dir.Work())
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (a *Attempt) spreadAbove(s *definition.Script) error {
 
 	work := scriptNest(s)
 	levels := strings.Count(s.Place, "/")
-	if a.lease.Continues > 0 { // an earlier part can have written above the project
+	if a.Lease.Continues > 0 { // an earlier part can have written above the project
 		levels = strings.Count(work, "/") + 1
 	}
 	for level := 1; level <= levels; level++ {
@@ -78,7 +78,7 @@ func (a *Attempt) spreadAbove(s *definition.Script) error {
 	}
 
 	err = root.Remove(path.Join(work, script.AboveDir))
-	if errors.Is(err, fs.ErrNotExist) || a.lease.Continues > 0 { // files from above work/ stay here, as results
+	if errors.Is(err, fs.ErrNotExist) || a.Lease.Continues > 0 { // files from above work/ stay here, as results
 		return nil
 	}
 	return err
@@ -105,14 +105,14 @@ func moveEntries(root *os.Root, from, to string) error {
 // collectAbove moves everything above a script's working directory into script.AboveDir, where the new and changed
 // files become results. It can be repeated.
 func (a *Attempt) collectAbove() {
-	root, err := a.dir.OpenFolder(string(a.dir))
+	root, err := a.Dir.OpenFolder(string(a.Dir))
 	if err != nil { // matchOutputs reports that
 		return
 	}
 	defer root.Close()
 
 	var failed []string
-	work, _ := filepath.Rel(string(a.dir), a.work()) // both are absolute
+	work, _ := filepath.Rel(string(a.Dir), a.work()) // both are absolute
 	for level, below := 1, work; below != "."; level, below = level+1, path.Dir(below) {
 		dir := path.Dir(below)
 		entries, _ := fs.ReadDir(jobfile.FS(root), dir) // without this directory, matchOutputs fails too
@@ -130,7 +130,7 @@ func (a *Attempt) collectAbove() {
 
 	if failed != nil {
 		a.leaveBehind()
-		a.noteList("not delivered, because the site could not move these files from above the working directory "+
+		a.Notes.List("not delivered, because the site could not move these files from above the working directory "+
 			"into the job's results", failed, "")
 	}
 }
@@ -156,14 +156,14 @@ func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
 			named = append(named, strconv.Quote(script.ResultPath("", f.Path)))
 		}
 	}
-	a.noteList("these outputs seem to be named after the job's working directory, whose name at the site differs "+
+	a.Notes.List("these outputs seem to be named after the job's working directory, whose name at the site differs "+
 		"from the name of your directory on your machine", named, "")
 }
 
 // unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there
 // was anything.
 func (a *Attempt) unlockOutputs(matches []definition.Match) (hasUnlocked bool) {
-	work, err := a.dir.OpenFolder(a.work())
+	work, err := a.Dir.OpenFolder(a.work())
 	if err != nil {
 		return false
 	}

@@ -1,4 +1,4 @@
-package attempt
+package job
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"consort/agent/client"
+	"consort/agent/attempt/sharing"
 	"consort/agent/staging"
 	"consort/shared/config"
 	"consort/shared/definition"
@@ -21,8 +21,8 @@ import (
 // maxKeptBytes is the size of a definition's files up to which they are kept in memory.
 const maxKeptBytes = 1 << 20
 
-// parallelFetches is how many files of an attempt are fetched at a time.
-const parallelFetches = 8
+// ParallelFetches is how many files of an attempt are fetched at a time.
+const ParallelFetches = 8
 
 // maxKeptDefinitions is how many definitions are kept in memory.
 const maxKeptDefinitions = 32
@@ -32,16 +32,16 @@ type Definitions struct {
 	mu   sync.Mutex
 	kept map[string]*definition.Bundle // by digest
 
-	signs    signs
-	folders  memo[script.Folder] // by digest
-	searched memo[findings]      // by SHA-256
+	// What was found in the files of definitions, so that it is not searched again for each job.
+	Folders  Memo[script.Folder]    // by digest
+	Signs    Memo[string]           // by digest; see package sharing
+	Searched Memo[sharing.Findings] // by SHA-256
 }
 
-// get returns the definition of a lease. It computes the digest from the files, so that no other code can run under
+// Definition returns the job's definition. It computes the digest from the files, so that no other code can run under
 // the name of an allowed one.
-func (b *Definitions) get(
-	ctx context.Context, c *client.Client, cache *staging.Cache, lease *siteapi.Lease,
-) (*definition.Bundle, error) {
+func (j *Job) Definition(ctx context.Context) (*definition.Bundle, error) {
+	b, lease := j.Definitions, &j.Lease
 	b.mu.Lock()
 	found := b.kept[lease.Definition.Digest]
 	b.mu.Unlock()
@@ -49,13 +49,13 @@ func (b *Definitions) get(
 		return found, nil
 	}
 
-	files, err := fetchFiles(ctx, c, cache, lease)
+	files, err := j.fetchFiles(ctx)
 	if err != nil {
 		return nil, err
 	}
 	bundle, err := definition.FromSources(files)
 	if len(config.List(err)) > 0 {
-		return nil, failf(definition.ClassDefinition, "this site cannot read the definition: %v", err)
+		return nil, Failf(definition.ClassDefinition, "this site cannot read the definition: %v", err)
 	}
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (b *Definitions) get(
 		isNamed = ids.ScriptName(lease.Owner, d.Name) == lease.Definition.Name
 	}
 	if bundle.Digest != lease.Definition.Digest || !isNamed {
-		return nil, failf(definition.ClassSiteConfig,
+		return nil, Failf(definition.ClassSiteConfig,
 			"the coordinators sent the files of the definition %s %s with digest %s, but the job needs the "+
 				"definition %s %s with digest %s",
 			d.Name, d.Version, bundle.Digest, lease.Definition.Name, lease.Definition.Version, lease.Definition.Digest)
@@ -82,17 +82,15 @@ func (b *Definitions) get(
 
 // fetchFiles fetches the files of a lease's definition into the cache. Those of a small definition are also in memory.
 // The others are read from the cache, and compared with their SHA-256, whenever they are used.
-func fetchFiles(
-	ctx context.Context, c *client.Client, cache *staging.Cache, lease *siteapi.Lease,
-) (map[string]definition.File, error) {
-	ref, listed := siteapi.AttemptRef{Job: lease.Job, Epoch: lease.Epoch}, lease.Definition.Files
-	files, isSmall := make([]definition.File, len(listed)), isSmall(lease)
-	prefetch(ctx, c, cache, ref, listed)
+func (j *Job) fetchFiles(ctx context.Context) (map[string]definition.File, error) {
+	listed := j.Lease.Definition.Files
+	files, isSmall := make([]definition.File, len(listed)), isSmall(&j.Lease)
+	j.Prefetch(ctx, listed)
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelFetches)
+	g.SetLimit(ParallelFetches)
 	for i, f := range listed {
 		fetch := func(ctx context.Context) error {
-			if err := fetchContent(ctx, c, cache, ref, f.SHA256, f.Size); err != nil {
+			if err := j.Fetch(ctx, f.SHA256, f.Size); err != nil {
 				return fmt.Errorf("fetch %s of the definition: %w", f.Path, err)
 			}
 			return nil
@@ -101,7 +99,7 @@ func fetchFiles(
 			if err := fetch(ctx); err != nil { // the cache may have evicted it
 				return err
 			}
-			return cache.Use(f.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, w, src, f.SHA256) })
+			return j.Cache.Use(f.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, w, src, f.SHA256) })
 		}}
 		g.Go(func() error {
 			err := fetch(gctx)

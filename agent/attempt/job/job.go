@@ -1,0 +1,70 @@
+// Package job has what all parts of an attempt share: the lease, the services of the site, the notes for the user, and
+// the failures that end an attempt. It decides nothing; package attempt has the stages.
+package job
+
+import (
+	"log/slog"
+	"strings"
+	"time"
+
+	"consort/agent/attempt/jobdir"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// Job is one attempt at a job, as the packages below attempt see it. Its fields never change.
+type Job struct {
+	*Services
+	Lease  siteapi.Lease
+	Dir    jobdir.Dir
+	Notes  *Notes
+	Logger *slog.Logger
+}
+
+// Ref returns job and epoch.
+func (j *Job) Ref() siteapi.AttemptRef {
+	return siteapi.AttemptRef{Job: j.Lease.Job, Epoch: j.Lease.Epoch}
+}
+
+// TimeLeft returns how long the code may run, in all its further parts together.
+func (j *Job) TimeLeft() time.Duration { return time.Duration(j.Lease.RunLimitSeconds) * time.Second }
+
+// Values returns the values of the definition's placeholders, except the inputs. If complete is false,
+// secret parameters may be missing.
+func (j *Job) Values(
+	d *definition.Definition, parameters []siteapi.Parameter, complete bool,
+) (definition.ArgvContext, error) {
+	given := map[string][]string{}
+	for _, p := range parameters {
+		given[p.Name] = append(given[p.Name], p.Values...)
+	}
+	values, problems := d.CheckStored(given, complete)
+	if len(problems) > 0 {
+		return definition.ArgvContext{}, Failf(definition.ClassUser, "%v", problems[0])
+	}
+	for _, in := range j.Lease.Inputs {
+		values = values.WithoutText(in.Name)
+	}
+	r, job := j.Lease.Resources, j.ForCode(d)
+	return definition.ArgvContext{
+		Job:    definition.JobFacts{ID: job.Job, Label: job.Label, RunLimit: j.Lease.RunLimitSeconds},
+		Values: values,
+		Script: d.Run.Script,
+		Resources: definition.Resources{
+			Nodes: r.Nodes, Tasks: r.Tasks, Cores: r.Cores, GPUs: r.GPUs,
+			MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
+		},
+	}, nil
+}
+
+// ForCode returns the job of the lease, or the job that it reproduces.
+func (j *Job) ForCode(d *definition.Definition) definition.Original {
+	for _, p := range j.Lease.Parameters {
+		if d.Reproduction != nil && p.Name == definition.OriginalParameter {
+			if original, ok := definition.ParseOriginal(strings.Join(p.Values, "")); ok {
+				return original
+			}
+		}
+	}
+	return definition.Original{Job: j.Lease.Job, Created: j.Lease.Created, Label: j.Lease.Label}
+}
