@@ -29,8 +29,8 @@ func (a *Agent) freeWith(short map[*batch.Job]batch.ShortJob) siteapi.Capacity {
 		if !done {
 			unfinished++
 		}
-		if occupies && !short[at.Slot().Job].NeedsSuccessor {
-			free = free.Minus(at.Slot().Size)
+		if occupies && !short[at.SlotInfo().Job].NeedsSuccessor {
+			free = free.Minus(at.SlotInfo().Size)
 		} else if at.WaitsForServer() {
 			waiting++
 		}
@@ -61,7 +61,7 @@ func (a *Agent) grantSlots() {
 	attempts := a.allAttempts()
 	slots := make([]attempt.Slot, len(attempts))
 	for i, at := range attempts {
-		slots[i] = at.Slot()
+		slots[i] = at.SlotInfo()
 	}
 
 	granted, waiting := shareSlots(slots, a.totalCapacity())

@@ -39,6 +39,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
@@ -48,7 +49,6 @@ import (
 	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/journal/wal"
-	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
@@ -84,10 +84,7 @@ type Attempt struct {
 	watching bool
 	slot     slot
 	slotWait slotWait
-	noSpace  bool  // see WaitsForDisk
-	placing  int64 // see DiskNeed.Inputs
-	shortage shortage
-	claim    staging.Claim
+	inputs   *inputs.Stager
 	isStuck  bool // see noteStuck
 
 	isRecalled bool   // this process has received a recall; guarded by mu
@@ -177,6 +174,8 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 
 	a.Notes.Restore(a.data.Facts.CodedNotes())
 	a.Notes.Limit(entry.Stage == journal.Leased)
+	a.Slot = ownSlot{a}
+	a.inputs = &inputs.Stager{Job: a.Job}
 	a.queue = queueFactsOf(&a.data)
 	if !isUnconfirmed(entry.Stage) {
 		close(a.confirmed)
@@ -275,7 +274,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 	a.rt.running.Add(1)
 	defer a.rt.running.Add(-1)
 	defer a.releaseFiles()
-	defer a.claim.Release()
+	defer a.inputs.Release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()
@@ -316,7 +315,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 
 		a.Logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
 		noteError(err)
-		a.clearCacheAfter(err)
+		a.ClearCacheAfter(err)
 		if err := a.waitForRetry(ctx, &pause); err != nil {
 			return err
 		}

@@ -22,7 +22,6 @@ import (
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
-	"consort/agent/unpack"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -273,26 +272,6 @@ func TestReadChunk(t *testing.T) {
 	}
 	if chunk, at, err = a.readChunk(jobdir.Stdout, 1<<40); at != 10 || err != nil {
 		t.Errorf("beyond the end: %d bytes at %d, %v", len(chunk), at, err)
-	}
-}
-
-// TestUnpackLimitAllowsRetry: another site may have a higher limit.
-func TestUnpackLimitAllowsRetry(t *testing.T) {
-	var failure *job.Failure
-	err := placeFailure(t.Context(), &input{}, unpack.ErrTooLarge)
-	if !errors.As(err, &failure) || failure.Class != definition.ClassSiteTransient {
-		t.Errorf("got %#v", err)
-	}
-}
-
-func TestSafeName(t *testing.T) {
-	for name, want := range map[string]string{
-		"": "file", "a.fits": "a.fits", "../../etc/passwd": ".._.._etc_passwd", "a b\n": "a_b_", "é": "_",
-		strings.Repeat("x", 200) + ".fits": strings.Repeat("x", 95) + ".fits",
-	} {
-		if got := (&definition.Input{File: "in/"}).NumberedPath(name, 7); got != "in/007-"+want {
-			t.Errorf("%q: got %q, want %q", name, got, want)
-		}
 	}
 }
 

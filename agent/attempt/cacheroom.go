@@ -6,9 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/attempt/job"
-	"consort/agent/staging"
 	"consort/shared/definition"
-	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 )
 
@@ -38,70 +36,7 @@ func (a *Attempt) diskNeed() job.DiskNeed {
 		return job.DiskNeed{}
 	}
 	r := a.Lease.Resources
-	return job.DiskNeed{Inputs: a.placing, Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
-}
-
-// makeRoomForInput adds to the size of the inputs that the attempt is placing, and makes room for those of all attempts.
-func (a *Attempt) makeRoomForInput(bytes int64) {
-	a.mu.Lock()
-	a.placing += bytes
-	a.mu.Unlock()
-
-	need := a.rt.DiskNeed().Inputs
-	if a.rt.Cache.SharesDisk(a.rt.WorkFolder) {
-		need *= 2 // the cached file, and the job's copy
-	}
-	a.rt.Cache.MakeRoom(need)
-}
-
-// claimInputs keeps the files that are known beforehand in the cache, and returns their size.
-func (a *Attempt) claimInputs(bundle *definition.Bundle) (size int64) {
-	for _, in := range a.Lease.Inputs {
-		a.rt.Cache.Claim(&a.claim, in.SHA256)
-		size += in.Size
-	}
-	folder, _ := a.folderOf(bundle) // other codes have none, and placeScript reports a malformed one
-	for _, f := range folder {
-		a.rt.Cache.Claim(&a.claim, f.SHA256)
-		size += f.Size
-	}
-	return size
-}
-
-// makeRoomForRun makes room for the scratch space of all jobs. It is called when this job needs nothing more from the cache.
-func (a *Attempt) makeRoomForRun() {
-	a.claim.Prepared()
-	a.rt.Cache.ClearIfShort()
-	a.makeRoomIn(a.rt.WorkFolder, a.rt.DiskNeed().Scratch)
-}
-
-// makeRoomIn makes room for so many bytes in a directory.
-func (a *Attempt) makeRoomIn(dir string, bytes int64) {
-	if a.rt.Cache.SharesDisk(dir) {
-		a.rt.Cache.MakeRoom(bytes)
-	}
-}
-
-// roomInCache returns how much of a folder may enter the cache.
-func (a *Attempt) roomInCache(in *input, list filelist.List) *staging.Room {
-	if a.hasLackedRoom() {
-		return &staging.Room{}
-	}
-	if !a.rt.Cache.SharesDisk(a.rt.WorkFolder) {
-		return a.rt.Cache.RoomForFolder(0, 0)
-	}
-	var size int64
-	for _, e := range list { // only the list of a script has sizes
-		size += e.Size
-	}
-	return a.rt.Cache.RoomForFolder(max(size, in.Size), int64(len(list)))
-}
-
-// clearCacheAfter empties the cache if a write of the agent has failed for lack of space, and the cache can be the cause.
-func (a *Attempt) clearCacheAfter(err error) {
-	if job.IsDiskFull(err) && (a.rt.Cache.IsOwnError(err) || a.rt.Cache.SharesDisk(a.rt.WorkFolder)) {
-		a.rt.Cache.Clear(errors.Is(err, unix.EDQUOT))
-	}
+	return job.DiskNeed{Inputs: a.inputs.Placing(), Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
 }
 
 var (

@@ -2,26 +2,17 @@ package attempt
 
 import (
 	"context"
-	"os"
 	"slices"
-	"syscall"
 
 	"consort/shared/siteapi"
 )
-
-// linkedFile is an input that the code reads in a data folder of the site, by a link.
-type linkedFile struct {
-	Input  string `json:"input"`
-	Path   string `json:"path"`
-	SHA256 string `json:"sha256"` // as in the provenance
-}
 
 // noteChanges names the files of the site that have changed since their hashes were taken for the provenance.
 func (a *Attempt) noteChanges(ctx context.Context) error {
 	a.noteSiteFiles(ctx)
 	var changed []string
 	for _, l := range a.data.Linked {
-		if !a.isUnchanged(ctx, l) {
+		if !a.inputs.IsUnchanged(ctx, l) {
 			changed = append(changed, l.Input)
 		}
 	}
@@ -40,18 +31,4 @@ func (a *Attempt) noteChanges(ctx context.Context) error {
 			a.data.Image.Digest)
 	}
 	return nil
-}
-
-// isUnchanged reads the file only if its size or its times have changed.
-func (a *Attempt) isUnchanged(ctx context.Context, l linkedFile) bool {
-	f, err := os.OpenFile(l.Path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	sha, _, err := a.rt.Cache.HashData(ctx, f)
-	return err == nil && sha == l.SHA256
 }

@@ -166,8 +166,9 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 		t.Fatal(err)
 	}
 	a.rt.Cache = cache
-	return a.placeInput(t.Context(), &input{
-		Input: siteapi.Input{Name: "data", SHA256: sha, Size: size},
-		def:   &definition.Input{}, path: filepath.Join(a.Dir.Work(), "data.txt"),
-	})
+	a.DiskNeed = func() job.DiskNeed { return job.DiskNeed{} }
+	a.Lease.Inputs = []siteapi.Input{{Name: "data", SHA256: sha, Size: size}}
+	bundle := &definition.Bundle{Definition: &definition.Definition{Inputs: []definition.Input{{Name: "data", File: "data.txt"}}}}
+	_, err = a.inputs.Place(t.Context(), bundle, new(job.Permission), a.Dir.Work())
+	return err
 }

@@ -7,7 +7,6 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
-	"consort/agent/unpack"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -20,13 +19,11 @@ func TestFailuresHaveCodeAndReleasedWords(t *testing.T) {
 	}
 
 	for want, err := range map[string]error{
-		"":                           endedBy(batch.NodeFailed, ""),
-		siteapi.FailureMemory:        endedBy(batch.OutOfMemory, ""),
-		siteapi.FailureRunLimit:      endedBy(batch.OverRunLimit, ""),
-		siteapi.FailureJobSize:       endedBy(batch.NeverStarts, "AssocMaxCpuPerJobLimit"),
-		siteapi.FailureSoftware:      a.softwareFailure("no module"),
-		siteapi.FailureInput:         placeFailure(t.Context(), &input{}, unpack.ErrInvalid),
-		siteapi.FailureInputTooLarge: placeFailure(t.Context(), &input{}, unpack.ErrTooLarge),
+		"":                      endedBy(batch.NodeFailed, ""),
+		siteapi.FailureMemory:   endedBy(batch.OutOfMemory, ""),
+		siteapi.FailureRunLimit: endedBy(batch.OverRunLimit, ""),
+		siteapi.FailureJobSize:  endedBy(batch.NeverStarts, "AssocMaxCpuPerJobLimit"),
+		siteapi.FailureSoftware: a.softwareFailure("no module"),
 	} {
 		f, ok := errors.AsType[*job.Failure](err)
 		if !ok || f.Code != want || siteapi.FailureCode("", f.Message, a.rt.Site) != want {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"consort/agent/attempt/job"
 	"consort/agent/client"
@@ -113,11 +115,12 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 	}
 	defer root.Close()
 
-	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.work()}, Inputs: a.inputPaths(d)}
-	work.Placed = a.placedPaths(d)
+	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.work()}, Placed: a.inputs.PathsByName(d)}
 	a.mu.Lock()
 	work.Endings = a.data.Endings
+	listSize := a.data.InputListSize
 	a.mu.Unlock()
+	work.Inputs = a.inputs.Paths(d, listSize)
 	if real, err := filepath.EvalSymlinks(a.work()); err == nil {
 		work.Paths = append(work.Paths, real)
 	}
@@ -209,4 +212,31 @@ func (a *Attempt) trySendIncomplete(ctx context.Context) (manifest, error) {
 		return manifest{}, err
 	}
 	return a.sendManifest(ctx, files)
+}
+
+// noteDeliveredInputs names the inputs in the working folder that an output delivers, although it does not name them.
+// The code may have overwritten them by accident, or they may pass for its work.
+func (a *Attempt) noteDeliveredInputs(
+	d *definition.Definition, work definition.WorkFolder, values definition.Values, matches []definition.Match,
+) {
+	isInput := map[string]bool{}
+	for _, in := range d.Inputs {
+		for _, p := range work.Placed[in.Name] {
+			isInput[p] = in.InWorkFolder()
+		}
+	}
+	var delivered []string
+	for i, m := range matches {
+		if o := &d.Outputs[i]; d.Input(o.NameFrom) != nil || d.ChosenName(o, values) != "" {
+			continue
+		}
+		for _, f := range m.Files {
+			if top, _, _ := strings.Cut(f.Path, "/"); isInput[f.Path] || isInput[top] {
+				delivered = append(delivered, strconv.Quote(f.Path))
+			}
+		}
+	}
+	a.Notes.ListAs(siteapi.NoteInput,
+		"inputs that have the same path as an output were delivered as results, and the code may have overwritten "+
+			"them; rename them unless the code is meant to keep or edit them", delivered, "")
 }

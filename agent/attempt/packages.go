@@ -51,7 +51,7 @@ func (a *Attempt) providePackages(ctx context.Context, d *definition.Definition,
 	dir, err := a.rt.Environments.Provide(ctx, environment.Request{
 		Folder: folder, Environment: e, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
 		Code: d.Name + "@" + a.Lease.Definition.Version, Attempt: string(a.Dir), Job: a.installJob(d, site),
-		MakeRoom:    func(bytes int64) { a.makeRoomIn(folder.Dir, bytes) },
+		MakeRoom:    func(bytes int64) { a.MakeRoomIn(folder.Dir, bytes) },
 		Fetch:       a.fetchPackage,
 		Working:     a.noteInstalling,
 		Started:     a.auditInstaller,

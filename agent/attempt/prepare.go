@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
@@ -86,10 +87,10 @@ func isUnconfirmed(stage journal.Stage) bool {
 // configuration, parameters and the wrapper. It can be repeated. The function that it returns adds the results to the
 // journal entry.
 func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
-	a.claim.Preparing()
+	a.inputs.Begin()
 	defer func() {
 		if err != nil {
-			a.claim.Release()
+			a.inputs.Release()
 		}
 	}()
 
@@ -151,19 +152,28 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 	if err := a.placeDefinitionFiles(bundle); err != nil {
 		return nil, err
 	}
-	in, err := a.placeInputsSharingSlot(ctx, bundle, &permission)
+	var installed string
+	var in *inputs.Placed
+	err = a.Slot.Share(ctx, func() (err error) {
+		if installed, err = a.providePackages(ctx, bundle.Definition, &permission); err != nil {
+			return err
+		}
+		in, err = a.inputs.Place(ctx, bundle, &permission, a.work())
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
+	seenFrom(in.Paths, bundle.Definition.Script)
 	if err := a.planPart(bundle.Definition, &permission, previous); err != nil {
 		return nil, err
 	}
-	start, err := a.prepareInPlace(bundle.Definition, in.paths)
+	start, err := a.prepareInPlace(bundle.Definition, in.Paths)
 	if err != nil {
 		return nil, err
 	}
-	values.Inputs = in.paths
-	permission.Setup.Mount(in.dataFolders)
+	values.Inputs = in.Paths
+	permission.Setup.Mount(in.DataFolders)
 	if bundle.Definition.Reproduction != nil { // its owner's other jobs trust what is in the cache
 		permission.Cache = policy.Cache{}
 	}
@@ -175,7 +185,7 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		return nil, err
 	}
 	earlier := a.findInterrupted(bundle.Definition)
-	inputTime, err := a.dateGivenFiles(bundle.Definition, in.folder, earlier, previous)
+	inputTime, err := a.dateGivenFiles(bundle.Definition, in.Folder, earlier, previous)
 	if err != nil {
 		return nil, job.PreparationFailure(err)
 	}
@@ -187,23 +197,23 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 	}
 	a.createLogDirs()
 	earlierReads := a.readsOfInterrupted(ctx, earlier)
-	err = a.continueFrom(ctx, earlier, in.folder)
+	err = a.continueFrom(ctx, earlier, in.Folder)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	if err != nil {
 		return nil, job.PreparationFailure(err)
 	}
-	restored, err := a.placeCheckpoint(ctx, bundle.Definition, in.endings)
+	restored, err := a.placeCheckpoint(ctx, bundle.Definition, in.Endings)
 	if err != nil {
 		return nil, err
 	}
 
-	ownBatchJob, err := a.needsOwnBatchJob(bundle, in.folder, values, &permission)
+	ownBatchJob, err := a.needsOwnBatchJob(bundle, in.Folder, values, &permission)
 	if err != nil {
 		return nil, err
 	}
-	noArray := ownBatchJob && a.maySignalItself(bundle, in.folder)
+	noArray := ownBatchJob && a.maySignalItself(bundle, in.Folder)
 
 	err = a.markFiles(ctx, bundle, argv, &permission, earlierReads)
 	if ctx.Err() != nil {
@@ -213,18 +223,18 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		return nil, job.PreparationFailure(err)
 	}
 
-	a.makeRoomForRun()
+	a.inputs.End()
 	fence := a.setFence(ctx, bundle.Definition, earlier)
-	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)
-	if in.packages != "" {
-		readOnly = append(readOnly, in.packages)
+	staged, readOnly := now(), a.readOnlyFolders(in.DataFolders, &permission)
+	if installed != "" {
+		readOnly = append(readOnly, installed)
 	}
 	hidden := a.hiddenPackages(&permission)
 	files := a.initialFiles(bundle.Definition)
 	return func(d *entryData) {
 		d.Facts.Files = files
 		d.Start = start
-		d.MayRun, d.Packages, d.HiddenDir = true, in.packages, hidden
+		d.MayRun, d.Packages, d.HiddenDir = true, installed, hidden
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.Isolate = a.isolates(bundle.Definition)
@@ -233,9 +243,9 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		d.NoArray = noArray
 		d.Fence = fence
 		d.Facts.Staged, d.InputTime, d.Restored = staged, inputTime, restored
-		d.Linked, d.Image = in.linked, permission.Setup.Image()
-		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
-		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings
+		d.Linked, d.Image = in.Linked, permission.Setup.Image()
+		d.Facts.Transfers, d.DataFolders = in.Transfers, readOnly
+		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.ListSize, in.Endings
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions
 	}, nil
 }

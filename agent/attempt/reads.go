@@ -38,7 +38,7 @@ func (a *Attempt) markFiles(
 	if s == nil || a.rt.IgnoreReads || b.Definition.OwnSite().InPlace != nil {
 		return nil
 	}
-	given, err := a.folderOf(b)
+	given, err := a.inputs.FolderOf(b)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (a *Attempt) countPassedOn(b *definition.Bundle, folder script.Folder, outp
 		}
 	}
 
-	given, _ := a.folderOf(b) // markFiles has parsed it
+	given, _ := a.inputs.FolderOf(b) // markFiles has parsed it
 	index := given.Index(b.Definition.Script.Directory)
 	reads, _ := index.Reads(data.Reads)
 	for _, p := range passedOn {

@@ -115,7 +115,7 @@ func (a *Attempt) placeAllSaved(ctx context.Context, work *os.Root, saved []site
 	a.Prefetch(ctx, files)
 
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelMembers)
+	g.SetLimit(job.ParallelFetches)
 	for _, f := range files {
 		g.Go(func() error { return a.placeSaved(ctx, work, f) })
 	}

@@ -106,7 +106,7 @@ func (a *Attempt) searchWritten(ctx context.Context) (files []writtenFile, _ err
 	if own := d.OwnSite(); own.InPlace != nil || own.Results != "" {
 		return nil, errors.New("this job's files are kept at the site and cannot be read from elsewhere")
 	}
-	given, _, err := a.scriptFolder(ctx, b)
+	given, _, err := a.inputs.ScriptFolder(ctx, b)
 	if err != nil {
 		return nil, a.withoutDetails("cannot load the list of the job's files", err)
 	}

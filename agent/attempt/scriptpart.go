@@ -66,7 +66,7 @@ func (a *Attempt) lastPart(format string, args ...any) *job.Failure {
 // sendScriptPart sends all that the script has written, and records it. If no part can follow, it replaces stop.
 func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop *job.Failure) (manifest, error) {
 	d := b.Definition
-	given, _, err := a.scriptFolder(ctx, b)
+	given, _, err := a.inputs.ScriptFolder(ctx, b)
 	if err != nil {
 		return manifest{}, err
 	}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"time"
 
-	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/journal"
-	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -49,31 +47,34 @@ type Slot struct {
 	Predecessor *batch.Job // whose slot the attempt inherits; nil: none
 }
 
-// placeInputsSharingSlot provides packages and inputs. If that takes long, the attempt releases its slot, and waits for
-// another one afterwards.
-func (a *Attempt) placeInputsSharingSlot(
-	ctx context.Context, bundle *definition.Bundle, permission *job.Permission,
-) (*placedInputs, error) {
-	slow := time.AfterFunc(maxSlotHold, func() {
-		a.releaseSlot()
-		a.rt.SlotFreed()
-	})
-	defer slow.Stop()
-	installed, err := a.providePackages(ctx, bundle.Definition, permission)
-	if err != nil {
-		return nil, err
-	}
-	in, err := a.placeInputsOnDisk(ctx, bundle, *permission)
-	if err != nil {
-		return nil, err
-	}
-	in.packages = installed
-	slow.Stop()
-	if a.hasReleasedSlot() {
-		err = a.awaitTurn(ctx)
-	}
-	return in, err
+// ownSlot is the attempt's job.Slot.
+type ownSlot struct{ a *Attempt }
+
+func (s ownSlot) Shrink() { s.a.shrinkSlot() }
+
+func (s ownSlot) Release() {
+	s.a.releaseSlot()
+	s.a.rt.SlotFreed()
 }
+
+func (s ownSlot) Share(ctx context.Context, fetch func() error) error {
+	slow := time.AfterFunc(maxSlotHold, s.Release)
+	err := fetch()
+	slow.Stop()
+	if err != nil || !s.a.hasReleasedSlot() {
+		return err
+	}
+	return s.a.awaitTurn(ctx)
+}
+
+func (s ownSlot) WaitForServer() (end func()) {
+	s.a.awaitedServers.Add(1)
+	s.a.rt.SlotFreed() // if the slot was released before, the site can now take one more job
+	return func() { s.a.awaitedServers.Add(-1) }
+}
+
+// WaitsForServer reports whether the download of an input has failed and is being tried again.
+func (a *Attempt) WaitsForServer() bool { return a.awaitedServers.Load() > 0 }
 
 // slotState returns whether the attempt has a slot. After the submit it always has one. The caller holds mu.
 func (a *Attempt) slotState() slot {
@@ -83,8 +84,8 @@ func (a *Attempt) slotState() slot {
 	return slotHeld
 }
 
-// Slot returns whether the attempt has a slot or waits for one. SlotUse counts both as occupying a slot.
-func (a *Attempt) Slot() Slot {
+// SlotInfo returns whether the attempt has a slot or waits for one. SlotUse counts both as occupying a slot.
+func (a *Attempt) SlotInfo() Slot {
 	occupies, _ := a.SlotUse()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -156,7 +157,7 @@ func (a *Attempt) SetPredecessor(j *batch.Job) {
 
 // mayProceed reports whether the attempt has a slot or a predecessor.
 func (a *Attempt) mayProceed() bool {
-	s := a.Slot()
+	s := a.SlotInfo()
 	return !s.IsAwaited || s.Predecessor != nil
 }
 
@@ -182,7 +183,7 @@ func (a *Attempt) awaitTurn(ctx context.Context) error {
 
 // awaitTurnWhenReady is awaitTurn for a prepared attempt with a confirmed lease. The user sees why the job waits.
 func (a *Attempt) awaitTurnWhenReady(ctx context.Context) error {
-	if a.Slot().IsHeld {
+	if a.SlotInfo().IsHeld {
 		return nil
 	}
 

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/inplace"
@@ -52,7 +53,7 @@ type entryData struct {
 	SeedLine      string            `json:"seedLine,omitempty"`      // see keepSeedLine
 	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
 	Part          part              `json:"part,omitzero"`
-	Linked        []linkedFile      `json:"linked,omitempty"`
+	Linked        []inputs.Linked   `json:"linked,omitempty"`
 	Image         software.Image    `json:"image,omitzero"`
 	Packages      string            `json:"packages,omitempty"`  // the folder of their installation
 	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec

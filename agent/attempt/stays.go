@@ -2,11 +2,9 @@ package attempt
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 
-	"consort/agent/staging"
 	"consort/agent/stay"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
@@ -55,26 +53,4 @@ func (a *Attempt) stayRoom() stay.Room {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.data.StayRoom
-}
-
-// useFile reads a file of a result that has stayed here, or else of the cache.
-func (a *Attempt) useFile(sum string, read func(*os.File) error) error {
-	if a.rt.Stays.Has(sum) {
-		return a.rt.Stays.Use(sum, read)
-	}
-	return a.rt.Cache.Use(sum, read)
-}
-
-// copyFile writes such a file into an empty file, and returns its size.
-func (a *Attempt) copyFile(ctx context.Context, dst *os.File, sum string) (size int64, err error) {
-	if !a.rt.Stays.Has(sum) {
-		return a.rt.Cache.CopyTo(ctx, dst, sum)
-	}
-	err = a.rt.Stays.Use(sum, func(src *os.File) error {
-		if info, err := src.Stat(); err == nil {
-			size = info.Size()
-		}
-		return staging.CopyVerified(ctx, dst, src, sum)
-	})
-	return size, err
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
@@ -69,7 +70,9 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 func withoutJournal(rt *Runtime, lease siteapi.Lease) *Attempt {
 	dir := jobdir.Dir(filepath.Join(rt.WorkFolder, "job"))
 	j := &job.Job{Services: &rt.Services, Lease: lease, Dir: dir, Notes: new(job.Notes), Logger: rt.Logger}
-	return &Attempt{Job: j, rt: rt, wake: make(chan struct{}, 1)}
+	a := &Attempt{Job: j, rt: rt, inputs: &inputs.Stager{Job: j}, wake: make(chan struct{}, 1)}
+	a.Slot = ownSlot{a}
+	return a
 }
 
 // checkTried adds the outputs that exist, and decides as checkResult does.

@@ -186,3 +186,12 @@ func readable(info fs.FileInfo) fs.FileMode {
 	}
 	return 0o600
 }
+
+// seenFrom makes the paths of the inputs relative to where a script starts. s may be nil.
+func seenFrom(inputs map[string][]string, s *definition.Script) {
+	for _, paths := range inputs {
+		for i := 0; s != nil && i < len(paths); i++ {
+			paths[i], _ = filepath.Rel("/"+s.Directory, "/"+paths[i]) // both are absolute
+		}
+	}
+}

@@ -27,7 +27,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 	}
 
 	a.copyLogs(d)
-	folder, _, err := a.scriptFolder(ctx, b)
+	folder, _, err := a.inputs.ScriptFolder(ctx, b)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -260,3 +260,6 @@ func isUnwritten(ctx context.Context, work fs.FS, f script.File, placed time.Tim
 	return err == nil && (placed.IsZero() || info.ModTime().Before(placed.Add(-writtenGap))) &&
 		staging.CopyVerified(ctx, io.Discard, file.(*os.File), f.SHA256) == nil
 }
+
+// writtenGap is more than the coarsest time of a file system. The files of a script are dated back by twice as much.
+const writtenGap = 2 * time.Second

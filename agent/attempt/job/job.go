@@ -3,6 +3,7 @@
 package job
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"time"
@@ -19,6 +20,19 @@ type Job struct {
 	Dir    jobdir.Dir
 	Notes  *Notes
 	Logger *slog.Logger
+	Slot   Slot
+}
+
+// Slot is the attempt's share of the site's capacity.
+type Slot interface {
+	// Shrink stops counting the job's resources, because they are only an estimate.
+	Shrink()
+	// Release lets other attempts use the slot. The attempt waits for another one before its submit.
+	Release()
+	// Share calls fetch. If that takes long, it releases the slot, and waits for another one afterwards.
+	Share(ctx context.Context, fetch func() error) error
+	// WaitForServer says that the download of an input is being tried again, until end is called.
+	WaitForServer() (end func())
 }
 
 // Ref returns job and epoch.

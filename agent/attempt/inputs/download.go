@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"context"
@@ -33,7 +33,7 @@ func fetchLimitsOf(def *definition.Input, permission *job.Permission) fetchLimit
 
 // fetcher downloads the file of an input's URL, or the files that its DataLink answer names.
 type fetcher struct {
-	*Attempt
+	*Stager
 	in *input
 
 	secrets   redact.Secrets   // all that a message must lack
@@ -61,16 +61,16 @@ type fetched struct {
 
 // download fetches an input by its URL, and places it. It adds hash, size and protocol to the input's transfer, and
 // sets the name that its source gives it.
-func (a *Attempt) download(ctx context.Context, in *input) error {
-	credential, err := a.credentialOf(ctx, in)
+func (s *Stager) download(ctx context.Context, in *input) error {
+	credential, err := s.credentialOf(ctx, in)
 	if err != nil {
 		return err
 	}
-	f, s := &fetcher{Attempt: a, in: in}, source{address: in.URL, credential: credential}
+	f, from := &fetcher{Stager: s, in: in}, source{address: in.URL, credential: credential}
 	f.secrets.AddKeys(in.URL)
-	got, err := f.getWithLogin(ctx, s)
+	got, err := f.getWithLogin(ctx, from)
 	if err == nil {
-		err = f.place(ctx, s, got)
+		err = f.place(ctx, from, got)
 	}
 	if err == nil && f.isSeveral {
 		err = f.recordFiles()
@@ -90,7 +90,7 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 	if got.Size == 0 {
 		f.Notes.AddAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
 	}
-	f.rt.Cache.Claim(&f.claim, got.SHA256)
+	f.Cache.Claim(&f.claim, got.SHA256)
 	f.makeRoomForInput(got.Size)
 
 	in := f.in
@@ -120,7 +120,7 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	limits.MaxBytes = min(max(most, roomForLinks), f.in.permission.MaxInput)
 	var linksErr error
 	try := func() (reached int64, err error) {
-		if got.Download, err = f.rt.Cache.Download(ctx, f.rt.Downloader, s.address, limits.Rules); err == nil {
+		if got.Download, err = f.Cache.Download(ctx, f.Downloader, s.address, limits.Rules); err == nil {
 			if got.links, linksErr = f.linksOf(ctx, s.address, got.Download); errors.Is(linksErr, errTransientFault) {
 				err = linksErr
 			}
@@ -174,7 +174,7 @@ const (
 
 // retryDownload calls try until it succeeds, fails for good, or maxDownloadWait is over. try returns how far
 // into the file it has got.
-func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (int64, error)) error {
+func (s *Stager) retryDownload(ctx context.Context, input string, try func() (int64, error)) error {
 	observe := retry.Observe(ctx)
 	defer observe(nil)
 	pause := retry.Backoff{First: time.Second, Max: 2 * time.Minute}
@@ -194,9 +194,7 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 		}
 
 		if end.IsZero() {
-			a.awaitedServers.Add(1)
-			defer a.awaitedServers.Add(-1)
-			a.rt.SlotFreed() // if the slot was released before, the site can now take one more job
+			defer s.Slot.WaitForServer()()
 		}
 		if end.IsZero() || reached >= furthest+minProgress {
 			end, furthest, tries = time.Now().Add(maxDownloadWait), reached, 1
@@ -210,7 +208,7 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 			return fmt.Errorf("%w, and asks the site to wait for %v; a site waits at most an hour", err, asked)
 		}
 
-		a.Logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)
+		s.Logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)
 		observe(retry.Expected(fmt.Sprintf("waits for input %s, and tries again until %s UTC: %v",
 			input, end.UTC().Format("15:04"), err)))
 		if err := retry.Sleep(ctx, max(min(pause.Next(), left), asked)); err != nil {
@@ -218,9 +216,6 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (i
 		}
 	}
 }
-
-// WaitsForServer reports whether the download of an input has failed and is being tried again.
-func (a *Attempt) WaitsForServer() bool { return a.awaitedServers.Load() > 0 }
 
 // downloadClass returns the class of a failed download: the site's policy, the user's URL or the transfer.
 func downloadClass(err error, limits fetchLimits) definition.Class {

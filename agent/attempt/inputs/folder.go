@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
@@ -15,12 +16,12 @@ import (
 )
 
 // fetchList returns the list of an input that is a folder or a collection.
-func (a *Attempt) fetchList(ctx context.Context, in *input) (filelist.List, error) {
-	if err := a.Fetch(ctx, in.SHA256, in.ListSize); err != nil {
+func (s *Stager) fetchList(ctx context.Context, in *input) (filelist.List, error) {
+	if err := s.Fetch(ctx, in.SHA256, in.ListSize); err != nil {
 		return nil, fmt.Errorf("fetch input %s: %w", in.Name, err)
 	}
 	var text strings.Builder
-	err := a.rt.Cache.Use(in.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, &text, src, in.SHA256) })
+	err := s.Cache.Use(in.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, &text, src, in.SHA256) })
 	if err != nil {
 		return nil, placeFailure(ctx, in, err)
 	}
@@ -32,8 +33,8 @@ func (a *Attempt) fetchList(ctx context.Context, in *input) (filelist.List, erro
 }
 
 // placeFolder puts such an input at in.path.
-func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
-	list, err := a.fetchList(ctx, in)
+func (s *Stager) placeFolder(ctx context.Context, in *input) error {
+	list, err := s.fetchList(ctx, in)
 	if err != nil {
 		return err
 	}
@@ -45,13 +46,13 @@ func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
 			in.items = append(in.items, strings.TrimSuffix(item[0].Path[len(left):], "/"))
 		}
 	}
-	root, err := jobfile.CreateFolder(string(a.Dir), in.path)
+	root, err := jobfile.CreateFolder(string(s.Dir), in.path)
 	if err != nil {
 		return placeFailure(ctx, in, err)
 	}
 	defer root.Close()
-	err = a.placeMembers(ctx, in, root, list, left)
-	in.transfer.Files, in.transfer.End = int64(list.Files()), now()
+	err = s.placeMembers(ctx, in, root, list, left)
+	in.transfer.Files, in.transfer.End = int64(list.Files()), time.Now().UTC()
 	return err
 }
 

@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"io"
@@ -13,8 +13,8 @@ import (
 )
 
 // hasOpenPaths reports whether the job has inputs whose paths the definition does not fix.
-func (a *Attempt) hasOpenPaths(d *definition.Definition) bool {
-	return slices.ContainsFunc(a.Lease.Inputs, func(in siteapi.Input) bool {
+func (s *Stager) hasOpenPaths(d *definition.Definition) bool {
+	return slices.ContainsFunc(s.Lease.Inputs, func(in siteapi.Input) bool {
 		def := d.Input(in.Name)
 		return def != nil && (in.ListSize > 0 || def.Unpack || def.KeepEnding || def.KeepsNames())
 	})
@@ -22,11 +22,11 @@ func (a *Attempt) hasOpenPaths(d *definition.Definition) bool {
 
 // writeInputList stores which paths the working directory has when the inputs are placed, and returns the size of
 // that list. Afterwards, the code's files could not be distinguished from them.
-func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err error) {
-	if !a.hasOpenPaths(d) {
+func (s *Stager) writeInputList(d *definition.Definition, dir string) (size int64, err error) {
+	if !s.hasOpenPaths(d) {
 		return 0, nil
 	}
-	work, err := a.Dir.OpenFolder(a.work())
+	work, err := s.Dir.OpenFolder(dir)
 	if err != nil {
 		return 0, err
 	}
@@ -40,14 +40,14 @@ func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err erro
 	if err != nil {
 		return 0, err
 	}
-	return int64(len(list)), a.Dir.WriteBeforeStart(a.Dir.OwnFile(jobdir.InputListFile), list)
+	return int64(len(list)), s.Dir.WriteBeforeStart(s.Dir.OwnFile(jobdir.InputListFile), list)
 }
 
-// inputPaths returns the paths of the inputs, or nil if they are not known.
-func (a *Attempt) inputPaths(d *definition.Definition) map[string]bool {
+// Paths returns the paths of the inputs, or nil if they are not known.
+func (s *Stager) Paths(d *definition.Definition, listSize int64) map[string]bool {
 	paths := map[string]bool{}
-	if !a.hasOpenPaths(d) {
-		for _, in := range a.Lease.Inputs {
+	if !s.hasOpenPaths(d) {
+		for _, in := range s.Lease.Inputs {
 			if def := d.Input(in.Name); def != nil {
 				paths[def.File] = true
 			}
@@ -55,10 +55,8 @@ func (a *Attempt) inputPaths(d *definition.Definition) map[string]bool {
 		return paths
 	}
 
-	a.mu.Lock()
-	list := make([]byte, a.data.InputListSize)
-	a.mu.Unlock()
-	f, _, err := a.Dir.Open(a.Dir.OwnFile(jobdir.InputListFile))
+	list := make([]byte, listSize)
+	f, _, err := s.Dir.Open(s.Dir.OwnFile(jobdir.InputListFile))
 	if err != nil { // an older agent has prepared the job
 		return nil
 	}

@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"context"
@@ -14,18 +14,18 @@ import (
 )
 
 // checkPage returns a Failure if a download is a web page in place of data.
-func (a *Attempt) checkPage(ctx context.Context, in *input, got staging.Download) error {
+func (s *Stager) checkPage(ctx context.Context, in *input, got staging.Download) error {
 	if got.Page == staging.NoPage {
 		return nil
 	}
-	bundle, err := a.Definition(ctx)
+	bundle, err := s.Definition(ctx)
 	if err != nil {
 		return err
 	}
-	return a.pageFailure(in, got, bundle.Definition.Format)
+	return s.pageFailure(in, got, bundle.Definition.Format)
 }
 
-func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error {
+func (s *Stager) pageFailure(in *input, got staging.Download, format int) error {
 	asked, err := siteapi.ParseURL(in.URL)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 	case isMeant && (got.Target == "" || !isLogin):
 		return nil
 	case mayBeMeant:
-		a.Notes.AddAs(siteapi.NoteInput, "input %s is a web page; if you expected data, check its URL", in.Name)
+		s.Notes.AddAs(siteapi.NoteInput, "input %s is a web page; if you expected data, check its URL", in.Name)
 		return nil
 	}
 

@@ -1,8 +1,7 @@
-package attempt
+package inputs
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,16 +12,13 @@ import (
 	"consort/shared/siteapi"
 )
 
-// writtenGap is more than the coarsest time of a file system. The files of a script are dated back by twice as much.
-const writtenGap = 2 * time.Second
-
 // isOfRow reports whether an input is a list of files that one row adds to the folder of a script.
 func isOfRow(d *definition.Definition, in *definition.Input) bool {
 	return d.Script != nil && in != nil && in.InWorkFolder()
 }
 
-// folderOf is script.FolderOf. Attempts share the result, and must not change its entries.
-func (a *Attempt) folderOf(b *definition.Bundle) (script.Folder, error) {
+// FolderOf is script.FolderOf. Attempts share the result, and must not change its entries.
+func (s *Stager) FolderOf(b *definition.Bundle) (script.Folder, error) {
 	const keptFolders = 4
 	if b.Definition.Script == nil {
 		return nil, nil
@@ -31,7 +27,7 @@ func (a *Attempt) folderOf(b *definition.Bundle) (script.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.rt.Definitions.Folders.Get(b.Digest, keptFolders, func() (script.Folder, error) {
+	return s.Definitions.Folders.Get(b.Digest, keptFolders, func() (script.Folder, error) {
 		folder, err := script.ReadFolder(b.Definition.Script, text)
 		if err != nil {
 			return nil, job.Failf(definition.ClassDefinition, "%v", err)
@@ -40,12 +36,12 @@ func (a *Attempt) folderOf(b *definition.Bundle) (script.Folder, error) {
 	})
 }
 
-// scriptFolder returns the folder of a script with the files of its row, and the path of each of these inputs.
-func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (script.Folder, map[string][]string, error) {
+// ScriptFolder returns the folder of a script with the files of its row, and the path of each of these inputs.
+func (s *Stager) ScriptFolder(ctx context.Context, b *definition.Bundle) (script.Folder, map[string][]string, error) {
 	if b.Definition.Script == nil {
 		return nil, nil, nil
 	}
-	folder, err := a.folderOf(b)
+	folder, err := s.FolderOf(b)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,11 +50,11 @@ func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (scrip
 	for _, f := range folder {
 		known[f.Path] = true
 	}
-	for _, in := range a.Lease.Inputs {
+	for _, in := range s.Lease.Inputs {
 		if !isOfRow(b.Definition, b.Definition.Input(in.Name)) {
 			continue
 		}
-		list, err := a.fetchList(ctx, &input{Input: in})
+		list, err := s.fetchList(ctx, &input{Input: in})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -75,8 +71,8 @@ func (a *Attempt) scriptFolder(ctx context.Context, b *definition.Bundle) (scrip
 }
 
 // folderBytes returns the size of a script's folder, for the progress.
-func (a *Attempt) folderBytes(b *definition.Bundle) (bytes int64) {
-	folder, _ := a.folderOf(b) // other codes have none, and placeScript reports a malformed one
+func (s *Stager) folderBytes(b *definition.Bundle) (bytes int64) {
+	folder, _ := s.FolderOf(b) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
 		bytes += f.Size
 	}
@@ -84,26 +80,26 @@ func (a *Attempt) folderBytes(b *definition.Bundle) (bytes int64) {
 }
 
 // placeScript fills the working directory of a script. Its files keep their paths, whatever these are.
-func (a *Attempt) placeScript(ctx context.Context, b *definition.Bundle, all []*input, placed *placedInputs) (err error) {
-	start := now()
-	if placed.folder, placed.paths, err = a.scriptFolder(ctx, b); err != nil {
+func (s *Stager) placeScript(ctx context.Context, b *definition.Bundle, dir string, all []*input, placed *Placed) (err error) {
+	start := time.Now().UTC()
+	if placed.Folder, placed.Paths, err = s.ScriptFolder(ctx, b); err != nil {
 		return err
 	}
-	list, err := placed.folder.List()
+	list, err := placed.Folder.List()
 	if err != nil {
 		return job.Failf(definition.ClassDefinition, "the script's files: %v", err)
 	}
-	work, err := a.Dir.OpenFolder(a.work())
+	work, err := s.Dir.OpenFolder(dir)
 	if err != nil {
 		return job.PreparationFailure(err)
 	}
 	defer work.Close()
 
 	whole := &input{Input: siteapi.Input{Name: "folder"}, def: &definition.Input{Writable: true}}
-	if err := a.placeMembers(ctx, whole, work, list, ""); err != nil {
+	if err := s.placeMembers(ctx, whole, work, list, ""); err != nil {
 		return err
 	}
-	for _, f := range placed.folder {
+	for _, f := range placed.Folder {
 		if f.Executable && err == nil {
 			err = work.Chmod(f.Path, 0o755)
 		}
@@ -112,18 +108,9 @@ func (a *Attempt) placeScript(ctx context.Context, b *definition.Bundle, all []*
 		if isOfRow(b.Definition, in.def) {
 			in.items = []string{} // nothing is left to name
 			in.transfer = siteapi.Transfer{
-				Name: in.Name, Files: 1, Protocol: "https", Start: start, End: now(), Bytes: in.Size, SHA256: in.SHA256,
+				Name: in.Name, Files: 1, Protocol: "https", Start: start, End: time.Now().UTC(), Bytes: in.Size, SHA256: in.SHA256,
 			}
 		}
 	}
 	return placeFailure(ctx, whole, err)
-}
-
-// seenFrom makes the paths of the inputs relative to where a script starts. s may be nil.
-func (p *placedInputs) seenFrom(s *definition.Script) {
-	for _, paths := range p.paths {
-		for i := 0; s != nil && i < len(paths); i++ {
-			paths[i], _ = filepath.Rel("/"+s.Directory, "/"+paths[i]) // both are absolute
-		}
-	}
 }

@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"context"
@@ -24,9 +24,6 @@ import (
 	"consort/shared/siteapi"
 )
 
-// parallelMembers is how many files of one folder are downloaded or copied at a time.
-const parallelMembers = 8
-
 // member is a content in a folder, with the names that have it.
 type member struct {
 	sum      string
@@ -38,7 +35,7 @@ type member struct {
 
 // folderCopy is a job's copy of a folder while it is filled. Contents go through the cache as far as they fit.
 type folderCopy struct {
-	*Attempt
+	*Stager
 	in      *input
 	root    *os.Root
 	members map[string]*member
@@ -47,8 +44,8 @@ type folderCopy struct {
 }
 
 // placeMembers writes the entries of a list into root, without a common part of their paths.
-func (a *Attempt) placeMembers(ctx context.Context, in *input, root *os.Root, list filelist.List, left string) error {
-	c := &folderCopy{Attempt: a, in: in, root: root, members: map[string]*member{}, room: a.roomInCache(in, list)}
+func (s *Stager) placeMembers(ctx context.Context, in *input, root *os.Root, list filelist.List, left string) error {
+	c := &folderCopy{Stager: s, in: in, root: root, members: map[string]*member{}, room: s.roomInCache(in, list)}
 	if err := c.addEntries(ctx, list, left); err != nil {
 		return placeFailure(ctx, in, err)
 	}
@@ -69,7 +66,7 @@ func (c *folderCopy) placeRest(ctx context.Context) error {
 	}
 
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelMembers)
+	g.SetLimit(job.ParallelFetches)
 	var small []*member
 	for _, m := range c.ordered {
 		switch {
@@ -119,11 +116,11 @@ func (c *folderCopy) addEntries(ctx context.Context, list filelist.List, left st
 func (c *folderCopy) fetchSmallMembers(ctx context.Context) error {
 	var missing []string
 	for sum, m := range c.members {
-		if sum == ids.EmptySHA256 || c.rt.Stays.Has(sum) {
+		if sum == ids.EmptySHA256 || c.Stays.Has(sum) {
 			continue
 		}
-		c.rt.Cache.Claim(&c.claim, sum)
-		size, found := c.rt.Cache.Find(sum)
+		c.Cache.Claim(&c.claim, sum)
+		size, found := c.Cache.Find(sum)
 		m.isCached = found && size == m.size
 		if found {
 			c.room.Count(size)
@@ -132,8 +129,8 @@ func (c *folderCopy) fetchSmallMembers(ctx context.Context) error {
 		}
 	}
 
-	return c.rt.Cache.FetchMissing(ctx, missing, func(missing []string) error {
-		return c.rt.Client.Contents(ctx, c.Ref(), missing, func(f client.Content) error { return c.receive(ctx, f) })
+	return c.Cache.FetchMissing(ctx, missing, func(missing []string) error {
+		return c.Client.Contents(ctx, c.Ref(), missing, func(f client.Content) error { return c.receive(ctx, f) })
 	})
 }
 
@@ -157,7 +154,7 @@ func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
 	m.isPlaced = true
 
 	if c.room.Take(f.Size) {
-		if err := c.rt.Cache.Put(f.Data); err != nil {
+		if err := c.Cache.Put(f.Data); err != nil {
 			c.bypassCache(err)
 		}
 	}
@@ -168,7 +165,7 @@ func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
 func (c *folderCopy) bypassCache(cause error) {
 	c.room.Close()
 	c.Logger.Warn("cannot keep inputs in the cache; a later job that needs them must download them again", "error", cause)
-	c.clearCacheAfter(cause)
+	c.ClearCacheAfter(cause)
 }
 
 func (c *folderCopy) create(name string) (*os.File, error) {
@@ -236,7 +233,7 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 		return err
 	}
 
-	_, err = c.rt.Cache.CopyTo(ctx, dst, m.sum)
+	_, err = c.Cache.CopyTo(ctx, dst, m.sum)
 	if errors.Is(err, staging.ErrNotCached) { // other jobs have needed the room
 		return c.fetchPastCache(ctx, dst, m.sum, m.size)
 	}
@@ -244,7 +241,7 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 }
 
 // fetchPastCache downloads a file for this job alone. Without its size, the file comes in one piece.
-func (a *Attempt) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
+func (s *Stager) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
 	if err := staging.Rewind(dst); err != nil {
 		return job.PreparationFailure(err)
 	}
@@ -252,7 +249,7 @@ func (a *Attempt) fetchPastCache(ctx context.Context, dst *os.File, sum string, 
 	hash := sha256.New()
 	meter := transfer.MeterOf(ctx)
 	w := io.MultiWriter(&diskWriter{dst}, hash, meter)
-	if err := a.rt.Client.ContentInRanges(ctx, a.Ref(), sum, w, 0, size); err != nil {
+	if err := s.Client.ContentInRanges(ctx, s.Ref(), sum, w, 0, size); err != nil {
 		return err
 	}
 	if hex.EncodeToString(hash.Sum(nil)) == sum {
@@ -263,7 +260,7 @@ func (a *Attempt) fetchPastCache(ctx context.Context, dst *os.File, sum string, 
 		return errors.New("the downloaded data has the wrong SHA-256")
 	}
 	meter.Add(-size)
-	return a.fetchPastCache(ctx, dst, sum, 0)
+	return s.fetchPastCache(ctx, dst, sum, 0)
 }
 
 // diskWriter turns errors of the site's disk into a Failure.

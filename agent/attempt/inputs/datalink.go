@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/job"
 	"consort/agent/staging"
@@ -30,7 +31,7 @@ var errTransientFault = errors.New("the DataLink service cannot provide the file
 func (f *fetcher) linksOf(ctx context.Context, address string, got staging.Download) ([]string, error) {
 	in := f.in
 	var links *votable.Links
-	err := f.rt.Cache.Use(got.SHA256, func(file *os.File) error {
+	err := f.Cache.Use(got.SHA256, func(file *os.File) error {
 		links, _ = votable.ReadLinks(file) // nil for any other file
 		return nil
 	})
@@ -177,7 +178,7 @@ func (f *fetcher) recordFiles() error {
 	if err != nil {
 		return job.FailInputf(definition.ClassUser, "input %s: the files in its DataLink response: %v", f.in.Name, err)
 	}
-	f.in.transfer.SHA256, f.in.transfer.Files, f.in.transfer.End = list.Hash(), int64(len(list)), now()
+	f.in.transfer.SHA256, f.in.transfer.Files, f.in.transfer.End = list.Hash(), int64(len(list)), time.Now().UTC()
 	about := fmt.Sprintf("input %s consists of the %d main files (#this) of a DataLink response", f.in.Name, len(list))
 	f.Notes.ListAs(siteapi.NoteInput, about, names, "")
 	return nil

@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"context"
@@ -16,15 +16,15 @@ import (
 )
 
 // credentialOf requests the credential for an input. It is nil if the input has none. It must not be written anywhere.
-func (a *Attempt) credentialOf(ctx context.Context, in *input) (*siteapi.Credential, error) {
+func (s *Stager) credentialOf(ctx context.Context, in *input) (*siteapi.Credential, error) {
 	if in.Credential == "" {
 		return nil, nil
 	}
-	c, err := a.rt.Client.Credential(ctx, a.Ref(), in.Credential)
+	c, err := s.Client.Credential(ctx, s.Ref(), in.Credential)
 	switch {
 	case client.IsFinal(err) && !client.IsStale(err):
 		return nil, job.Failf(definition.ClassTransfer,
-			"the coordinators refused to send the credential %s to site %s: %v", in.Credential, a.rt.Site, err)
+			"the coordinators refused to send the credential %s to site %s: %v", in.Credential, s.Site, err)
 	case err != nil:
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (f *fetcher) linkedSource(ctx context.Context, answer source, link string) 
 	f.secrets.AddKeys(link)
 	s := source{address: siteapi.FetchURL(link, "", ""), depth: answer.depth + 1}
 	s.afterLogin = answer.afterLogin || answer.credential != nil
-	c, err := f.rt.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutAccess(link))
+	c, err := f.Client.CredentialOfLink(ctx, f.Ref(), staging.WithoutAccess(link))
 	switch {
 	case client.IsFinal(err) && !client.IsStale(err):
 		return s, job.FailInputf(definition.ClassTransfer, "input %s: ask for the credential of its file: %v", f.in.Name, err)

@@ -1,4 +1,4 @@
-package attempt
+package inputs
 
 import (
 	"cmp"
@@ -33,13 +33,13 @@ type namedInput struct {
 func arrivalPath(number int) string { return fmt.Sprintf("%s/%d", definition.ReservedDir, number) }
 
 // nameInputs moves the inputs from where they arrived to their paths, and writes jobdir.InputsFile.
-func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *placedInputs) error {
-	given, err := a.Values(bundle.Definition, a.Lease.Parameters, false)
+func (s *Stager) nameInputs(bundle *definition.Bundle, dir string, all []*input, placed *Placed) error {
+	given, err := s.Values(bundle.Definition, s.Lease.Parameters, false)
 	if err != nil {
 		return err
 	}
 	named := chooseNames(bundle, all, given.Values)
-	work, err := a.Dir.OpenFolder(a.work())
+	work, err := s.Dir.OpenFolder(dir)
 	if err != nil {
 		return err
 	}
@@ -55,74 +55,47 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 			return err
 		}
 		byInput[n.def.Name] = append(byInput[n.def.Name], n)
-		placed.paths[n.def.Name] = append(placed.paths[n.def.Name], n.Path)
+		placed.Paths[n.def.Name] = append(placed.Paths[n.def.Name], n.Path)
 		if n.def.KeepEnding {
-			placed.endings[n.def.Name] = n.Path
+			placed.Endings[n.def.Name] = n.Path
 		}
 		if n.Path != n.wanted || n.def.KeepsNames() && n.Path != strings.TrimPrefix(n.def.File, "./")+n.Name {
 			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
 		}
 	}
-	a.Notes.ListAs(siteapi.NoteInput, "inputs were renamed, because their names are unsafe or already in use", renamed,
+	s.Notes.ListAs(siteapi.NoteInput, "inputs were renamed, because their names are unsafe or already in use", renamed,
 		"; $CONSORT_INPUTS lists them all for the code")
-	a.noteChosenPaths(bundle.Definition, named, given.Values)
+	s.noteChosenPaths(bundle.Definition, named, given.Values)
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
-	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.Dir.WriteBeforeStart(a.Dir.MetaFile(jobdir.InputsFile), text))
+	return errors.Join(err, work.RemoveAll(definition.ReservedDir), s.Dir.WriteBeforeStart(s.Dir.MetaFile(jobdir.InputsFile), text))
 }
 
 // noteChosenPaths names the inputs that are also outputs by the request. A code that does not expect that empties them.
-func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput, values definition.Values) {
+func (s *Stager) noteChosenPaths(d *definition.Definition, named []*namedInput, values definition.Values) {
 	for i := range d.Outputs {
 		o := &d.Outputs[i]
 		chosen := d.ChosenName(o, values)
 		if slices.ContainsFunc(named, func(n *namedInput) bool { return n.Path == chosen && n.def.Writable }) {
-			a.Notes.AddAs(siteapi.NoteInput, "input %q is also the file of output %s, because the parameter %s gives "+
+			s.Notes.AddAs(siteapi.NoteInput, "input %q is also the file of output %s, because the parameter %s gives "+
 				"that output the same file name; choose another name unless the code is meant to change the input "+
 				"in place", chosen, o.Name, o.NameFrom)
 		}
 	}
 }
 
-// noteDeliveredInputs names the inputs in the working folder that an output delivers, although it does not name them.
-// The code may have overwritten them by accident, or they may pass for its work.
-func (a *Attempt) noteDeliveredInputs(
-	d *definition.Definition, work definition.WorkFolder, values definition.Values, matches []definition.Match,
-) {
-	isInput := map[string]bool{}
-	for _, in := range d.Inputs {
-		for _, p := range work.Placed[in.Name] {
-			isInput[p] = in.InWorkFolder()
-		}
-	}
-	var delivered []string
-	for i, m := range matches {
-		if o := &d.Outputs[i]; d.Input(o.NameFrom) != nil || d.ChosenName(o, values) != "" {
-			continue
-		}
-		for _, f := range m.Files {
-			if top, _, _ := strings.Cut(f.Path, "/"); isInput[f.Path] || isInput[top] {
-				delivered = append(delivered, strconv.Quote(f.Path))
-			}
-		}
-	}
-	a.Notes.ListAs(siteapi.NoteInput,
-		"inputs that have the same path as an output were delivered as results, and the code may have overwritten "+
-			"them; rename them unless the code is meant to keep or edit them", delivered, "")
-}
-
 // maxInputsFile is how many bytes of jobdir.InputsFile are read back.
 const maxInputsFile = 128 << 20
 
-// placedPaths returns definition.WorkFolder.Placed. The code can change jobdir.InputsFile, but so it can its outputs.
-func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
+// PathsByName returns definition.WorkFolder.Placed. The code can change jobdir.InputsFile, but so it can its outputs.
+func (s *Stager) PathsByName(d *definition.Definition) map[string][]string {
 	isInput := func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }
 	if !d.HasInputInWorkFolder() && !slices.ContainsFunc(d.Outputs, isInput) {
 		return nil
 	}
 	var byInput map[string][]namedInput
-	if err := json.Unmarshal(a.Dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
-		a.Notes.Add("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
+	if err := json.Unmarshal(s.Dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
+		s.Notes.Add("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
 	}
 	paths := map[string][]string{}
 	for name, files := range byInput {

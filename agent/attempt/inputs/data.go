@@ -1,0 +1,97 @@
+package inputs
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"consort/agent/attempt/job"
+	"consort/agent/jobfile"
+	"consort/agent/policy"
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/prov"
+	"consort/shared/siteapi"
+)
+
+// openData opens an input in a data folder of the site. The file is nil if the input must be fetched.
+func (s *Stager) openData(in *input) (f *os.File, folder string, err error) {
+	path, name, found := policy.FindData(in.permission.Data, in.URL)
+	if !found {
+		return nil, "", nil
+	}
+	root, err := staging.OpenDataFolder(path, s.Private)
+	if err == nil {
+		defer root.Close()
+		if f, err = staging.OpenData(root, name); err == nil {
+			return f, root.Name(), nil
+		}
+	}
+
+	s.Logger.Warn("cannot use a file in a data directory", "folder", path, "name", name, "error", err)
+	if u, err := siteapi.ParseURL(in.URL); err == nil && siteapi.URLAllowed(in.permission.URLs, u) {
+		return nil, "", nil
+	}
+	problem := "cannot use its data directory for"
+	if errors.Is(err, staging.ErrNoData) {
+		problem = "has no local copy of"
+	}
+	// Another site may have the file, or may fetch it.
+	return nil, "", job.FailInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and is not allowed to "+
+		"download it",
+		in.Name, s.Site, problem, prov.PublicURL(in.URL))
+}
+
+// placeData gives the job a file of a data folder.
+func (s *Stager) placeData(ctx context.Context, in *input, f *os.File, folder string) error {
+	info, err := f.Stat()
+	if err != nil {
+		return job.PreparationFailure(err)
+	}
+	if most := int64(in.def.MaxSize); most > 0 && info.Size() > most {
+		return job.FailInputf(definition.ClassUser, "input %s: the file has %d bytes; the limit is %d", in.Name, info.Size(), most)
+	}
+
+	in.transfer.SHA256, in.transfer.Bytes, err = s.Cache.HashData(ctx, f)
+	if err != nil {
+		return placeFailure(ctx, in, err)
+	}
+	in.transfer.Protocol, in.transfer.End = "file", time.Now().UTC()
+
+	switch {
+	case in.def.Unpack:
+		err = s.unpackInput(ctx, in, f)
+	case in.def.Writable, !s.Sandboxed && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
+		// Through a link, a code that updates its input would change the site's file.
+		err = s.copyInput(in, func(dst *os.File) error { return staging.CopyVerified(ctx, dst, f, in.transfer.SHA256) })
+	default:
+		in.dataFolder, in.dataFile = folder, f.Name()
+		err = jobfile.Link(string(s.Dir), in.path, f.Name())
+	}
+	return placeFailure(ctx, in, err)
+}
+
+// Linked is an input that the code reads in a data folder of the site, by a link.
+type Linked struct {
+	Input  string `json:"input"`
+	Path   string `json:"path"`
+	SHA256 string `json:"sha256"` // as in the provenance
+}
+
+// IsUnchanged reports whether a linked file still has its hash. It reads the file only
+// if its size or its times have changed.
+func (s *Stager) IsUnchanged(ctx context.Context, l Linked) bool {
+	f, err := os.OpenFile(l.Path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	sha, _, err := s.Cache.HashData(ctx, f)
+	return err == nil && sha == l.SHA256
+}

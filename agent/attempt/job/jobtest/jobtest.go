@@ -1,0 +1,66 @@
+// Package jobtest has the jobs for the tests of the packages below attempt. They have a real directory and cache, and no
+// coordinators.
+package jobtest
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/jobdir"
+	"consort/agent/batch"
+	"consort/agent/staging"
+	"consort/shared/siteapi"
+)
+
+// ID is the id of these jobs.
+const ID = "j01arz3ndektsv4rrffq69g5fav"
+
+// New returns the first attempt at a job of the site "meudon", with an empty directory.
+func New(t *testing.T) *job.Job {
+	t.Helper()
+	logger := slog.New(slog.DiscardHandler)
+	cache, err := staging.OpenCache(staging.CacheConfig{Dir: t.TempDir(), MaxBytes: 1 << 30, KeepsAll: true, Logger: logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	site := &job.Services{
+		Site: "meudon", WorkFolder: t.TempDir(), IsLocal: true, Cache: cache, Definitions: new(job.Definitions), Logger: logger,
+		Capabilities: func(batch.Placement) siteapi.Capabilities { return siteapi.Capabilities{} },
+		DiskNeed:     func() job.DiskNeed { return job.DiskNeed{} },
+	}
+	j := &job.Job{Services: site, Notes: new(job.Notes), Logger: logger, Slot: new(Slot)}
+	j.Lease = siteapi.Lease{
+		Job: ID, Epoch: 1, Created: time.Now(), Resources: siteapi.Resources{MemoryBytes: 64 << 20}, RunLimitSeconds: 60,
+	}
+	j.Dir = jobdir.Of(site.WorkFolder, j.Ref())
+	if err := j.Dir.Create(); err != nil {
+		t.Fatal(err)
+	}
+	return j
+}
+
+// Write writes a file.
+func Write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Slot is a job.Slot that never waits.
+type Slot struct{ WaitsForServer bool }
+
+func (*Slot) Shrink()  {}
+func (*Slot) Release() {}
+
+func (*Slot) Share(_ context.Context, fetch func() error) error { return fetch() }
+
+func (s *Slot) WaitForServer() (end func()) {
+	s.WaitsForServer = true
+	return func() { s.WaitsForServer = false }
+}
