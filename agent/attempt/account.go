@@ -157,7 +157,7 @@ func (a *Attempt) checkResultFolder(d *definition.Definition) error {
 
 // leaveAtSite puts outputs into the folder that their owner has chosen. It returns those that are still to be sent: the
 // values for the table of a sweep or, if the folder takes no more, all of them.
-func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, given script.Folder, all []sentFile) []sentFile {
+func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, given script.Folder, all []job.Output) []job.Output {
 	if d.OwnSite().Results == "" {
 		return all
 	}
@@ -175,13 +175,13 @@ func (a *Attempt) leaveAtSite(ctx context.Context, d *definition.Definition, giv
 		}
 		return all
 	}
-	return slices.DeleteFunc(all, func(f sentFile) bool { return f.Output == d.Main().Name })
+	return slices.DeleteFunc(all, func(f job.Output) bool { return f.Output == d.Main().Name })
 }
 
-func (a *Attempt) outputsToLeave(directory string, all []sentFile) (outputs []inplace.Output) {
+func (a *Attempt) outputsToLeave(directory string, all []job.Output) (outputs []inplace.Output) {
 	for _, f := range all {
 		o := inplace.Output{Name: script.ResultPathWithin(directory, f.Path), Size: f.Size}
-		o.Original = filepath.Join(a.work(), f.localPath())
+		o.Original = filepath.Join(a.work(), f.LocalPath())
 		o.IsDir = filelist.IsFolder(f.Path)
 		if !o.IsDir {
 			o.Modified = time.Unix(0, f.ModifiedNs)

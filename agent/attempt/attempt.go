@@ -43,6 +43,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/observe"
+	"consort/agent/attempt/upload"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/client"
@@ -85,6 +86,7 @@ type Attempt struct {
 	slot     slot
 	slotWait slotWait
 	inputs   *inputs.Stager
+	uploader *upload.Uploader
 	isStuck  bool // see noteStuck
 
 	isRecalled bool   // this process has received a recall; guarded by mu
@@ -98,21 +100,17 @@ type Attempt struct {
 	awaitedServers atomic.Int32 // see WaitsForServer
 
 	// Used by the goroutine of Run only.
-	recovered       bool       // an earlier process may have done more than is in the journal
-	unanswered      bool       // the last submit had no answer
-	isSubmitted     bool       // the batch system has the job, even if the journal could not be written after that
-	isEndAudited    bool       // see auditEnd
-	submittedAgain  bool       // see submitAgain
-	foundOutputs    []sentFile // nil: not searched yet
-	uploadBegun     bool       // by this process
-	logsStored      bool       // by this process, or it has tried that
-	awayNode        string     // could not complete the last upload
-	uploadStall     stallMeter
+	recovered       bool         // an earlier process may have done more than is in the journal
+	unanswered      bool         // the last submit had no answer
+	isSubmitted     bool         // the batch system has the job, even if the journal could not be written after that
+	isEndAudited    bool         // see auditEnd
+	submittedAgain  bool         // see submitAgain
+	foundOutputs    []job.Output // nil: not searched yet
 	slow            slowState
 	incompleteTries int  // how often sendIncompleteOutputs has failed
 	logTries        int  // see storeLogsIfPossible
 	reportsBare     bool // the end is reported without outputs and logs; see handleRefusal
-	resends         int  // see maxResends
+	resends         int  // see upload.MaxResends
 	held            observe.Held
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
@@ -176,6 +174,10 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	a.Notes.Limit(entry.Stage == journal.Leased)
 	a.Slot = ownSlot{a}
 	a.inputs = &inputs.Stager{Job: a.Job}
+	a.uploader = &upload.Uploader{Job: a.Job, Node: a.uploadNode, SaveNode: a.setUploadNode}
+	if entry.Stage != journal.Leased {
+		a.uploader.Resume()
+	}
 	a.queue = queueFactsOf(&a.data)
 	if !isUnconfirmed(entry.Stage) {
 		close(a.confirmed)
@@ -470,13 +472,13 @@ func (a *Attempt) saveCancelling(noReport bool) error {
 func (a *Attempt) handleFailure(err error) error {
 	var failure *job.Failure
 	switch {
-	case client.IsIncomplete(err) && a.resends < maxResends:
+	case client.IsIncomplete(err) && a.resends < upload.MaxResends:
 		a.resends++
 		// The coordinators do not have all files, for example after the loss of a node. Upload them again, after a
 		// pause.
 		return errors.Join(err, a.save(journal.Uploading, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil }))
 	case errors.As(err, &failure):
-	case client.IsFinal(err), isLastingRefusal(err):
+	case client.IsFinal(err), upload.IsLastingRefusal(err):
 		failure = job.Failf(definition.ClassTransfer, "the results of the job were refused: %v", err)
 	default:
 		return err

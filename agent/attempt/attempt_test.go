@@ -255,8 +255,6 @@ func TestHostileFiles(t *testing.T) {
 	}
 }
 
-func second(_ int, err error) error { return err }
-
 func TestReadChunk(t *testing.T) {
 	a := newAttempt(t)
 	if chunk, at, err := a.readChunk(jobdir.Stdout, -1); len(chunk) != 0 || at != 0 || err != nil {

@@ -97,6 +97,6 @@ func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error
 	a.addUsage(ctx)
 	facts := a.finalFacts(left)
 	facts.Logs = logs
-	fragment, err := a.signFragment(outcomeCancelled, left.hash, facts)
-	return siteapi.CloseRequest{Parts: left.parts, Hash: left.hash, Facts: facts, Fragment: fragment}, err
+	fragment, err := a.signFragment(outcomeCancelled, left.Hash, facts)
+	return siteapi.CloseRequest{Parts: left.Parts, Hash: left.Hash, Facts: facts, Fragment: fragment}, err
 }

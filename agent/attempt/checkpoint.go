@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/upload"
 	"consort/agent/client"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -23,7 +24,7 @@ var errNothingSaved = errors.New("the code wrote none of its checkpoint files")
 // findCheckpoint returns the files of the checkpoint, or none if the code has written none of them in this attempt.
 // leftOut is for the message of the part, because a job shows only the notes of its last attempt. It is empty, or names
 // the first file that a checkpoint cannot have, and the first entry of the definition that matches nothing.
-func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, leftOut string, err error) {
+func (a *Attempt) findCheckpoint(d *definition.Definition) (all []job.Output, leftOut string, err error) {
 	isWritten := false
 	readErr := a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
 		var matches []definition.Match
@@ -37,7 +38,7 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, left
 					err = fmt.Errorf("the name of the file %q cannot be stored", f.Name)
 				}
 				line := siteapi.ManifestFile{Output: definition.CheckpointOutput, Path: f.Path, Size: f.Size}
-				all = append(all, sentFile{ManifestFile: line, Local: []byte(f.Target)})
+				all = append(all, job.Output{ManifestFile: line, Local: []byte(f.Target)})
 			}
 		}
 		all = withFolders(all, d.Checkpoint)
@@ -62,10 +63,10 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, left
 
 // withFolders returns the lines sorted, and each once. If there is room, it adds a line for each folder within the
 // checkpoint, which then keeps its mode and time.
-func withFolders(lines []sentFile, c *definition.Checkpoint) []sentFile {
-	sorted := func(all []sentFile) []sentFile {
-		slices.SortStableFunc(all, func(a, b sentFile) int { return strings.Compare(a.Path, b.Path) })
-		return slices.CompactFunc(all, func(a, b sentFile) bool { return a.Path == b.Path })
+func withFolders(lines []job.Output, c *definition.Checkpoint) []job.Output {
+	sorted := func(all []job.Output) []job.Output {
+		slices.SortStableFunc(all, func(a, b job.Output) int { return strings.Compare(a.Path, b.Path) })
+		return slices.CompactFunc(all, func(a, b job.Output) bool { return a.Path == b.Path })
 	}
 	if lines = sorted(lines); len(lines) > definition.MaxCheckpointFiles {
 		return lines
@@ -73,7 +74,7 @@ func withFolders(lines []sentFile, c *definition.Checkpoint) []sentFile {
 	all := slices.Clone(lines)
 	for _, f := range lines {
 		for dir := path.Dir(strings.TrimSuffix(f.Path, "/")); dir != "." && c.Covers(dir); dir = path.Dir(dir) {
-			all = append(all, sentFile{ManifestFile: siteapi.ManifestFile{Output: f.Output, Path: dir + "/"}})
+			all = append(all, job.Output{ManifestFile: siteapi.ManifestFile{Output: f.Output, Path: dir + "/"}})
 		}
 	}
 	if all = sorted(all); len(all) > definition.MaxCheckpointFiles {
@@ -83,13 +84,13 @@ func withFolders(lines []sentFile, c *definition.Checkpoint) []sentFile {
 }
 
 // readStates gives the lines their modes and times. It reports whether the code has written a file in this attempt.
-func (a *Attempt) readStates(work fs.FS, lines []sentFile) (isWritten bool) {
+func (a *Attempt) readStates(work fs.FS, lines []job.Output) (isWritten bool) {
 	a.mu.Lock()
 	restored, inputTime := a.restoredTimes(a.data.Restored), a.data.InputTime
 	a.mu.Unlock()
 	for i := range lines {
 		f := &lines[i]
-		info, err := fs.Stat(work, strings.TrimSuffix(f.localPath(), "/"))
+		info, err := fs.Stat(work, strings.TrimSuffix(f.LocalPath(), "/"))
 		if err != nil { // the upload of a file fails, and names the cause
 			isWritten = isWritten || !filelist.IsFolder(f.Path)
 			continue
@@ -103,43 +104,43 @@ func (a *Attempt) readStates(work fs.FS, lines []sentFile) (isWritten bool) {
 
 // sendCheckpoint sends the checkpoint of a part that has ended. An error means that the caller tries again later. If
 // that is of no use, the manifest is empty, and the failure gets the reason.
-func (a *Attempt) sendCheckpoint(ctx context.Context, stop *job.Failure) (manifest, error) {
+func (a *Attempt) sendCheckpoint(ctx context.Context, stop *job.Failure) (upload.Manifest, error) {
 	if !stop.HasCheckpoint {
-		return manifest{}, nil
+		return upload.Manifest{}, nil
 	}
-	sent, err := manifest{}, errors.New("the coordinators have refused the checkpoint")
+	sent, err := upload.Manifest{}, errors.New("the coordinators have refused the checkpoint")
 	if a.incompleteTries < maxIncompleteTries {
 		sent, err = a.trySendCheckpoint(ctx, stop)
 		if client.IsIncomplete(err) {
 			a.incompleteTries++
 		}
 		var failure *job.Failure
-		if ctx.Err() != nil || client.IsStale(err) || !errors.As(err, &failure) && !isLastingRefusal(err) {
+		if ctx.Err() != nil || client.IsStale(err) || !errors.As(err, &failure) && !upload.IsLastingRefusal(err) {
 			return sent, err
 		}
 	}
 	if a.data.Part.Number > 0 {
 		*stop = *a.lastPart("its files could not be stored: %v", err)
-		return manifest{}, nil
+		return upload.Manifest{}, nil
 	}
 	stop.Message += fmt.Sprintf(", but its checkpoint could not be stored: %v", err)
-	return manifest{}, nil
+	return upload.Manifest{}, nil
 }
 
-func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *job.Failure) (manifest, error) {
+func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *job.Failure) (upload.Manifest, error) {
 	bundle, err := a.Definition(ctx)
 	if err != nil {
-		return manifest{}, err
+		return upload.Manifest{}, err
 	}
 	if bundle.Definition.Script != nil {
 		return a.sendScriptPart(ctx, bundle, stop)
 	}
 	files, _, err := a.findCheckpoint(bundle.Definition)
 	if err != nil {
-		return manifest{}, job.Failf(definition.ClassLost, "%v", err)
+		return upload.Manifest{}, job.Failf(definition.ClassLost, "%v", err)
 	}
-	if files, err = a.sendAndKeep(ctx, files); err != nil { // the next part may run here
-		return manifest{}, err
+	if files, err = a.send(ctx, a.uploader.SendAndKeep, files); err != nil { // the next part may run here
+		return upload.Manifest{}, err
 	}
 	return a.sendManifest(ctx, files)
 }

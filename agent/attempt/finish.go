@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/upload"
 	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -43,15 +44,15 @@ func (a *Attempt) finalMessage(into any) (bool, error) {
 }
 
 // prepareCommit signs the fragment and saves the commit.
-func (a *Attempt) prepareCommit(ctx context.Context, sent manifest) error {
+func (a *Attempt) prepareCommit(ctx context.Context, sent upload.Manifest) error {
 	a.addUsage(ctx)
 	facts := a.finalFacts(sent)
-	fragment, err := a.signFragment(outcomeCommitted, sent.hash, facts)
+	fragment, err := a.signFragment(outcomeCommitted, sent.Hash, facts)
 	if err != nil {
 		return err
 	}
 	return a.saveFinalMessage(journal.Committing, siteapi.CommitRequest{
-		Parts: sent.parts, Hash: sent.hash, Facts: facts, Fragment: fragment, StaySeconds: a.stayRoom().Seconds,
+		Parts: sent.Parts, Hash: sent.Hash, Facts: facts, Fragment: fragment, StaySeconds: a.stayRoom().Seconds,
 	})
 }
 
@@ -119,7 +120,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 
 	a.observeReads(ctx)
 
-	var incomplete manifest
+	var incomplete upload.Manifest
 	var err error
 	outcome := outcomeFailed
 	if failure.Class == definition.ClassStopped {
@@ -127,7 +128,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 		incomplete, err = a.sendCheckpoint(ctx, failure)
 		if failure.Class == definition.ClassStopped { // otherwise it was the last part of a script
 			outcome = outcomeStopped
-			incomplete.isCheckpoint = true
+			incomplete.IsCheckpoint = true
 		}
 	} else if !slices.Contains(a.Lease.RetryClasses, failure.Class) { // otherwise another attempt follows
 		incomplete, err = a.sendIncompleteOutputs(ctx)
@@ -147,11 +148,11 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	facts.Logs = logs
 	message := siteapi.FailRequest{
 		Class: failure.Class, Code: failure.Code, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
-		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts, Credential: failure.Credential,
+		Parts: incomplete.Parts, Hash: incomplete.Hash, Facts: facts, Credential: failure.Credential,
 		PauseSeconds: failure.PauseSeconds, Message: siteapi.ReleasedMessage(failure.Code, failure.Message, a.rt.Site),
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
-		message.Fragment, err = a.signFragment(outcome, incomplete.hash, facts)
+		message.Fragment, err = a.signFragment(outcome, incomplete.Hash, facts)
 	}
 	return message, err
 }
@@ -231,6 +232,6 @@ func (a *Attempt) reportEndAgain() error {
 		stage = journal.Failed
 	}
 	a.resends = 0
-	a.uploadBegun = true // the coordinators may have some of the files
+	a.uploader.Resume()
 	return a.save(stage, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil })
 }

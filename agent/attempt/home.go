@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -20,10 +21,8 @@ import (
 
 // This file collects what a script has saved in its temporary home directory; see siteapi.HomeArchive.
 
-func isHomeArchive(f sentFile) bool { return f.Output == "" && f.Path == siteapi.HomePath }
-
 // withHomeArchive adds the archive to the outputs, if the script has saved anything. A problem does not fail the job.
-func (a *Attempt) withHomeArchive(ctx context.Context, outputs []sentFile) []sentFile {
+func (a *Attempt) withHomeArchive(ctx context.Context, outputs []job.Output) []job.Output {
 	home, err := a.Dir.OpenFolder(a.Dir.Home())
 	if err != nil { // the script has removed it
 		return outputs
@@ -35,7 +34,7 @@ func (a *Attempt) withHomeArchive(ctx context.Context, outputs []sentFile) []sen
 		return outputs
 	}
 
-	archive := sentFile{ManifestFile: siteapi.ManifestFile{Path: siteapi.HomePath, Size: bytes}}
+	archive := job.Output{ManifestFile: siteapi.ManifestFile{Path: siteapi.HomePath, Size: bytes}}
 	if err == nil {
 		archive.Size, err = a.packHome(ctx, home, paths, append(outputs, archive))
 	}
@@ -106,7 +105,7 @@ func isCache(home *os.Root, dir string) bool {
 }
 
 // packHome writes the archive, and returns its size. expected are all outputs with an estimate for the archive.
-func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, expected []sentFile) (int64, error) {
+func (a *Attempt) packHome(ctx context.Context, home *os.Root, paths []string, expected []job.Output) (int64, error) {
 	if !a.Lease.TakesFiles {
 		return 0, errors.New("storing them needs coordinators with feature level 13")
 	}
@@ -155,15 +154,4 @@ func addToArchive(archive *tar.Writer, home *os.Root, p string) error {
 	}
 	_, err = io.CopyN(archive, f, info.Size())
 	return err
-}
-
-// cutHomeArchive takes the archive out of the sealed outputs.
-func cutHomeArchive(sealed []sentFile) ([]sentFile, *siteapi.HomeArchive) {
-	i := slices.IndexFunc(sealed, isHomeArchive)
-	if i < 0 || sealed[i].Home == nil {
-		return sealed, nil
-	}
-	f := sealed[i]
-	home := &siteapi.HomeArchive{SHA256: f.SHA256, Size: f.Size, Proof: f.Proof, Files: f.Home.Files, Paths: f.Home.Paths}
-	return slices.Delete(slices.Clone(sealed), i, i+1), home
 }

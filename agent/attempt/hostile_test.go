@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -46,19 +45,8 @@ func TestReplacedFolders(t *testing.T) {
 		failure.Class != definition.ClassDefinition {
 		t.Errorf("outputs are looked for in the other folder: %v, %v", all, err)
 	}
-	if hash, err := hashFile(t.Context(), a.Dir, filepath.Join(a.Dir.Work(), "answer.txt")); err == nil {
-		t.Errorf("a file of the other folder was read: %s", hash)
-	}
 	if said := a.exitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
-	}
-	for _, k := range a.logFiles() {
-		if _, err := openPart(a.Dir, k.path, 4, logPart{head: 4}); err == nil {
-			t.Errorf("%s was read", k.name)
-		}
-	}
-	if _, err := a.readManifest(); err == nil {
-		t.Error("the manifest was read")
 	}
 	a.deleteSecrets()
 	if err := errors.Join(a.copyEntry(), a.Dir.Write(a.Dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
@@ -80,20 +68,6 @@ func TestReplacedFolders(t *testing.T) {
 	}
 	if info, err := os.Stat(victim); err != nil || info.Mode().Perm() != 0o750 {
 		t.Errorf("the other folder: %v, %v", info.Mode(), err)
-	}
-}
-
-// TestReplacedManifest: the agent reads no more of the manifest than it has written.
-func TestReplacedManifest(t *testing.T) {
-	a := newAttempt(t)
-	a.data.ManifestSize = 2
-	write(t, a.Dir.OwnFile(jobdir.ManifestFile), "[]")
-	if _, err := a.readManifest(); err != nil {
-		t.Error(err)
-	}
-	write(t, a.Dir.OwnFile(jobdir.ManifestFile), "["+strings.Repeat(" ", 1000)+"]")
-	if _, err := a.readManifest(); err == nil {
-		t.Error("all of a longer file was read")
 	}
 }
 
@@ -126,9 +100,6 @@ func TestReplacedAttemptFolder(t *testing.T) {
 			}
 			if err := placeTestInput(t, a); err == nil {
 				t.Error("an input was written")
-			}
-			if hash, err := hashFile(t.Context(), a.Dir, filepath.Join(a.Dir.Work(), "answer.txt")); err == nil {
-				t.Errorf("a file was read: %s", hash)
 			}
 			if text := a.exitMessage(1, &definition.Definition{}); text != noWords {
 				t.Errorf("the message is %q", text)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/upload"
 	"consort/agent/client"
 	"consort/agent/jobfile"
 	"consort/agent/policy"
@@ -18,18 +19,8 @@ import (
 	"consort/shared/siteapi"
 )
 
-// sentFile is a line of the manifest. Before the upload, it has no hash.
-type sentFile struct {
-	siteapi.ManifestFile
-	Local []byte `json:"local,omitempty"` // in the working directory, if it differs from Path; may be no UTF-8
-
-	Home *siteapi.HomeArchive `json:"home,omitempty"` // only for isHomeArchive
-}
-
-func (f *sentFile) localPath() string { return cmp.Or(string(f.Local), f.Path) }
-
 // findOutputs returns the outputs of the job, or a Failure if a required one is missing or a limit is exceeded.
-func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
+func (a *Attempt) findOutputs(ctx context.Context) ([]job.Output, error) {
 	if a.foundOutputs != nil {
 		return a.foundOutputs, nil
 	}
@@ -58,7 +49,7 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
 
 // matchOutputs finds the declared outputs in the working directory, and notes what cannot be delivered. missing
 // describes what the definition requires and the directory does not have.
-func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (all []sentFile, missing, err error) {
+func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (all []job.Output, missing, err error) {
 	var matches []definition.Match
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
 		work.Unchanged = unchanged
@@ -81,7 +72,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 	}
 	a.noteOutputs(matches)
 
-	all = []sentFile{}
+	all = []job.Output{}
 	for _, m := range matches {
 		for _, f := range m.Files {
 			line := siteapi.ManifestFile{Output: m.Output, Path: f.Path, Size: f.Size}
@@ -91,7 +82,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition, unchanged ...string) (a
 			if !f.Modified.IsZero() {
 				line.ModifiedNs = f.Modified.UnixNano()
 			}
-			all = append(all, sentFile{ManifestFile: line, Local: []byte(cmp.Or(f.Target, f.Name))})
+			all = append(all, job.Output{ManifestFile: line, Local: []byte(cmp.Or(f.Target, f.Name))})
 		}
 	}
 	return all, missing, a.syncPassedOn(all)
@@ -129,7 +120,7 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 }
 
 // checkOutputLimits returns a Failure if the outputs exceed a limit of the user, the definition or the site.
-func (a *Attempt) checkOutputLimits(all []sentFile) error {
+func (a *Attempt) checkOutputLimits(all []job.Output) error {
 	var bytes int64
 	count := 0
 	for _, o := range all {
@@ -171,9 +162,9 @@ const maxIncompleteTries = 8
 // sendIncompleteOutputs sends the outputs that exist of a job that did not succeed. An error means that the caller
 // tries again later. After maxIncompleteTries it returns an empty manifest, and the end of the attempt is reported
 // without outputs.
-func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (manifest, error) {
+func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (upload.Manifest, error) {
 	if a.end() == nil || a.incompleteTries >= maxIncompleteTries {
-		return manifest{}, nil // the code never ran, or sending has failed too often
+		return upload.Manifest{}, nil // the code never ran, or sending has failed too often
 	}
 
 	sent, err := a.trySendIncomplete(ctx)
@@ -183,33 +174,33 @@ func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (manifest, error) {
 
 	a.incompleteTries++
 	var failure *job.Failure
-	if errors.As(err, &failure) || isLastingRefusal(err) || a.incompleteTries == maxIncompleteTries {
+	if errors.As(err, &failure) || upload.IsLastingRefusal(err) || a.incompleteTries == maxIncompleteTries {
 		a.Notes.Add("the outputs are not stored: %v", err)
 		a.incompleteTries = maxIncompleteTries
 		a.Logger.Warn("cannot upload the outputs of an unsuccessful job; reporting its end without them", "error", err)
-		return manifest{}, nil
+		return upload.Manifest{}, nil
 	}
-	return manifest{}, err
+	return upload.Manifest{}, err
 }
 
-func (a *Attempt) trySendIncomplete(ctx context.Context) (manifest, error) {
+func (a *Attempt) trySendIncomplete(ctx context.Context) (upload.Manifest, error) {
 	bundle, err := a.Definition(ctx)
 	if err != nil {
-		return manifest{}, err
+		return upload.Manifest{}, err
 	}
 	outputs, _, err := a.matchWritten(ctx, bundle)
 	if err != nil {
-		return manifest{}, err
+		return upload.Manifest{}, err
 	}
 	if len(outputs) == 0 {
-		return manifest{isWhole: true}, nil
+		return upload.Manifest{IsWhole: true}, nil
 	}
 	if err := a.checkOutputLimits(outputs); err != nil {
-		return manifest{}, err
+		return upload.Manifest{}, err
 	}
-	var files []sentFile
-	if files, err = a.sendOutputs(ctx, outputs); err != nil || len(files) == 0 {
-		return manifest{}, err
+	var files []job.Output
+	if files, err = a.send(ctx, a.uploader.Send, outputs); err != nil || len(files) == 0 {
+		return upload.Manifest{}, err
 	}
 	return a.sendManifest(ctx, files)
 }

@@ -209,7 +209,7 @@ func (a *Attempt) observedJob(ctx context.Context, dir jobdir.Dir, start string)
 
 // countPassedOn counts the files whose old content becomes a result without a read: the targets of symbolic links, and
 // the unchanged files of a changed dataset.
-func (a *Attempt) countPassedOn(b *definition.Bundle, folder script.Folder, outputs []sentFile) {
+func (a *Attempt) countPassedOn(b *definition.Bundle, folder script.Folder, outputs []job.Output) {
 	a.mu.Lock()
 	data := a.data
 	a.mu.Unlock()
@@ -218,7 +218,7 @@ func (a *Attempt) countPassedOn(b *definition.Bundle, folder script.Folder, outp
 	isPassedOn := map[int64]bool{} // by modification time, which a file keeps in a renamed directory
 	for _, f := range outputs {
 		if f.Size > 0 && f.ModifiedNs < data.InputTime.Add(-writtenGap).UnixNano() {
-			passedOn = append(passedOn, f.localPath())
+			passedOn = append(passedOn, f.LocalPath())
 			isPassedOn[f.ModifiedNs] = true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/upload"
 	"consort/agent/batch"
 	"consort/agent/partrecord"
 	"consort/shared/config"
@@ -64,24 +65,24 @@ func (a *Attempt) lastPart(format string, args ...any) *job.Failure {
 }
 
 // sendScriptPart sends all that the script has written, and records it. If no part can follow, it replaces stop.
-func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop *job.Failure) (manifest, error) {
+func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop *job.Failure) (upload.Manifest, error) {
 	d := b.Definition
 	given, _, err := a.inputs.ScriptFolder(ctx, b)
 	if err != nil {
-		return manifest{}, err
+		return upload.Manifest{}, err
 	}
 	files, err := a.findOutputs(ctx)
 	if err != nil {
-		return manifest{}, err
+		return upload.Manifest{}, err
 	}
 
-	sent := manifest{isWhole: true}
+	sent := upload.Manifest{IsWhole: true}
 	if len(files) > 0 {
-		if files, err = a.sendAndKeep(ctx, files); err != nil {
-			return manifest{}, err
+		if files, err = a.send(ctx, a.uploader.SendAndKeep, files); err != nil {
+			return upload.Manifest{}, err
 		}
 		if sent, err = a.sendManifest(ctx, files); err != nil {
-			return manifest{}, err
+			return upload.Manifest{}, err
 		}
 	}
 
@@ -99,7 +100,7 @@ func (a *Attempt) sendScriptPart(ctx context.Context, b *definition.Bundle, stop
 }
 
 // progressOf returns a hash of the checkpoint files whose content the script has not received, or "" if there are none.
-func progressOf(c *definition.Checkpoint, given script.Folder, written []sentFile) string {
+func progressOf(c *definition.Checkpoint, given script.Folder, written []job.Output) string {
 	received := map[string]string{}
 	for _, f := range given {
 		received[f.Path] = f.SHA256
@@ -107,7 +108,7 @@ func progressOf(c *definition.Checkpoint, given script.Folder, written []sentFil
 
 	var lines []string
 	for _, f := range written {
-		if f.SHA256 != received[f.Path] && !isHomeArchive(f) && c.Covers(f.Path) {
+		if f.SHA256 != received[f.Path] && !f.IsHomeArchive() && c.Covers(f.Path) {
 			lines = append(lines, f.SHA256+f.Path)
 		}
 	}
@@ -131,12 +132,12 @@ func (a *Attempt) signedRequest(d *definition.Definition) string {
 	return a.Lease.Definition.Digest + " " + script.Request(d, a.Lease.Parameters, a.Lease.Inputs) + " " + a.Lease.Owner
 }
 
-func (a *Attempt) recordPart(d *definition.Definition, given script.Folder, written []sentFile, progress string) error {
+func (a *Attempt) recordPart(d *definition.Definition, given script.Folder, written []job.Output, progress string) error {
 	r := &partrecord.Record{
 		Request: a.signedRequest(d), Part: a.data.Part.Number, Progress: progress,
 		InputTime: a.data.InputTime, Folder: string(a.Dir),
 	}
-	written, home := cutHomeArchive(written)
+	written, home := job.CutHomeArchive(written)
 	if home != nil {
 		r.Home = siteapi.File{SHA256: home.SHA256, Size: home.Size}
 	}
@@ -172,10 +173,10 @@ func findLinks(work fs.FS) map[string]string {
 }
 
 // recordedFiles returns each file once, under the name that the script has used.
-func recordedFiles(work fs.FS, written []sentFile, links map[string]string) (files []partrecord.File) {
+func recordedFiles(work fs.FS, written []job.Output, links map[string]string) (files []partrecord.File) {
 	seen := map[string]bool{}
 	for _, f := range written {
-		name := strings.TrimSuffix(f.localPath(), "/")
+		name := strings.TrimSuffix(f.LocalPath(), "/")
 		if seen[name] || links[strings.TrimSuffix(f.Path, "/")] != "" {
 			continue
 		}

@@ -65,7 +65,7 @@ func (a *Attempt) sharesCopy() bool {
 }
 
 // withoutLaterFiles leaves out what such jobs have written since the end of the script. It may be half written.
-func (a *Attempt) withoutLaterFiles(all []sentFile) (own []sentFile) {
+func (a *Attempt) withoutLaterFiles(all []job.Output) (own []job.Output) {
 	if !a.sharesCopy() {
 		return all
 	}

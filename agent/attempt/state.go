@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/upload"
 	"consort/agent/batch"
 	"consort/agent/inplace"
 	"consort/agent/journal"
@@ -20,6 +21,8 @@ import (
 
 // entryData is what this package stores in Entry.Data of the journal.
 type entryData struct {
+	upload.Sealed
+
 	Facts         siteapi.Facts   `json:"facts"`
 	MayRun        bool            `json:"mayRun,omitempty"`        // the batch system may have a job of the attempt
 	Adopted       bool            `json:"adopted,omitempty"`       // the journal was lost, and the attempt was found again
@@ -28,7 +31,6 @@ type entryData struct {
 	Rule          int             `json:"rule,omitempty"`          // number of the policy's rule that allows the attempt
 	MaxOutput     int64           `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
 	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
-	ManifestSize  int64           `json:"manifestSize,omitempty"`  // bytes of the manifest; 0: it was not written yet
 	UploadNode    string          `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
 	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
@@ -44,7 +46,6 @@ type entryData struct {
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
 
-	Manifest      json.RawMessage   `json:"manifest,omitempty"`      // instead of jobdir.ManifestFile, if it is small
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of jobdir.InputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/upload"
 	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -51,19 +52,19 @@ func (a *Attempt) checkLeftOut(work fs.FS, matches []definition.Match, missing e
 }
 
 // finalFacts returns the facts for the last message, which has a manifest. The next save writes them to the journal.
-func (a *Attempt) finalFacts(sent manifest) siteapi.Facts {
+func (a *Attempt) finalFacts(sent upload.Manifest) siteapi.Facts {
 	facts := a.facts()
-	if facts.Files == nil && sent.home == nil && !ids.IsPersonal(a.rt.Site) {
+	if facts.Files == nil && sent.Home == nil && !ids.IsPersonal(a.rt.Site) {
 		return facts
 	}
 
 	a.mu.Lock()
 	files := &siteapi.AttemptFiles{
-		AllSent: sent.isWhole && !a.data.LeftBehind, Home: sent.home, Removed: a.data.Removed,
+		AllSent: sent.IsWhole && !a.data.LeftBehind, Home: sent.Home, Removed: a.data.Removed,
 		Reads: a.data.Reads, Unobserved: a.data.Unobserved,
 	}
 	a.mu.Unlock()
-	hasNothingToLose := files.AllSent && (sent.parts == 0 || sent.isCheckpoint)
+	hasNothingToLose := files.AllSent && (sent.Parts == 0 || sent.IsCheckpoint)
 	if ids.IsPersonal(a.rt.Site) && !hasNothingToLose && a.Dir.HasStarted() {
 		files.KeptIn = a.work()
 	}

@@ -117,7 +117,7 @@ func (a *Attempt) untouched(given script.Folder) map[string]bool {
 
 // syncPassedOn writes the given files to disk that have become outputs without a write, as in a renamed directory. The
 // wrapper has skipped these files, so after a power cut they can be damaged or gone.
-func (a *Attempt) syncPassedOn(outputs []sentFile) error {
+func (a *Attempt) syncPassedOn(outputs []job.Output) error {
 	a.mu.Lock()
 	set := a.data.Fence
 	hasRemoved := len(a.data.Removed) > 0
@@ -128,7 +128,7 @@ func (a *Attempt) syncPassedOn(outputs []sentFile) error {
 
 	var passedOn []string
 	for _, f := range outputs {
-		name := filepath.Join(a.work(), f.localPath())
+		name := filepath.Join(a.work(), f.LocalPath())
 		info, err := os.Lstat(name) // the upload reports an error
 		if err == nil && info.Mode().IsRegular() && !info.ModTime().After(set.Time) {
 			passedOn = append(passedOn, name)

@@ -38,7 +38,7 @@ func TestPassedOnAfterPowerCut(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		err = a.syncPassedOn([]sentFile{{ManifestFile: siteapi.ManifestFile{Path: "out"}}})
+		err = a.syncPassedOn([]job.Output{{ManifestFile: siteapi.ManifestFile{Path: "out"}}})
 		failure, failed := errors.AsType[*job.Failure](err)
 		if (err != nil) != c.isLost || failed && failure.Class != definition.ClassLost {
 			t.Errorf("%s: got %v; want a lost attempt: %v", name, err, c.isLost)

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
@@ -149,7 +150,7 @@ func moveWithin(root *os.Root, from, to string, isDir bool) error {
 }
 
 // noteNamesOfNest warns of outputs that a script has named after its working directory.
-func (a *Attempt) noteNamesOfNest(outputs []sentFile) {
+func (a *Attempt) noteNamesOfNest(outputs []job.Output) {
 	var named []string
 	for _, f := range outputs {
 		if strings.Contains(path.Base(f.Path), unnamedDir) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -20,7 +21,7 @@ import (
 )
 
 // matchWritten is matchOutputs. For a script, it finds all that the script has written, and nothing else.
-func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all []sentFile, missing, err error) {
+func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all []job.Output, missing, err error) {
 	d := b.Definition
 	if d.Script == nil {
 		return a.matchOutputs(d)
@@ -68,7 +69,7 @@ func (a *Attempt) matchWritten(ctx context.Context, b *definition.Bundle) (all [
 }
 
 // withoutGivenEmpty leaves out the project's empty directories, which match as soon as a file next to them has changed.
-func withoutGivenEmpty(all []sentFile, unchanged []string) []sentFile {
+func withoutGivenEmpty(all []job.Output, unchanged []string) []job.Output {
 	isGiven := map[string]bool{}
 	for _, p := range unchanged {
 		isGiven[p] = true
@@ -81,7 +82,7 @@ func withoutGivenEmpty(all []sentFile, unchanged []string) []sentFile {
 		}
 	}
 
-	return slices.DeleteFunc(all, func(f sentFile) bool {
+	return slices.DeleteFunc(all, func(f job.Output) bool {
 		isEmpty := filelist.IsFolder(f.Path) && !hasResult[f.Path]
 		return isGiven[f.Path] && (isEmpty || script.IsAbove(f.Path))
 	})

@@ -1,4 +1,4 @@
-package attempt
+package upload
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/job/jobtest"
 	"consort/agent/staging"
 	"consort/shared/siteapi"
 )
@@ -22,18 +23,18 @@ func (deadPusher) Push(ctx context.Context, _ staging.Upload) ([]staging.Manifes
 
 // TestStallMeter: only time counts in which the coordinators answered but accepted no data.
 func TestStallMeter(t *testing.T) {
-	a := newAttempt(t)
+	u := &Uploader{Job: jobtest.New(t), Node: func() string { return "" }}
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		const outage = 72 * time.Hour
-		a.rt.Pusher = deadPusher{}
-		a.rt.Silence = func() time.Duration {
+		u.Pusher = deadPusher{}
+		u.Silence = func() time.Duration {
 			if since := time.Since(begun); since < outage {
 				return since
 			}
 			return 0
 		}
-		_, err := a.pushFiles(t.Context(), []sentFile{{ManifestFile: siteapi.ManifestFile{Path: "answer.txt"}}}, []int{0})
+		_, err := sending{Uploader: u}.pushFiles(t.Context(), []job.Output{{ManifestFile: siteapi.ManifestFile{Path: "answer.txt"}}}, []int{0})
 		took := time.Since(begun)
 		var failure *job.Failure
 		if !errors.As(err, &failure) || failure.Class != "transfer" {

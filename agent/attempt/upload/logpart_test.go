@@ -1,4 +1,4 @@
-package attempt
+package upload
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"os"
 	"testing"
 
+	"consort/agent/attempt/job/jobtest"
 	"consort/agent/attempt/jobdir"
 	"consort/shared/siteapi"
 )
@@ -15,8 +16,8 @@ import (
 func TestCutLog(t *testing.T) {
 	const full = siteapi.MaxLog + 1000
 	for _, line := range []string{"123456\n", "1234567"} {
-		a := newAttempt(t)
-		path, middle := a.Dir.MetaFile(jobdir.Stdout), bytes.Repeat([]byte(line), 3000)
+		u := &Uploader{Job: jobtest.New(t), Node: func() string { return "" }}
+		path, middle := u.Dir.MetaFile(jobdir.Stdout), bytes.Repeat([]byte(line), 3000)
 		f, err := os.Create(path)
 		if err != nil {
 			t.Fatal(err)
@@ -25,7 +26,7 @@ func TestCutLog(t *testing.T) {
 		err = errors.Join(second(f.WriteAt([]byte("begin"), 0)), second(f.WriteAt(middle, siteapi.MaxLog/2-10_000)),
 			second(f.WriteAt([]byte("end"), full-3)))
 		part, errPart := partOfLog(f, full)
-		r, errOpen := openPart(a.Dir, path, full, part)
+		r, errOpen := openPart(u.Dir, path, full, part)
 		if err := errors.Join(err, errPart, errOpen); err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +52,7 @@ func TestCutLog(t *testing.T) {
 		if !bytes.HasPrefix(head, []byte("begin")) || !bytes.HasSuffix(tail, []byte("end")) {
 			t.Error("the start or the end of the log is missing")
 		}
-		if _, err := openPart(a.Dir, path, full+1, part); err == nil {
+		if _, err := openPart(u.Dir, path, full+1, part); err == nil {
 			t.Error("a log that became shorter was opened")
 		}
 	}
@@ -60,3 +61,5 @@ func TestCutLog(t *testing.T) {
 		t.Errorf("a log that the first agents have cut lacks %d bytes, want 1000", got)
 	}
 }
+
+func second(_ int, err error) error { return err }

@@ -1,4 +1,4 @@
-package attempt
+package upload
 
 import (
 	"context"
@@ -43,17 +43,17 @@ func (s *stallMeter) check(silence time.Duration) bool {
 }
 
 // watchStall ends an upload by stop when it has stalled for too long. The function that it returns ends the watch.
-func (a *Attempt) watchStall(ctx context.Context, stop context.CancelCauseFunc) (end func()) {
+func (u *Uploader) watchStall(ctx context.Context, stop context.CancelCauseFunc) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		ticker := time.NewTicker(stallCheckInterval)
 		defer ticker.Stop()
 		for ctx.Err() == nil {
-			if a.uploadStall.check(a.rt.Silence()) {
+			if u.stall.check(u.Silence()) {
 				stop(job.Failf(definition.ClassTransfer, "site %s could not upload any of the outputs to the "+
 					"coordinators for %.0f hours",
-					a.rt.Site, maxUploadStall.Hours()))
+					u.Site, maxUploadStall.Hours()))
 				return
 			}
 			select {
