@@ -18,6 +18,7 @@ import (
 
 	"consort/agent/attempt"
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/workspace"
 	"consort/agent/policy"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -63,7 +64,7 @@ func Try(ctx context.Context, try TryJob) (_ *attempt.Tried, err error) {
 	// A small machine can try a code that asks for a large node.
 	resources, _ := try.Bundle.Definition.Resources(try.Values) // try.lease reports wrong ones
 	asked := siteapi.Resources(resources)
-	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = asked.TotalCores(), max(asked.MemoryBytes, attempt.InstallMemory)
+	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = asked.TotalCores(), max(asked.MemoryBytes, workspace.InstallMemory)
 	a.cfg.Batch.MPI = []string{"mpirun", "-n", strconv.Itoa(asked.TotalTasks())}
 	if err := a.openAlone(ctx, state, try.Dir, &opened); err != nil {
 		return nil, err

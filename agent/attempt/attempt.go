@@ -42,8 +42,8 @@ import (
 	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
-	"consort/agent/attempt/observe"
 	"consort/agent/attempt/upload"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/client"
@@ -86,6 +86,7 @@ type Attempt struct {
 	slot     slot
 	slotWait slotWait
 	inputs   *inputs.Stager
+	chosen   atomic.Pointer[workspace.Workspace]
 	uploader *upload.Uploader
 	isStuck  bool // see noteStuck
 
@@ -93,8 +94,7 @@ type Attempt struct {
 	moveReason string // of that recall, if it is a move; guarded by mu
 	queue      queueFacts
 
-	search     lastSearch
-	ownReading sync.Mutex // held while a snapshot reads a file whose access time counts
+	search lastSearch
 
 	waits          waits
 	awaitedServers atomic.Int32 // see WaitsForServer
@@ -111,7 +111,6 @@ type Attempt struct {
 	logTries        int  // see storeLogsIfPossible
 	reportsBare     bool // the end is reported without outputs and logs; see handleRefusal
 	resends         int  // see upload.MaxResends
-	held            observe.Held
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
 	watched   chan struct{} // a value when a user follows the logs
@@ -177,6 +176,13 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	a.uploader = &upload.Uploader{Job: a.Job, Node: a.uploadNode, SaveNode: a.setUploadNode}
 	if entry.Stage != journal.Leased {
 		a.uploader.Resume()
+	}
+	a.Installer = &job.InstallHooks{
+		Waits: a.notePackageWait, Working: a.noteInstalling, Started: a.auditInstaller,
+		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.isRecalling() },
+	}
+	if a.data.MayRun {
+		a.chooseByRecord(&a.data)
 	}
 	a.queue = queueFactsOf(&a.data)
 	if !isUnconfirmed(entry.Stage) {
@@ -275,7 +281,7 @@ func (a *Attempt) wakeUp() {
 func (a *Attempt) Run(ctx context.Context) error {
 	a.rt.running.Add(1)
 	defer a.rt.running.Add(-1)
-	defer a.releaseFiles()
+	defer func() { a.workspace().Close() }()
 	defer a.inputs.Release()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
@@ -363,7 +369,7 @@ func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	case journal.Cancelling:
 		return a.stopAndClose(ctx)
 	case journal.Committed, journal.Closed:
-		a.releaseFiles()
+		a.workspace().Close()
 		return a.awaitForget(ctx)
 	}
 

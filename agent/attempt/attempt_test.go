@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/job/jobtest"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -208,7 +209,7 @@ func TestFailureOf(t *testing.T) {
 		{batch.Record{Ended: true, Cause: "new"}, "site-transient", "unknown reason"},
 	} {
 		a := newAttempt(t)
-		markStarted(t, a)
+		jobtest.MarkStarted(t, a.Job)
 		err := a.failureOf(c.end, d)
 		var f *job.Failure
 		if c.class == "" {
@@ -247,7 +248,7 @@ func TestHostileFiles(t *testing.T) {
 		syscall.Mkfifo(a.Dir.MetaFile(jobdir.Stdout), 0o600), os.MkdirAll(a.Dir.MetaFile(jobdir.ErrorFile), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if got := a.exitMessage(1, &definition.Definition{}); got != noWords {
+	if got := a.ended().ExitMessage(1, &definition.Definition{}); got != noWords {
 		t.Errorf("got %q", got)
 	}
 	if chunk, _, err := a.readChunk(jobdir.Stdout, 0); err != nil || len(chunk) != 0 {

@@ -89,10 +89,11 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		case <-a.watched:
 			logs.start()
 		case <-downtimeCheck:
-			if a.stage() == journal.Running { // before, NFS would remember that the files are missing
-				a.noteSignals() // a code that waits for a child in vain does not end
+			if a.stage() != journal.Running { // before, NFS would remember that the files are missing
+				continue
 			}
-			if a.stopBeforeDowntime() {
+			a.onDisk().NoteSignals() // a code that waits for a child in vain does not end
+			if a.onDisk().StopBeforeDowntime(a.facts().Started) {
 				downtimeCheck = nil
 			}
 		case <-contactCheck.C: // not after each wake, since a cancel causes one
@@ -149,8 +150,10 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 
 // saveEnd saves how the job ended.
 func (a *Attempt) saveEnd(end batch.Record) error {
-	if err := a.noteCompleted(end); err != nil {
-		return err
+	if end.Succeeded() {
+		if err := a.workspace().Complete(a.onDisk().Prepared); err != nil {
+			return err
+		}
 	}
 	a.deleteSecrets()
 	a.auditEnd(end)

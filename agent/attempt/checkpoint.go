@@ -1,106 +1,14 @@
 package attempt
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
-	"path"
-	"slices"
-	"strings"
-	"time"
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/upload"
+	"consort/agent/attempt/workspace"
 	"consort/agent/client"
-	"consort/shared/definition"
-	"consort/shared/filelist"
-	"consort/shared/siteapi"
 )
-
-var errNothingSaved = errors.New("the code wrote none of its checkpoint files")
-
-// findCheckpoint returns the files of the checkpoint, or none if the code has written none of them in this attempt.
-// leftOut is for the message of the part, because a job shows only the notes of its last attempt. It is empty, or names
-// the first file that a checkpoint cannot have, and the first entry of the definition that matches nothing.
-func (a *Attempt) findCheckpoint(d *definition.Definition) (all []job.Output, leftOut string, err error) {
-	isWritten := false
-	readErr := a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
-		var matches []definition.Match
-		matches, err = d.MatchCheckpoint(work)
-		for _, m := range matches {
-			for _, l := range m.LeftOut {
-				leftOut = cmp.Or(leftOut, fmt.Sprintf("; %.200q is not in the checkpoint, because %s", l.Path, l.Why))
-			}
-			for _, f := range m.Files {
-				if f.Name != "" {
-					err = fmt.Errorf("the name of the file %q cannot be stored", f.Name)
-				}
-				line := siteapi.ManifestFile{Output: definition.CheckpointOutput, Path: f.Path, Size: f.Size}
-				all = append(all, job.Output{ManifestFile: line, Local: []byte(f.Target)})
-			}
-		}
-		all = withFolders(all, d.Checkpoint)
-		isWritten = a.readStates(work.FS, all)
-	})
-	if err := errors.Join(readErr, err); err != nil || !isWritten {
-		return nil, leftOut, err
-	}
-
-	var paths []string
-	for _, f := range all {
-		paths = append(paths, f.Path)
-	}
-	if unmatched := d.Checkpoint.Unmatched(paths); len(unmatched) > 0 {
-		leftOut += fmt.Sprintf("; no file matches %.200q in checkpoint.files", unmatched[0])
-	}
-	if len(all) > definition.MaxCheckpointFiles {
-		return nil, leftOut, fmt.Errorf("the checkpoint has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)
-	}
-	return all, leftOut, a.checkOutputLimits(all)
-}
-
-// withFolders returns the lines sorted, and each once. If there is room, it adds a line for each folder within the
-// checkpoint, which then keeps its mode and time.
-func withFolders(lines []job.Output, c *definition.Checkpoint) []job.Output {
-	sorted := func(all []job.Output) []job.Output {
-		slices.SortStableFunc(all, func(a, b job.Output) int { return strings.Compare(a.Path, b.Path) })
-		return slices.CompactFunc(all, func(a, b job.Output) bool { return a.Path == b.Path })
-	}
-	if lines = sorted(lines); len(lines) > definition.MaxCheckpointFiles {
-		return lines
-	}
-	all := slices.Clone(lines)
-	for _, f := range lines {
-		for dir := path.Dir(strings.TrimSuffix(f.Path, "/")); dir != "." && c.Covers(dir); dir = path.Dir(dir) {
-			all = append(all, job.Output{ManifestFile: siteapi.ManifestFile{Output: f.Output, Path: dir + "/"}})
-		}
-	}
-	if all = sorted(all); len(all) > definition.MaxCheckpointFiles {
-		return lines
-	}
-	return all
-}
-
-// readStates gives the lines their modes and times. It reports whether the code has written a file in this attempt.
-func (a *Attempt) readStates(work fs.FS, lines []job.Output) (isWritten bool) {
-	a.mu.Lock()
-	restored, inputTime := a.restoredTimes(a.data.Restored), a.data.InputTime
-	a.mu.Unlock()
-	for i := range lines {
-		f := &lines[i]
-		info, err := fs.Stat(work, strings.TrimSuffix(f.LocalPath(), "/"))
-		if err != nil { // the upload of a file fails, and names the cause
-			isWritten = isWritten || !filelist.IsFolder(f.Path)
-			continue
-		}
-		f.FileState = siteapi.FileState{Mode: uint32(info.Mode().Perm() | 0o400), ModifiedNs: info.ModTime().UnixNano()}
-		cut := cmp.Or(restored[f.Path], inputTime).Sub(info.ModTime()) // some file systems keep only seconds
-		isWritten = isWritten || !info.IsDir() && (cut < 0 || cut >= time.Second)
-	}
-	return isWritten
-}
 
 // sendCheckpoint sends the checkpoint of a part that has ended. An error means that the caller tries again later. If
 // that is of no use, the manifest is empty, and the failure gets the reason.
@@ -119,28 +27,34 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *job.Failure) (upload
 			return sent, err
 		}
 	}
-	if a.data.Part.Number > 0 {
-		*stop = *a.lastPart("its files could not be stored: %v", err)
-		return upload.Manifest{}, nil
-	}
-	stop.Message += fmt.Sprintf(", but its checkpoint could not be stored: %v", err)
+	*stop = *a.workspace().(workspace.Checkpointer).PartLost(a.ended(), *stop, err)
 	return upload.Manifest{}, nil
 }
 
 func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *job.Failure) (upload.Manifest, error) {
-	bundle, err := a.Definition(ctx)
+	bundle, err := a.load(ctx)
 	if err != nil {
 		return upload.Manifest{}, err
 	}
-	if bundle.Definition.Script != nil {
-		return a.sendScriptPart(ctx, bundle, stop)
-	}
-	files, _, err := a.findCheckpoint(bundle.Definition)
+	parts, e := a.workspace().(workspace.Checkpointer), a.ended()
+	files, err := parts.CollectPart(ctx, bundle, e)
+	a.keepFindings(e)
 	if err != nil {
-		return upload.Manifest{}, job.Failf(definition.ClassLost, "%v", err)
-	}
-	if files, err = a.send(ctx, a.uploader.SendAndKeep, files); err != nil { // the next part may run here
 		return upload.Manifest{}, err
 	}
-	return a.sendManifest(ctx, files)
+
+	sent := upload.Manifest{IsWhole: true}
+	if len(files) > 0 {
+		if files, err = a.send(ctx, a.uploader.SendAndKeep, files); err != nil { // the next part may run here
+			return upload.Manifest{}, err
+		}
+		if sent, err = a.sendManifest(ctx, files); err != nil {
+			return upload.Manifest{}, err
+		}
+	}
+	end, err := parts.PartStored(ctx, bundle, e, *stop, files)
+	if err == nil {
+		*stop = *end
+	}
+	return sent, err
 }

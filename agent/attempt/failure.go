@@ -9,6 +9,7 @@ import (
 	"consort/agent/attempt/cause"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -29,18 +30,21 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 		a.clearCacheAfterRun(err)
 	}()
 
-	bundle, err := a.Definition(ctx)
+	bundle, err := a.load(ctx)
 	if err != nil {
 		return err
 	}
 
-	if err := a.noteChanges(ctx); err != nil {
+	e := a.ended()
+	err = e.NoteChanges(ctx)
+	a.keepFindings(e)
+	if err != nil {
 		return err
 	}
 	if err := a.checkLane(bundle); err != nil {
 		return err
 	}
-	if err := a.checkPackages(a.failureOf(*end, bundle.Definition)); err != nil {
+	if err := e.CheckPackages(a.failureOf(*end, bundle.Definition)); err != nil {
 		return err
 	}
 
@@ -54,6 +58,8 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 // failureOf returns the Failure that follows from the end of the job, or nil. What the batch system did to the job
 // counts first, then its exit code. Processes that had to be ended are only noted.
 func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
+	e := a.ended()
+	e.End = end
 	a.noteLeftovers()
 	a.noteNetwork()
 	a.noteProcessor()
@@ -62,22 +68,24 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		a.Notes.AddAs(siteapi.NoteDoubt, "the node ran out of memory, and a process was killed; it may have belonged "+
 			"to this job or to another job on that node")
 	}
-	end.Reason = a.general(end.Reason)
+	end.Reason = e.General(end.Reason)
 	if doubt := batch.DoubtOfFiles(a.Dir.Meta()); doubt != "" {
 		a.Notes.AddAs(siteapi.NoteDoubt, "%s", doubt)
 	}
 	exit, err := batch.ReadExit(a.Dir.Meta())
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
-		return job.Failf(definition.ClassSiteTransient, "%s", a.general(terminal.Text([]byte(exit.Problem()))))
+		return job.Failf(definition.ClassSiteTransient, "%s", e.General(terminal.Text([]byte(exit.Problem()))))
 	}
 	if err := a.failureOfSlurm(end); err != nil {
 		return err
 	}
-	if err := a.failureOfStart(end); err != nil {
+	if err := a.failureOfStart(e); err != nil {
 		return err
 	}
-	if err := a.endOfPart(end, d); err != nil {
-		return err
+	if parts, ok := a.workspace().(workspace.Checkpointer); ok && d.Checkpoint != nil && e.EndedByAgent == nil {
+		if err := parts.EndOfPart(context.Background(), &definition.Bundle{Definition: d}, e); err != nil {
+			return err
+		}
 	}
 
 	switch end.Cause {
@@ -117,12 +125,13 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 
 // failureOfStart returns a Failure of the site if nothing shows that the code has run. Then neither the time of the
 // batch job nor its exit code says anything about the code.
-func (a *Attempt) failureOfStart(end batch.Record) error {
+func (a *Attempt) failureOfStart(e *workspace.Ended) error {
+	end := e.End
 	if end.Cause != batch.Exited && end.Cause != batch.OverRunLimit {
 		return nil
 	}
 	_, noStart := batch.ReadStarted(a.Dir.Meta())
-	noLaunch := a.checkLaunched()
+	noLaunch := a.checkLaunched(e)
 	switch {
 	case noStart != nil && a.isAdopted():
 		return job.Failf(definition.ClassLost, "site %s has lost the job: the job's files are no longer there", a.rt.Site)
@@ -136,7 +145,7 @@ func (a *Attempt) failureOfStart(end batch.Record) error {
 // failureOfExit returns the Failure that follows from the exit of the code, or nil. The definition maps exit codes to
 // classes.
 func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) error {
-	class := d.ExitClass(exitStatus(end))
+	class := d.ExitClass(workspace.ExitStatus(end))
 	if class == definition.ClassOK {
 		return nil
 	}
@@ -144,20 +153,12 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 		return a.softwareFailure("srun cannot start programs with this MPI library; the site's administrator must " +
 			"set batch.mpi in agent.toml")
 	}
-	message := a.exitMessage(exitStatus(end), d)
+	message := a.ended().ExitMessage(workspace.ExitStatus(end), d)
 	if d.Script != nil && len(a.data.Argv) > 0 && cause.IsNotStarted(message, a.data.Argv[0]) {
 		class = definition.ClassDefinition // ClassUser means that the status is the script's own
 	}
 	a.noteAdvice(d, message)
 	return job.Failf(class, "%s", message)
-}
-
-// exitStatus returns the end of a code as a shell reports it.
-func exitStatus(end batch.Record) int {
-	if end.Signal != 0 {
-		return 128 + end.Signal
-	}
-	return end.ExitCode
 }
 
 // noteLeftovers adds a note about processes that the wrapper had to end.
@@ -172,4 +173,12 @@ func (a *Attempt) noteLeftovers() {
 	}
 	a.Notes.Add("processes that were still running after the code ended%s were killed, because %s; results may be "+
 		"incomplete. Make the script wait for them or stop them", names, left.Reason())
+}
+
+// classOfSite is for a failure after which another site may run the job. To try the only one again is useless.
+func (a *Attempt) classOfSite() definition.Class {
+	if a.data.IsBound {
+		return definition.ClassSiteConfig
+	}
+	return definition.ClassSiteTransient
 }

@@ -65,8 +65,7 @@ func (a *Attempt) commit(ctx context.Context) error {
 	failpoint.Here("agent-before-commit")
 	answer, err := a.rt.Client.Commit(ctx, a.Ref(), message)
 	if client.IsTooLarge(err) && signedFiles(message.Facts.Files) != nil { // the results are more important
-		a.dropReads("")
-		return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil })
+		return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final, d.Reads, d.Unobserved = nil, nil, "" })
 	}
 	if err != nil {
 		return err
@@ -176,7 +175,7 @@ func (a *Attempt) forget(ctx context.Context) error {
 	if err := awaitRemoval(ctx, a.releaseFolder); err != nil {
 		return err
 	}
-	a.forgetParts(a.stage() == journal.Committed)
+	a.workspace().Forget(a.onDisk().Prepared, a.stage() == journal.Committed)
 	if err := a.rt.Journal.Delete(a.Lease.Job, a.Lease.Epoch); err != nil {
 		return err
 	}

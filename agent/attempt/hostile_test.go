@@ -41,11 +41,11 @@ func TestReplacedFolders(t *testing.T) {
 	}
 
 	var failure *job.Failure
-	if all, _, err := a.matchOutputs(&definition.Definition{}); !errors.As(err, &failure) ||
+	if all, err := a.ended().MatchOutputs(&definition.Definition{}, nil); !errors.As(err, &failure) ||
 		failure.Class != definition.ClassDefinition {
 		t.Errorf("outputs are looked for in the other folder: %v, %v", all, err)
 	}
-	if said := a.exitMessage(1, &definition.Definition{}); said != noWords {
+	if said := a.ended().ExitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
 	}
 	a.deleteSecrets()
@@ -55,7 +55,7 @@ func TestReplacedFolders(t *testing.T) {
 	if err := a.Dir.Create(); err == nil {
 		t.Error("the other folder counts as one of the attempt")
 	}
-	if _, err := a.writeParameters(&definition.Definition{}, definition.ArgvContext{}); err == nil {
+	if err := a.Dir.WriteBeforeStart(a.Dir.MetaFile(jobdir.ParamsFile), nil); err == nil {
 		t.Error("parameters were written to the other folder")
 	}
 	if err := a.Dir.Remove(string(a.Dir)); err != nil {
@@ -101,7 +101,7 @@ func TestReplacedAttemptFolder(t *testing.T) {
 			if err := placeTestInput(t, a); err == nil {
 				t.Error("an input was written")
 			}
-			if text := a.exitMessage(1, &definition.Definition{}); text != noWords {
+			if text := a.ended().ExitMessage(1, &definition.Definition{}); text != noWords {
 				t.Errorf("the message is %q", text)
 			}
 			a.deleteSecrets()

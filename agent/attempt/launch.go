@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/cause"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/software"
 	"consort/shared/definition"
@@ -19,14 +20,15 @@ const markLaunched = `(wc -c <../meta/` + jobdir.Stderr + ` >>../meta/` + jobdir
 	`) 2>/dev/null; : >../meta/` + jobdir.LaunchFile + ` && exec "$@"`
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
-func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *job.Permission) error {
+func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, r *workspace.Ready) error {
+	d, site := r.Bundle.Definition, r.Permission
 	needs := software.Job{
 		Dir: string(a.Dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.Lease.Resources.GPUs > 0,
 		Cache: site.Cache, CutNetwork: a.cutsNetworkOnNode(d),
 	}
 	p.HasTasks, p.Srun = d.Run.Launcher != "", a.rt.Wrapper.Srun
 	if p.HasTasks {
-		needs.MPI = a.mpi(d)
+		needs.MPI = a.mpi(d, r.RunLimit())
 	}
 	launch, err := site.Setup.Launch(ctx, needs)
 	if ctx.Err() != nil {
@@ -53,7 +55,7 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 }
 
 // mpi returns how the tasks of a code with a launcher are started.
-func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
+func (a *Attempt) mpi(d *definition.Definition, limit time.Duration) *software.MPI {
 	r := a.Lease.Resources
 	mpi := &software.MPI{
 		Launcher:   a.rt.Wrapper.MPI,
@@ -61,7 +63,7 @@ func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
 		SharesNode: r.TotalTasks() > max(1, r.Nodes),
 	}
 	if a.rt.Wrapper.KeepRunLimit {
-		mpi.Task.RunLimit = a.runLimit()
+		mpi.Task.RunLimit = limit
 	}
 	if c := d.Checkpoint; c != nil { // a task that has saved its state must not end the others
 		mpi.Task.NoticeSignal, mpi.Task.OK = c.Signal, slices.Concat(d.Run.Exit.OK, []int{cmp.Or(c.Exit, d.Run.Exit.OK[0])})
@@ -82,25 +84,11 @@ func keptVariables(env []string, d *definition.Definition, site *job.Permission)
 }
 
 // checkLaunched returns a Failure if a job has ended before the start of its code.
-func (a *Attempt) checkLaunched() error {
+func (a *Attempt) checkLaunched(e *workspace.Ended) error {
 	if len(a.Dir.ReadStart(jobdir.LaunchFile, 1)) == 0 {
 		return nil
 	}
-	return a.softwareFailure(a.general(cause.OfLaunch(a.Dir.EndOfErrors())))
-}
-
-// launchOffset returns where the code's own part of standard error begins.
-func launchOffset(dir jobdir.Dir) int64 {
-	var sizes []int64
-	for line := range strings.FieldsSeq(string(dir.ReadStart(jobdir.LaunchedFile, jobdir.MaxSearched))) {
-		if size, err := strconv.ParseInt(line, 10, 64); err == nil && size >= 0 {
-			sizes = append(sizes, size)
-		}
-	}
-	if len(sizes) == 0 {
-		return 0
-	}
-	return slices.Min(sizes)
+	return a.softwareFailure(e.General(cause.OfLaunch(a.Dir.EndOfErrors())))
 }
 
 // softwareFailure allows another attempt, unless no other site can run the job.

@@ -131,6 +131,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	a.Logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
 	a.setBatchID(id)
 	a.Notes.Restore(before.Facts.CodedNotes())
+	a.chooseByRecord(&before)
 	isHeld := batch.IsHeld(a.Dir.Meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
 		if hasData {

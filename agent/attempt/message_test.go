@@ -8,20 +8,12 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
 const noWords = "the code ended with exit code 1"
-
-func TestLongMessage(t *testing.T) {
-	a := newAttempt(t)
-	write(t, a.Dir.MetaFile(jobdir.Stderr), "start "+strings.Repeat("é", maxMessage))
-	got := a.exitMessage(1, &definition.Definition{})
-	if len(got) > maxMessage || !strings.HasPrefix(got, "start é") || !strings.HasSuffix(got, "é…") {
-		t.Errorf("got %d bytes: %q; want the start of the line and a sign of the cut", len(got), got)
-	}
-}
 
 // TestLinesBeforeLaunch: what modules and containers print is not the message of a code that prints nothing.
 func TestLinesBeforeLaunch(t *testing.T) {
@@ -33,7 +25,7 @@ func TestLinesBeforeLaunch(t *testing.T) {
 		if err := cmd.Run(); err != nil {
 			t.Fatal(err)
 		}
-		if got := a.exitMessage(1, &definition.Definition{}); got != c[1] {
+		if got := a.ended().ExitMessage(1, &definition.Definition{}); got != c[1] {
 			t.Errorf("after %q: got %q, want %q", c[0], got, c[1])
 		}
 	}
@@ -45,7 +37,9 @@ func TestBrokenLauncher(t *testing.T) {
 	a, d := newAttempt(t), &definition.Definition{}
 	a.rt.Wrapper.MPI, d.Run.Launcher = []string{"sh", "-c", "echo " + said + " >>../meta/stderr; exit 1"}, "mpi"
 	p := batch.Program{Args: []string{"true"}}
-	if err := a.addLaunch(t.Context(), &p, d, &job.Permission{}); err != nil {
+	if err := a.addLaunch(t.Context(), &p, &workspace.Ready{Filled: &workspace.Filled{Empty: &workspace.Empty{
+		OnDisk: *a.onDisk(), Bundle: &definition.Bundle{Definition: d}, Permission: new(job.Permission),
+	}}}); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(p.Args[0], p.Args[1:]...)

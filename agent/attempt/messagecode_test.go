@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/job/jobtest"
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -13,7 +14,7 @@ import (
 
 func TestFailuresHaveCodeAndReleasedWords(t *testing.T) {
 	a := newAttempt(t)
-	markStarted(t, a)
+	jobtest.MarkStarted(t, a.Job)
 	endedBy := func(cause batch.Cause, reason string) error {
 		return a.failureOf(batch.Record{Ended: true, Cause: cause, Reason: reason}, &definition.Definition{})
 	}

@@ -3,6 +3,7 @@ package attempt
 import (
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/software"
 	"consort/shared/definition"
 	"consort/shared/terminal"
@@ -31,7 +32,11 @@ func (a *Attempt) noteNetwork() {
 	}
 }
 
-// isolates returns batch.Spec.Isolate.
-func (a *Attempt) isolates(d *definition.Definition) bool {
-	return d.NeedsIsolation() || d.WantsIsolation() && a.rt.Isolates
+// hiddenPackages returns the folder of all environments if a sandbox must hide it from the job, or "".
+func (a *Attempt) hiddenPackages(site *job.Permission) string {
+	if site.Packages == nil || !a.rt.Sandboxed {
+		return ""
+	}
+	folder, _ := a.rt.PackageFolder(site.Packages) // only codes with packages need it
+	return folder.Dir
 }

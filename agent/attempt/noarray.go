@@ -3,16 +3,16 @@ package attempt
 import (
 	"slices"
 
-	"consort/shared/definition"
+	"consort/agent/attempt/workspace"
 	"consort/shared/lazyregexp"
-	"consort/shared/script"
 )
 
 var controlsJob = lazyregexp.New(`scancel|scontrol\W+(requeue|update|suspend|u?hold)`)
 
 // maySignalItself reports whether a job must stay out of arrays. In Slurm, the id of one member names the whole array,
 // and scancel can ignore the ids of the others. batch/variables.sh guards against the calls that are not found here.
-func (a *Attempt) maySignalItself(b *definition.Bundle, folder script.Folder) bool {
+func (a *Attempt) maySignalItself(r *workspace.Ready) bool {
+	b, folder := r.Bundle, r.Inputs.Folder
 	if b.Definition.JobScript() != nil {
 		return true
 	}
@@ -28,7 +28,7 @@ func (a *Attempt) maySignalItself(b *definition.Bundle, folder script.Folder) bo
 		}
 	}
 	for _, f := range folder[:min(len(folder), maxSearchedFiles)] {
-		if a.searchFile(f).ControlsJob {
+		if a.searchFile(r, f).ControlsJob {
 			return true
 		}
 	}

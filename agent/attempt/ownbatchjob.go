@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/sharing"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -27,9 +29,8 @@ const (
 
 // needsOwnBatchJob reports whether sharing a batch job could change the result of the code, or delay it past a downtime.
 // A later attempt does not share one either, because its neighbours may have caused the failure of the earlier attempt.
-func (a *Attempt) needsOwnBatchJob(
-	b *definition.Bundle, folder script.Folder, given definition.ArgvContext, site *job.Permission,
-) (bool, error) {
+func (a *Attempt) needsOwnBatchJob(r *workspace.Ready) (bool, error) {
+	b, site := r.Bundle, r.Permission
 	if a.rt.IsLocal {
 		return false, nil
 	}
@@ -47,13 +48,13 @@ func (a *Attempt) needsOwnBatchJob(
 			"its author should use $TMPDIR", sign)
 	}
 	if sign == "" {
-		sign = cmp.Or(a.signInRequest(given, site), a.signInFolder(folder))
+		sign = cmp.Or(a.signInRequest(r), a.signInFolder(r))
 	}
 	if sign != "" {
 		a.Logger.Info("the job cannot share a batch job", "found", sign)
 	}
 	run := b.Definition.Run
-	return sign != "" || run.Launcher != "" || !run.MayPack() || !a.Lease.IsFirstRun() || a.isNearDowntime(), nil
+	return sign != "" || run.Launcher != "" || !run.MayPack() || !a.Lease.IsFirstRun() || isNearDowntime(r), nil
 }
 
 // checkLane fails an attempt whose need for a batch job of its own has shown only while it ran. Neither the code nor
@@ -81,8 +82,8 @@ func (a *Attempt) excuseLane(end batch.Record, result error) error {
 }
 
 // signInRequest searches what the code gets in addition to its own files.
-func (a *Attempt) signInRequest(given definition.ArgvContext, site *job.Permission) string {
-	texts := slices.Collect(maps.Values(site.Variables))
+func (a *Attempt) signInRequest(r *workspace.Ready) string {
+	texts := slices.Collect(maps.Values(r.Permission.Variables))
 	for _, p := range a.Lease.Parameters {
 		texts = append(texts, p.Values...)
 	}
@@ -92,9 +93,9 @@ func (a *Attempt) signInRequest(given definition.ArgvContext, site *job.Permissi
 		}
 	}
 
-	for _, paths := range given.Inputs {
+	for _, paths := range r.Given.Inputs {
 		for _, path := range paths[:min(len(paths), maxSearchedInputs)] {
-			if sign := sharing.Sign(a.readSmallInput(path)); sign != "" {
+			if sign := sharing.Sign(a.readSmallInput(r, path)); sign != "" {
 				return sign
 			}
 		}
@@ -103,12 +104,12 @@ func (a *Attempt) signInRequest(given definition.ArgvContext, site *job.Permissi
 }
 
 // signInFolder searches the files of a script, any of which can be code. What is too much to search is a sign.
-func (a *Attempt) signInFolder(folder script.Folder) string {
-	for i, f := range folder {
+func (a *Attempt) signInFolder(r *workspace.Ready) string {
+	for i, f := range r.Inputs.Folder {
 		if i == maxSearchedFiles || f.Executable && f.Size > maxSearchedInput {
 			return "a large folder or program"
 		}
-		if sign := a.searchFile(f).Sign; sign != "" {
+		if sign := a.searchFile(r, f).Sign; sign != "" {
 			return sign
 		}
 	}
@@ -116,13 +117,13 @@ func (a *Attempt) signInFolder(folder script.Folder) string {
 }
 
 // searchFile reads a content once for all rows and all edits of a script.
-func (a *Attempt) searchFile(f script.File) sharing.Findings {
+func (a *Attempt) searchFile(r *workspace.Ready, f script.File) sharing.Findings {
 	const keptFindings = 20 * maxSearchedFiles
 	if filelist.IsFolder(f.Path) || f.Size > maxSearchedInput {
 		return sharing.Findings{}
 	}
 	found, _ := a.rt.Definitions.Searched.Get(strings.Clone(f.SHA256), keptFindings, func() (sharing.Findings, error) {
-		data := a.readSmallInput(script.ResultPath("", f.Path))
+		data := a.readSmallInput(r, script.ResultPath("", f.Path))
 		found := sharing.Findings{Sign: sharing.SignInProgram(data), ControlsJob: controlsJob.Match(data)}
 		if filelist.Hash(data) != f.SHA256 { // unreadable, or changed by an interrupted attempt: only valid for this job
 			return found, staging.ErrMismatch
@@ -133,8 +134,8 @@ func (a *Attempt) searchFile(f script.File) sharing.Findings {
 }
 
 // readSmallInput returns nothing for a large file, a folder, or a link to a data folder.
-func (a *Attempt) readSmallInput(path string) []byte {
-	f, size, err := a.Dir.Open(filepath.Join(a.work(), path))
+func (a *Attempt) readSmallInput(r *workspace.Ready, path string) []byte {
+	f, size, err := a.Dir.Open(filepath.Join(r.Work(), path))
 	if err != nil {
 		return nil
 	}
@@ -163,4 +164,11 @@ func (a *Attempt) signInCode(b *definition.Bundle) (string, error) {
 		}
 		return "", nil
 	})
+}
+
+// isNearDowntime reports whether the batch system might hold a shared batch job back until after a planned downtime,
+// because its wall time is longer than the attempt needs.
+func isNearDowntime(r *workspace.Ready) bool {
+	start := r.NextDowntime()
+	return !start.IsZero() && time.Until(start) < r.RunLimit()+time.Hour
 }

@@ -174,7 +174,7 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	if err := a.freeNumber(); err != nil {
+	if err := a.workspace().Unclaim(a.onDisk().Prepared); err != nil {
 		return err
 	}
 	failpoint.Here("agent-recall-before-return")

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,7 +12,6 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/shared/definition"
-	"consort/shared/filelist"
 )
 
 // noteSlurmEnd takes the logs of a slurmJob, and notes what has happened to it. The next save writes the notes.
@@ -53,7 +51,9 @@ func (a *Attempt) noteLeftJobs(ctx context.Context) {
 		shared := *a.slurmJob()
 		shared.SharesCopy = true
 		a.setSlurmJob(&shared)
-		a.leaveBehind()
+		a.mu.Lock()
+		a.data.LeftBehind = true
+		a.mu.Unlock()
 		a.Notes.Add("these Slurm jobs run in the job's copy of your files, so their outputs remain at the site, in "+
 			"%s; use --chdir to run such a script in a directory on the cluster", shared.Script.StartDir)
 	}
@@ -62,25 +62,6 @@ func (a *Attempt) noteLeftJobs(ctx context.Context) {
 func (a *Attempt) sharesCopy() bool {
 	job := a.slurmJob()
 	return job != nil && job.SharesCopy
-}
-
-// withoutLaterFiles leaves out what such jobs have written since the end of the script. It may be half written.
-func (a *Attempt) withoutLaterFiles(all []job.Output) (own []job.Output) {
-	if !a.sharesCopy() {
-		return all
-	}
-
-	ended := a.facts().Ended.UnixNano()
-	var later []string
-	for _, f := range all {
-		if f.ModifiedNs > ended && !filelist.IsFolder(f.Path) {
-			later = append(later, strconv.Quote(f.Path))
-		} else {
-			own = append(own, f)
-		}
-	}
-	a.Notes.List("not delivered, because these files changed after the script ended", later, "")
-	return own
 }
 
 // failureOfSlurm returns the Failure of a slurmJob if it differs from that of other jobs, or nil.

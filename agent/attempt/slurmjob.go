@@ -11,6 +11,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/batch/slurm"
 	"consort/agent/software"
@@ -52,21 +53,20 @@ func (a *Attempt) setSlurmJob(s *slurmJob) {
 }
 
 // writeSlurmJob writes the wrapper, and stores the call of sbatch. env is the result of Attempt.environment.
-func (a *Attempt) writeSlurmJob(
-	ctx context.Context, d *definition.Definition, site *job.Permission, argv, env []string,
-) error {
+func (a *Attempt) writeSlurmJob(ctx context.Context, r *workspace.Ready) error {
+	d, site, argv, env := r.Bundle.Definition, r.Permission, r.Argv, r.Env
 	if site.Login == nil || d.JobScript() == nil {
 		return job.Failf(definition.ClassDefinition, "only a job script at a personal site can have [script.site.slurm]")
 	}
 	submitted, onNode := splitSlurmVariables(d, env)
-	args, err := a.slurmCommand(ctx, d, site, argv, slices.Concat(submitted, onNode))
+	args, err := a.slurmCommand(ctx, r, slices.Concat(submitted, onNode))
 	if err != nil {
 		return err
 	}
 
 	request := a.slurmRequest(d)
 	job := &slurmJob{Script: batch.JobScript{
-		StartDir: filepath.Clean(a.startDir(d)), SubmitDir: a.submitDir(d), Sweep: a.Lease.Sweep,
+		StartDir: filepath.Clean(r.StartDir), SubmitDir: r.SubmitDir, Sweep: a.Lease.Sweep,
 		Header:    slurm.ScriptHeader(request.Header, d.JobScript().JobName, site.Placement),
 		Arguments: request.Arguments, Overrides: a.slurmOverrides(d),
 		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + a.Lease.Job}),
@@ -77,7 +77,7 @@ func (a *Attempt) writeSlurmJob(
 	a.setSlurmJob(job)
 	a.rt.order.setNames(a, slurm.ScriptNames(&job.Script))
 
-	return a.writeWrapper(d, definition.ArgvContext{}, batch.Program{
+	return a.writeWrapper(r, definition.ArgvContext{}, batch.Program{
 		Args: args, Env: onNode, Srun: a.rt.Wrapper.Srun,
 		JobScript: &batch.ScriptProgram{
 			Header: job.Script.Header, StartDir: job.Script.StartDir, IsInPlace: d.OwnSite().InPlace != nil,
@@ -125,7 +125,7 @@ func (a *Attempt) slurmOverrides(d *definition.Definition) []string {
 	own := d.OwnSite()
 	options := slices.Concat(own.Options,
 		slurm.Option("partition", own.Partition), slurm.Option("account", own.Account), slurm.Option("qos", own.QOS))
-	if limit := a.runLimit(); limit != d.Duration.Default.Std() {
+	if limit := a.TimeLeft(); limit != d.Duration.Default.Std() {
 		minutes := int((limit + time.Minute - 1) / time.Minute)
 		options = append(options, "--time="+strconv.Itoa(minutes))
 	}
@@ -133,9 +133,8 @@ func (a *Attempt) slurmOverrides(d *definition.Definition) []string {
 }
 
 // slurmCommand puts modules, packages and secrets before the script's command, if it has any. env are its own variables.
-func (a *Attempt) slurmCommand(
-	ctx context.Context, d *definition.Definition, site *job.Permission, argv, env []string,
-) ([]string, error) {
+func (a *Attempt) slurmCommand(ctx context.Context, r *workspace.Ready, env []string) ([]string, error) {
+	d, site, argv := r.Bundle.Definition, r.Permission, r.Argv
 	launch, err := site.Setup.Launch(ctx, software.Job{
 		Dir: string(a.Dir), Env: env, Keep: keptVariables(env, d, site), GPUs: a.Lease.Resources.GPUs > 0, Cache: site.Cache,
 	})
@@ -146,7 +145,7 @@ func (a *Attempt) slurmCommand(
 		return nil, a.softwareFailure(err.Error())
 	}
 
-	steps := exportVariables(d.Script)
+	steps := r.Exports
 	if launch.IsEmpty() && steps == "" {
 		return argv, nil
 	}
@@ -155,7 +154,7 @@ func (a *Attempt) slurmCommand(
 			return nil, job.Failf(definition.ClassDefinition, "a job with --chdir cannot have an image; start the container in the script")
 		}
 		steps = `cd "./$1" && shift && ` + steps
-		argv = slices.Concat([]string{strings.TrimPrefix(a.startDir(d), a.Dir.Work()+"/")}, argv)
+		argv = slices.Concat([]string{strings.TrimPrefix(r.StartDir, a.Dir.Work()+"/")}, argv)
 	}
 
 	if err := a.Dir.Write(a.Dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {

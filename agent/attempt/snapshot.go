@@ -12,8 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"consort/agent/attempt/jobdir"
-	"consort/agent/attempt/observe"
+	"consort/agent/attempt/workspace"
 	"consort/agent/jobfile"
 	"consort/agent/journal"
 	"consort/agent/staging"
@@ -39,7 +38,7 @@ var (
 // SendSnapshot answers siteapi.AboutSnapshot.
 func (a *Attempt) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (siteapi.JobAnswer, error) {
 	files, err := a.visibleFiles(ctx, q)
-	i := slices.IndexFunc(files, func(f writtenFile) bool { return f.Path == q.Path })
+	i := slices.IndexFunc(files, func(f workspace.WrittenFile) bool { return f.Path == q.Path })
 	if i < 0 {
 		return siteapi.JobAnswer{}, err
 	}
@@ -62,7 +61,7 @@ func (a *Attempt) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (site
 	case errors.Is(err, staging.ErrOverLimit):
 		return siteapi.JobAnswer{}, errors.New("the server has no free space for the snapshot")
 	}
-	return siteapi.JobAnswer{}, a.withoutDetails("cannot send a snapshot", err)
+	return siteapi.JobAnswer{}, a.WithoutDetails("cannot send a snapshot", err)
 }
 
 var (
@@ -75,7 +74,7 @@ var (
 // snapshot copies a file quickly, so that the job's writes cannot disturb the slower transfer.
 type snapshot struct {
 	*Attempt
-	file     writtenFile // as it was when it was last opened
+	file     workspace.WrittenFile // as it was when it was last opened
 	maxBytes int64
 }
 
@@ -160,43 +159,25 @@ func (s *snapshot) copyTo(ctx context.Context, to *os.File) (hasChanged bool, _ 
 
 // withFile opens the job's file. What use reads does not count as a read by the job.
 func (s *snapshot) withFile(use func(*os.File) error) error {
-	if s.file.isGiven {
-		s.ownReading.Lock()
-		defer s.ownReading.Unlock()
-	}
-	f, info, err := jobfile.OpenWithoutLinks(string(s.Dir), filepath.Join(s.Dir.Work(), s.file.local))
-	if err == nil {
-		defer f.Close()
-	}
-
-	_, mostOutput := s.policyOutputLimit()
-	switch {
-	case s.stage() != journal.Running:
-		return ErrNotRunning
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, jobfile.ErrIrregular):
-		return errVanished
-	case err != nil:
-		return err
-	case mostOutput > 0 && info.Size() > mostOutput:
-		return errOverPolicy
-	}
-	s.file.Size = info.Size()
-	s.file.Modified = modifiedTime(info)
-	if !s.file.isGiven {
-		return use(f)
-	}
-
-	own := ownReads(s.Dir)
-	if own.Record(f, func() { err = use(f) }) {
-		err = errors.Join(err, s.Dir.WriteOwn(jobdir.OwnReadsFile, own))
-	}
-	return err
+	return s.workspace().Peek(s.file, s.open, use)
 }
 
-func ownReads(dir jobdir.Dir) observe.OwnReads {
-	var own observe.OwnReads
-	if dir.ReadOwn(jobdir.OwnReadsFile, &own) != nil || own == nil {
-		return observe.OwnReads{}
+func (s *snapshot) open() (*os.File, error) {
+	f, info, err := jobfile.OpenWithoutLinks(string(s.Dir), filepath.Join(s.Dir.Work(), s.file.Local))
+	mostOutput := s.onDisk().MaxOutput
+	switch {
+	case s.stage() != journal.Running:
+		err = ErrNotRunning
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, jobfile.ErrIrregular):
+		err = errVanished
+	case err == nil && mostOutput > 0 && info.Size() > mostOutput:
+		err = errOverPolicy
 	}
-	return own
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	s.file.Size = info.Size()
+	s.file.Modified = workspace.ModifiedTime(info)
+	return f, nil
 }

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/job/jobtest"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/shared/definition"
 )
@@ -32,9 +34,9 @@ func TestCodeThatNeverRan(t *testing.T) {
 		"a part without its folder":   {inParts, saved, false, false, true, definition.ClassLost},
 	} {
 		a := newAttempt(t)
-		a.data.Part, a.data.Adopted = part{Limit: 9 * time.Second, End: batch.NoticeWallTime}, c.adopted
+		a.data.Part, a.data.Adopted = workspace.Part{Limit: 9 * time.Second, End: batch.NoticeWallTime}, c.adopted
 		if c.started {
-			markStarted(t, a)
+			jobtest.MarkStarted(t, a.Job)
 		}
 		if c.launches {
 			write(t, a.Dir.MetaFile(jobdir.LaunchFile), "the code has not started\n")
@@ -43,8 +45,4 @@ func TestCodeThatNeverRan(t *testing.T) {
 			t.Errorf("%s: got %#v, want the class %s", name, got, c.want)
 		}
 	}
-}
-
-func markStarted(t *testing.T, a *Attempt) {
-	write(t, a.Dir.MetaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
 }

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"syscall"
@@ -8,28 +9,24 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/upload"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
-	"consort/agent/inplace"
 	"consort/agent/journal"
-	"consort/agent/software"
-	"consort/agent/stay"
 	"consort/shared/siteapi"
 )
 
 // entryData is what this package stores in Entry.Data of the journal.
 type entryData struct {
+	workspace.Prepared
+	workspace.Findings
 	upload.Sealed
 
 	Facts         siteapi.Facts   `json:"facts"`
 	MayRun        bool            `json:"mayRun,omitempty"`        // the batch system may have a job of the attempt
 	Adopted       bool            `json:"adopted,omitempty"`       // the journal was lost, and the attempt was found again
 	EndedByAgent  *job.Failure    `json:"endedByAgent,omitempty"`  // why the agent cancelled the job
-	Argv          []string        `json:"argv,omitempty"`          // command line of the code; never has secrets
-	Rule          int             `json:"rule,omitempty"`          // number of the policy's rule that allows the attempt
-	MaxOutput     int64           `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
 	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
 	UploadNode    string          `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
 	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
@@ -40,35 +37,17 @@ type entryData struct {
 	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
 	OwnBatchJob   bool            `json:"ownBatchJob,omitempty"`   // see batch.Spec
 	NoArray       bool            `json:"noArray,omitempty"`       // see batch.Spec
-	Umask         string          `json:"umask,omitempty"`         // of the owner's login, in octal
-	JobHasUmask   bool            `json:"jobHasUmask,omitempty"`   // the job starts with it
 	Failure       *job.Failure    `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
 
-	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
-	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of jobdir.InputListFile
-	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
-	InputTime     time.Time         `json:"inputTime,omitzero"`      // see dateGivenFiles
-	Fence         fence             `json:"fence,omitzero"`          // see setFence
-	SeedLine      string            `json:"seedLine,omitempty"`      // see keepSeedLine
-	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
-	Part          part              `json:"part,omitzero"`
-	Linked        []inputs.Linked   `json:"linked,omitempty"`
-	Image         software.Image    `json:"image,omitzero"`
-	Packages      string            `json:"packages,omitempty"`  // the folder of their installation
-	HiddenDir     string            `json:"hiddenDir,omitempty"` // see batch.Spec
-	IsBound       bool              `json:"isBound,omitempty"`   // no other site can run the job
-	Slurm         *slurmJob         `json:"slurm,omitempty"`
-	Start         *inplace.Start    `json:"start,omitempty"` // of a job that runs in place
-	Recall        recallState       `json:"recall,omitempty"`
-	MoveReason    string            `json:"moveReason,omitempty"` // empty: the recall is no move
-	Ready         time.Time         `json:"ready,omitzero"`       // when the wait for the start began
-	Nest          string            `json:"nest,omitempty"`       // scriptNest for a script
-	LeftBehind    bool              `json:"leftBehind,omitempty"` // see leaveBehind
-	Removed       []byte            `json:"removed,omitempty"`    // see siteapi.AttemptFiles
-	Reads         []byte            `json:"reads,omitempty"`      // likewise
-	Unobserved    string            `json:"unobserved,omitempty"` // likewise
+	SeedLine   string      `json:"seedLine,omitempty"`  // see keepSeedLine
+	HiddenDir  string      `json:"hiddenDir,omitempty"` // see batch.Spec
+	IsBound    bool        `json:"isBound,omitempty"`   // no other site can run the job
+	Slurm      *slurmJob   `json:"slurm,omitempty"`
+	Recall     recallState `json:"recall,omitempty"`
+	MoveReason string      `json:"moveReason,omitempty"` // empty: the recall is no move
+	Ready      time.Time   `json:"ready,omitzero"`       // when the wait for the start began
 
 	// IsEstimated means that Slurm alone knows what the job needs, so that the job takes only one slot and one core.
 	IsEstimated bool `json:"estimated,omitempty"`
@@ -158,7 +137,7 @@ func addRecord(f *siteapi.Facts, end batch.Record) {
 	if name := unix.SignalName(syscall.Signal(end.Signal)); name != "" {
 		f.Signal = name
 	} else if end.Cause == batch.Exited {
-		code := exitStatus(end)
+		code := workspace.ExitStatus(end)
 		f.ExitCode = &code
 	}
 	f.Usage = &siteapi.Usage{CPUSeconds: end.CPUSeconds, MaxRSSBytes: end.MaxRSSBytes, NodeMemoryBytes: end.NodeMemoryBytes}
@@ -177,4 +156,36 @@ func firstTime(times ...time.Time) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+// onDisk returns the job with what its preparation has found out.
+func (a *Attempt) onDisk() *workspace.OnDisk {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return &workspace.OnDisk{Job: a.Job, Prepared: a.data.Prepared}
+}
+
+// ended returns the job after its end. The caller passes it to keepFindings afterwards.
+func (a *Attempt) ended() *workspace.Ended {
+	e := &workspace.Ended{OnDisk: *a.onDisk(), Facts: a.facts(), SharesCopy: a.sharesCopy()}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	e.Findings, e.EndedByAgent, e.IsAdopted = a.data.Findings, a.data.EndedByAgent, a.data.Adopted
+	if a.data.End != nil {
+		e.End = *a.data.End
+	}
+	return e
+}
+
+// keepFindings stores what was added to e. The next save writes it to the journal.
+func (a *Attempt) keepFindings(e *workspace.Ended) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.data.Findings, a.data.Facts.SiteFiles = e.Findings, e.Facts.SiteFiles
+}
+
+func (a *Attempt) observeReads(ctx context.Context) {
+	e := a.ended()
+	a.workspace().Observe(ctx, e)
+	a.keepFindings(e)
 }

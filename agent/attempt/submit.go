@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
@@ -69,7 +68,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	} else if err != nil {
 		return job.PreparationFailure(err)
 	}
-	if err := a.claimPlace(ctx); err != nil {
+	if err := a.workspace().Claim(ctx, a.onDisk().Prepared, neighbours{a.rt.Journal}); err != nil {
 		return err
 	}
 
@@ -187,13 +186,6 @@ func (a *Attempt) findJob(ctx context.Context) (bool, error) {
 	facts.Reason = "the site is checking whether its batch system has the job"
 	reports.report("staging", facts)
 	return a.batchJob().Find(ctx)
-}
-
-// isNearDowntime reports whether the batch system might hold a shared batch job back until after a planned downtime,
-// because its wall time is longer than the attempt needs.
-func (a *Attempt) isNearDowntime() bool {
-	start := a.NextDowntime()
-	return !start.IsZero() && time.Until(start) < a.runLimit()+time.Hour
 }
 
 // batchName returns the name of the job in the batch system.

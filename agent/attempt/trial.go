@@ -73,7 +73,7 @@ func OfferTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) error {
 }
 
 func (a *Attempt) submitTrial(ctx context.Context) error {
-	defer a.releaseFiles()
+	defer func() { a.workspace().Close() }()
 	prepared, err := a.prepare(ctx)
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ type TriedOutput struct {
 func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, onPrepared func()) (*Tried, error) {
 	a := withoutJournal(rt, lease)
 	defer a.deleteSecrets()
-	defer a.releaseFiles()
+	defer func() { a.workspace().Close() }()
 	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
 		_, _ = log.Write(a.Dir.ReadEnd(jobdir.Stderr, 0, jobdir.MaxSearched)) // of an installation
@@ -77,15 +77,15 @@ func withoutJournal(rt *Runtime, lease siteapi.Lease) *Attempt {
 
 // checkTried adds the outputs that exist, and decides as checkResult does.
 func (a *Attempt) checkTried(ctx context.Context, end batch.Record, d *definition.Definition, tried *Tried) error {
-	outputs, _, err := a.matchOutputs(d)
+	found, err := a.collect(ctx)
 	if err != nil {
 		return err
 	}
-	for _, o := range outputs {
+	for _, o := range found.Files {
 		tried.Outputs = append(tried.Outputs, TriedOutput{o.Output, a.work() + "/" + o.Path, o.Size})
 	}
 	defer func() { tried.Notes = a.facts().Notes }()
-	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
+	err = a.onDisk().ReadWork(d, func(work definition.WorkFolder, values definition.Values) {
 		matches, _ := d.MatchOutputs(work, values)
 		tried.NotKept = slices.DeleteFunc(d.NotKept(work, matches), func(p string) bool {
 			return p == siteapi.ProvenanceFile // it is kept with the logs

@@ -10,46 +10,11 @@ import (
 	"consort/agent/attempt/upload"
 	"consort/agent/environment"
 	"consort/agent/journal"
-	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
 // This file decides whether the folder of an ended attempt has the only copy of a file; see package kept.
-
-// initialFiles returns siteapi.Facts.Files for an attempt that is prepared.
-func (a *Attempt) initialFiles(d *definition.Definition) *siteapi.AttemptFiles {
-	switch {
-	case ids.IsPersonal(a.rt.Site) && d.OwnSite().InPlace == nil:
-		return &siteapi.AttemptFiles{KeptIn: a.work()}
-	case d.Script != nil:
-		return new(siteapi.AttemptFiles)
-	}
-	return nil
-}
-
-// leaveBehind records that the outputs lack a file that the code has written. The next save writes that to the journal.
-func (a *Attempt) leaveBehind() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.data.LeftBehind = true
-}
-
-// checkLeftOut calls leaveBehind if a path that is not delivered has content, unlike a link or a pipe.
-func (a *Attempt) checkLeftOut(work fs.FS, matches []definition.Match, missing error) {
-	if errors.Is(missing, definition.ErrTooManyOutputs) {
-		a.leaveBehind()
-	}
-	for _, m := range matches {
-		for _, l := range m.LeftOut {
-			info, err := fs.Lstat(work, l.Path)
-			if err != nil || info.IsDir() || info.Mode().IsRegular() {
-				a.leaveBehind()
-				return
-			}
-		}
-	}
-}
 
 // finalFacts returns the facts for the last message, which has a manifest. The next save writes them to the journal.
 func (a *Attempt) finalFacts(sent upload.Manifest) siteapi.Facts {

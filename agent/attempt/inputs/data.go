@@ -83,7 +83,7 @@ type Linked struct {
 
 // IsUnchanged reports whether a linked file still has its hash. It reads the file only
 // if its size or its times have changed.
-func (s *Stager) IsUnchanged(ctx context.Context, l Linked) bool {
+func IsUnchanged(ctx context.Context, j *job.Job, l Linked) bool {
 	f, err := os.OpenFile(l.Path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return false
@@ -92,6 +92,6 @@ func (s *Stager) IsUnchanged(ctx context.Context, l Linked) bool {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	sha, _, err := s.Cache.HashData(ctx, f)
+	sha, _, err := j.Cache.HashData(ctx, f)
 	return err == nil && sha == l.SHA256
 }

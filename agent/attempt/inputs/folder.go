@@ -16,12 +16,12 @@ import (
 )
 
 // fetchList returns the list of an input that is a folder or a collection.
-func (s *Stager) fetchList(ctx context.Context, in *input) (filelist.List, error) {
-	if err := s.Fetch(ctx, in.SHA256, in.ListSize); err != nil {
+func fetchList(ctx context.Context, j *job.Job, in *input) (filelist.List, error) {
+	if err := j.Fetch(ctx, in.SHA256, in.ListSize); err != nil {
 		return nil, fmt.Errorf("fetch input %s: %w", in.Name, err)
 	}
 	var text strings.Builder
-	err := s.Cache.Use(in.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, &text, src, in.SHA256) })
+	err := j.Cache.Use(in.SHA256, func(src *os.File) error { return staging.CopyVerified(ctx, &text, src, in.SHA256) })
 	if err != nil {
 		return nil, placeFailure(ctx, in, err)
 	}
@@ -34,7 +34,7 @@ func (s *Stager) fetchList(ctx context.Context, in *input) (filelist.List, error
 
 // placeFolder puts such an input at in.path.
 func (s *Stager) placeFolder(ctx context.Context, in *input) error {
-	list, err := s.fetchList(ctx, in)
+	list, err := fetchList(ctx, s.Job, in)
 	if err != nil {
 		return err
 	}

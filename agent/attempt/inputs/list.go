@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
@@ -13,8 +14,8 @@ import (
 )
 
 // hasOpenPaths reports whether the job has inputs whose paths the definition does not fix.
-func (s *Stager) hasOpenPaths(d *definition.Definition) bool {
-	return slices.ContainsFunc(s.Lease.Inputs, func(in siteapi.Input) bool {
+func hasOpenPaths(lease *siteapi.Lease, d *definition.Definition) bool {
+	return slices.ContainsFunc(lease.Inputs, func(in siteapi.Input) bool {
 		def := d.Input(in.Name)
 		return def != nil && (in.ListSize > 0 || def.Unpack || def.KeepEnding || def.KeepsNames())
 	})
@@ -23,7 +24,7 @@ func (s *Stager) hasOpenPaths(d *definition.Definition) bool {
 // writeInputList stores which paths the working directory has when the inputs are placed, and returns the size of
 // that list. Afterwards, the code's files could not be distinguished from them.
 func (s *Stager) writeInputList(d *definition.Definition, dir string) (size int64, err error) {
-	if !s.hasOpenPaths(d) {
+	if !hasOpenPaths(&s.Lease, d) {
 		return 0, nil
 	}
 	work, err := s.Dir.OpenFolder(dir)
@@ -44,10 +45,10 @@ func (s *Stager) writeInputList(d *definition.Definition, dir string) (size int6
 }
 
 // Paths returns the paths of the inputs, or nil if they are not known.
-func (s *Stager) Paths(d *definition.Definition, listSize int64) map[string]bool {
+func Paths(j *job.Job, d *definition.Definition, listSize int64) map[string]bool {
 	paths := map[string]bool{}
-	if !s.hasOpenPaths(d) {
-		for _, in := range s.Lease.Inputs {
+	if !hasOpenPaths(&j.Lease, d) {
+		for _, in := range j.Lease.Inputs {
 			if def := d.Input(in.Name); def != nil {
 				paths[def.File] = true
 			}
@@ -56,7 +57,7 @@ func (s *Stager) Paths(d *definition.Definition, listSize int64) map[string]bool
 	}
 
 	list := make([]byte, listSize)
-	f, _, err := s.Dir.Open(s.Dir.OwnFile(jobdir.InputListFile))
+	f, _, err := j.Dir.Open(j.Dir.OwnFile(jobdir.InputListFile))
 	if err != nil { // an older agent has prepared the job
 		return nil
 	}

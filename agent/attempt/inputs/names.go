@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -88,14 +89,14 @@ func (s *Stager) noteChosenPaths(d *definition.Definition, named []*namedInput, 
 const maxInputsFile = 128 << 20
 
 // PathsByName returns definition.WorkFolder.Placed. The code can change jobdir.InputsFile, but so it can its outputs.
-func (s *Stager) PathsByName(d *definition.Definition) map[string][]string {
+func PathsByName(j *job.Job, d *definition.Definition) map[string][]string {
 	isInput := func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }
 	if !d.HasInputInWorkFolder() && !slices.ContainsFunc(d.Outputs, isInput) {
 		return nil
 	}
 	var byInput map[string][]namedInput
-	if err := json.Unmarshal(s.Dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
-		s.Notes.Add("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
+	if err := json.Unmarshal(j.Dir.ReadStart(jobdir.InputsFile, maxInputsFile), &byInput); err != nil {
+		j.Notes.Add("cannot find the input files that are also outputs, because $CONSORT_INPUTS cannot be read: %v", err)
 	}
 	paths := map[string][]string{}
 	for name, files := range byInput {

@@ -18,7 +18,7 @@ func isOfRow(d *definition.Definition, in *definition.Input) bool {
 }
 
 // FolderOf is script.FolderOf. Attempts share the result, and must not change its entries.
-func (s *Stager) FolderOf(b *definition.Bundle) (script.Folder, error) {
+func FolderOf(j *job.Job, b *definition.Bundle) (script.Folder, error) {
 	const keptFolders = 4
 	if b.Definition.Script == nil {
 		return nil, nil
@@ -27,7 +27,7 @@ func (s *Stager) FolderOf(b *definition.Bundle) (script.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.Definitions.Folders.Get(b.Digest, keptFolders, func() (script.Folder, error) {
+	return j.Definitions.Folders.Get(b.Digest, keptFolders, func() (script.Folder, error) {
 		folder, err := script.ReadFolder(b.Definition.Script, text)
 		if err != nil {
 			return nil, job.Failf(definition.ClassDefinition, "%v", err)
@@ -37,11 +37,11 @@ func (s *Stager) FolderOf(b *definition.Bundle) (script.Folder, error) {
 }
 
 // ScriptFolder returns the folder of a script with the files of its row, and the path of each of these inputs.
-func (s *Stager) ScriptFolder(ctx context.Context, b *definition.Bundle) (script.Folder, map[string][]string, error) {
+func ScriptFolder(ctx context.Context, j *job.Job, b *definition.Bundle) (script.Folder, map[string][]string, error) {
 	if b.Definition.Script == nil {
 		return nil, nil, nil
 	}
-	folder, err := s.FolderOf(b)
+	folder, err := FolderOf(j, b)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -50,11 +50,11 @@ func (s *Stager) ScriptFolder(ctx context.Context, b *definition.Bundle) (script
 	for _, f := range folder {
 		known[f.Path] = true
 	}
-	for _, in := range s.Lease.Inputs {
+	for _, in := range j.Lease.Inputs {
 		if !isOfRow(b.Definition, b.Definition.Input(in.Name)) {
 			continue
 		}
-		list, err := s.fetchList(ctx, &input{Input: in})
+		list, err := fetchList(ctx, j, &input{Input: in})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -72,7 +72,7 @@ func (s *Stager) ScriptFolder(ctx context.Context, b *definition.Bundle) (script
 
 // folderBytes returns the size of a script's folder, for the progress.
 func (s *Stager) folderBytes(b *definition.Bundle) (bytes int64) {
-	folder, _ := s.FolderOf(b) // other codes have none, and placeScript reports a malformed one
+	folder, _ := FolderOf(s.Job, b) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
 		bytes += f.Size
 	}
@@ -82,7 +82,7 @@ func (s *Stager) folderBytes(b *definition.Bundle) (bytes int64) {
 // placeScript fills the working directory of a script. Its files keep their paths, whatever these are.
 func (s *Stager) placeScript(ctx context.Context, b *definition.Bundle, dir string, all []*input, placed *Placed) (err error) {
 	start := time.Now().UTC()
-	if placed.Folder, placed.Paths, err = s.ScriptFolder(ctx, b); err != nil {
+	if placed.Folder, placed.Paths, err = ScriptFolder(ctx, s.Job, b); err != nil {
 		return err
 	}
 	list, err := placed.Folder.List()

@@ -55,7 +55,7 @@ func (s *Stager) claimInputs(bundle *definition.Bundle) (size int64) {
 		s.Cache.Claim(&s.claim, in.SHA256)
 		size += in.Size
 	}
-	folder, _ := s.FolderOf(bundle) // other codes have none, and placeScript reports a malformed one
+	folder, _ := FolderOf(s.Job, bundle) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
 		s.Cache.Claim(&s.claim, f.SHA256)
 		size += f.Size

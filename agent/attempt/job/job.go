@@ -4,11 +4,15 @@ package job
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
+	"syscall"
 	"time"
 
 	"consort/agent/attempt/jobdir"
+	"consort/agent/inplace"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -21,6 +25,16 @@ type Job struct {
 	Notes  *Notes
 	Logger *slog.Logger
 	Slot   Slot
+	// Installer is nil for a trial job, which has no agent that would look after an installation.
+	Installer *InstallHooks
+}
+
+// InstallHooks connect the installation of a job's packages with its attempt.
+type InstallHooks struct {
+	Waits       func(since time.Time) // zero: the job does not wait for its packages any more
+	Working     func(bool)            // this and the others are as in environment.Request
+	Started     func(batchID string)
+	IsAbandoned func() bool
 }
 
 // Slot is the attempt's share of the site's capacity.
@@ -81,4 +95,17 @@ func (j *Job) ForCode(d *definition.Definition) definition.Original {
 		}
 	}
 	return definition.Original{Job: j.Lease.Job, Created: j.Lease.Created, Label: j.Lease.Label}
+}
+
+// WithHome puts the path of the account's home directory into a text of the site's owner.
+func (j *Job) WithHome(text string) string { return inplace.WithHome(j.Site, text) }
+
+// WithoutDetails logs an error, and returns a text for all readers of the job, who need not know the site's paths.
+func (j *Job) WithoutDetails(problem string, err error) error {
+	j.Logger.Warn(problem, "error", err)
+	var number syscall.Errno
+	if errors.As(err, &number) {
+		return fmt.Errorf("%s: %w", problem, number)
+	}
+	return errors.New(problem)
 }

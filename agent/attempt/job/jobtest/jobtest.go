@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -64,3 +65,11 @@ func (s *Slot) WaitForServer() (end func()) {
 	s.WaitsForServer = true
 	return func() { s.WaitsForServer = false }
 }
+
+// MarkStarted writes the file with which the wrapper shows the start of the code.
+func MarkStarted(t *testing.T, j *job.Job) {
+	Write(t, j.Dir.MetaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
+}
+
+// Notes returns the notes of a job, each on a line.
+func Notes(j *job.Job) string { return strings.Join(siteapi.Notes(j.Notes.All()).Texts(), "\n") }

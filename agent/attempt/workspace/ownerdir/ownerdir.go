@@ -1,0 +1,177 @@
+// Package ownerdir is the workspace of a script that runs in place, in a directory of its owner; see definition.InPlace.
+// The attempt's own working directory only holds the files of --with, the results of other jobs, and the returned
+// values. Nothing of the owner is touched before Claim.
+package ownerdir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/agent/attempt/inputs"
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/workspace"
+	"consort/agent/attempt/workspace/project"
+	"consort/agent/batch"
+	"consort/agent/inplace"
+	"consort/shared/definition"
+	"consort/shared/script"
+	"consort/shared/siteapi"
+)
+
+const valuesFile = "values.json"
+
+// Workspace implements workspace.Workspace.
+type Workspace struct{ project.Script }
+
+// New returns the workspace for the job of a stager.
+func New(stager *inputs.Stager) *Workspace { return &Workspace{project.NewScript(stager)} }
+
+func (w *Workspace) startDir(d *definition.Definition) string {
+	return w.WithHome(d.OwnSite().InPlace.Directory)
+}
+
+func (w *Workspace) Prepare(
+	ctx context.Context, b *definition.Bundle, site *job.Permission, earlier workspace.Prepared,
+) (*workspace.Ready, error) {
+	d := b.Definition
+	place, dir := d.OwnSite().InPlace, w.startDir(d)
+	if _, err := w.PreviousPart(d); err != nil { // such a job has no parts
+		return nil, err
+	}
+	filled, err := w.Fill(ctx, b, site, "the directory "+dir+", whose files were not observed")
+	if err != nil {
+		return nil, err
+	}
+	if err := inplace.CheckDirectory(dir); err != nil {
+		return nil, job.Failf(definition.ClassUser, "site %s: %v", w.Site, err)
+	}
+	for _, paths := range filled.Given.Inputs {
+		for i := range paths {
+			paths[i] = filepath.Join(filled.Work(), paths[i])
+		}
+	}
+
+	ready, err := w.Describe(filled, dir)
+	if err != nil {
+		return nil, err
+	}
+	ready.StartDir, ready.SubmitDir = dir, w.WithHome(cmp.Or(place.SubmitDir, place.Directory))
+	ready.Env = append(ready.Env, "CONSORT_VALUES="+filepath.Join(ready.Work(), valuesFile))
+	ready.Facts.Files = new(siteapi.AttemptFiles) // the attempt's directory has nothing to keep
+	ready.Start = w.chooseClaim(d, earlier.Start)
+	return ready, project.StartAfresh(ready)
+}
+
+// chooseClaim returns the claim that the attempt needs before its submit. An earlier claim holds only along with the
+// attempt's directory, whose files would show a start.
+func (w *Workspace) chooseClaim(d *definition.Definition, earlier *inplace.Start) *inplace.Start {
+	if _, err := os.Stat(w.Dir.OwnFile(jobdir.AttemptFile)); earlier != nil && err == nil {
+		return earlier
+	}
+	values := slices.DeleteFunc(slices.Clone(w.Lease.Parameters), func(p siteapi.Parameter) bool { return p.Secret })
+	return inplace.NewStart(d.OwnSite().InPlace, script.Request(d, values, nil), w.Ref())
+}
+
+// Claim uses up the job's one-time number, and then puts the files of --with into its directory.
+func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared, others workspace.Neighbours) error {
+	b, err := w.Definition(ctx)
+	if err != nil {
+		return err
+	}
+
+	place := b.Definition.OwnSite().InPlace
+	err = w.Numbers.Claim(place, *p.Start, others.MayStillRun)
+	if errors.Is(err, inplace.ErrRefused) {
+		return job.Failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
+			"command; to rerun completed rows of a sweep, add --again", w.Site, err)
+	}
+	if err != nil {
+		return err
+	}
+
+	files, err := script.FolderOf(b)
+	if err != nil || len(files) == 0 {
+		return err
+	}
+	err = w.Numbers.PutOnce(ctx, place, inplace.Edits{
+		SHA256:  w.editSums(b.Definition, files),
+		Waiting: func() map[string]string { return waitingNumbers(others) },
+		Put:     func() error { return w.putEdits(ctx, &workspace.OnDisk{Job: w.Job, Prepared: p}, b.Definition, files) },
+	})
+	if errors.Is(err, inplace.ErrConflict) {
+		return job.Failf(definition.ClassUser, "%v", err)
+	}
+	return err
+}
+
+func (w *Workspace) Unclaim(p workspace.Prepared) error {
+	if p.Start == nil { // the job was not prepared
+		return nil
+	}
+	return w.Numbers.Free(*p.Start)
+}
+
+func (w *Workspace) Complete(p workspace.Prepared) error {
+	if p.Start == nil { // the record was lost
+		return nil
+	}
+	return w.Numbers.Complete(*p.Start)
+}
+
+func (w *Workspace) Written(context.Context, *definition.Bundle, *workspace.OnDisk) ([]workspace.WrittenFile, error) {
+	return nil, workspace.ErrKeptAtSite
+}
+
+func (w *Workspace) Observe(_ context.Context, e *workspace.Ended) {
+	e.Unobserved = "the job ran in place"
+}
+
+func (w *Workspace) Collect(ctx context.Context, b *definition.Bundle, e *workspace.Ended) (workspace.Collected, error) {
+	d := b.Definition
+	compared, err := project.Compare(ctx, b, e, func(log string) (*os.Root, error) {
+		if !filepath.IsAbs(log) {
+			log = w.startDir(d) + "/" + log
+		}
+		return os.OpenRoot(filepath.Dir(log))
+	})
+	if err != nil {
+		return workspace.Collected{}, err
+	}
+
+	w.collectValues(e, d)
+	w.noteChangedEdits(ctx, d, compared.Given)
+	for _, f := range compared.Given { // the job's directory can have hard links to them
+		compared.Unchanged = append(compared.Unchanged, f.Path)
+	}
+	return compared.Collect(ctx)
+}
+
+// collectValues copies the values that a job has written in place, unless it has used $CONSORT_VALUES.
+func (w *Workspace) collectValues(e *workspace.Ended, d *definition.Definition) {
+	const most = 16 << 20
+	from := filepath.Join(w.startDir(d), valuesFile)
+	to := filepath.Join(e.Work(), valuesFile)
+	_ = inplace.CheckDirectory(from) // shows a new file on NFS
+	info, errValues := os.Stat(from)
+	started, errStarted := os.Stat(w.Dir.MetaFile(batch.StartedFile))
+	_, errOwn := os.Stat(to)
+
+	switch {
+	case errValues != nil || errStarted != nil || errOwn == nil:
+	case !info.Mode().IsRegular() || info.ModTime().Before(started.ModTime()):
+	case w.Lease.Row != "":
+		w.Notes.Add("%s is not shown in the sweep's table, because all rows share that file; write the values to the "+
+			"file $CONSORT_VALUES", from)
+	case info.Size() > most || info.ModTime().After(e.Facts.Ended.Add(workspace.WrittenGap)):
+		w.Notes.Add("the values in %s are not returned, because the file is too large or has changed since the job ended", from)
+	default:
+		if err := project.CopyWithTime(from, to, info); err != nil {
+			w.Notes.Add("%s is not returned: %v", from, err)
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package workspace
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/jobdir"
+	"consort/agent/batch"
+	"consort/agent/environment"
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/packages"
+	"consort/shared/siteapi"
+)
+
+// What an installation asks of the batch system, if the partition and the rule allow that much.
+const (
+	InstallMemory = 2 << 30
+	installTime   = time.Hour
+)
+
+// providePackages waits for the environment of a code, and adds it to a Permission. It returns the folder of the
+// installation, or "" for a code without packages.
+func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, site *job.Permission) (string, error) {
+	if d.Packages == nil {
+		return "", nil
+	}
+	if d.Lock == nil {
+		return "", job.Failf(definition.ClassDefinition, "the code lists dependencies, but has no lock file %s", packages.LockFile)
+	}
+	if why := site.Offer.Refusal(d.Lock); why != "" { // the policy may have changed since the poll
+		return "", job.Failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", e.Site, why)
+	}
+	folder, err := e.PackageFolder(site.Packages)
+	if err != nil {
+		return "", job.PreparationFailure(err)
+	}
+
+	locked := d.Lock.For(site.Offer.Platform)
+	request := environment.Request{
+		Folder: folder, Environment: locked, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
+		Code: d.Name + "@" + e.Lease.Definition.Version, Attempt: string(e.Dir), Job: e.installJob(site),
+		MakeRoom:    func(bytes int64) { e.MakeRoomIn(folder.Dir, bytes) },
+		Fetch:       e.fetchPackage,
+		IsAbandoned: func() bool { return true },
+		Working:     func(bool) {}, Started: func(string) {},
+	}
+	if hooks := e.Installer; hooks != nil {
+		request.Working, request.Started, request.IsAbandoned = hooks.Working, hooks.Started, hooks.IsAbandoned
+		hooks.Waits(time.Now())
+		defer hooks.Waits(time.Time{})
+	}
+	dir, err := e.Environments.Provide(ctx, request)
+	if err != nil && ctx.Err() != nil && e.Installer == nil { // a trial has no agent that would stop the installer
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), environment.CancelTime)
+		defer cancel()
+		e.Environments.RemoveUnwanted(ctx, folder)
+	}
+	if err != nil {
+		if err := context.Cause(ctx); err != nil {
+			return "", err
+		}
+		return "", e.installFailure(err)
+	}
+
+	site.Software = slices.Insert(site.Software, 0, siteapi.Software{Name: packages.AsSoftware, Version: locked.ID})
+	if prefix := environment.Prefix(dir); locked.IsImage() {
+		site.Image = "sha256:" + locked.Packages[0].SHA256
+		site.Setup.UseImage(filepath.Join(prefix, locked.Packages[0].File), site.Image)
+	} else {
+		site.Setup.UseEnvironment(prefix, folder.Dir)
+	}
+	return dir, nil
+}
+
+// installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
+func (e *Empty) installJob(site *job.Permission) batch.Spec {
+	has, asked := e.Capabilities(site.Placement), e.Lease.Resources
+	where := site.Placement
+	where.Request, where.AsWritten = nil, false // they can ask for many nodes
+	longest := cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)
+	return batch.Spec{
+		Placement:   where,
+		DataFolders: e.ReadOnlyFolders(nil), CutNetwork: e.CutsNetwork, Isolate: e.IsIsolated(),
+		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
+		Resources: siteapi.Resources{
+			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),
+			MemoryBytes: min(InstallMemory, cmp.Or(has.NodeMemoryBytes, InstallMemory),
+				cmp.Or(has.Limits.MemoryBytes, InstallMemory)),
+		},
+	}
+}
+
+func (e *Empty) fetchPackage(ctx context.Context, p packages.Package, w io.Writer) error {
+	hasBegun := false
+	copyFrom := func(src *os.File) error {
+		hasBegun = true
+		return staging.CopyVerified(ctx, w, src, p.SHA256)
+	}
+	if e.OpenPackage != nil {
+		src, err := e.OpenPackage(p)
+		if err != nil {
+			return err
+		}
+		defer src.Close()
+		return copyFrom(src)
+	}
+	for { // in a small cache, one package can evict another
+		if err := e.Fetch(ctx, p.SHA256, p.Size); err != nil {
+			return fmt.Errorf("fetch %s: %w", p.File, err)
+		}
+		if err := e.Cache.Use(p.SHA256, copyFrom); hasBegun || !errors.Is(err, staging.ErrNotCached) {
+			return err
+		}
+	}
+}
+
+// installFailure makes the log of an installation the attempt's standard error. The job then goes to another site.
+func (e *Empty) installFailure(err error) error {
+	failure, hasFailed := errors.AsType[*environment.Failure](err)
+	if _, isOfDisk := errors.AsType[syscall.Errno](err); isOfDisk {
+		return job.PreparationFailure(err)
+	} else if !hasFailed {
+		return err
+	}
+	log := failure.Log
+	if e.Installer != nil {
+		log += fmt.Sprintf("consort: the site will try to install the packages again for jobs that start after %s\n",
+			failure.Until.UTC().Format("15:04 UTC"))
+	}
+	_ = e.Dir.Write(e.Dir.MetaFile(jobdir.Stderr), []byte(log)) // the disk may be full
+	result := e.SoftwareFailure("the job's packages could not be installed: " + failure.Problem)
+	result.PauseSeconds = int64(time.Until(failure.Until).Seconds()) + 1
+	return result
+}

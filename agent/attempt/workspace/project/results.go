@@ -1,0 +1,123 @@
+package project
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/workspace"
+	"consort/agent/inplace"
+	"consort/shared/definition"
+	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/script"
+	"consort/shared/siteapi"
+)
+
+// This file puts the outputs into a directory that the owner of a personal site has chosen.
+
+func resultFolder(o *workspace.OnDisk, d *definition.Definition) *inplace.Folder {
+	here := definition.ScriptSite{Results: o.WithHome(d.OwnSite().Results)}
+	row := o.Lease.Row
+	if d.IsArray() {
+		row = ""
+	}
+	to := &inplace.Folder{Dir: filepath.Clean(here.FolderOf(row)), Job: o.Lease.Job, Modes: OutputModes(o, nil)}
+	if row != "" {
+		to.Sweep = o.Lease.Sweep
+	}
+	return to
+}
+
+func checkResultFolder(o *workspace.OnDisk, d *definition.Definition) error {
+	if d.OwnSite().Results == "" {
+		return nil
+	}
+	if err := resultFolder(o, d).Check(); err != nil {
+		return job.Failf(definition.ClassSiteConfig, "the outputs cannot be written to %s: %v", resultFolder(o, d).Dir, err)
+	}
+	return nil
+}
+
+// leaveAtSite puts outputs into the folder that their owner has chosen. It returns those that are still to be sent: the
+// values for the table of a sweep or, if the folder takes no more, all of them.
+func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definition, given script.Folder, all []job.Output) []job.Output {
+	if d.OwnSite().Results == "" {
+		return all
+	}
+	to := resultFolder(o, d)
+	to.Modes = OutputModes(o, given)
+	outputs, report, err := to.Deliver(ctx, outputsToLeave(o, d.Script.Directory, all))
+	if d.IsArray() { // the other files belong to the other tasks
+		delete(report, delivery.Leftover)
+	}
+	noteDelivery(o, outputs, report)
+	if err != nil {
+		if ctx.Err() == nil {
+			o.Notes.AddAs(siteapi.NoteDoubt, "not all outputs could be written to %s, so they were uploaded to the "+
+				"server: %v", to.Dir, err)
+		}
+		return all
+	}
+	return slices.DeleteFunc(all, func(f job.Output) bool { return f.Output == d.Main().Name })
+}
+
+func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (outputs []inplace.Output) {
+	for _, f := range all {
+		out := inplace.Output{Name: script.ResultPathWithin(directory, f.Path), Size: f.Size}
+		out.Original = filepath.Join(o.Work(), f.LocalPath())
+		out.IsDir = filelist.IsFolder(f.Path)
+		if !out.IsDir {
+			out.Modified = time.Unix(0, f.ModifiedNs)
+		} else if script.IsFrame(directory, f.Path) {
+			continue
+		}
+		outputs = append(outputs, out)
+	}
+	return outputs
+}
+
+func noteDelivery(o *workspace.OnDisk, d *delivery.Delivery, report delivery.Report) {
+	if _, err := os.Stat(d.BackupDir()); err == nil { // the report lacks what was done before a restart of the agent
+		o.Notes.Add("the job's outputs replaced existing files; the previous versions are in %s", d.BackupDir())
+	}
+
+	note := func(about string, paths []string) {
+		var names []string
+		for _, p := range paths {
+			names = append(names, strconv.Quote(strings.TrimPrefix(p, d.Dir+"/")))
+		}
+		o.Notes.List(about, names, "")
+	}
+	note(delivery.BesideProtected.String(), report[delivery.BesideProtected])
+	note(delivery.Leftover.String(), report[delivery.Leftover])
+
+	outside := filepath.Join(d.Dir, script.OutsideDir) + "/"
+	note("files that the script wrote above its working directory were saved as", slices.DeleteFunc(report[delivery.Written],
+		func(p string) bool { return !strings.HasPrefix(p, outside) }))
+}
+
+// OutputModes returns nil if the umask is unknown. The modes of the given files are the agent's, and not the job's.
+func OutputModes(o *workspace.OnDisk, given script.Folder) *inplace.Modes {
+	umask, err := strconv.ParseUint(o.Umask, 8, 9)
+	if err != nil {
+		return nil
+	}
+
+	isGiven := map[string]bool{o.Work(): true}
+	for _, f := range given {
+		for path := filepath.Join(o.Work(), f.Path); !isGiven[path]; path = filepath.Dir(path) {
+			isGiven[path] = true
+		}
+	}
+	return &inplace.Modes{
+		Umask:   fs.FileMode(umask),
+		IsOfJob: func(original string) bool { return o.JobHasUmask && !isGiven[original] },
+	}
+}

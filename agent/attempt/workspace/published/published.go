@@ -1,0 +1,94 @@
+// Package published is the workspace of a published code. The working directory has the files of its definition, and its
+// inputs at the paths that the definition gives them. Its results are the outputs that the definition declares.
+package published
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"consort/agent/attempt/inputs"
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/workspace"
+	"consort/agent/jobfile"
+	"consort/shared/definition"
+)
+
+// Workspace implements workspace.Workspace and workspace.Checkpointer.
+type Workspace struct {
+	workspace.Defaults
+	stager *inputs.Stager
+}
+
+// New returns the workspace for the job of a stager.
+func New(stager *inputs.Stager) *Workspace { return &Workspace{stager: stager} }
+
+func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission, _ workspace.Prepared) (*workspace.Ready, error) {
+	empty, err := workspace.Create(ctx, w.stager.Job, b, site, "", nil)
+	if err != nil {
+		return nil, err
+	}
+	if err := placeDefinitionFiles(empty); err != nil {
+		return nil, err
+	}
+	filled, err := empty.Fill(ctx, w.stager)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := b.Definition.SecretsJSON(filled.Given.Values)
+	if err != nil {
+		return nil, err
+	}
+	ready, err := filled.Describe(secrets)
+	if err != nil {
+		return nil, err
+	}
+	if err := dateBeforeCheckpoint(ready); err != nil {
+		return nil, err
+	}
+	ready.Restored, err = placeCheckpoint(ctx, &ready.OnDisk, b.Definition)
+	return ready, err
+}
+
+// placeDefinitionFiles writes the files of the definition to the working directory.
+func placeDefinitionFiles(e *workspace.Empty) error {
+	for _, f := range e.Bundle.Files {
+		if f.Path == definition.MainFile {
+			continue
+		}
+		mode := fs.FileMode(0o400)
+		if isProgram, err := f.IsProgram(); err != nil {
+			return err
+		} else if isProgram {
+			mode = 0o500
+		}
+		file, err := jobfile.Create(string(e.Dir), filepath.Join(e.Work(), f.Path), mode)
+		if err == nil {
+			err = errors.Join(f.CopyTo(file), file.Close())
+		}
+		if err != nil {
+			return job.PreparationFailure(err)
+		}
+	}
+	return nil
+}
+
+func (w *Workspace) Seal(ctx context.Context, r *workspace.Ready) (workspace.Prepared, error) {
+	if len(r.Lease.Inputs) > 0 && r.Bundle.Definition.Checkpoint == nil {
+		r.SetFence(ctx)
+	}
+	return r.Prepared, nil
+}
+
+func (w *Workspace) Written(_ context.Context, b *definition.Bundle, on *workspace.OnDisk) ([]workspace.WrittenFile, error) {
+	return on.FindWritten(b.Definition, workspace.Received{})
+}
+
+func (w *Workspace) Collect(_ context.Context, b *definition.Bundle, e *workspace.Ended) (workspace.Collected, error) {
+	d := b.Definition
+	return e.MatchOutputs(d, func(work definition.WorkFolder, values definition.Values) ([]definition.Match, error) {
+		noteLackingResults(e, d, values)
+		return d.MatchOutputs(work, values)
+	})
+}

@@ -1,0 +1,84 @@
+// Package workspace says where a job's files are, how they get there, and which of them are its results. The three
+// kinds are in the packages below: published, project and ownerdir. This package has their interface, the values that
+// they return, and the steps that they share. None of them knows the attempt or its journal.
+package workspace
+
+import (
+	"context"
+	"iter"
+	"os"
+
+	"consort/agent/attempt/job"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// Workspace is one kind of working directory, for one attempt. The methods are in the order of their calls. All of them
+// can be repeated, and each call after Seal may be the first one of a new process.
+type Workspace interface {
+	// Prepare fills the attempt's directory anew. It adds to site the software and the account that the job gets.
+	// earlier is the result of the last preparation, or zero.
+	Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission, earlier Prepared) (*Ready, error)
+	// Seal ends the preparation, after the launch has read the files. Every later access counts as the job's own.
+	Seal(ctx context.Context, r *Ready) (Prepared, error)
+
+	// Claim is called just before the submit, and Unclaim if the job is given back without a start.
+	Claim(ctx context.Context, p Prepared, others Neighbours) error
+	Unclaim(p Prepared) error
+
+	// Written returns the files of a running job that would become results. Its error is for all readers of the job.
+	Written(ctx context.Context, b *definition.Bundle, on *OnDisk) ([]WrittenFile, error)
+	// Peek calls use with one of these files. What use reads does not count as a read by the job.
+	Peek(f WrittenFile, open func() (*os.File, error), use func(*os.File) error) error
+
+	// Complete is called if the job has succeeded, before the attempt stores that.
+	Complete(p Prepared) error
+	// Observe finds out which files the job has read. It must come before anything reads or moves them.
+	Observe(ctx context.Context, e *Ended)
+	// Collect returns the outputs that exist.
+	Collect(ctx context.Context, b *definition.Bundle, e *Ended) (Collected, error)
+
+	// Close releases open files. Forget removes what the workspace has stored outside the attempt's directory.
+	Close()
+	Forget(p Prepared, isCommitted bool)
+}
+
+// Checkpointer is a Workspace whose jobs can run in parts.
+type Checkpointer interface {
+	// EndOfPart returns a Failure of ClassStopped if the code has only been stopped, so that the job continues in
+	// another attempt. It returns nil if the attempt has ended like one of a job without checkpoints.
+	EndOfPart(ctx context.Context, b *definition.Bundle, e *Ended) error
+	// CollectPart returns the files from which the next part continues.
+	CollectPart(ctx context.Context, b *definition.Bundle, e *Ended) ([]job.Output, error)
+	// PartStored and PartLost return how the attempt ends, after these files were sent or could not be sent.
+	PartStored(ctx context.Context, b *definition.Bundle, e *Ended, stop job.Failure, sent []job.Output) (*job.Failure, error)
+	PartLost(e *Ended, stop job.Failure, cause error) *job.Failure
+}
+
+// Neighbours are the other attempts of the site.
+type Neighbours interface {
+	// MayStillRun reports whether an attempt is known, and has not ended.
+	MayStillRun(siteapi.AttemptRef) bool
+	// Waiting returns the attempts that are on their way to the start of their code, by the ids of their jobs.
+	Waiting() iter.Seq2[string, Prepared]
+}
+
+// Defaults has the methods for which a kind of workspace may have nothing to do.
+type Defaults struct{}
+
+func (Defaults) Seal(_ context.Context, r *Ready) (Prepared, error) { return r.Prepared, nil }
+func (Defaults) Claim(context.Context, Prepared, Neighbours) error  { return nil }
+func (Defaults) Unclaim(Prepared) error                             { return nil }
+func (Defaults) Complete(Prepared) error                            { return nil }
+func (Defaults) Observe(context.Context, *Ended)                    {}
+func (Defaults) Close()                                             {}
+func (Defaults) Forget(Prepared, bool)                              {}
+
+func (Defaults) Peek(_ WrittenFile, open func() (*os.File, error), use func(*os.File) error) error {
+	f, err := open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return use(f)
+}
